@@ -63,6 +63,7 @@ bool ModelTest::begin_call(std::string call) {
   log(std::move(call));
   call_began_ = now();
   call_clock_ = fastest_clock();
+  call_leaderless_ = state().leaderless;
   return going();
 }
 
@@ -148,7 +149,7 @@ void ModelTest::expect_left(Duration left, const Deadline& deadline) {
   expect(left >= least && left <= deadline.ttl, "the time to live that is left",
          fmt::format("{} ms of {} ms, set {} ms before", left.millis(), deadline.ttl.millis(),
                      passed.millis()));
-  expect_when_calm(at_slowest_clock(deadline.ttl - left) + tolerance() >= passed,
+  expect_when_calm(at_slowest_clock(deadline.ttl - left) + tolerance() + paused(deadline) >= passed,
                    "a time to live runs down");
 }
 
@@ -157,7 +158,8 @@ void ModelTest::await_end(const Deadline& deadline, const std::function<bool()>&
   // Reads keep a partition awake, so some tests leave it alone.
   sleep(random().chance(1, 3) ? latest - now() : deadline.ttl * 2 / 3);
   while (going() && is_there()) {
-    expect_when_calm(call_began_ <= latest, "a key, lease or lock ends when its time is over");
+    expect_when_calm(call_began_ <= latest + paused(deadline),
+                     "a key, lease or lock ends when its time is over");
     if (now() > latest + kEndUnderFaultsMax) abandon();
     sleep(std::max(Duration::millis(50), (now() - deadline.answered) / 6));
   }

@@ -41,8 +41,9 @@ class ModelTest {
   // A time to live, and the call that set it.
   struct Deadline {
     Duration ttl;
-    Duration asked;  // by fastest_clock()
-    Time answered;   // true time
+    Duration asked;       // by fastest_clock()
+    Time answered;        // true time
+    Duration leaderless;  // WorkloadState::leaderless when the call began
   };
 
   ModelTest(Suspend suspend, Setup setup);
@@ -121,13 +122,17 @@ class ModelTest {
   // Outlasts the test. Two of them are equal, or differ by more than the test lasts.
   Duration draw_long_ttl();
   // Of a time to live that the last call has set.
-  Deadline deadline(Duration ttl) const { return {ttl, call_clock_, now()}; }
+  Deadline deadline(Duration ttl) const { return {ttl, call_clock_, now(), call_leaderless_}; }
   // `left` is from the reply to the last call.
   void expect_left(Duration left, const Deadline& deadline);
   // Calls `is_there` until it is false, which must be neither early nor late.
   void await_end(const Deadline& deadline, const std::function<bool()>& is_there);
 
  private:
+  // The time for which the deadline's count may have stood still.
+  Duration paused(const Deadline& deadline) const {
+    return state().leaderless - deadline.leaderless;
+  }
   bool begin_call(std::string call);
   void end_call(const Error* error);
   void stop(Outcome outcome, std::string_view expectation, const std::string& detail);
@@ -144,7 +149,7 @@ class ModelTest {
   std::string expectation_, detail_;
   std::deque<std::string> calls_;
   Time call_began_;
-  Duration call_clock_;
+  Duration call_clock_, call_leaderless_;
   std::array<Duration, 3> slowest_calls_;  // descending; a search for a leader makes a few slow
   std::optional<PartitionId> child_;
 };

@@ -106,7 +106,7 @@ void KeyModel::apply_steps(const std::vector<client::Step>& steps, const client:
       note_end(key, client::Event::What::kDelete, call.asked, /*of_transaction=*/true);
     if (step.what != StepKind::kPut) continue;
     Put put{.value = step.value, .version = reply.version};
-    if (step.ttl) put.deadline = {*step.ttl, call.asked, call.answered};
+    if (step.ttl) put.deadline = {*step.ttl, call.asked, call.answered, call.leaderless};
     note_put(step.key, put);
   }
 }

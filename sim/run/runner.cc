@@ -17,6 +17,7 @@
 #include "sim/checkers/checker_values.h"
 #include "sim/cluster/checker_clock.h"
 #include "sim/cluster/cluster.h"
+#include "sim/cluster/leaderless_time.h"
 #include "sim/cluster/restore.h"
 #include "sim/etcd/workload.h"
 #include "sim/faults/fault_plan.h"
@@ -225,6 +226,7 @@ class Run {
     };
     cluster_ = std::make_unique<Cluster>(*world_, cluster_options_, state_);
     clock_watch_ = std::make_unique<ClockWatch>(*world_, *cluster_);
+    leaderless_.emplace(*world_, *cluster_, state_.leaderless);
     if (options_.record) recorder_ = std::make_unique<Recorder>(*world_, *cluster_);
     plan_ = std::make_unique<FaultPlan>(*world_, spec_, faults_, *cluster_);
     cluster_->hold_points_by(
@@ -244,6 +246,7 @@ class Run {
     restore_.reset();
     recorder_.reset();
     clock_watch_.reset();
+    leaderless_.reset();
     cluster_.reset();
     world_.reset();
   }
@@ -568,6 +571,7 @@ class Run {
   std::unique_ptr<World> world_;
   std::unique_ptr<Cluster> cluster_;
   std::unique_ptr<ClockWatch> clock_watch_;
+  std::optional<LeaderlessTime> leaderless_;
   std::unique_ptr<Recorder> recorder_;
   std::unique_ptr<Restore> restore_;
   std::unique_ptr<FaultPlan> plan_;

@@ -145,6 +145,7 @@ struct WorkloadState {
   // Takes a client's plain stream. The result says whether its node runs and its bytes still arrive.
   std::function<std::function<bool()>(const Stream&)> monitor;
   bool stopped = false;
+  Duration leaderless;  // so far (cluster/leaderless_time.h)
   ScheduledBackups scheduled_backups;
   World* world = nullptr;  // for checks that need the true state of a connection or a link
 
