@@ -6,6 +6,7 @@
 #include <set>
 
 #include "sim/faults/spec.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::sim::redis {
 namespace {
@@ -37,12 +38,15 @@ bool covers(const Subscription& subscription, const Message& message) {
   return subscription.channel.empty() || subscription.channel == message.channel;
 }
 
-// RP3. Null: the subscriber has all of its messages.
-const Message* first_missed(const Transcript& transcript, const Subscription& subscription) {
+// RP3. Null: the subscriber has all of its messages. For RP4, only those count that lie before their
+// publisher's entry in `ends`.
+const Message* first_missed(const Transcript& transcript, const Subscription& subscription,
+                            const std::map<uint64_t, uint64_t>* ends = nullptr) {
   std::set<std::string_view> texts;
   for (const auto& [channel, text] : subscription.received) texts.insert(text);
   for (size_t i = 0; i < transcript.messages.size(); ++i) {
     const Message& message = transcript.messages[i];
+    if (ends && (!ends->contains(message.publisher) || i > ends->at(message.publisher))) continue;
     if (message.call.is_done() && subscription.call.precedes(message.call) &&
         covers(subscription, message) && !texts.contains(std::to_string(i)))
       return &message;
@@ -70,6 +74,10 @@ std::optional<std::string> check_subscription(const Transcript& transcript,
         std::exchange(last_of_publisher[message.publisher], number) > number)
       return gets("behind a later one of the same connection");
   }
+  if (const Message* skipped = first_missed(transcript, subscription, &last_of_publisher);
+      skipped && !subscription.may_skip)
+    return fmt::format("misses the message of #{}, and gets a later one of the same connection",
+                       skipped->call.operation);
   const Message* missed =
       subscription.has_settled ? first_missed(transcript, subscription) : nullptr;
   if (!missed) return std::nullopt;
@@ -97,6 +105,7 @@ void Channels::subscribe(Suspend s, uint64_t arrival, RandomStream& random) {
   const size_t messages_max = random.chance(1, 4) ? random.between(1, 20) : SIZE_MAX;
   Subscription& subscription = caller_.transcript().subscriptions.emplace_back(
       caller_.begin(kPrefix, arrival, false), is_pattern ? "" : draw_channel(random));
+  subscription.may_skip = caller_.issuer.state().workload.has_older_members;
   // Also runs when the fiber is cancelled.
   const auto disconnect = [](Subscription* its) { its->is_connected = false; };
   const std::unique_ptr<Subscription, decltype(disconnect)> guard(&subscription);

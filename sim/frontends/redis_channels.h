@@ -28,7 +28,8 @@ class Channels {
 //   RP1 a subscriber gets only messages of its channels that were published and not refused;
 //   RP2 it gets each at most once, and the acknowledged ones of a publisher in their order;
 //   RP3 if it stays connected, it gets every acknowledged message that was sent after its
-//       subscription was acknowledged.
+//       subscription was acknowledged;
+//   RP4 it gets no acknowledged message of a publisher after it has missed such a one.
 Judgement check_channels(const Transcript& transcript);
 
 }  // namespace kahuna::sim::redis

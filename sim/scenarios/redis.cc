@@ -239,6 +239,19 @@ void subscriber_cut_off(Stage& s) {
   s.must("the subscriber that has missed it is disconnected", !subscriber.is_connected());
 }
 
+void first_message_is_lost(Stage& s) {
+  s.lead_all(0);
+  RedisConnection subscriber(s, 2), publisher(s, 0);
+  s.prove("it subscribes", subscriber.call({"SUBSCRIBE news"}) == Replies{"subscribe news 1"});
+  s.hold("redis_messages_are_lost", 2);
+  s.prove("a message is lost", publisher.call({"PUBLISH news a"}) == Replies{"0"});
+  s.hold("redis_messages_are_lost", 2, false);
+  publisher.call({"PUBLISH news b"});
+  s.must("the subscriber is disconnected, or gets a message",
+         [&] { return !subscriber.is_connected() || !subscriber.unasked().empty(); });
+  s.must("it has skipped no message", subscriber.unasked().empty());
+}
+
 // `expected` has the replies with " | " between them.
 void must_answer(Stage& s, RedisConnection& client, const std::vector<std::string>& commands,
                  const std::string& expected) {
@@ -386,6 +399,8 @@ constexpr Scenario kRedisScenarios[] = {
      blocked_clients},
     {"R-6", "a Redis subscriber's node is cut off while a message is published", kQuietRedis, "",
      subscriber_cut_off},
+    {"R-6-first", "a subscriber's node misses a publisher's first message, and gets the second",
+     kQuietRedis, "", first_message_is_lost},
     {"R-7", "FLUSHDB keeps native keys and other databases",
      "door=redis,rate=0,sessions-spare=0,disk.kind=fast", "", flush_of_one_database},
     {"R-lease", "in a transaction a put frees a key from its lease, and an update does not",

@@ -210,9 +210,12 @@ class Channel(Sending):
             until("all messages, or the end of the subscription",
                   lambda: not subscription.is_open or set(due) <= set(subscription.received))  # noqa: B023
             self.check_received(subscription.received)
-            # A node learns of a gap within a moment, so later messages can arrive before it disconnects.
             got = list(filter(set(self.acknowledged).__contains__, subscription.received))
             for port in self.ports:
                 numbers = [int(text.split(b":")[1]) for text in got if text.startswith(b"%d:" % port)]
                 swapped = [pair for pair in itertools.pairwise(numbers) if pair[0] > pair[1]]
                 assert not swapped, f"out of their publisher's order: {swapped[:10]}"
+                # A publisher keeps its connection after an acknowledged message.
+                missed = set(due).difference(got)
+                skipped = [number - 1 for number in numbers if b"%d:%d" % (port, number - 1) in missed]
+                assert not skipped, f"a subscriber skipped these messages of port {port}: {skipped[:10]}"

@@ -120,9 +120,13 @@ TEST(RedisChannels, DeliverAtMostOnceAndInOrder) {
 }
 
 TEST(RedisChannels, OweMessagesOnlyToSubscribersThatStayConnected) {
-  EXPECT_TRUE(accepts_messages({3}, false));
-  EXPECT_FALSE(accepts_messages({3}, true));
+  EXPECT_TRUE(accepts_messages({2}, false));
+  EXPECT_FALSE(accepts_messages({2}, true));
   EXPECT_TRUE(accepts_messages({2, 3}, true));
+}
+
+TEST(RedisChannels, SkipNoMessageOfAPublisher) {
+  EXPECT_FALSE(accepts_messages({3}, false));
 }
 
 }  // namespace

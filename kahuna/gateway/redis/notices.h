@@ -25,6 +25,7 @@ enum class Notice : uint8_t {
   kForgetScripts = 6,
   kPart = 7,
   kOutcome = 8,
+  kMessagesAfterGap = 9,
   kCount
 };
 // The notice's own values follow.

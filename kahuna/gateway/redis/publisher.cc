@@ -13,6 +13,7 @@ namespace {
 constexpr size_t kNoticeBytesMax = size_t{1} << 20;
 // A gap key lives twice as long as its writer relies on it.
 constexpr Duration kGapRelied = Duration::millis(500);
+constexpr SemanticLevel kGapNoticeLevel{9};
 
 }  // namespace
 
@@ -36,7 +37,7 @@ void Publisher::drain(Suspend s) {
   while (!waiting_.empty()) {
     if (last_.client == 0) last_ = context_.cluster.next_operation();
     ++last_.sequence;
-    Packer notice = make_notice(Notice::kMessages);
+    Packer notice = begin_notice();
     notice.number(service.self().value()).number(service.loop());
     notice.number(last_.client).number(last_.sequence);
     // The messages of a script may need several batches.
@@ -62,14 +63,35 @@ void Publisher::drain(Suspend s) {
   is_sending_ = false;
 }
 
+// PUB3.
+Packer Publisher::begin_notice() const {
+  const node::Service& service = context_.cluster.service;
+  std::vector<NodeId> lagging;
+  for (const auto& [node, member] : members_)
+    if (member.unacknowledged != 0) lagging.push_back(node);
+  if (lagging.empty() || service.level() < kGapNoticeLevel || MUTANT(redis_message_passes_a_gap))
+    return make_notice(Notice::kMessages);
+  Packer notice = make_notice(Notice::kMessagesAfterGap);
+  notice.number(lagging.size());
+  for (const NodeId node : lagging) notice.number(node.value());
+  return notice;
+}
+
 Result<> Publisher::send(Suspend s, const std::string& notice, std::vector<int64_t>& receivers) {
   std::vector<NodeId> awaited, missed;
-  for (const NodeId node : context_.cluster.service.members())
-    (members_[node].is_failing ? missed : awaited).push_back(node);
+  const uint64_t batch = last_.sequence;
+  for (const NodeId node : context_.cluster.service.members()) {
+    Member& member = members_[node];
+    member.unacknowledged = batch;
+    (member.is_failing ? missed : awaited).push_back(node);
+  }
   for (const NodeId node : missed)
     context_.notices.send(node, notice, kGapRelied,
-                          lifetime_.guard([this, node](const node::Response& response) {
-                            if (response.ok()) members_[node].is_failing = false;
+                          lifetime_.guard([this, node, batch](const node::Response& response) {
+                            if (!response.ok()) return;
+                            Member& member = members_[node];
+                            member.is_failing = false;
+                            if (member.unacknowledged == batch) member.unacknowledged = 0;
                           }));
   const std::vector<node::Response> responses = context_.notices.ask(s, awaited, notice);
   for (size_t i = 0; i < awaited.size(); ++i) {
@@ -77,7 +99,10 @@ Result<> Publisher::send(Suspend s, const std::string& notice, std::vector<int64
     Unpacker in(responses[i].value);
     for (size_t next = 0; !in.is_at_end(); ++next)
       receivers[next % receivers.size()] += static_cast<int64_t>(in.number());
-    if (responses[i].ok()) continue;
+    if (responses[i].ok()) {
+      members_[awaited[i]].unacknowledged = 0;
+      continue;
+    }
     members_[awaited[i]].is_failing = true;
     missed.push_back(awaited[i]);
   }

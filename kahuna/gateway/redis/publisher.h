@@ -3,7 +3,8 @@
 //   PUB1 one batch is under way at a time, and each has a number. A node drops a batch that comes
 //        after a later one, so a publisher's messages keep their order;
 //   PUB2 publish() succeeds only when each member has acknowledged the batch, or has a gap key that
-//        exists. A node disconnects its subscribers when it finds that key (subscriptions.h).
+//        exists. A node disconnects its subscribers when it finds that key (subscriptions.h);
+//   PUB3 a batch names the members that have not acknowledged the batch before it.
 #pragma once
 
 #include <deque>
@@ -37,11 +38,13 @@ class Publisher {
   };
   using Batch = std::vector<std::shared_ptr<Waiting>>;
   struct Member {
-    bool is_failing = false;  // nobody waits for its answers
-    Time gap_until;           // its gap key exists at least so long
+    bool is_failing = false;      // nobody waits for its answers
+    Time gap_until;               // its gap key exists at least so long
+    uint64_t unacknowledged = 0;  // the last batch that it was sent; 0: it has acknowledged that
   };
 
   void drain(Suspend s);
+  Packer begin_notice() const;
   // Adds the receivers of each message.
   Result<> send(Suspend s, const std::string& notice, std::vector<int64_t>& receivers);
   Result<> write_gap(Suspend s, NodeId node);

@@ -21,7 +21,10 @@ Reply push_of(std::initializer_list<std::string_view> parts) {
 
 Subscriptions::Subscriptions(ServerContext& context) : context_(context), events_(context, *this) {
   const Notices::Loops* loops = &context.port->subscribed_loops;
-  context.notices.on(Notice::kMessages, std::bind_front(&Subscriptions::on_messages, this), loops);
+  context.notices.on(Notice::kMessages, std::bind_front(&Subscriptions::on_messages, this, false),
+                     loops);
+  context.notices.on(Notice::kMessagesAfterGap,
+                     std::bind_front(&Subscriptions::on_messages, this, true), loops);
   context.notices.on(Notice::kChannels, std::bind_front(&Subscriptions::on_channels, this), loops);
 }
 
@@ -114,13 +117,16 @@ int64_t Subscriptions::deliver(std::string_view channel, std::string_view text) 
   return receivers;
 }
 
-void Subscriptions::on_messages(Unpacker& in, Packer& out) {
+void Subscriptions::on_messages(bool names_nodes, Unpacker& in, Packer& out) {
+  bool is_named = false;
+  for (size_t left = names_nodes ? in.count() : 0; left > 0; --left)
+    is_named |= in.number() == context_.cluster.service.self().value();
   const std::pair sender{in.number(), in.number()};
   const OperationId batch{.client = in.number(), .sequence = in.number()};
   OperationId& last = last_batches_[sender];
   // PUB1. Its publisher has given up waiting for it, and has written the gap key.
   if (batch.client == last.client && batch.sequence <= last.sequence) return;
-  if (batch.client == last.client && batch.sequence > last.sequence + 1) disconnect_all();
+  if (batch.client == last.client ? batch.sequence > last.sequence + 1 : is_named) disconnect_all();
   last = batch;
   while (!in.is_at_end()) {
     const std::string_view channel = in.text();

@@ -3,7 +3,8 @@
 //   SUB1 a subscription begins only while this node's gap key (publisher.h) is absent;
 //   SUB2 while there are subscribers, the loop reads that key twice a second. It disconnects them
 //        all when the key has been written, or cannot be read;
-//   SUB3 a batch that skips a number disconnects them at once.
+//   SUB3 a batch that skips a number disconnects them at once. So does the first batch from a
+//        publisher, if it names this node (PUB3).
 #pragma once
 
 #include <map>
@@ -51,7 +52,7 @@ class Subscriptions {
  private:
   using Table = std::map<std::string, std::map<uint64_t, Subscriber*>, std::less<>>;
 
-  void on_messages(Unpacker& in, Packer& out);
+  void on_messages(bool names_nodes, Unpacker& in, Packer& out);
   void on_channels(Unpacker& in, Packer& out) const;
   void monitor(Suspend s);
 
