@@ -28,6 +28,7 @@ class Cluster::Watcher final : public node::Observer {
                     (!message.rejected && (message.kind == raft::MessageKind::kVoteReply ||
                                            message.kind == raft::MessageKind::kAppendReply));
     if (!promises) return;
+    if (message.kind == raft::MessageKind::kAppendReply) cluster_.on_acknowledgement(node_);
     on_step(replica);
     if (auto violation = cluster_.invariants_.sent(message)) cluster_.report("raft", *violation);
   }

@@ -116,6 +116,8 @@ struct ClusterOptions {
   size_t rots_crashes = 1;  // ... so many crashes
   size_t rots_sectors = 1;  // ... in so many places each time
   size_t rots_engine = 0;   // ... and so many bits of its engine's files flip
+  // That node crashes soon after its first acknowledgement from then on, and its newest batch rots.
+  std::optional<TrueTime> rots_newest_from;
   // Who comes in place of a member that was removed listens at another address, so that a client
   // that knows the founders only must be told.
   bool joins_elsewhere = false;
@@ -454,6 +456,8 @@ class Cluster final : public FaultTarget {
   Result<uint64_t> state_digest(size_t node, PartitionId id);
   // At the end of a process: the plan's damage, and an image.
   void damage_at_crash(size_t node);
+  void on_acknowledgement(size_t node);
+  void rot_newest_batch(size_t node);
   void keep_image(size_t node, uint64_t boot);
   // A sector of the journal, by the atlas.
   std::optional<std::string> damage_journal_of(size_t node, Damage how, RandomStream& dice);
@@ -493,6 +497,7 @@ class Cluster final : public FaultTarget {
   bool moved_ = false;   // some node is at another address than it was founded with
   bool harmed_ = false;  // something durable was damaged or lost, or will be
   bool damaged_ = false, rolled_back_ = false;
+  bool has_aimed_at_newest_ = false;
   bool disk_filled_ = false;     // of a node that sets up a new engine; once
   TrueTime instant_;             // when time last moved
   uint64_t instant_events_ = 0;  // events until then

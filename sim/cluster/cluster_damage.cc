@@ -149,8 +149,9 @@ std::string text_of(const Place& place) {
 std::optional<std::string> damage_journal(SimDisk& disk, RandomStream& random,
                                           const JournalDamage& damage) {
   Sectors found = look_at_one(disk, random);
-  // Without a header the newest batch was not synced, and rot in it would stop the node. The one before it was.
-  if (damage.newest && !found.tail.empty() && !ranges_of(disk, found, found.tail.front())) {
+  // Rot in a newest batch without a header stops the node. The batch before it can be repaired.
+  if (damage.newest && !damage.even_without_header && !found.tail.empty() &&
+      !ranges_of(disk, found, found.tail.front())) {
     found.tail.clear();
     std::ranges::copy_if(found.bodies, std::back_inserter(found.tail),
                          [&](const Place& place) { return place.batch + 1 == found.newest; });

@@ -24,6 +24,8 @@ struct JournalDamage {
   Damage how = Damage::kAny;
   // Always the body of the newest batch.
   bool newest = false;
+  // With `newest`: also if its header is not written yet. The node then refuses to start.
+  bool even_without_header = false;
   // Given: a bit of the body of a batch whose header is whole and says which entries are lost with
   // it; only when this agrees to lose them.
   std::function<bool(const std::vector<journal::RangeItem>&)> may_lose;

@@ -28,6 +28,33 @@ void Cluster::damage_at_crash(size_t node) {
     if (!damage_journal_of(node, Damage::kAny, random_)) break;
 }
 
+// A crash at a random time seldom falls into the 10 ms between a batch and its header.
+void Cluster::on_acknowledgement(size_t node) {
+  if (node + 1 != options_.rots || has_aimed_at_newest_ || !options_.rots_newest_from ||
+      world_.now() < *options_.rots_newest_from)
+    return;
+  has_aimed_at_newest_ = true;
+  const auto doublings = world_.random("rot-newest-delay").below(14);
+  world_.call_at(world_.now() + Duration::micros(int64_t{1} << doublings),
+                 [this, node] { rot_newest_batch(node); });
+}
+
+void Cluster::rot_newest_batch(size_t node) {
+  Slot& slot = slots_[node];
+  if (calm_ || !up(node) || slot.frozen || !may_damage() || !atlas_.take(node)) return;
+  SOMETIMES(sim_newest_batch_rots);
+  RandomStream dice = world_.random("rot-newest");
+  crash(node, dice.chance(1, 2) ? CrashKind::kPower : CrashKind::kProcess);
+  if (dice.chance(1, 3)) {
+    lose_newest(node);
+  } else if (damage_journal(world_.disk(slot.handle), dice,
+                            {.how = Damage::kRot, .newest = true, .even_without_header = true})) {
+    slot.damaged = true;
+    ++rotten_;
+  }
+  restart_later(node);
+}
+
 std::optional<std::string> Cluster::damage_journal_of(size_t node, Damage how, RandomStream& dice) {
   Slot& slot = slots_[node];
   JournalDamage damage{.how = how};

@@ -111,6 +111,9 @@ ClusterOptions draw_cluster(Spec& spec) {
   o.rots_sectors = spec.pick("rot-journal-sectors", {{1, 55}, {2, 15}, {6, 15}, {0, 15}});
   o.rots_engine = spec.pick("rot-engine-bits", {{0, 60}, {1, 20}, {3, 10}, {20, 10}});
   if (!rots || o.nodes < 3) o.rots = 0;
+  const Duration newest =
+      spec.duration("rot-newest-after", Duration::seconds(1), Duration::seconds(10));
+  if (spec.flag("rot-newest", 75, 100)) o.rots_newest_from = TrueTime() + newest;
   o.joins_elsewhere = spec.flag("joins-elsewhere", 50, 100);
   o.joins_wait = spec.flag("joins-wait", 50, 100);
   o.relays = spec.flag("relays", 60, 100);
