@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
 
 #include "kahuna/client/locks.h"
 #include "kahuna/client/watch.h"
@@ -15,6 +16,7 @@ namespace {
 
 constexpr Duration kRestoreRetry = Duration::millis(300), kRestoreTimeout = Duration::seconds(300);
 constexpr std::string_view kRestoredName = "restored";  // of a hold, a keyspace and a key
+constexpr std::array kChainKeys{"chain-a", "chain-b", "chain/a", "chain/b"};
 
 std::unexpected<Error> broken_promise(std::string text) {
   return fail(ErrorCode::kDamaged, std::move(text));
@@ -32,10 +34,17 @@ class Restore::Operator {
   Operator& operator=(const Operator&) = delete;
 
   void back_up(Suspend s) {
-    backup = retried<TakenBackup>(s, [&] {
+    RandomStream random = host_.random("backups");
+    TakenBackup taken;
+    for (uint64_t left = random.between(1, 4); left > 0; --left) {
       client_ = connect(/*ephemeral=*/false);
-      return try_backup(s);
-    });
+      change_keys(s, random, /*deletes=*/!taken.chain.empty());
+      taken = retried<TakenBackup>(s, [&] {
+        client_ = connect(/*ephemeral=*/false);
+        return try_backup(s, taken, /*is_last=*/left == 1);
+      });
+    }
+    backup = std::move(taken);
     client_.reset();
   }
 
@@ -176,39 +185,73 @@ class Restore::Operator {
     return {};
   }
 
-  Result<TakenBackup> try_backup(Suspend s) {
-    constexpr size_t kComparedKeysMax = 32;
+  // A write may fail, since the expected values are read afterwards.
+  void change_keys(Suspend s, RandomStream& random, bool deletes) {
+    for (const char* key : kChainKeys) {
+      if (deletes && random.chance(1, 3)) continue;
+      (void)await<Result<client::WriteReply>>(s, [&](auto done) {
+        if (deletes && random.chance(2, 3)) return client_->remove(key, {}, std::move(done));
+        client_->set(key, std::to_string(random.next()), {}, std::move(done));
+      });
+    }
+    // Some clusters forget the deleted keys meanwhile.
+    const bool forgets = deletes && workload_.workload.limits.forget_after < Duration::seconds(5);
+    const auto pause_ms = static_cast<int64_t>(random.below(forgets ? 15'000 : 1000));
+    s.sleep_until(host_.clock->now() + Duration::millis(pause_ms));
+  }
+
+  Result<BackupPages> dump(Suspend s, Timestamp since, Timestamp at) {
     constexpr uint32_t kPageBytes = 16'000;
-    RETURN_IF_ERROR(call_keyspace(s, {.what = keyspace::Request::What::kCreate}));
-    RETURN_IF_ERROR(lock(s, *client_, "lock-before"));
-    TakenBackup taken;
+    BackupPages pages;
+    partition::DumpRequest next{.since = since, .bytes = kPageBytes};
+    do {
+      ASSIGN_OR_RETURN(const client::Reply reply,
+                       ask(s, {.kind = uint8_t(partition::kDump),
+                               .key = partition::dump_key(next),
+                               .body = partition::encode_dump_request(next),
+                               .at = at}));
+      ASSIGN_OR_RETURN(partition::DumpPage page, partition::decode_dump_page(reply.body));
+      next.from = page.next;
+      next.below = page.below;
+      pages.push_back(std::move(page));
+    } while (!next.from.empty());
+    return pages;
+  }
+
+  // Returns the chain with one more backup.
+  Result<TakenBackup> try_backup(Suspend s, TakenBackup taken, bool is_last) {
+    if (taken.chain.empty()) {
+      RETURN_IF_ERROR(call_keyspace(s, {.what = keyspace::Request::What::kCreate}));
+      RETURN_IF_ERROR(lock(s, *client_, "lock-before"));
+    }
+    const Timestamp since = taken.at;
     ASSIGN_OR_RETURN(taken.at, await<Result<Timestamp>>(s, [&](auto done) {
                        client::now(*client_, std::nullopt, std::move(done));
                      }));
     RETURN_IF_ERROR(hold(s, taken.at, kRestoreTimeout));
-    partition::DumpRequest next{.bytes = kPageBytes};
-    do {
-      ASSIGN_OR_RETURN(client::Reply reply, ask(s, {.kind = uint8_t(partition::kDump),
-                                                    .key = partition::dump_key(next),
-                                                    .body = partition::encode_dump_request(next),
-                                                    .at = taken.at}));
-      ASSIGN_OR_RETURN(const partition::DumpPage page, partition::decode_dump_page(reply.body));
-      next.from = page.next;
-      next.below = page.below;
-      taken.pages.push_back(std::move(reply.body));
-    } while (!next.from.empty());
-    const std::vector<std::string> keys = workload_.history.names();
-    for (size_t i = 0; i < keys.size(); i += (keys.size() / kComparedKeysMax) + 1) {
-      const auto found = read(s, keys[i], taken.at);
+    ASSIGN_OR_RETURN(taken.chain.emplace_back(), dump(s, since, taken.at));
+    if (is_last) RETURN_IF_ERROR(read_expected(s, taken));
+    (void)hold(s, taken.at, {});  // otherwise it expires
+    return taken;
+  }
+
+  Result<> read_expected(Suspend s, TakenBackup& taken) {
+    constexpr size_t kComparedKeysMax = 32;
+    ASSIGN_OR_RETURN(taken.full, dump(s, {}, taken.at));
+    std::vector<std::string> keys(kChainKeys.begin(), kChainKeys.end());
+    const std::vector<std::string> names = workload_.history.names();
+    for (size_t i = 0; i < names.size(); i += (names.size() / kComparedKeysMax) + 1)
+      keys.push_back(names[i]);
+    for (const std::string& key : keys) {
+      const auto found = read(s, key, taken.at);
       if (!found && found.error().code == ErrorCode::kInvalid) continue;  // the name is no key
       RETURN_IF_ERROR(found);
       if (!*found)
-        taken.values[keys[i]] = std::nullopt;
+        taken.values[key] = std::nullopt;
       else if (!(*found)->ttl && (*found)->lease == 0)
-        taken.values[keys[i]] = (*found)->value;
+        taken.values[key] = (*found)->value;
     }
-    (void)hold(s, taken.at, {});  // otherwise it expires
-    return taken;
+    return {};
   }
 
   Host& host_;

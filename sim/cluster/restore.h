@@ -1,6 +1,8 @@
-// The fault `restore`. A backup is taken while faults strike. When all other checks of the run have
-// passed, the cluster is destroyed and restored from that backup on the same addresses. Checked:
+// The fault `restore`. A chain of backups is taken while faults strike, with puts and deletions between
+// them. When all other checks of the run have passed, the cluster is destroyed and restored from that
+// chain on the same addresses. Checked:
 //
+//   - the chain has the same live records as a full backup at its last timestamp;
 //   - keys have the values that reads of the old cluster showed at the backup's timestamp;
 //   - no fencing token and no revision of a keyspace is given out again, also by a second restore;
 //   - clients and watch tokens of the old cluster get an error.
@@ -15,14 +17,18 @@
 #include <vector>
 
 #include "kahuna/client/keys.h"
+#include "kahuna/partition/dump.h"
 #include "sim/cluster/cluster.h"
 
 namespace kahuna::sim {
 
-// A backup, and the expected state after its restore.
+using BackupPages = std::vector<partition::DumpPage>;
+
+// A chain of backups, and the expected state after its restore.
 struct TakenBackup {
   Timestamp at;
-  std::vector<std::string> pages;  // encoded (partition/dump.h)
+  std::vector<BackupPages> chain;  // the oldest first
+  BackupPages full;                // at the same timestamp
   std::map<std::string, std::optional<client::Value>> values;
 };
 

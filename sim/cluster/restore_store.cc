@@ -1,6 +1,10 @@
 // Writes restored stores to simulated disks, as `kahuna restore` does to real directories.
+#include <ranges>
+
+#include "kahuna/backup/layers.h"
 #include "kahuna/backup/restored_state.h"
 #include "kahuna/journal/journal.h"
+#include "kahuna/text/encoding.h"
 #include "sim/cluster/restore.h"
 
 namespace kahuna::sim {
@@ -75,6 +79,28 @@ class RestoreProcess {
   std::unique_ptr<Parts> parts_;
 };
 
+using RestoredRecords = std::map<std::string_view, partition::RecordRow>;  // by position
+
+Result<> compare_with_full_backup(RestoredRecords restored, const BackupPages& full) {
+  const auto differs = [](const std::string& how, std::string_view position) {
+    return fail(ErrorCode::kDamaged,
+                "a chain of backups " + how + " " + text::printable(partition::key_of(position)));
+  };
+  std::erase_if(restored, [](const auto& each) { return each.second.tombstone; });
+  for (const partition::DumpPage& page : full) {
+    ASSIGN_OR_RETURN(const auto records, page.records());
+    for (const auto& [position, record] : records) {
+      if (record.tombstone) continue;
+      const auto found = restored.extract(position);
+      if (!found) return differs("lacks", position);
+      if (found.mapped().version != record.version || found.mapped().value != record.value)
+        return differs("has another version of", position);
+    }
+  }
+  if (!restored.empty()) return differs("revives", restored.begin()->first);
+  return {};
+}
+
 }  // namespace
 
 Result<> write_restored_stores(World& world, Cluster& cluster, const std::vector<size_t>& founders,
@@ -90,11 +116,17 @@ Result<> write_restored_stores(World& world, Cluster& cluster, const std::vector
   });
   CHECK(state.has_value());
   engine::WriteBatch rows;
-  for (const std::string& body : backup.pages) {
-    ASSIGN_OR_RETURN(const partition::DumpPage page, partition::decode_dump_page(body));
-    ASSIGN_OR_RETURN(const auto records, page.records());
-    RETURN_IF_ERROR(state->add(page, records, /*late_ms=*/0, rows));
+  RestoredRecords restored;
+  backup::Layers layers([&](std::string_view position) { return restored.contains(position); });
+  for (const BackupPages& pages : std::views::reverse(backup.chain)) {
+    for (const partition::DumpPage& page : pages) {
+      ASSIGN_OR_RETURN(const auto records, layers.select(page, backup.at));
+      restored.insert(records.begin(), records.end());
+      RETURN_IF_ERROR(state->add(page, records, /*late_ms=*/0, rows));
+    }
+    layers.end_backup();
   }
+  RETURN_IF_ERROR(compare_with_full_backup(std::move(restored), backup.full));
   state->finish(backup.at, rows);
   node::Founding founding = state->founding();
   for (size_t i = 0; i < founders.size(); ++i) {

@@ -160,6 +160,7 @@ Result<DumpPage> dump_page(StateMachine& machine, const DumpRequest& ask, Timest
       return false;
     }
     page.read_bytes += kDumpedRecordBytes + position.size() + head.value.size();
+    if (!head.alive && !page.is_whole && MUTANT(incremental_backup_lacks_deletions)) return true;
     const bool is_wanted =
         page.is_whole || head.version > ask.since || (head.alive && head.fields.deadline);
     if (is_wanted && head.revision.value() >= 0) rows.add(position, head);
