@@ -5,8 +5,8 @@
 // their successors. The pages are atomic if and only if that graph has times that respect every
 // operation's own span: no cycle, and the least times are early enough.
 //
-// A page of a split bucket is a snapshot, which does not order plain writes of two partitions by real
-// time. So times are sought for the keys between two boundaries, and the whole graph must have no cycle.
+// Below level 6 a page of a split bucket is a snapshot, which does not order plain writes of two partitions by
+// real time. So times are sought for the keys between two boundaries, and the whole graph must have no cycle.
 #pragma once
 
 #include <vector>

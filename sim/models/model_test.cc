@@ -73,6 +73,11 @@ void ModelTest::end_call(const Error* error) {
   if (!error) return;
   calls_.back() += fmt::format(" -> {}: {}", name_of(error->code), error->text);
   const bool is_below_the_horizon = error->text.contains("not kept any more");
+  // A new leader of meta may move the cluster's clock ahead, and the horizon with it.
+  constexpr Duration kClockLeadMax = Duration::seconds(3);
+  if (is_below_the_horizon)
+    expect_when_calm(fastest_clock() - began_ + kClockLeadMax > limits().retention,
+                     "a snapshot is readable within the retention");
   if (error->code != ErrorCode::kInvalid || is_below_the_horizon) abandon();
 }
 

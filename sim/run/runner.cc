@@ -485,8 +485,9 @@ class Run {
     }
     if (std::optional<std::string> song = sings()) return verdict(Verdict::kFail, "canary", *song);
     CheckerOptions checker;
+    // Below level 6 a page of a split bucket is only a snapshot.
     for (const auto& [id, life] : cluster_->lineage().lives())
-      checker.boundaries.push_back(life.range().start);
+      if (state_.workload.has_older_members) checker.boundaries.push_back(life.range().start);
     Judgement registers = state_.workload.door == Door::kRedis
                               ? check_values(state_.history)
                               : check_registers(state_.history, checker);
