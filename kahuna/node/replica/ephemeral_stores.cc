@@ -44,6 +44,10 @@ void EphemeralStores::serve(ReadRequest request, Callback<void(Result<ReadAnswer
   // A store that began now would be lost with the leadership.
   if (!group->ephemeral && group->replica.transferring())
     return done(fail(ErrorCode::kUnavailable, "leadership of this partition is being handed over"));
+  // A transaction's read is not confirmed, so it can arrive before the logged store is applied.
+  if (!group->ephemeral && group->state.applied().term != group->replica.term() &&
+      !MUTANT(ephemeral_store_begins_too_early))
+    return done(fail(ErrorCode::kUnavailable, "the partition's new leader is applying its log"));
   if (group->ephemeral_requests.size() >= kWaitingMax)
     return done(fail(ErrorCode::kOverloaded, "too many requests wait for the partition's leader"));
   group->ephemeral_requests.push_back({std::move(request), std::move(done)});

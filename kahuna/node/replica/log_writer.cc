@@ -184,6 +184,8 @@ void LogWriter::transfer_if_slow(Group& group) {
   // The oracle can close its window only after the reply to its last write (clock/oracle.h, ORC3).
   if (target && group.id == kMetaPartition && applier_.owes_replies()) return;
   if (!target || group.ephemeral_transfer) return;
+  // The entry that opens the store has consumed the logged copy.
+  if (group.begins_ephemeral && !group.ephemeral) return;
   const bool is_logged = has_store && ephemeral_.write_to_log_at_once(group);
   if ((!is_slow && !is_logged) || !transfers_.begin(group, *target)) return;
   SOMETIMES(node_gives_way_for_its_disk);
