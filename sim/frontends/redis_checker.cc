@@ -99,6 +99,7 @@ class SessionChecker {
     const std::string& name = command[0];
     if (name == "EXEC" || name == "DISCARD") return end_transaction(name, reply);
     if (is_refusal(reply)) {
+      has_failed_watch_ = has_failed_watch_ || (name == "WATCH" && !queue_);
       if (queue_) queue_->has_error = true;
       return true;
     }
@@ -151,7 +152,8 @@ class SessionChecker {
   bool check_end(const std::string& name, const std::optional<Queue>& queue, const Value& reply) {
     if (!queue) return expect(Value::error("ERR " + name + " without MULTI"), reply);
     if (name == "DISCARD") return expect(Value::status("OK"), reply);
-    if (queue->has_error) return expect(Value::error("EXECABORT"), reply);
+    if (has_failed_watch_ && reply.type == Value::Type::kNil) return true;
+    if (queue->has_error || has_failed_watch_) return expect(Value::error("EXECABORT"), reply);
     if (reply.is_unknown()) {
       add_unknown(queue->commands);
       return true;
@@ -174,6 +176,7 @@ class SessionChecker {
   }
 
   void unwatch() {
+    has_failed_watch_ = false;
     if (std::ranges::all_of(states_, [](const State& each) { return each.store.watched.empty(); }))
       return;
     std::set<State> states;
@@ -272,6 +275,7 @@ class SessionChecker {
   Moment moment_;               // of the current pipeline
   size_t place_ = 0;            // of the current command in it
   std::optional<Queue> queue_;  // since MULTI
+  bool has_failed_watch_ = false;
   std::set<std::string> expected_;
   uint64_t compared_ = 0;
 };

@@ -4,7 +4,8 @@
 //
 //   RK1 a write whose outcome is unknown takes effect once at any later moment, or never;
 //   RK2 a command with any other error has no effect;
-//   RK3 a key may expire once the fastest clock has passed its time to live, and not before.
+//   RK3 a key may expire once the fastest clock has passed its time to live, and not before;
+//   RK4 no EXEC runs behind a refused WATCH.
 //
 // It does not check that a key expires in time. It leaves a session when more than kUnknownWritesMax
 // writes have an unknown outcome, since their orders are too many.

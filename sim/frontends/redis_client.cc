@@ -1,10 +1,12 @@
 #include "sim/frontends/redis_client.h"
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
 #include "net/codec/tls.h"
 #include "runtime/bytes.h"
+#include "sim/frontends/redis_transcript.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim::redis {
@@ -15,14 +17,24 @@ Connection::Connection(Issuer& issuer, std::string host, bool wants_resp3,
 
 std::vector<Value> Connection::call(Suspend s, std::span<const Command> commands, int database) {
   if (!stream_ && !is_closed_ && !stopped_at_) connect(s);
-  if (!is_closed_ && !stopped_at_ && std::exchange(database_, database) != database &&
-      exchange(s, std::array{Command{"SELECT", std::to_string(database)}})[0].text != "OK")
-    close();
   if (is_closed_ || stopped_at_) {
     close();
     return {commands.size(), Value::error("NOTSENT the client has no connection")};
   }
-  return exchange(s, commands);
+  if (std::exchange(database_, database) == database) return exchange(s, commands);
+  // Like ioredis, it does not wait for the reply to SELECT.
+  std::vector<Command> all{{"SELECT", std::to_string(database)}};
+  all.insert(all.end(), commands.begin(), commands.end());
+  std::vector<Value> replies = exchange(s, all);
+  const Value selected = replies[0];
+  replies.erase(replies.begin());
+  if (selected.text == "OK") return replies;
+  close();
+  const auto has_run = [](const Value& each) { return !each.is_error() && !each.is_unknown(); };
+  if (selected.type == Value::Type::kMalformed || std::ranges::any_of(replies, has_run))
+    issuer_.state().history.redis_transcript()->wrong_replies.push_back(
+        "commands run behind a SELECT that answers " + describe(selected));
+  return replies;
 }
 
 void Connection::listen(Suspend s, const Command& command,

@@ -84,7 +84,8 @@ class Drawer {
   void add_transaction() {
     const bool watches = random_.chance(1, 2);
     if (watches) {
-      add("WATCH $K _|$K _|$K");
+      // The node refuses a reserved key.
+      add(random_.chance(1, 8) ? "WATCH $K __kahuna:reserved" : "WATCH $K _|$K _|$K");
       add_commands(0, 2);
       if (random_.chance(1, 8)) add("UNWATCH");
     }

@@ -137,10 +137,18 @@ void commands_before_the_founding(Stage& s) {
   const auto is_loading = [](const std::string& reply) { return reply.starts_with("-LOADING"); };
   s.must("the commands that use keys are refused with LOADING",
          std::ranges::count_if(early, is_loading) == 7 && early.back() == "PONG");
+  RedisConnection third(s, 0), subscriber(s, 0);
+  s.must("SELECT is served", third.call({"SELECT 3"}) == RedisConnection::Replies{"OK"});
+  s.must("no command runs behind a refused SUBSCRIBE",
+         subscriber.call({"SUBSCRIBE news", "PING"}).size() < 2 && !subscriber.is_connected());
   s.start(2);
   s.settle(kMeta);
   s.settle();
-  s.must("the refused transaction has left nothing",
+  const RedisConnection::Replies unguarded = client.call({"MULTI", "SET a 2", "EXEC"});
+  s.must("the refused WATCH aborts its transaction",
+         !unguarded.empty() && unguarded.back().starts_with("-EXECABORT"));
+  third.call({"SET a 4"});
+  s.must("database 0 has none of these writes",
          client.call({"GET a", "MULTI", "SET a 3", "EXEC"}) ==
              RedisConnection::Replies{"nil", "OK", "QUEUED", "OK"});
 }
@@ -311,6 +319,23 @@ void leased_keys_in_transactions(Stage& s) {
   s.as_client([&](Host&) { native.reset(); });
 }
 
+void failures_of_state_commands(Stage& s) {
+  s.settle();
+  RedisConnection client(s, s.random().below(3));
+  must_answer(s, client, {"WATCH a", "SET a 0", "MULTI", "SELECT 1", "EXEC", "GET a"},
+              "OK | OK | OK | QUEUED | nil | 0");
+  // Its arguments need more than the node's memory budget.
+  std::string keys;
+  for (int i = 0; i < 20'000; ++i) keys += " a";
+  const Replies replies = client.call({"WATCH" + keys, "MULTI", "SET a 1", "EXEC", "GET a"});
+  s.must("a WATCH without room aborts its transaction",
+         replies.size() == 5 && replies[3].starts_with("-EXECABORT") && replies[4] == "0");
+  RedisConnection refused(s, s.random().below(3));
+  refused.call({"SUBSCRIBE" + keys, "SET a 2"});
+  s.must("a SUBSCRIBE without room ends its connection", !refused.is_connected());
+  must_answer(s, client, {"GET a"}, "0");
+}
+
 void notification_of_an_expiry(Stage& s) {
   s.settle();
   RedisConnection client(s, s.random().below(3)), subscriber(s, s.random().below(3));
@@ -410,6 +435,9 @@ constexpr Scenario kRedisScenarios[] = {
     {"R-9", "an endless Lua script ends without its writes", kQuietRedis, "", endless_script},
     {"R-10", "leaders move while a Redis client pops long elements", kQuietRedis, "",
      pops_while_leaders_move},
+    {"R-11", "commands that set the state of a Redis connection fail inside pipelines",
+     "door=redis,rate=20,sessions-spare=0,disk.kind=fast,request-memory-bytes=1048576", "",
+     failures_of_state_commands},
 };
 
 }  // namespace

@@ -84,6 +84,7 @@ struct Command {
   bool may_be_blind = false;     // some of its forms write their keys without reading them
   bool is_for_scripts = true;    // a script may call it
   bool serves_at_start = false;  // with `run_in_scope`: it does not wait until the node serves
+  bool sets_state = false;       // of its connection; later commands depend on it
   // Its rights, in place of those on its keys.
   void (*needs)(Args args, const NeedRight& need) = nullptr;
 

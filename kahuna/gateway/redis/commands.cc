@@ -12,7 +12,6 @@
 namespace kahuna::gateway::redis {
 namespace {
 
-constexpr size_t kNameBytesMax = 32;
 constexpr Keys kFirst{1, 1}, kAll{1, -1}, kPairs{1, -1, 2}, kSecond{2, 2}, kFirstTwo{1, 2};
 constexpr Keys kCounted{.first = 3, .is_counted = true};
 constexpr Keys kCountedPairs{.first = 2, .step = 2, .is_counted = true};
@@ -54,6 +53,9 @@ Command reads_at(std::string_view name, RunAt run, const Clock& clock) {
 Command local(std::string_view name, int arity, Reply (*run_locally)(Args args, Client& client)) {
   return {.name = name, .arity = arity, .run_locally = run_locally};
 }
+Command setting(std::string_view name, int arity, Reply (*run_locally)(Args args, Client& client)) {
+  return {.name = name, .arity = arity, .run_locally = run_locally, .sets_state = true};
+}
 Command scoped(std::string_view name, int arity, Result<Reply> (*run)(Args args, Scope& scope),
                Needs needs) {
   return {.name = name, .arity = arity, .run_in_scope = run, .needs = needs};
@@ -65,6 +67,7 @@ Command controls(std::string_view name, int arity, Control control, Keys keys = 
           .keys = keys,
           .control = control,
           .is_for_scripts = false,
+          .sets_state = true,
           .needs = needs};
 }
 
@@ -185,12 +188,12 @@ std::vector<Command> server_commands() {
       not_for_scripts(local("latency", -2, latency)),
       not_for_scripts(local("module", -2, module)),
 
-      not_for_scripts(local("hello", -1, hello)),
-      not_for_scripts(local("auth", -2, auth)),
+      not_for_scripts(setting("hello", -1, hello)),
+      not_for_scripts(setting("auth", -2, auth)),
       local("ping", -1, ping),
       local("echo", 2, echo),
-      local("select", 2, select),
-      not_for_scripts(local("client", -2, client)),
+      setting("select", 2, select),
+      not_for_scripts(setting("client", -2, client)),
       not_for_scripts(scoped("client|list", -2, client_list, needs_to_list_clients)),
       local("command", -1, command),
       local("time", 1, time),

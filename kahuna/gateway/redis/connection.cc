@@ -61,7 +61,7 @@ void Connection::take(ByteView bytes) {
   if (has_ended_) return;
   // A certificate or the anonymous role signs a client in, also before its first command is whole.
   if (account() && !account()->is_signed_in() && account()->pending_sign_ins == 0) {
-    if (!caller_) caller_ = make_caller({});
+    if (!caller_) caller_ = presented_ ? presented_ : make_caller({});
     caller_->sign_in(account());
   }
   reader_.add(bytes);
@@ -179,6 +179,14 @@ void Connection::add(Reader::Found found) {
     SOMETIMES(redis_command_refused_for_memory);
     entry->refusal = reply_of(admitted.error()).text;
   }
+  entry->is_dropped =
+      found == Reader::Found::kTooLarge || (found == Reader::Found::kRequest && !admitted);
+  if (entry->is_dropped) {
+    const Command* named = found == Reader::Found::kTooLarge
+                               ? context_.commands.find(reader_.refused_name())
+                               : context_.commands.find(Args(reader_.args()));
+    if (named && named->sets_state) entry->state_command = named;
+  }
   waiting_memory_ += entry->memory();
   commands_.add(entry->memory());
   entry->begun = context_.begin(entry->command);
@@ -201,6 +209,7 @@ void Connection::validate(Entry& entry) const {
     entry.refusal = wrong_arity(command->name).text;
     return;
   }
+  if (command->sets_state) entry.state_command = command;
   entry.refusal = refuse_keys(*command, args);
   if (entry.refusal.empty()) entry.command = command;
 }
@@ -236,6 +245,9 @@ void Connection::start(const CountedPtr<Entry>& entry) {
   }
   if (refuses_while_starting(*entry)) return;
   if (answers_as_subscriber(*entry)) return;
+  if (entry->database != 0 && !queued_)
+    if (const Result<> exists = check_database(*entry); !exists)
+      return entry->reply(reply_of(exists.error()));
   if (command->control != Control::kNone) return control(entry);
   if (queued_) return queue(*entry);
   if (command->run_locally) return entry->reply(command->run_locally(entry->args(), client_));
@@ -255,9 +267,15 @@ bool Connection::refuses_while_starting(Entry& entry) {
                                        command.control == Control::kSubscribe ||
                                        (command.run_in_scope && !command.serves_at_start);
   if (!uses_keys) return false;
-  queued_.reset();  // EXEC ends its transaction whatever the outcome
   entry.reply(Reply::error("LOADING this node is still starting; try again in a moment"));
   return true;
+}
+
+Result<> Connection::check_database(const Entry& entry) const {
+  const Command& command = *entry.command;
+  const bool uses_keys =
+      command.keys.first != 0 || command.run || (command.run_in_scope && !command.serves_at_start);
+  return entry.database != 0 && uses_keys ? context_.cluster.is_upgraded() : Result<>();
 }
 
 // Only the first read has begun. The others begin when a round has answered them.
@@ -394,6 +412,7 @@ void Connection::on_replies(Entry& entry, std::span<const Reply> replies) {
   if (entry.grants && !replies.empty() && replies[0].kind == Reply::Kind::kError &&
       replies[0].text.starts_with("NOPERM") && caller_)
     caller_->note("denied", printable(replies[0].text));
+  if (entry.state_command && !replies.empty()) on_state_reply(entry, replies[0]);
   --running_;
   if (&entry == entries_[first_].get()) {
     send(replies);

@@ -7,7 +7,10 @@
 //   RC4 a half-sent command must keep growing like an HTTP body (http::Limits), or the connection
 //       ends;
 //   RC5 after the end of the input, each command that lists keys has Limits::half_closed_timeout.
-//       A command that blocks ends the connection instead.
+//       A command that blocks ends the connection instead;
+//   RC6 no command runs in a state that the node has failed to set. A failed WATCH aborts the next
+//       EXEC, and a failed AUTH signs the client out. Other such failures end the connection behind
+//       their reply. A wrong argument leaves the state, as in Redis.
 #pragma once
 
 #include <memory>
@@ -62,6 +65,8 @@ class Connection final : public http::Protocol, private Sender, private Subscrib
   void start(const CountedPtr<Entry>& entry);
   // True if the node does not serve yet, and the command has its refusal.
   bool refuses_while_starting(Entry& entry);
+  // Fails if the command needs a database that the cluster's level lacks.
+  Result<> check_database(const Entry& entry) const;
   void start_reads(const CountedPtr<Entry>& first);
   void end_round(Outcomes outcomes);
   void start_writes(const CountedPtr<Entry>& first);
@@ -87,6 +92,10 @@ class Connection final : public http::Protocol, private Sender, private Subscrib
   void control(const CountedPtr<Entry>& entry);
   void queue(Entry& entry);
   void exec(const CountedPtr<Entry>& entry);
+  // RC6. Runs before the reply of a command that sets state is sent.
+  void on_state_reply(const Entry& entry, const Reply& reply);
+  void end_transaction(const Reply& reply);
+  void unwatch();
   void reset();
   void leave();
 
@@ -100,7 +109,8 @@ class Connection final : public http::Protocol, private Sender, private Subscrib
   http::Transport& transport_;
   ServerContext& context_;
   Client client_;
-  std::shared_ptr<node::Caller> caller_;  // from the first command on, if the node has users
+  std::shared_ptr<node::Caller> caller_;     // from the first command on, if the node has users
+  std::shared_ptr<node::Caller> presented_;  // of the last AUTH, also while no users are known
   bool is_preparing_ = false;
   Reader reader_;
   MemoryCharge input_;     // for reader_
@@ -116,6 +126,13 @@ class Connection final : public http::Protocol, private Sender, private Subscrib
   size_t round_reads_max_ = kWaitingMax;
   bool was_round_partial_ = false;  // the last round left reads for the next
 
+  struct Settings {
+    std::string name;
+    Version version;
+    int database;
+  };
+  std::unique_ptr<Settings> before_exec_;  // null: no queued command changes them
+  bool has_failed_watch_ = false;
   std::unique_ptr<Queued> queued_;  // since MULTI; null outside
   WatchList watched_;               // null: nothing
   size_t watched_memory_ = 0;       // counts while watched_ is set

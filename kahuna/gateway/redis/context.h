@@ -90,7 +90,7 @@ struct ServerContext : std::enable_shared_from_this<ServerContext> {
 
 struct Client {
   ServerContext& context;
-  const uint64_t id;
+  const uint64_t id;  // 0: a script
   std::string name = {};
   Version version = Version::kResp2;
   int database = 0;

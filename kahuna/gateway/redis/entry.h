@@ -42,9 +42,9 @@ class Entry final : public node::Service::Asker {
       args_.push_back(std::string_view(bytes_).substr(at, arg.size()));
       at += arg.size();
     }
-    command = nullptr;
+    command = state_command = nullptr;
     refusal.clear();
-    is_done = is_retried = is_doubtful = false;
+    is_done = is_dropped = is_retried = is_doubtful = false;
     operation = {};
     grants.reset();
   }
@@ -95,6 +95,9 @@ class Entry final : public node::Service::Asker {
   std::string refusal;               // the error text, if it is refused
   bool is_done = false;              // it waits for those ahead of it
   std::string written;               // its reply, if it is done
+  // Its command if that sets the connection's state, also when it is refused.
+  const Command* state_command = nullptr;
+  bool is_dropped = false;  // the node had no room for its arguments
   // From the moment when it is authorized:
   int database = 0;
   std::shared_ptr<const access::Grants> grants;  // of a command with a scope (unit.h)

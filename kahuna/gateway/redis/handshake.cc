@@ -7,6 +7,7 @@
 #include "kahuna/gateway/redis/scope.h"
 #include "kahuna/gateway/redis/text.h"
 #include "kahuna/node/auth/gate.h"
+#include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
 namespace {
@@ -108,7 +109,10 @@ Reply select(Args args, Client& client) {
   if (!number) return not_an_integer();
   if (*number < 0 || *number >= partition::kDatabases)
     return Reply::error("ERR DB index is out of range");
-  if (const Result<> upgraded = client.context.cluster.is_upgraded(); !upgraded && *number != 0)
+  // A starting node does not know the cluster's level, so a connection checks it with each command.
+  const bool checks_level = client.id == 0 || MUTANT(redis_select_is_refused_at_start);
+  if (const Result<> upgraded = client.context.cluster.is_upgraded();
+      checks_level && !upgraded && *number != 0)
     return reply_of(upgraded.error());
   client.database = static_cast<int>(*number);
   return Reply::ok();

@@ -8,6 +8,8 @@
 
 namespace kahuna::gateway::redis {
 
+inline constexpr size_t kNameBytesMax = 32;  // of a command
+
 // An argument that is longer, or a request with more of them or more bytes, is skipped and refused,
 // and its connection continues. All arguments of a request that is served are held until it is
 // answered.

@@ -19,7 +19,7 @@ void Connection::control(const CountedPtr<Entry>& entry) {
     case Control::kDiscard:
       if (!queued_) return entry->reply(Reply::error("ERR DISCARD without MULTI"));
       queued_.reset();
-      if (!MUTANT(redis_discard_keeps_watches)) watched_.reset();
+      if (!MUTANT(redis_discard_keeps_watches)) unwatch();
       return entry->reply(Reply::ok());
     case Control::kWatch:
       if (queued_) return entry->reply(Reply::error("ERR WATCH inside MULTI is not allowed"));
@@ -34,7 +34,7 @@ void Connection::control(const CountedPtr<Entry>& entry) {
       return run_watch(context_, entry, watched_);
     case Control::kUnwatch:
       if (queued_) return queue(*entry);
-      watched_.reset();
+      unwatch();
       return entry->reply(Reply::ok());
     case Control::kSubscribe: return queued_ ? queue(*entry) : subscribe(entry);
     case Control::kUnsubscribe: return queued_ ? queue(*entry) : unsubscribe(*entry);
@@ -53,6 +53,8 @@ void Connection::queue(Entry& entry) {
         has_room ? "ERR this command is not allowed inside MULTI"
                  : "ERR there are too many commands since MULTI: at most 4096, of 4 MiB together"));
   }
+  if (entry.command->sets_state && entry.command->run_locally && !before_exec_)
+    before_exec_ = std::make_unique<Settings>(client_.name, client_.version, client_.database);
   auto kept = make_counted<Entry>();
   kept->begin(nullptr, entry.args());
   kept->command = entry.command;
@@ -66,6 +68,7 @@ void Connection::exec(const CountedPtr<Entry>& entry) {
   if (!queued_) return entry->reply(Reply::error("ERR EXEC without MULTI"));
   const std::unique_ptr<Queued> queued = std::move(queued_);
   WatchList watched = std::exchange(watched_, {});
+  const bool has_failed_watch = std::exchange(has_failed_watch_, false);
   for (const CountedPtr<Entry>& each : queued->entries) {
     authorize(*each);  // rights may have changed since it was queued
     if (!each->command) return entry->reply(Reply::error(each->refusal));
@@ -73,19 +76,63 @@ void Connection::exec(const CountedPtr<Entry>& entry) {
   if (queued->is_void && !MUTANT(redis_exec_ignores_errors))
     return entry->reply(
         Reply::error("EXECABORT Transaction discarded because of previous errors."));
+  // Only a client with a successful WATCH expects nil, and then begins again.
+  if (has_failed_watch && !MUTANT(redis_failed_watch_is_ignored))
+    return entry->reply(
+        watched && !watched->empty()
+            ? Reply{.kind = Reply::Kind::kNilList}
+            : Reply::error("EXECABORT Transaction discarded because its WATCH has failed."));
   if (!watched) watched = std::make_shared<std::vector<Watched>>();
   for (const CountedPtr<Entry>& each : queued->entries) {
     std::optional<Reply>& reply = queued->replies.emplace_back();
     each->database = client_.database;  // a SELECT may be among them
+    if (const Result<> exists = check_database(*each); !exists)
+      return entry->reply(reply_of(exists.error()));
     if (each->command->run_locally) reply = each->command->run_locally(each->args(), client_);
     if (each->command->control == Control::kUnwatch) reply = Reply::ok();
   }
   run_exec(context_, entry, std::move(*queued), std::move(watched));
 }
 
+void Connection::on_state_reply(const Entry& entry, const Reply& reply) {
+  const Control control = entry.state_command->control;
+  if (control == Control::kExec || control == Control::kDiscard) return end_transaction(reply);
+  if (reply.kind != Reply::Kind::kError) return;
+  if (control == Control::kWatch) {
+    has_failed_watch_ = has_failed_watch_ || !queued_;
+    return;
+  }
+  const bool is_fault_of_node = entry.is_dropped ||
+                                ending_of(reply) == node::Ending::kUnavailable ||
+                                (control == Control::kSubscribe && !context_.cluster.is_upgraded());
+  if (!is_fault_of_node || MUTANT(redis_refused_state_keeps_connection)) return;
+  leave();
+  drops_input_ = true;
+}
+
+void Connection::end_transaction(const Reply& reply) {
+  // A refused EXEC or DISCARD ends its transaction, too.
+  if (std::exchange(queued_, nullptr)) unwatch();
+  const std::unique_ptr<Settings> before = std::move(before_exec_);
+  if (!before || reply.kind == Reply::Kind::kList || MUTANT(redis_aborted_exec_selects)) return;
+  client_.name = std::move(before->name);
+  client_.version = before->version;
+  client_.database = before->database;
+  if (reply.kind != Reply::Kind::kError || reply.text.starts_with("EXECABORT")) return;
+  leave();
+  drops_input_ = true;
+}
+
+void Connection::unwatch() {
+  watched_.reset();
+  has_failed_watch_ = false;
+}
+
 void Connection::reset() {
   queued_.reset();
-  watched_.reset();
+  before_exec_.reset();
+  unwatch();
+  presented_.reset();
   caller_.reset();
   client_.name.clear();
   client_.version = Version::kResp2;

@@ -139,8 +139,8 @@ Result<bool> Reader::begin() {
   }
   left_ = static_cast<size_t>(*count);
   if (left_ > kArgsMax) {
-    refusal_ = "ERR too many arguments: " + std::to_string(left_) + ", at most " +
-               std::to_string(kArgsMax);
+    begin_skipping("ERR too many arguments: " + std::to_string(left_) + ", at most " +
+                   std::to_string(kArgsMax));
     drop_read();
   }
   return true;
@@ -162,6 +162,11 @@ Result<bool> Reader::read_arg() {
   }
   if (!refusal_.empty()) {
     drop_read();
+    if (awaits_name_ && size_ <= kNameBytesMax) {
+      if (text_.size() < size_) return false;
+      refused_name_ = text_.substr(0, size_);
+    }
+    awaits_name_ = false;
     const size_t skipped = std::min(skips_, text_.size());
     text_.remove_prefix(skipped);
     skips_ -= skipped;
@@ -182,19 +187,24 @@ void Reader::check_size(size_t size) {
   if (!refusal_.empty()) return;
   bytes_ += size;
   if (size > kArgBytesMax)
-    refusal_ = too_long("value", size, kArgBytesMax);
+    begin_skipping(too_long("value", size, kArgBytesMax));
   else if (bytes_ > kRequestBytesMax)
-    refusal_ =
-        "ERR the command is too long: it may have " + std::to_string(kRequestBytesMax) + " bytes";
-  if (refusal_.empty()) return;
-  SOMETIMES(redis_request_is_too_large);
+    begin_skipping("ERR the command is too long: it may have " + std::to_string(kRequestBytesMax) +
+                   " bytes");
+  if (!refusal_.empty()) SOMETIMES(redis_request_is_too_large);
+}
+
+void Reader::begin_skipping(std::string why) {
+  refusal_ = std::move(why);
+  awaits_name_ = spans_.empty();
+  const bool has_name = !awaits_name_ && spans_[0].size <= kNameBytesMax;
+  refused_name_ = has_name ? text_.substr(spans_[0].at, spans_[0].size) : "";
   spans_.clear();
 }
 
 void Reader::refuse(std::string why) {
   if (left_ == 0 || !refusal_.empty()) return;
-  refusal_ = std::move(why);
-  spans_.clear();
+  begin_skipping(std::move(why));
   drop_read();
   skips_ = size_ == kUnknown ? 0 : size_ + kLineEnd.size();
 }

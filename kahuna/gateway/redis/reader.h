@@ -30,6 +30,8 @@ class Reader {
   const std::vector<std::string_view>& args() const { return args_; }
   // The error text for a request that was too large.
   const std::string& refusal() const { return refusal_; }
+  // The first argument of that request; empty if it is too long for a command's name.
+  const std::string& refused_name() const { return refused_name_; }
 
   // Drops the bytes of the current request, and skips its rest: next() finds it too large, for that
   // reason. Lines are short, and are read all the same.
@@ -54,6 +56,7 @@ class Reader {
   Result<bool> read_line(std::string_view& line, std::string_view what);
   Result<> split(std::string_view line);
   void check_size(size_t size);
+  void begin_skipping(std::string why);
   // Drops the bytes of the current request that have been read.
   void drop_read();
 
@@ -69,7 +72,9 @@ class Reader {
   std::vector<std::string> typed_;  // arguments of a line
   std::string refusal_;             // not empty: the request under way is skipped
   size_t skips_ = 0;                // bytes of it that are not looked at
-  bool ended_ = false;              // the last call has found a request
+  std::string refused_name_;
+  bool awaits_name_ = false;  // of the skipped request
+  bool ended_ = false;        // the last call has found a request
 };
 
 }  // namespace kahuna::gateway::redis

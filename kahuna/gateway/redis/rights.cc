@@ -50,7 +50,7 @@ bool Connection::awaits_caller(const CountedPtr<Entry>& next) {
     caller_.reset();
     return false;
   }
-  if (!caller_) caller_ = make_caller({});
+  if (!caller_) caller_ = presented_ ? presented_ : make_caller({});
   if (is_preparing_ || caller_->is_ready()) return is_preparing_;
   is_preparing_ = true;
   caller_->prepare([this, next] {
@@ -62,25 +62,25 @@ bool Connection::awaits_caller(const CountedPtr<Entry>& next) {
 }
 
 bool Connection::signs_in(const CountedPtr<Entry>& entry) {
-  if (!caller_ || !entry->command) return false;
+  if (!entry->command || !entry->command->sets_state) return false;
   std::optional<access::Credentials> credentials = credentials_in(*entry->command, entry->args());
-  if (!credentials) return false;
+  if (!credentials || (queued_ && !caller_)) return false;
   if (queued_) {
     queued_->is_void = true;
     entry->reply(Reply::error("ERR AUTH inside MULTI is not allowed"));
     return true;
   }
   const std::shared_ptr<node::Caller> caller = make_caller(*std::move(credentials));
+  presented_ = caller;
+  if (!caller_) return false;
   caller->sign_in(account(), [this, entry, caller] {
     if (!entry->is_there()) return;
+    caller_ = caller;
     if (const Result<> entered = caller->may_enter(); !entered) {
       const bool is_wrong = entered.error().code == ErrorCode::kUnauthenticated;
       return entry->reply(is_wrong ? wrong_password() : reply_of(entered.error()));
     }
-    const Reply reply =
-        entry->command->name == "auth" ? Reply::ok() : hello(entry->args(), client_);
-    if (reply.kind != Reply::Kind::kError) caller_ = caller;
-    entry->reply(reply);
+    entry->reply(entry->command->name == "auth" ? Reply::ok() : hello(entry->args(), client_));
   });
   return true;
 }
