@@ -74,7 +74,9 @@ class QueueChecker {
     for (const Pop& pop : transcript_.pops) {
       if (!names(pop, key) || pop.call.is_refused()) continue;
       if (!pop.call.is_done()) unknown.push_back(&pop);
-      if (pop.call.is_done() && !pop.blocks && pop.elements.size() < pop.count)
+      const bool takes_later_key =
+          std::ranges::find(pop.keys, key) < std::ranges::find(pop.keys, pop.key);
+      if (pop.call.is_done() && (pop.elements.size() < pop.count || takes_later_key))
         emptying.push_back(&pop);
     }
     std::vector<std::pair<const Pop*, const Element*>> missing;

@@ -30,6 +30,11 @@ std::string queue_key(uint64_t era, bool is_second) {
   return fmt::format("{}{}{}{}", Queues::kPrefix, era, era % 2 == 0 ? '-' : '/', int(is_second));
 }
 
+// It stays empty, so that clients wait on it while the queues are full.
+std::string idle_key(uint64_t era) {
+  return queue_key(era, false) + "-idle";
+}
+
 std::string destination_of(const std::string& key) {
   return key + "-moved";
 }
@@ -64,14 +69,23 @@ Command draw_pop(Pop& pop, uint64_t era, uint64_t count, RandomStream& random) {
     if (count > 1) command.push_back(std::to_string(count));
     return random.chance(1, 4) ? in_script(command) : command;
   }
-  const char* timeout = std::array{"0.02", "0.05", "0.1", "0.3", "0.3", "2"}[random.below(6)];
+  const char* timeout =
+      std::array{"0.001", "0.02", "0.05", "0.1", "0.3", "0.3", "2"}[random.below(7)];
   if (!style.is_sorted() && random.chance(1, 4)) {
     pop.destination = destination_of(key);
     return {"BLMOVE", key, pop.destination, std::string(style.head), "RIGHT", timeout};
   }
-  if (random.chance(1, 2)) return {style.blocking_pop, key, timeout};
+  if (random.chance(1, 3)) return {style.blocking_pop, key, timeout};
   pop.keys.push_back(queue_key(era, !is_second));
-  return {style.blocking_pop, key, pop.keys[1], timeout};
+  if (random.chance(1, 2)) std::swap(pop.keys[0], pop.keys[1]);
+  std::string keys = pop.keys[0] + " " + pop.keys[1];
+  const bool has_idle_key = random.chance(2, 3);
+  if (has_idle_key) keys.insert(0, idle_key(era) + " ");
+  if (random.chance(2, 3))
+    return command_of(fmt::format("{} {} {}", style.blocking_pop, keys, timeout));
+  return command_of(fmt::format("{} {} {} {} {}", style.is_sorted() ? "BZMPOP" : "BLMPOP", timeout,
+                                has_idle_key ? 3 : 2, keys,
+                                style.is_sorted() ? "MIN" : style.head));
 }
 
 }  // namespace
@@ -87,6 +101,12 @@ void Queues::round(Suspend s, uint64_t arrival, RandomStream& random) {
       if (i < (grows ? 2 : 1)) return push(w, arrival, era, its.between(1, grows ? 24 : 2), its);
       pop(w, arrival, era, shrinks ? its.between(1, 30) : 1, its);
     });
+  if (random.chance(1, 3)) return;
+  const Command wait{style_of(era).blocking_pop, idle_key(era), "0.2"};
+  Call call = caller_.begin(queue_key(era, false), arrival, false);
+  const Value reply = caller_.send(s, std::array{wait}, random);
+  if (caller_.end(call, reply) && reply.type != Value::Type::kNil)
+    caller_.reject(call, wait, reply);
 }
 
 void Queues::push(Suspend s, uint64_t arrival, uint64_t era, uint64_t count, RandomStream& random) {

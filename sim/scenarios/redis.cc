@@ -233,6 +233,12 @@ void blocked_clients(Stage& s) {
   s.prove("one more element is pushed", pusher.call({"RPUSH later e"}) == Replies{"1"});
   s.must("the push wakes the only client",
          s.happens([&] { return !alone->empty(); }, Duration::millis(300)));
+  send_command(s, first, "BLPOP urgent 0");
+  s.prove("two queues are filled",
+          pusher.call({"RPUSH top f g", "RPUSH bottom h"}) == Replies{"2", "1"});
+  s.must("pops take from the first full key, also with the shortest timeout",
+         second.call({"BLPOP urgent top bottom 5", "BLMPOP 0.001 3 urgent top bottom LEFT"}) ==
+             Replies{"top f", "top g"});
 }
 
 void subscriber_cut_off(Stage& s) {

@@ -82,11 +82,22 @@ TEST(RedisQueues, KeepTheOrderOfRealTime) {
   EXPECT_FALSE(accepts_pops({rest_of({"b", "a"})}));
 }
 
-TEST(RedisQueues, LetOnlyABlockingPopMissAnElement) {
+TEST(RedisQueues, LetNoPopMissAnElement) {
   Pop empty = pop_of(done_call(10, 11));
   EXPECT_FALSE(accepts_pops({empty, rest_of({"a", "b"})}));
   empty.blocks = true;
-  EXPECT_TRUE(accepts_pops({empty, rest_of({"a", "b"})}));
+  EXPECT_FALSE(accepts_pops({empty, rest_of({"a", "b"})}));
+}
+
+TEST(RedisQueues, RejectAPopThatPassesOverAnEarlierKey) {
+  for (const bool is_first : {true, false}) {
+    Pop pop = pop_of(done_call(10, 11), {"a"});
+    pop.keys.insert(is_first ? pop.keys.end() : pop.keys.begin(), "other");
+    const Transcript transcript{
+        .pushes = {{done_call(1, 2), "q", {"a"}}, {done_call(3, 4), "other", {"b"}}},
+        .pops = {pop}};
+    EXPECT_EQ(check_queues(transcript).finding == Finding::kOk, is_first);
+  }
 }
 
 TEST(RedisQueues, FindEachMovedElementOnce) {

@@ -1,6 +1,7 @@
 // A blocking command on the node of its client. It tries the command, waits at the leaders of its
-// keys (waiters.h), and tries again with the key that has given it a turn. Only this node starts a
-// pop, so a client that has gone is not served.
+// keys (waiters.h), and tries again when a key gives it a turn. That attempt includes all earlier
+// keys, so it passes over no element. Only this node starts a pop, so a client that has gone is not
+// served.
 #include <algorithm>
 #include <utility>
 
@@ -13,6 +14,8 @@ namespace {
 
 // Between attempts while a leader does not answer, or has no Redis port.
 constexpr Duration kBlockedPause = Duration::millis(50);
+// A pop without a turn leaves elements to their waiters for so long.
+constexpr Duration kYieldMax = Duration::millis(100), kYieldPause = Duration::millis(5);
 
 class BlockedCommand {
  public:
@@ -29,20 +32,25 @@ class BlockedCommand {
     if (ms > 0 && ms < kForEverMs) until_ = now() + Duration::millis(ms);
     // The second key of a move is its destination.
     const bool moves = command.keys.last == 2;
-    for (size_t i = command.keys.first; i < (moves ? 2 : end_of_keys(command, args)); ++i) {
-      const std::string key = partition::database_key(entry.database, args[i]);
-      if (state_->polls.try_emplace(key, Poll{.place = i}).second) ++keys_;
-    }
+    for (size_t i = command.keys.first; i < (moves ? 2 : end_of_keys(command, args)); ++i)
+      state_->polls.try_emplace(key_at(i), Poll{.place = i});
     entry.on_leaving = [state = state_] { state->changed.all(); };
   }
 
   // None: the time is over, or the client is leaving.
   std::optional<Reply> run() {
-    std::optional<Reply> reply = try_once(entry_.args());
+    std::optional<Reply> reply = try_once(entry_.args(), ticket_);
     while (!reply) {
-      const std::optional<size_t> place = await_turn();
-      if (!place) break;
-      reply = keys_ > 1 ? try_once(with_one_key(*place)) : try_once(entry_.args());
+      const std::optional<size_t> turn = await_turn();
+      if (!turn) break;
+      const size_t place = yield_to_waiters(*turn);
+      state_->polls.at(key_at(place)).has_turn = false;
+      reply = try_once(with_keys_through(place), ticket_, key_at(place));
+    }
+    // Other waiters have kept it from reading its keys. Nil must mean that all were empty.
+    if (!reply && !has_found_all_empty_ && !MUTANT(redis_pop_times_out_unread)) {
+      yield_to_waiters(entry_.args().size());
+      reply = try_once(entry_.args(), Ticket());
     }
     for (const auto& [key, poll] : state_->polls)
       if (poll.has_begun)
@@ -68,29 +76,58 @@ class BlockedCommand {
             .timeout = kRequestTimeout};
   }
 
-  std::vector<std::string_view> with_one_key(size_t place) const {
-    const Command& command = *entry_.command;
-    const Args args = entry_.args();
-    std::vector<std::string_view> one(args.begin(), args.begin() + command.keys.first);
-    if (command.keys.is_counted) one.back() = "1";
-    one.push_back(args[place]);
-    const Args rest = args.subspan(end_of_keys(command, args));
-    one.insert(one.end(), rest.begin(), rest.end());
-    return one;
+  std::string key_at(size_t place) const {
+    return partition::database_key(entry_.database, entry_.args()[place]);
   }
 
-  // A client that waits does not notice an election.
-  std::optional<Reply> try_once(Args args) {
-    const Unit unit{.jobs = {{entry_.command, args, entry_.database}}, .ticket = ticket_};
-    Result<Replies> replies = submit(s_, context_, unit);
+  // The command without the keys behind that place. Valid until the next call.
+  std::vector<std::string_view> with_keys_through(size_t place) {
+    const Command& command = *entry_.command;
+    const Args args = entry_.args();
+    if (state_->polls.size() == 1) return {args.begin(), args.end()};
+    const size_t first = MUTANT(redis_pop_passes_earlier_keys) ? place : command.keys.first;
+    std::vector<std::string_view> kept(args.begin(), args.begin() + command.keys.first);
+    key_count_ = std::to_string(place + 1 - first);
+    if (command.keys.is_counted) kept.back() = key_count_;
+    for (const Args part :
+         {args.subspan(first, place + 1 - first), args.subspan(end_of_keys(command, args))})
+      kept.insert(kept.end(), part.begin(), part.end());
+    return kept;
+  }
+
+  // Waits briefly while a key ahead of `place` has elements, since earlier clients may have the
+  // turns for them. Returns the first place with a turn by then.
+  size_t yield_to_waiters(size_t place) {
+    for (const Time until = now() + kYieldMax; now() < until && !entry_.is_leaving();) {
+      for (const auto& [key, its] : state_->polls)
+        if (its.has_turn) place = std::min(place, its.place);
+      std::vector<node::Request> reads;
+      for (const auto& [key, its] : state_->polls)
+        if (its.place < place)
+          reads.push_back({.command = {.kind = partition::CommandKind::kExists, .key = key}});
+      if (std::ranges::count(cluster_.router.call_all(s_, std::move(reads), until),
+                             node::Answer::kFound, &node::Response::answer) == 0)
+        break;
+      state_->changed.wait(s_, now() + kYieldPause);
+    }
+    return place;
+  }
+
+  // A client that waits does not notice an election. `key` has given the turn.
+  std::optional<Reply> try_once(Args args, Ticket ticket, std::string_view key = {}) {
+    if (std::exchange(has_tried_, true) && entry_.is_leaving()) return std::nullopt;
+    const Unit unit{.jobs = {{entry_.command, args, entry_.database}}, .ticket = ticket};
+    Result<Replies> replies = submit(s_, context_, unit, key);
     if (!replies) {
       const ErrorCode code = replies.error().code;
       if (may_retry(code) == Retry::kNever || code == ErrorCode::kUnknown || now() >= until_)
         return reply_of(replies.error());
       return std::nullopt;
     }
-    if (!*replies || is_nil((*replies)->front())) return std::nullopt;
-    return std::move((*replies)->front());
+    if (!*replies) return std::nullopt;
+    if (!is_nil((*replies)->front())) return std::move((*replies)->front());
+    has_found_all_empty_ = has_found_all_empty_ || args.size() == entry_.args().size();
+    return std::nullopt;
   }
 
   void poll(const std::string& key, Poll& its) {
@@ -126,10 +163,7 @@ class BlockedCommand {
         else if (its.has_turn && (!first || its.place < first->place))
           first = &its;
       }
-      if (first) {
-        first->has_turn = false;
-        return first->place;
-      }
+      if (first) return first->place;
       if (is_new)
         wake = std::max(wake, now() + Duration::millis(5));
       else if (now() >= until_)
@@ -145,7 +179,8 @@ class BlockedCommand {
   Entry& entry_;
   Ticket ticket_;
   Time until_ = Time::max();
-  size_t keys_ = 0;
+  std::string key_count_;
+  bool has_tried_ = false, has_found_all_empty_ = false;
   const std::shared_ptr<State> state_ = std::make_shared<State>();
 };
 

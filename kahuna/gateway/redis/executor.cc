@@ -38,7 +38,8 @@ Result<> fetch_parts(Suspend s, ServerContext& context, node::Response& response
   return {};
 }
 
-Result<Outcome> run_unit_at_leader(Suspend s, ServerContext& context, const Unit& unit) {
+Result<Outcome> run_unit_at_leader(Suspend s, ServerContext& context, const Unit& unit,
+                                   std::string_view key) {
   const bool is_for_leader =
       std::ranges::any_of(unit.jobs, [](const Job& job) { return job.command->runs_at_leader; });
   if (!is_for_leader || !context.cluster.is_upgraded()) return execute(s, context, unit);
@@ -46,7 +47,7 @@ Result<Outcome> run_unit_at_leader(Suspend s, ServerContext& context, const Unit
       std::ranges::any_of(unit.jobs, [](const Job& job) { return job.command->writes; });
   node::Request request{
       .command = {.kind = writes ? node::kRedisRunRequest : node::kRedisReadRequest,
-                  .key = first_key(unit),
+                  .key = key.empty() ? first_key(unit) : std::string(key),
                   .value = pack(unit)}};
   if (request.command.key.empty() || request.command.value.size() > kSentBytesMax)
     return execute(s, context, unit);
@@ -65,8 +66,8 @@ Result<Outcome> run_unit_at_leader(Suspend s, ServerContext& context, const Unit
 
 }  // namespace
 
-Result<Replies> submit(Suspend s, ServerContext& context, const Unit& unit) {
-  ASSIGN_OR_RETURN(Outcome outcome, run_unit_at_leader(s, context, unit));
+Result<Replies> submit(Suspend s, ServerContext& context, const Unit& unit, std::string_view key) {
+  ASSIGN_OR_RETURN(Outcome outcome, run_unit_at_leader(s, context, unit, key));
   if (outcome.messages.empty()) return std::move(outcome.replies);
   ASSIGN_OR_RETURN(const std::vector<int64_t> receivers,
                    context.publisher.publish(s, std::move(outcome.messages)));

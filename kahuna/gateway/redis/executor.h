@@ -18,8 +18,9 @@
 
 namespace kahuna::gateway::redis {
 
-// Runs a unit at the right place, and publishes its messages.
-Result<Replies> submit(Suspend s, ServerContext& context, const Unit& unit);
+// Runs a unit at the right place, and publishes its messages. `key` takes the place of its first key.
+Result<Replies> submit(Suspend s, ServerContext& context, const Unit& unit,
+                       std::string_view key = {});
 
 class Executor {
  public:
