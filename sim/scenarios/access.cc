@@ -8,6 +8,7 @@
 #include "kahuna/client/frontends/redis_client.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/client/leases.h"
+#include "kahuna/client/locks.h"
 #include "kahuna/client/scripts.h"
 #include "kahuna/client/transactions.h"
 #include "kahuna/client/users.h"
@@ -15,6 +16,7 @@
 #include "kahuna/node/transport/wire.h"
 #include "kahuna/node/transport/wire_requests.h"
 #include "kahuna/partition/kinds.h"
+#include "sim/scenarios/redis_connection.h"
 #include "sim/scenarios/scenario.h"
 #include "sim/workloads/authority.h"
 
@@ -306,6 +308,50 @@ void node_has_missed_the_users(Stage& s) {
   s.restart(kNode);
 }
 
+// The user waits for a lock, an element, a message and the end of a script's sleep.
+void right_is_lost_during_waits(Stage& s) {
+  using Replies = RedisConnection::Replies;
+  s.settle();
+  Visit visit(s);
+  const auto any_node = [&s] { return s.random().below(s.nodes()); };
+  const auto as_user = s.authority().context({kUser});
+  RedisConnection popper(s, any_node(), as_user), subscriber(s, any_node(), as_user);
+  RedisConnection root(s, any_node(), s.authority().context({"root"}));
+  const Replies loaded = popper.call({"SCRIPT LOAD return"});
+  s.must("a user without rights stores no script", !loaded.empty() && loaded[0].starts_with('-'));
+  for (const char* prefix : {"own/", "other/"})
+    visit.change({Wanted::kGrantRight, "staff", prefix, "", Right::kWrite});
+  const Duration hour = Duration::seconds(3600);
+  s.prove("root holds the lock", visit.call([&](Host&, auto done) {
+    client::acquire_lock(*visit.root, "own/lock", {.owner = "root", .ttl = hour}, done);
+  }) == ErrorCode::kOk);
+  s.prove("the user subscribes",
+          subscriber.call({"SUBSCRIBE own/news"}) == Replies{"subscribe own/news 1"});
+
+  const auto refusals = std::make_shared<int>(0);
+  const auto count = [refusals](const auto& result) { *refusals += result ? 0 : 1; };
+  Client& user = *visit.connect_user(Door::kNative, any_node());
+  s.as_client([&](Host& host) {
+    client::acquire_lock(user, "own/lock", {.owner = kUser, .ttl = hour, .wait = hour}, count);
+    client::run_script(host, user,
+                       {.text = "begin (timeout=20000)\nsleep 5000\nset `own/late` 1\ncommit\nend"},
+                       count);
+    popper.send({"BLPOP own/jobs 0"}, [refusals](const Replies& replies) {
+      *refusals += !replies.empty() && replies[0].starts_with("-NO") ? 1 : 0;
+    });
+  });
+  s.run(Duration::seconds(1));
+  s.prove("all wait", *refusals == 0 && subscriber.is_connected());
+  s.random().chance(1, 2) ? visit.change({Wanted::kDeleteUser, kUser})
+                          : visit.change({Wanted::kRevokeRight, "staff", "own/"});
+  s.must(
+      "all waits end with a refusal", [&] { return *refusals == 3 && !subscriber.is_connected(); },
+      Duration::seconds(10));
+  s.must("the user has taken and written nothing",
+         root.call({"RPUSH own/jobs a", "EXISTS own/late", "LLEN own/jobs"}) ==
+             Replies{"1", "0", "1"});
+}
+
 // Sends a handshake to a node and keeps its reply.
 struct Handshake final : codec::FrameConnection::Owner {
   void on_frame(codec::FrameConnection&, codec::FrameKind kind, ByteView payload) override {
@@ -402,6 +448,9 @@ constexpr Scenario kScenarios[] = {
     {"A-6", "a node without root's password starts, and has missed the first users",
      "secure=on,door=http,rate=20,sessions-spare=0,operation-records-max=65536", "",
      node_has_missed_the_users},
+    {"A-7", "a user is deleted or loses a right while its requests wait",
+     "secure=on,door=redis,rate=20,sessions-spare=0,operation-records-max=65536,disk.kind=fast", "",
+     right_is_lost_during_waits},
 };
 
 }  // namespace

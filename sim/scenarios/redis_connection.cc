@@ -33,17 +33,21 @@ std::optional<std::string> take_redis_reply(std::string_view& text) {
 
 }  // namespace
 
-RedisConnection::RedisConnection(Stage& stage, size_t node) : stage_(stage) {
+RedisConnection::RedisConnection(Stage& stage, size_t node, std::shared_ptr<const tls::Context> tls)
+    : stage_(stage) {
   const auto has_ended = std::make_shared<bool>(false);
   stage.as_client([&](Host& host) {
-    host.network->connect(
-        {stage.address(node).host, kRedisPort}, Duration::seconds(1),
-        [this, has_ended, alive = std::weak_ptr(alive_)](Result<std::unique_ptr<Stream>> stream) {
-          *has_ended = true;
-          if (alive.expired() || !stream) return;
-          stream_ = std::move(*stream);
-          stream_->set_handler(this);
-        });
+    host.network->connect({stage.address(node).host, kRedisPort}, Duration::seconds(1),
+                          [this, &host, tls, has_ended,
+                           alive = std::weak_ptr(alive_)](Result<std::unique_ptr<Stream>> stream) {
+                            *has_ended = true;
+                            if (alive.expired() || !stream) return;
+                            stream_ = std::move(*stream);
+                            if (tls)
+                              stream_ =
+                                  tls::as_client(host, std::move(stream_), *tls, std::nullopt);
+                            stream_->set_handler(this);
+                          });
   });
   stage.happens([&] { return *has_ended; }, Duration::seconds(2));
 }

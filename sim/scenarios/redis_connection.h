@@ -1,4 +1,4 @@
-// A scenario's own connection to the Redis port of one node (door=redis), without TLS.
+// A scenario's own connection to the Redis port of one node (door=redis).
 //
 // It stays with that node and repeats nothing, so the scenario sees the node's own replies.
 #pragma once
@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "net/codec/tls.h"
 #include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
@@ -18,8 +19,8 @@ class RedisConnection final : private StreamHandler {
   // items of a list stand in one text, with blanks between them. Empty: the connection is lost.
   using Replies = std::vector<std::string>;
 
-  // Runs the world until the node has accepted or refused the connection.
-  RedisConnection(Stage& stage, size_t node);
+  // Runs the world until the node has accepted or refused the connection. `tls` is for secure=on.
+  RedisConnection(Stage& stage, size_t node, std::shared_ptr<const tls::Context> tls = nullptr);
   ~RedisConnection() override;
 
   // Sends the commands at once, such as {"SET a 1", "GET a"}. Called in the client's turn, after the

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/gateway/compat/session_id.h"
+#include "kahuna/node/auth/gate.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/state_machine.h"
 #include "runtime/probe.h"
@@ -41,6 +42,10 @@ Session::Session(Cluster& cluster, FailedReaders& failed_readers, const Moment& 
                         until),
       durable_(std::in_place, durable_client_, kOneAttempt) {
   durable_client_.charge = ephemeral_client_.charge = charge_;
+  node::Gate* gate = cluster.service.links().gate;
+  if (!gate || !gate->has_users()) return;
+  caller_ = node::Caller::of_user(*gate, "session", user());
+  monitor_ = caller_->monitor([this] { end_if_denied(); });
 }
 
 template <class Key, class Answer, class Fetch>

@@ -16,6 +16,7 @@
 #include "kahuna/gateway/compat/failed_readers.h"
 #include "kahuna/gateway/compat/parts.h"
 #include "kahuna/gateway/compat/session_client.h"
+#include "kahuna/node/auth/caller.h"
 #include "kahuna/txn/attempt.h"
 #include "runtime/sync.h"
 
@@ -87,7 +88,11 @@ class Session {
                       bool exclusive, int64_t lasts_ms);
   Result<std::map<std::string, Entry>> scan(Suspend s, const std::string& bucket, const Span& span,
                                             bool ephemeral);
+  std::shared_ptr<WaitGroup> send_unlocks();
   void free_locks(Suspend s);
+  // Checks its writes and locks against the current rights of its user.
+  Result<> authorize();
+  void end_if_denied();
   bool ephemeral_reads_hold(Suspend s);
   void forget();
   Type type_of_failure(const Error& error, const Name& name);
@@ -108,8 +113,13 @@ class Session {
   std::map<std::string, txn::Attempt> ephemeral_;  // by bucket
   std::map<Name, Write> writes_;
   std::string anchor_;  // the first persistent key that it writes
-  std::map<std::string, std::string>
-      locked_;              // positions, and a key by which their partition is found
+  struct Locked {
+    std::string key;  // by which the partition is found; a bucket has its slash
+    bool is_exclusive = false;
+  };
+  std::map<std::string, Locked> locked_;  // by position
+  std::shared_ptr<node::Caller> caller_;  // null: the node has no users, or the session has ended
+  node::Caller::Monitor monitor_;
   std::string first_read_;  // of its persistent keys; a bucket with its slash
   // Ephemeral keys have no snapshots, so an optimistic session repeats its first replies: by key,
   // and by bucket and bounds.

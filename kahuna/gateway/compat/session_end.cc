@@ -88,21 +88,25 @@ Held Session::lock_positions(Suspend s, const std::string& key, std::string from
     return {.type = Type::kAlreadyLocked,
             .holder = holder ? session_of((*holder)->session(), (*holder)->client()) : Moment()};
   }
-  locked_.emplace(std::move(from), key);
+  locked_.try_emplace(std::move(from), key).first->second.is_exclusive |= exclusive;
   durable_->took_lock(number_);
   return {};
 }
 
 void Session::free_locks(Suspend s) {
+  send_unlocks()->wait(s);
+}
+
+std::shared_ptr<WaitGroup> Session::send_unlocks() {
   // A request frees all locks in the partitions of its bucket.
   std::string last;
   std::vector<std::pair<std::string, std::string>> one_of_each;
-  for (const auto& [position, key] : std::exchange(locked_, {})) {
+  for (const auto& [position, lock] : std::exchange(locked_, {})) {
     const std::string bucket(partition::space_start(position));
-    if (bucket != last) one_of_each.emplace_back(position, key);
+    if (bucket != last) one_of_each.emplace_back(position, lock.key);
     last = bucket;
   }
-  const auto pending = std::make_shared<WaitGroup>();
+  auto pending = std::make_shared<WaitGroup>();
   pending->add(one_of_each.size());
   for (const auto& [position, key] : one_of_each) {
     txn::Request request{.kind = kUnlockAtEnd, .writes = true, .key = key};
@@ -114,12 +118,32 @@ void Session::free_locks(Suspend s) {
     durable_client_.ask(std::move(request),
                         [pending](const Result<txn::Reply>&) { pending->done(); });
   }
-  pending->wait(s);
+  return pending;
 }
 
 // --- the end ---
 
+Result<> Session::authorize() {
+  using access::Right;
+  for (const auto& [name, write] : writes_)
+    RETURN_IF_ERROR(caller_->may(Right::kWrite, name.second));
+  for (const auto& [position, lock] : locked_)
+    RETURN_IF_ERROR(caller_->may(lock.is_exclusive ? Right::kWrite : Right::kRead, lock.key));
+  return caller_->may_somewhere(Right::kRead);
+}
+
+void Session::end_if_denied() {
+  if (end || turn.locked()) return;
+  const Result<> allowed = authorize();
+  if (allowed || may_retry(allowed.error().code) != Retry::kNever) return;
+  end = End{.type = Type::kAborted, .anchor = anchor_};
+  send_unlocks();
+  forget();
+}
+
 void Session::forget() {
+  monitor_.reset();
+  caller_.reset();
   durable_.reset();
   ephemeral_.clear();
   writes_.clear();
@@ -164,6 +188,10 @@ End Session::try_commit(Suspend s, const std::string& anchor) {
   const auto outcome = [this](Type type, Timestamp version = {}) {
     return End{.type = type, .anchor = anchor_, .committed = moment_of(version)};
   };
+  if (caller_) {
+    caller_->prepare(s);
+    if (!authorize()) return outcome(Type::kAborted);
+  }
   const bool writes_ephemeral = std::any_of(writes_.begin(), writes_.end(),
                                             [](const auto& write) { return write.first.first; });
   if (is_too_large_ || (writes_ephemeral && options_.only_durable)) return outcome(Type::kAborted);

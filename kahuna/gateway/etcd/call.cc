@@ -126,6 +126,11 @@ bool Call::passes(const Outcome<>& permission) {
   return permission.has_value();
 }
 
+bool Call::may_keep(keyspace::Keys keys) {
+  kept_keys = std::make_unique<keyspace::Keys>(std::move(keys));
+  return may(method.right, *kept_keys);
+}
+
 bool Call::may(const Step& step) {
   if (!is_guarded()) return true;
   if (step.what != Step::What::kTxn) {

@@ -44,6 +44,8 @@ class Call : public std::enable_shared_from_this<Call> {
   bool passes(const Outcome<>& permission);
   bool may(Right right, const keyspace::Keys& keys) { return passes(authorize(right, &keys)); }
   bool may(const Step& step);
+  // For a call that lasts: checks its method's right on these keys, now and each second.
+  bool may_keep(keyspace::Keys keys);
 
   void send(std::string_view message) {
     counted->sent_bytes += message.size();
@@ -71,7 +73,8 @@ class Call : public std::enable_shared_from_this<Call> {
   Space* space = nullptr;  // set before the method runs
   uint16_t port = 0;       // PortBinding::port
   bool needs_leader = false;
-  Callback<void()> on_end;  // runs a turn after end(), and must not own the call
+  std::unique_ptr<keyspace::Keys> kept_keys;  // of may_keep()
+  Callback<void()> on_end;                    // runs a turn after end(), and must not own the call
 
   // These are set only with users or accounts. A call has a caller or an account, and not both.
   Address from;

@@ -89,7 +89,8 @@ class Dispatcher final : public grpc::Handler, public std::enable_shared_from_th
     // After "no leader" the Go client closes its watches. After this failure it resumes them at another endpoint.
     if (is_admitted_ && waits_for_events() && call_->space->is_cut_off())
       return call_->fail(kLeaderChanged);
-    if (method.right != Right::kNone && !call_->passes(call_->authorize(method.right, nullptr)))
+    if (method.right != Right::kNone &&
+        !call_->passes(call_->authorize(method.right, call_->kept_keys.get())))
       return;
     if (method.span != Span::kShort &&
         (call_->is_guarded() || call_->needs_leader || waits_for_events()))

@@ -46,7 +46,7 @@ class Observation final : public Watcher {
       : call_(call.shared_from_this()), reported_(std::move(reported)) {}
 
   static void begin(Call& call, const keyspace::Pair& reported) {
-    if (!call.may(Right::kRead, candidates_of(call))) return;
+    if (!call.may_keep(candidates_of(call))) return;
     call.submit(
         {.step = {.keys = candidates_of(call)}}, [reported](Call& self, const Reply& reply) {
           Hub& hub = self.space->hub;

@@ -53,7 +53,7 @@ void continue_checksum(Checksum its) {
 }  // namespace
 
 void hash_keys(Call& call) {
-  if (!call.may(Right::kRead, keys_under(""))) return;
+  if (!call.may_keep(keys_under(""))) return;
   call.submit({.what = Request::What::kStatus}, [](Call& self, const Reply& reply) {
     const int64_t wanted = Fields(self.request).number(1);
     if (wanted > reply.status.revision) return self.fail(failure_of(Refusal::kFutureRevision));

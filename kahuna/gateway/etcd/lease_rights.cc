@@ -79,7 +79,7 @@ void if_may_use_leases(Call& call, std::vector<int64_t> leases, Callback<void(Ca
   // A stream outlasts the confirmation of the users.
   call.caller->prepare([call = call.shared_from_this(), leases = std::move(leases),
                         then = std::move(then)]() mutable {
-    if (!call->is_open() || !call->passes(call->authorize(Right::kNone, nullptr))) return;
+    if (!call->is_open() || !call->passes(call->authorize(Right::kWrite, nullptr))) return;
     access::Grants grants = call->caller->grants_in(call->space->name).value_or(access::Grants());
     if (access::right_on(grants, "") >= Right::kWrite ||
         call->context.directory.keyspace_of(call->caller->user()) == call->space->name)

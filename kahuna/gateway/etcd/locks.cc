@@ -89,7 +89,7 @@ class Contender final : public std::enable_shared_from_this<Contender> {
       call_->fail({Code::kUnknown, "mutex: session is expired"});
     else if (hub.size() >= Hub::kWatchersMax)
       call_->fail(kTooManyRequests);
-    if (!call_->is_open()) return withdraw();
+    if (!call_->is_open() || !call_->may(Right::kWrite, *call_->kept_keys)) return withdraw();
     const auto& in_front = reply->step.replies.at(0).pairs;
     if (in_front.empty() || (call_->on_end && MUTANT(etcd_lock_waits_once)))
       return grant(reply->status.revision);
@@ -132,7 +132,7 @@ class Contender final : public std::enable_shared_from_this<Contender> {
 
 void contend(Call& call, Goal goal) {
   const Fields fields(call.request);
-  if (!call.may(Right::kWrite, keys_under(fields.text(1) + "/"))) return;
+  if (!call.may_keep(keys_under(fields.text(1) + "/"))) return;
   if (const int64_t lease = fields.number(2))
     return if_may_use_leases(call, {lease}, [lease, goal](Call& self) {
       std::make_shared<Contender>(self, lease, goal)->enter();

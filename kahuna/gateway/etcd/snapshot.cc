@@ -186,7 +186,7 @@ class Snapshot : public std::enable_shared_from_this<Snapshot> {
 }  // namespace
 
 void send_snapshot(Call& call) {
-  if (!call.may(Right::kRead, keys_under(""))) return;
+  if (!call.may_keep(keys_under(""))) return;
   call.submit({.what = Request::What::kStatus}, [](Call& self, const Reply& reply) {
     std::make_shared<Snapshot>(self.shared_from_this())->begin(reply.status);
   });

@@ -16,7 +16,7 @@ class LockWaits {
   void on_request(uint64_t id, const node::Request& request) {
     if (request.kind() != partition::kLock) return;
     if (partition::lock_wait_ms(request.command.body) == 0) return;
-    withdrawals_.insert_or_assign(id, node::LockQueues::withdrawal_of(request));
+    withdrawals_.insert_or_assign(id, node::withdrawal_of(request));
   }
   void on_answer(uint64_t id) {
     if (!withdrawals_.empty()) withdrawals_.erase(id);

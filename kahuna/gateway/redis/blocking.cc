@@ -7,6 +7,7 @@
 
 #include "kahuna/gateway/redis/tasks.h"
 #include "kahuna/gateway/redis/types/types.h"
+#include "kahuna/node/auth/caller.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
@@ -19,8 +20,8 @@ constexpr Duration kYieldMax = Duration::millis(100), kYieldPause = Duration::mi
 
 class BlockedCommand {
  public:
-  BlockedCommand(Suspend s, ServerContext& context, Entry& entry)
-      : s_(s), context_(context), cluster_(context.cluster), entry_(entry) {
+  BlockedCommand(Suspend s, ServerContext& context, Entry& entry, node::Caller* caller)
+      : s_(s), context_(context), cluster_(context.cluster), entry_(entry), caller_(caller) {
     const OperationId id = cluster_.next_operation();
     ticket_ = {static_cast<uint64_t>(cluster_.host.clock->wall().nanos()), id.client ^ id.sequence};
     const Command& command = *entry.command;
@@ -35,6 +36,11 @@ class BlockedCommand {
     for (size_t i = command.keys.first; i < (moves ? 2 : end_of_keys(command, args)); ++i)
       state_->polls.try_emplace(key_at(i), Poll{.place = i});
     entry.on_leaving = [state = state_] { state->changed.all(); };
+    if (caller)
+      monitor_ = caller->monitor([this] {
+        (void)authorize();
+        state_->changed.all();
+      });
   }
 
   // None: the time is over, or the client is leaving.
@@ -48,14 +54,14 @@ class BlockedCommand {
       reply = try_once(with_keys_through(place), ticket_, key_at(place));
     }
     // Other waiters have kept it from reading its keys. Nil must mean that all were empty.
-    if (!reply && !has_found_all_empty_ && !MUTANT(redis_pop_times_out_unread)) {
+    if (!reply && !refusal_ && !has_found_all_empty_ && !MUTANT(redis_pop_times_out_unread)) {
       yield_to_waiters(entry_.args().size());
       reply = try_once(entry_.args(), Ticket());
     }
     for (const auto& [key, poll] : state_->polls)
       if (poll.has_begun)
         cluster_.service.ask(request_for(key, Waiters::leave_request(ticket_)), [](auto&&) {});
-    return reply;
+    return reply ? reply : refusal_;
   }
 
  private:
@@ -74,6 +80,14 @@ class BlockedCommand {
   static node::Request request_for(const std::string& key, std::string value) {
     return {.command = {.kind = node::kRedisWaitRequest, .key = key, .value = std::move(value)},
             .timeout = kRequestTimeout};
+  }
+
+  // While the node cannot confirm its users, the client goes on waiting and pops nothing.
+  Result<> authorize() {
+    Result<> allowed = check_permission(*caller_, *entry_.command, entry_.args());
+    if (!allowed && may_retry(allowed.error().code) == Retry::kNever)
+      refusal_ = reply_of(allowed.error());
+    return allowed;
   }
 
   std::string key_at(size_t place) const {
@@ -115,7 +129,16 @@ class BlockedCommand {
 
   // A client that waits does not notice an election. `key` has given the turn.
   std::optional<Reply> try_once(Args args, Ticket ticket, std::string_view key = {}) {
-    if (std::exchange(has_tried_, true) && entry_.is_leaving()) return std::nullopt;
+    const bool has_waited = std::exchange(has_tried_, true);
+    if (has_waited && monitor_) {
+      caller_->prepare(s_);
+      if (const Result<> allowed = authorize(); !allowed) {
+        if (refusal_ || now() >= until_) return reply_of(allowed.error());
+        s_.sleep_until(now() + kBlockedPause);
+        return std::nullopt;
+      }
+    }
+    if (has_waited && entry_.is_leaving()) return std::nullopt;
     const Unit unit{.jobs = {{entry_.command, args, entry_.database}}, .ticket = ticket};
     Result<Replies> replies = submit(s_, context_, unit, key);
     if (!replies) {
@@ -148,7 +171,7 @@ class BlockedCommand {
 
   std::optional<size_t> await_turn() {
     SOMETIMES(redis_client_blocks);
-    while (!entry_.is_leaving()) {
+    while (!entry_.is_leaving() && !refusal_) {
       Poll* first = nullptr;
       Time wake = until_;
       bool is_new = false;  // a first request is open, and may find an element at once
@@ -177,6 +200,9 @@ class BlockedCommand {
   ServerContext& context_;
   Cluster& cluster_;
   Entry& entry_;
+  node::Caller* const caller_;
+  node::Caller::Monitor monitor_;  // null: the node has no users
+  std::optional<Reply> refusal_;   // the user has lost a right
   Ticket ticket_;
   Time until_ = Time::max();
   std::string key_count_;
@@ -186,7 +212,8 @@ class BlockedCommand {
 
 }  // namespace
 
-void run_blocking(ServerContext& context, CountedPtr<Entry> entry) {
+void run_blocking(ServerContext& context, CountedPtr<Entry> entry,
+                  std::shared_ptr<node::Caller> caller) {
   // Without keys the command only checks its arguments.
   KeyRecorder no_keys;
   Result<Reply> nothing = entry->command->run(entry->args(), no_keys);
@@ -194,9 +221,10 @@ void run_blocking(ServerContext& context, CountedPtr<Entry> entry) {
     return entry->reply(reply_of(upgraded.error()));
   if (!nothing || !is_nil(*nothing))
     return entry->reply(nothing ? *nothing : reply_of(nothing.error()));
-  context.spawn("redis blocking", [&context, entry = std::move(entry)](Suspend s) {
+  context.spawn("redis blocking", [&context, entry = std::move(entry),
+                                   caller = std::move(caller)](Suspend s) {
     ++context.port->blocked;
-    const std::optional<Reply> reply = BlockedCommand(s, context, *entry).run();
+    const std::optional<Reply> reply = BlockedCommand(s, context, *entry, caller.get()).run();
     --context.port->blocked;
     entry->on_leaving = {};
     if (!reply && entry->is_leaving()) return entry->end_connection();

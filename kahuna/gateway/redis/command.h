@@ -108,6 +108,8 @@ void each_key(const Command& command, Args args, Take take) {
 
 // Calls `need` for each right that the command needs.
 void each_right(const Command& command, Args args, const NeedRight& need);
+// Checks them all. The caller is prepared.
+Result<> check_permission(node::Caller& caller, const Command& command, Args args);
 // The error for keys that no command may name; empty: they are all right.
 std::string refuse_keys(const Command& command, Args args);
 std::string refuse_key(std::string_view key);

@@ -21,6 +21,7 @@
 #include "kahuna/gateway/redis/entry.h"
 #include "kahuna/gateway/redis/reader.h"
 #include "kahuna/gateway/redis/tasks.h"
+#include "kahuna/node/auth/caller.h"
 #include "net/codec/http/protocol.h"
 
 namespace kahuna::gateway::redis {
@@ -83,6 +84,8 @@ class Connection final : public http::Protocol, private Sender, private Subscrib
   // messages.cc
   void subscribe(const CountedPtr<Entry>& entry);
   void unsubscribe(Entry& entry);
+  // From now on the client is disconnected when it loses the right to a subscription.
+  void monitor_subscriptions();
   Reply confirmation(const Command& command, Reply name) const;
   // True: a subscriber may not send this command, or gets another reply for it.
   bool answers_as_subscriber(Entry& entry);
@@ -111,6 +114,7 @@ class Connection final : public http::Protocol, private Sender, private Subscrib
   Client client_;
   std::shared_ptr<node::Caller> caller_;     // from the first command on, if the node has users
   std::shared_ptr<node::Caller> presented_;  // of the last AUTH, also while no users are known
+  node::Caller::Monitor monitor_;
   bool is_preparing_ = false;
   Reader reader_;
   MemoryCharge input_;     // for reader_

@@ -107,7 +107,19 @@ void Connection::subscribe(const CountedPtr<Entry>& entry) {
       all.add(client_.id, *this, name, is_pattern);
       replies.push_back(confirmation(*entry->command, Reply::bulk(std::string(name))));
     }
+    monitor_subscriptions();
     on_replies(*entry, replies);
+  });
+}
+
+void Connection::monitor_subscriptions() {
+  if (!caller_ || subscriptions() == 0) return;
+  monitor_ = caller_->monitor([this, caller = caller_] {
+    for (const Names* names : {&channels, &patterns}) {
+      std::vector<std::string_view> args{names == &patterns ? "psubscribe" : "subscribe"};
+      args.insert(args.end(), names->begin(), names->end());
+      if (!check_permission(*caller, *context_.commands.find(args[0]), args)) return disconnect();
+    }
   });
 }
 
@@ -122,6 +134,7 @@ void Connection::unsubscribe(Entry& entry) {
     replies.push_back(confirmation(*entry.command, Reply::bulk(std::move(name))));
   }
   if (replies.empty()) replies.push_back(confirmation(*entry.command, Reply::nil()));
+  if (subscriptions() == 0) monitor_.reset();
   on_replies(entry, replies);
 }
 
@@ -148,7 +161,7 @@ void Connection::push(const Reply& message) {
   // The user's rights may have changed since the subscription.
   const std::string& channel = message.items[message.items.size() - 2].text;
   if (transport_.unsent_bytes() > kUnreadMessagesBytesMax ||
-      (caller_ && caller_->is_ready() &&
+      (caller_ &&
        !caller_->may(access::Right::kRead, may_match_events(channel, false) ? "" : channel)))
     return disconnect();
   send({&message, 1});

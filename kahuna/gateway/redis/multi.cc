@@ -133,6 +133,7 @@ void Connection::reset() {
   before_exec_.reset();
   unwatch();
   presented_.reset();
+  monitor_.reset();
   caller_.reset();
   client_.name.clear();
   client_.version = Version::kResp2;

@@ -26,6 +26,8 @@ std::optional<access::Credentials> credentials_in(const Command& command, Args a
   return std::nullopt;
 }
 
+}  // namespace
+
 Result<> check_permission(node::Caller& caller, const Command& command, Args args) {
   if (command.control == Control::kQuit || command.control == Control::kReset) return {};
   Result<> permission = caller.may_enter();
@@ -34,8 +36,6 @@ Result<> check_permission(node::Caller& caller, const Command& command, Args arg
   });
   return permission;
 }
-
-}  // namespace
 
 std::shared_ptr<node::Caller> Connection::make_caller(access::Credentials credentials) const {
   const Stream& stream = transport_.stream();
@@ -76,6 +76,7 @@ bool Connection::signs_in(const CountedPtr<Entry>& entry) {
   caller->sign_in(account(), [this, entry, caller] {
     if (!entry->is_there()) return;
     caller_ = caller;
+    monitor_subscriptions();
     if (const Result<> entered = caller->may_enter(); !entered) {
       const bool is_wrong = entered.error().code == ErrorCode::kUnauthenticated;
       return entry->reply(is_wrong ? wrong_password() : reply_of(entered.error()));

@@ -2,7 +2,7 @@
 //
 // The cluster stores the text of a script under its hash, so EVALSHA works on every node. That of
 // SCRIPT LOAD stays until SCRIPT FLUSH. That of EVAL stays for an hour, because some programs send
-// a new text each time.
+// a new text each time. Only a user that may write some key stores a script.
 #include <algorithm>
 #include <utility>
 
@@ -48,10 +48,16 @@ Result<ScriptText> find_script(Scope& scope, const std::string& sha) {
   return std::make_shared<const std::string>(std::move(response.value));
 }
 
+bool may_store(const Scope& scope) {
+  const auto writes = [](const auto& grant) { return grant.second >= access::Right::kWrite; };
+  return !scope.grants || std::ranges::any_of(*scope.grants, writes) ||
+         MUTANT(redis_any_user_stores_scripts);
+}
+
 Result<> store_script(Scope& scope, const lua::Script& script, bool is_loaded) {
   ServerContext& context = scope.context;
   const std::string sha(script.sha);
-  if (!is_loaded && context.port->scripts.find(sha)) return {};
+  if (!is_loaded && (context.port->scripts.find(sha) || !may_store(scope))) return {};
   if (context.cluster.is_upgraded() && !MUTANT(redis_script_stays_on_its_node)) {
     partition::Command put{.key = script_key(sha), .value = std::string(script.text)};
     if (!is_loaded) {
@@ -186,6 +192,13 @@ bool declares_no_writes(std::string_view text) {
 
 Result<Reply> load_script(Scope& scope, std::string_view text) {
   const std::string sha = text::to_hex(sha1(text));
+  if (!may_store(scope)) {
+    ASSIGN_OR_RETURN(const ScriptText known, find_script(scope, sha));
+    return known ? Reply::bulk(sha)
+                 : Reply::error(
+                       "NOPERM the user lacks the right 'write' on any key, so it stores "
+                       "no script; send the text with EVAL_RO");
+  }
   if (std::optional<Reply> error = Borrowed(scope.context)->compile({sha, text})) return *error;
   RETURN_IF_ERROR(store_script(scope, {sha, text}, /*is_loaded=*/true));
   return Reply::bulk(sha);

@@ -19,7 +19,9 @@ void run_transaction(ServerContext& context, CountedPtr<Entry> entry);
 // Runs commands that write. They take effect in order.
 void run_writes(ServerContext& context, Entries entries);
 void run_in_scope(ServerContext& context, CountedPtr<Entry> entry);
-void run_blocking(ServerContext& context, CountedPtr<Entry> entry);  // blocking.cc
+// blocking.cc. `caller` is null without users.
+void run_blocking(ServerContext& context, CountedPtr<Entry> entry,
+                  std::shared_ptr<node::Caller> caller);
 
 using WatchList = std::shared_ptr<std::vector<Watched>>;
 // Adds the keys of `entry` to the list.

@@ -89,7 +89,7 @@ void NodeClient::ask(client::Request request, Done<client::Reply> done) {
     asked.command.operation = backend_.ids.next(watermark());
   }
   if (waits && asked.kind() == partition::kLock)
-    withdrawal_ = std::make_unique<node::Request>(node::LockQueues::withdrawal_of(asked));
+    withdrawal_ = std::make_unique<node::Request>(node::withdrawal_of(asked));
 
   auto on_response = [this, is_alive = alive(),
                       done = std::move(done)](node::Response&& response) mutable {

@@ -30,7 +30,29 @@ Caller::Caller(Gate& gate, std::string_view frontend, const Address& from, Certi
       certified_(std::move(certified)),
       credentials_(bounded(credentials)) {}
 
+std::shared_ptr<Caller> Caller::of_user(Gate& gate, std::string_view frontend, std::string user) {
+  auto caller = std::make_shared<Caller>(gate, frontend, Address(), Certified{std::move(user)},
+                                         access::Credentials());
+  caller->is_of_user_ = true;
+  return caller;
+}
+
 // --- waiting ---
+
+Caller::Monitor Caller::monitor(std::function<void()> review) {
+  if (!gate_.has_users() || MUTANT(waiters_keep_their_rights)) return nullptr;
+  using Function = std::function<void()>;
+  auto observer = std::make_shared<Function>(
+      [self = shared_from_this(), review = std::make_shared<Function>(std::move(review))] {
+        // A deleted user must not keep its place for the time that a password check takes.
+        if (self->is_decidable() && self->stored_hash().empty()) return (*review)();
+        self->prepare([weak = std::weak_ptr(review)] {
+          if (const auto alive = weak.lock()) (*alive)();
+        });
+      });
+  gate_.directory.observe(observer);
+  return observer;
+}
 
 bool Caller::claims_root() const {
   if (!credentials_.empty()) return credentials_.user == access::kRoot;
@@ -129,6 +151,9 @@ Result<std::string> Caller::find_user() const {
   if (certified_.name.empty() || certified_.is_node) return "";
   if (claims_root() || gate_.directory.users().users.contains(certified_.name))
     return certified_.name;
+  if (is_of_user_)
+    return fail(ErrorCode::kUnauthenticated,
+                "user " + access::shown(certified_.name) + " was deleted");
   return fail(ErrorCode::kUnauthenticated,
               "the certificate names " + access::shown(certified_.name) +
                   ", and there is no such user; 'kahuna user add' makes one");
@@ -155,7 +180,7 @@ Result<> Caller::identify() {
   for (auto at = grants_.lower_bound(std::string(keyspace::kNamePrefix));
        at != grants_.end() && at->first.starts_with(keyspace::kNamePrefix);)
     keyspace_grants_.insert(grants_.extract(at++));
-  if (!identified_ && !user_.empty()) {
+  if (!identified_ && !user_.empty() && !is_of_user_) {
     const char* means = credentials_.empty()        ? "certificate"
                         : credentials_.user.empty() ? "token"
                                                     : "password";

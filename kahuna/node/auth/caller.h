@@ -3,9 +3,11 @@
 //
 //   CLR1 every check uses the current users, so a change reaches open connections;
 //   CLR2 wrong credentials are refused. They never fall back to the certificate or to the anonymous role;
-//   CLR3 every refusal for credentials or rights goes to the audit log.
+//   CLR3 every refusal for credentials or rights goes to the audit log;
+//   CLR4 a request that waits checks its rights again, by a monitor or before each delivery.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 
@@ -26,6 +28,14 @@ class Caller : public std::enable_shared_from_this<Caller> {
   // `frontend` is a string literal. A shared_ptr must own this.
   Caller(Gate& gate, std::string_view frontend, const Address& from, Certified certified,
          access::Credentials credentials);
+
+  // For a user that a frontend has authenticated, perhaps on another node. Empty: anonymous.
+  static std::shared_ptr<Caller> of_user(Gate& gate, std::string_view frontend, std::string user);
+
+  // Calls `review` with this caller prepared whenever its rights may have changed, until the result is
+  // destroyed. Null without users.
+  using Monitor = std::shared_ptr<void>;
+  [[nodiscard]] Monitor monitor(std::function<void()> review);
 
   // False: a password is to be checked, or the users are to be confirmed.
   bool is_ready();
@@ -86,6 +96,7 @@ class Caller : public std::enable_shared_from_this<Caller> {
   const std::string from_;
   const Certified certified_;
   const access::Credentials credentials_;
+  bool is_of_user_ = false;  // certified_ holds the name from of_user()
 
   std::optional<std::string> checked_hash_;  // the password was compared with it
   Result<bool> matches_ = false;

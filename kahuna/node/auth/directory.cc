@@ -11,6 +11,7 @@ namespace {
 static_assert(kUsersRequest == partition::CommandKind(access::kWishKind));
 constexpr std::string_view kUsersKey = "__kahuna:users";
 constexpr Duration kReplicaPause = Duration::millis(10), kConfirmPause = Duration::millis(50);
+constexpr Duration kObserverInterval = Duration::seconds(1);
 
 Request comparison(partition::CommandKind kind, Revision revision, Duration timeout) {
   Request request;
@@ -59,6 +60,7 @@ void Directory::adopt(access::Users users, Revision revision) {
   token_owners_.clear();
   for (const auto& [name, user] : users_.users)
     for (const auto& [label, digest] : user.tokens) token_owners_[digest] = name;
+  if (!observers_.empty()) after({}, [this] { notify_observers(); });
 }
 
 std::string Directory::owner_of_token(std::string_view token) const {
@@ -112,6 +114,25 @@ void Directory::confirm() {
 
 void Directory::release() {
   for (Callback<void()>& done : std::exchange(waiting_, {})) done();
+}
+
+void Directory::observe(std::weak_ptr<std::function<void()>> observer) {
+  if (observers_.empty()) after(kObserverInterval, [this] { tick(); });
+  observers_.push_back(std::move(observer));
+}
+
+void Directory::notify_observers() {
+  // An observer may add others.
+  for (size_t i = 0, count = observers_.size(); i < count; ++i)
+    if (const auto observer = observers_[i].lock()) (*observer)();
+}
+
+void Directory::tick() {
+  std::erase_if(observers_, [](const auto& each) { return each.expired(); });
+  if (observers_.empty()) return;
+  after(kObserverInterval, [this] { tick(); });
+  refresh();
+  if (std::exchange(ticked_revision_, revision_) != revision_ || !is_current()) notify_observers();
 }
 
 // --- requests ---

@@ -2,7 +2,7 @@
 // Each loop has one. Those of the other loops get their copies from the main loop, and confirm them by themselves.
 //
 //   DIR1 a replica may lag. The node trusts it only for kTrust after the leader of meta has confirmed that no later
-//        record exists. It requests confirmation only while clients come, so an idle cluster stays quiet;
+//        record exists. It requests confirmation only while clients come or wait, so an idle cluster stays quiet;
 //   DIR2 a change is answered when every loop of every connected node has applied it, or after kTimeout;
 //   DIR3 a replica without users proves nothing after a start: the record may lie in the log, or on other nodes.
 #pragma once
@@ -61,6 +61,9 @@ class Directory {
   bool refresh();
   void wait(Callback<void()> done) { waiting_.push_back(std::move(done)); }
   static Error not_current();
+  // Keeps the users confirmed while the observer lives. Calls it after each change, once more a
+  // second later, and each second while the users are not current.
+  void observe(std::weak_ptr<std::function<void()>> observer);
 
   // Answers a kUsersRequest.
   void serve(Request&& request, Answered done);
@@ -72,6 +75,8 @@ class Directory {
   void adopt(access::Users users, Revision revision);
   void confirm();
   void release();
+  void notify_observers();
+  void tick();
   void list(Answered done);
   void propagate(Response written, Answered done);
   void await_revision(Revision revision, Time until, Answered done);
@@ -89,6 +94,8 @@ class Directory {
   std::optional<Time> confirming_since_;             // none: no request is open
   Time wanted_;                                      // when the last client came
   std::vector<Callback<void()>> waiting_;
+  std::vector<std::weak_ptr<std::function<void()>>> observers_;  // tick() is pending unless empty
+  Revision ticked_revision_;
   Lifetime lifetime_;
 };
 

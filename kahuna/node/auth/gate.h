@@ -2,7 +2,7 @@
 // Service::gate(). Each loop has one.
 //
 //   GAT1 with TLS or users, a connection speaks for a node only with the certificate of that node;
-//   GAT2 a frontend authorizes each client request once, on entry (caller.h). Nodes trust each other's requests.
+//   GAT2 a frontend authorizes each client request on entry (caller.h). Nodes trust each other's requests.
 #pragma once
 
 #include "kahuna/node/api/frontend.h"

@@ -1,8 +1,10 @@
-// send_as(), and the two checks of rights that wait for a response: of leases and of watches.
+// send_as(), and the checks of rights that wait for a response: of leases, watches and locks.
 #include "kahuna/keyspace/prefixes.h"
 #include "kahuna/node/api/reports.h"
+#include "kahuna/node/api/withdrawal.h"
 #include "kahuna/node/auth/rights.h"
 #include "kahuna/partition/kinds.h"
+#include "kahuna/partition/lock.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/leases_generated.h"
@@ -42,6 +44,35 @@ class AuthorizedWatch final : public Service::Asker {
 
  private:
   const Admitted its_;
+};
+
+// A request that waits for a lock leaves the queue when its caller loses the right. A grant that
+// was decided before stands, because its owner may rely on an earlier hold.
+class AuthorizedLockWait final : public Service::Asker {
+ public:
+  explicit AuthorizedLockWait(Admitted admitted)
+      : its_(std::move(admitted)), monitor_(its_.caller->monitor([this] { review(); })) {}
+
+  void answer(uint64_t id, Response&& response) override {
+    monitor_.reset();
+    if (!permission_ && response.error.code == ErrorCode::kUnavailable)
+      response.error = permission_.error();
+    its_.asker->answer(id, std::move(response));
+  }
+  Result<> admit_answer(size_t bytes) const override { return its_.asker->admit_answer(bytes); }
+  bool is_there() const override { return permission_ && its_.asker->is_there(); }
+  bool is_abandoned() const override { return its_.asker->is_abandoned(); }
+  bool is_counted() const override { return its_.asker->is_counted(); }
+
+ private:
+  void review() {
+    if (permission_) permission_ = authorize(*its_.caller, its_.service.handlers(), its_.request);
+    if (!permission_) its_.service.ask(withdrawal_of(its_.request), [](Response&&) {});
+  }
+
+  const Admitted its_;
+  Result<> permission_;
+  Caller::Monitor monitor_;
 };
 
 // A lease has no owner, so its keys decide. Reads them page by page, from that key on, and skips the rest of a
@@ -93,6 +124,8 @@ void send_as(const std::shared_ptr<Caller>& caller, Service& service, Request&& 
   }
   if (permission == Permission::kWatch)
     asker = make_counted<AuthorizedWatch>(Admitted{caller, service, request, asker, id});
+  if (request.kind() == partition::kLock && partition::lock_wait_ms(request.command.body) > 0)
+    asker = make_counted<AuthorizedLockWait>(Admitted{caller, service, request, asker, id});
   if (request.kind() == kScriptRequest || request.kind() == kUsersRequest) request.caller = caller;
   if (request.kind() == kReportsRequest && !caller->has(access::Right::kAdmin, ""))
     request.command.value = kWithoutKeyspaces;

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "kahuna/node/auth/rights.h"
 #include "kahuna/node/memory/script_answer.h"
 #include "kahuna/node/scripting/script_direct.h"
 #include "kahuna/partition/position.h"
@@ -82,6 +83,8 @@ class Run {
               "Transaction aborted: with decisionDurability=durable no ephemeral key is written");
           break;
         }
+    if (auto allowed = authorize_after_sleep(writes); !allowed)
+      return failed(std::move(allowed.error()));
     return finish(*std::move(ended), std::move(writes));
   }
 
@@ -104,6 +107,15 @@ class Run {
     }
     if (time_->now) runner_.durable.hear(*time_->now);
     return time_->now.has_value();
+  }
+
+  Result<> authorize_after_sleep(const std::vector<Write>& writes) {
+    if (!call_.caller || !call_.program.sleeps || MUTANT(sleeping_script_keeps_its_rights))
+      return {};
+    call_.caller->prepare(s_);
+    for (const Write& write : writes)
+      RETURN_IF_ERROR(call_.caller->may(access::Right::kWrite, write.key));
+    return authorize(*call_.caller, call_.program, call_.parameters);
   }
 
   bool has_one_key() const {

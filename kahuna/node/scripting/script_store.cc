@@ -165,6 +165,10 @@ Result<int64_t> ScriptStore::next(const std::string& sequence) {
   txn::Request request{.kind = uint8_t(partition::kSequenceNext),
                        .writes = true,
                        .key = std::string(partition::kSequencePrefix) + sequence};
+  if (world_.caller) {  // the script may have slept, and no abort returns the number
+    world_.caller->prepare(s_);
+    RETURN_IF_ERROR(world_.caller->may(access::Right::kWrite, request.key));
+  }
   request.body = make_body([](auto& builder) { return sequences::CreateNext(builder, 1); });
   ASSIGN_OR_RETURN(const txn::Reply reply, call(/*ephemeral=*/false, std::move(request)));
   if (!reply.done)

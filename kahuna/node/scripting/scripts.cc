@@ -233,6 +233,8 @@ Result<> Scripts::locate_keys(Job& job) const {
 
 std::optional<PartitionId> Scripts::sole_partition_of(const Job& job) const {
   if (job.program->computes_keys) return std::nullopt;
+  // Only this loop can check the caller's rights again after the sleep.
+  if (job.program->sleeps && job.request.caller) return std::nullopt;
   if (job.durable.size() == 1) return job.durable[0];
   if (job.durable.empty() && job.ephemeral.size() == 1) return job.ephemeral[0];
   return std::nullopt;

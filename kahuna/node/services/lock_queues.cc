@@ -76,18 +76,6 @@ std::vector<LockWait> LockQueues::first_waiters() const {
   return all;
 }
 
-Request LockQueues::withdrawal_of(const Request& waiting) {
-  Request request;
-  request.command.kind = kWithdrawRequest;
-  request.command.key = waiting.command.key;
-  request.command.body = waiting.command.body;
-  request.command.operation = waiting.command.operation;
-  request.ephemeral = waiting.ephemeral;
-  request.timeout = Duration::seconds(1);
-  request.own = true;
-  return request;
-}
-
 // Of two copies of a request, the earlier one is withdrawn.
 void LockQueues::withdraw(const std::string& lock, const partition::Command& command) {
   const auto found = queues_.find(lock);

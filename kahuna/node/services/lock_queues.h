@@ -18,16 +18,13 @@
 #include <string>
 #include <string_view>
 
+#include "kahuna/node/api/withdrawal.h"
 #include "kahuna/node/routing/service.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/lock.h"
 #include "runtime/timer.h"
 
 namespace kahuna::node {
-
-// From the node that lost a waiter's connection to the lock's leader. Key, body and operation are the waiter's.
-inline constexpr partition::CommandKind kWithdrawRequest =
-    partition::kind_of(partition::RequestKind::Withdraw);
 
 class LockQueues {
  public:
@@ -44,8 +41,6 @@ class LockQueues {
   static std::string id_of(const std::string& lock, bool ephemeral) {
     return ephemeral ? kEphemeralMark + lock : lock;
   }
-
-  static Request withdrawal_of(const Request& waiting);
 
   // A request that waits, or a withdrawal.
   void add(Request&& request, CountedPtr<Service::Asker> asker, Done done);
