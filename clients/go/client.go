@@ -15,6 +15,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"unicode"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
@@ -89,8 +90,11 @@ func alsoEndedBy(ctx, other context.Context) (context.Context, context.CancelFun
 	return ctx, func() { stop(); cancel(nil) }
 }
 
+// isBlank includes the invisible characters that editors and web pages add.
+func isBlank(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '\u200b' }
+
 func defaultEndpoints() []string {
-	list := strings.FieldsFunc(os.Getenv("KAHUNA_HTTP_ENDPOINTS"), func(r rune) bool { return r == ',' || r == ' ' })
+	list := strings.FieldsFunc(os.Getenv("KAHUNA_HTTP_ENDPOINTS"), func(r rune) bool { return r == ',' || isBlank(r) })
 	if len(list) == 0 {
 		return []string{"127.0.0.1:8081", "127.0.0.1:8091", "127.0.0.1:8101"}
 	}
@@ -101,14 +105,21 @@ func defaultEndpoints() []string {
 func New(config Config) (*Client, error) {
 	c := &Client{timeout: config.Timeout, ephemeral: config.Ephemeral}
 	c.closed, c.close = context.WithCancelCause(context.Background())
-	if c.timeout <= 0 {
+	if c.timeout == 0 {
 		c.timeout = 10 * time.Second
 	}
+	token := strings.TrimFunc(config.Token, isBlank)
 	switch {
+	case c.timeout < time.Millisecond:
+		return nil, fmt.Errorf("%w: Timeout is %v; pass a time such as 30 * time.Second", ErrInvalid, c.timeout)
+	case config.Token != "" && (token == "" || strings.ContainsFunc(token, isBlank)):
+		return nil, fmt.Errorf("%w: Token is blank, or has a blank or a line end inside", ErrInvalid)
+	case config.Password != "" && config.User == "" && token == "":
+		return nil, fmt.Errorf("%w: Password needs User", ErrInvalid)
 	case config.Token != "" && config.User != "":
 		return nil, fmt.Errorf("%w: Token and User exclude each other", ErrInvalid)
 	case config.Token != "":
-		c.authorization = "Bearer " + strings.TrimSpace(config.Token)
+		c.authorization = "Bearer " + token
 	case config.User != "":
 		c.authorization = "Basic " + base64.StdEncoding.EncodeToString([]byte(config.User+":"+config.Password))
 	}
@@ -128,6 +139,7 @@ func New(config Config) (*Client, error) {
 		config.Endpoints = defaultEndpoints()
 	}
 	for _, endpoint := range config.Endpoints {
+		endpoint = strings.TrimFunc(endpoint, isBlank)
 		_, _, err := net.SplitHostPort(endpoint)
 		var conn *grpc.ClientConn
 		if err == nil && !strings.Contains(endpoint, "/") {

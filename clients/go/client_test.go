@@ -183,12 +183,18 @@ func TestAWatchCatchesUpOnLargeValues(t *testing.T) {
 	}
 }
 
+func TestSettingsThatCannotBeMeant(t *testing.T) {
+	for _, config := range []kahuna.Config{{Timeout: 30}, {Timeout: -time.Second}, {Token: "\n"}, {Token: "Bearer x"}, {Password: "x"}} {
+		expect(t, errorOf(kahuna.New(config)), kahuna.ErrInvalid)
+	}
+}
+
 func TestTLSAndUsers(t *testing.T) {
 	connect(t, kahuna.Config{})
 	config := kahuna.Config{Endpoints: []string{os.Getenv("SECURED")}, TLS: &tls.Config{RootCAs: x509.NewCertPool()}}
 	config.TLS.RootCAs.AppendCertsFromPEM([]byte(os.Getenv("CA")))
 	expect(t, errorOf(connect(t, config).Get(t.Context(), "shop/k")), kahuna.ErrDenied)
-	config.Token = os.Getenv("TOKEN")
+	config.Token = "\ufeff" + os.Getenv("TOKEN") + " \r\n"
 	ada := connect(t, config)
 	changes := must(ada.Watch(t.Context(), "shop/k"))
 	must(ada.Put(t.Context(), "shop/k", nil))

@@ -11,6 +11,7 @@
 
 #include "kahuna/access/sha256.h"
 #include "kahuna/text/encoding.h"
+#include "kahuna/text/typed.h"
 #include "runtime/backoff.h"
 
 namespace kahuna::backup {
@@ -48,7 +49,8 @@ const CurlLibrary& curl() {
 
 std::string variable(const char* name, std::string otherwise = {}) {
   const char* value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): no thread sets one
-  return value && *value != '\0' ? value : std::move(otherwise);
+  const std::string_view setting = text::trimmed(value ? value : "");
+  return setting.empty() ? std::move(otherwise) : std::string(setting);
 }
 
 std::string region() {

@@ -4,11 +4,11 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 
 #include "kahuna/cli/settings.h"
 #include "kahuna/cli/text.h"
 #include "kahuna/console/setting.h"
+#include "kahuna/text/typed.h"
 #include "runtime/duration_text.h"
 
 namespace kahuna::cli {
@@ -25,24 +25,23 @@ std::unexpected<Error> bad_argument(std::string why) {
 
 // CLI11 alone would read 010 as octal, wrap -1 around, and cut a number that overflows.
 template <class Number>
-Result<std::string> canonical_number(const std::string& text) {
-  const std::string_view digits = std::string_view(text).substr(text.starts_with('+') ? 1 : 0);
-  Number number = 0;
-  const auto [end, error] = std::from_chars(digits.begin(), digits.end(), number);
-  if (error == std::errc() && end == digits.end() && !text.starts_with("+-"))
-    return std::to_string(number);
-  return bad_argument("'" + text + "' is not a whole number of " +
-                      (std::is_signed_v<Number> ? "" : "0 or more, of ") +
-                      "up to 64 bits; write digits only");
+Result<std::string> canonical_number(const Result<Number>& number) {
+  if (!number) return fail(number.error());
+  return std::to_string(*number);
 }
 
 Result<std::string> canonical_duration(const std::string& text, Duration unit,
                                        const std::string& units) {
-  if (auto count = canonical_number<uint64_t>(text)) return count;
+  if (auto count = canonical_number(text::read_count(text))) return count;
+  // "1.500" would pass as 2 milliseconds, and "10.000" as 10 seconds.
+  if (text.contains('.') && text.find_first_not_of(".0123456789") == std::string::npos &&
+      !text.ends_with(".0"))
+    return bad_argument("'" + text + "' is not a whole number of " + units +
+                        "; write it without a point, or add a unit");
   const std::optional<Duration> duration = parse_duration(text, unit);
   if (duration && duration->millis() % unit.millis() == 0)
     return std::to_string(duration->millis() / unit.millis());
-  return bad_argument("'" + text + "' is not a whole number of " + units +
+  return bad_argument("'" + text + "' is not a whole number of " + units + text::number_flaw(text) +
                       "; write one, or a time such as 30s, 10m or 2h");
 }
 
@@ -93,12 +92,12 @@ Result<std::string> clean_argument(std::string_view typed, Takes takes) {
       (takes == Takes::kBackupPlace && core.starts_with("s3://")))
     return std::string(core);
   if (takes >= Takes::kPath) return console::clean_setting(core, Setting::kPath);
-  const bool is_text = takes <= Takes::kTextOrNone && !canonical_number<int64_t>(std::string(core));
+  const bool is_text = takes <= Takes::kTextOrNone && !text::read_integer(core);
   ASSIGN_OR_RETURN(std::string text,
                    console::clean_setting(core, is_text ? Setting::kText : Setting::kNumber));
   switch (takes) {
-    case Takes::kInteger: return canonical_number<int64_t>(text);
-    case Takes::kCount: return canonical_number<uint64_t>(text);
+    case Takes::kInteger: return canonical_number(text::read_integer(text));
+    case Takes::kCount: return canonical_number(text::read_count(text));
     case Takes::kMillis: return canonical_duration(text, Duration::millis(1), "milliseconds");
     case Takes::kSeconds: return canonical_duration(text, Duration::seconds(1), "seconds");
     default: return text;

@@ -9,6 +9,7 @@
 #include "kahuna/cli/settings.h"
 #include "kahuna/console/files.h"
 #include "kahuna/text/encoding.h"
+#include "kahuna/text/typed.h"
 
 namespace kahuna::cli {
 namespace {
@@ -37,16 +38,24 @@ Result<std::string> read_secret_text(const std::string& path, const std::string&
   return typed ? typed : "";
 }
 
+Result<std::string> token_in(const std::string& where, std::string_view typed) {
+  const Result<std::string_view> token = text::read_token(typed);
+  if (!token) return fail(ErrorCode::kInvalid, where + ": " + token.error().text);
+  return std::string(*token);
+}
+
 Result<std::string> find_secret(const ClientSecurity::Settings& settings) {
   if (!settings.token_file.empty()) {
     if (!settings.user.empty())
       return fail(ErrorCode::kInvalid, "a token names its user: leave out --user and KAHUNA_USER");
-    return read_secret(settings.token_file, "Token");
+    ASSIGN_OR_RETURN(const std::string typed, read_secret_text(settings.token_file, "Token"));
+    return token_in(settings.token_file, typed);
   }
   if (settings.user.empty()) {
     if (!settings.password_file.empty())
       return fail(ErrorCode::kInvalid, "--password-file needs --user");
-    return environment("KAHUNA_TOKEN").value_or("");
+    const std::optional<std::string> typed = environment("KAHUNA_TOKEN");
+    return typed ? token_in("KAHUNA_TOKEN", *typed) : "";
   }
   const std::string prompt = "Password of " + settings.user;
   if (!settings.password_file.empty()) return read_secret(settings.password_file, prompt);
@@ -108,10 +117,13 @@ Result<tls::Context> make_context(const TlsFiles& files, const tls::Pem& pem) {
 
 Result<std::string> read_secret(const std::string& path, const std::string& prompt) {
   ASSIGN_OR_RETURN(std::string text, read_secret_text(path, prompt));
-  while (text.ends_with('\n')) text.pop_back();
+  // Blank lines around the password do not count. Blanks in its own line do.
+  while (text.contains('\n') && text::trimmed(text.substr(text.rfind('\n'))).empty())
+    text.resize(text.rfind('\n'));
+  text.erase(0, text.find_first_not_of('\n'));
   if (!text.empty() && text.size() <= access::kSecretBytesMax && !text.contains('\n')) return text;
   return fail(ErrorCode::kInvalid, (path == "-" ? "standard input" : path) +
-                                       ": a password or token is one line of 1 to " +
+                                       ": a password is one line of 1 to " +
                                        std::to_string(access::kSecretBytesMax) + " bytes");
 }
 

@@ -189,7 +189,7 @@ Result<ServerOptions> check_server(const RawServer& raw) {
   if (raw.slow_request_ms > 300'000) {
     return fail(ErrorCode::kInvalid, "--slow-request-ms must be 0..300000");
   }
-  if (raw.heartbeat_ms < 1 || raw.election_timeout_ms_min < 2 * raw.heartbeat_ms ||
+  if (raw.heartbeat_ms < 1 || raw.election_timeout_ms_min / 2 < raw.heartbeat_ms ||
       raw.election_timeout_ms_max <= raw.election_timeout_ms_min ||
       raw.election_timeout_ms_max > 600'000) {
     return fail(

@@ -1,7 +1,6 @@
 #include "kahuna/cli/settings.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdlib>
 
 namespace kahuna::cli {
@@ -95,10 +94,9 @@ Result<> assign(uint64_t& target, console::Setting, const std::string& text,
                 const std::string& where) {
   std::string clean;
   RETURN_IF_ERROR(assign(clean, console::Setting::kNumber, text, where));
-  const char* end = clean.data() + clean.size();
-  const auto [stopped, error] = std::from_chars(clean.data(), end, target);
-  if (error != std::errc() || stopped != end)
-    return fail(ErrorCode::kInvalid, where + ": '" + clean + "' is not a whole number");
+  const Result<uint64_t> count = text::read_count(clean);
+  if (!count) return fail(ErrorCode::kInvalid, where + ": " + count.error().text);
+  target = *count;
   return {};
 }
 

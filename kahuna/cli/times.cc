@@ -6,6 +6,7 @@
 #include <chrono>
 
 #include "kahuna/console/setting.h"
+#include "kahuna/text/typed.h"
 #include "runtime/duration_text.h"
 
 namespace kahuna::cli {
@@ -79,17 +80,15 @@ std::optional<int64_t> date_of(std::string_view text) {
 Result<Duration> read_duration(std::string_view name, std::string_view text) {
   if (const auto duration = parse_duration(console::trimmed(text))) return *duration;
   return fail(ErrorCode::kInvalid,
-              fmt::format("{}: '{}' is not a length of time; write 500ms, 30s, 10m, 2h or 7d (1ms "
-                          "to 100 years)",
-                          name, text));
+              fmt::format("{}: '{}' is not a length of time{}; write 500ms, 30s, 10m, 2h or 7d "
+                          "(1ms to 100 years)",
+                          name, text, text::number_flaw(text)));
 }
 
 Result<Moment> read_moment(std::string_view name, std::string_view text) {
-  uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  const bool is_number = error == std::errc() && end == text.data() + text.size();
-  if (is_number && Timestamp(number) > kTimelineBegins) return Moment{.at = Timestamp(number)};
-  if (!is_number) {
+  const Result<uint64_t> number = text::read_count(text);
+  if (number && Timestamp(*number) > kTimelineBegins) return Moment{.at = Timestamp(*number)};
+  if (!number) {
     if (text.ends_with(" ago")) text.remove_suffix(4);
     if (const auto ago = parse_duration(text)) return Moment{.ago = ago};
     if (const auto millis = date_of(text); millis && *millis >= 0)

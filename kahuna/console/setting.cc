@@ -5,8 +5,6 @@
 namespace kahuna::console {
 namespace {
 
-constexpr std::string_view kBlanks[] = {" ",  "\t",       "\r",           "\n",          "\v",
-                                        "\f", "\xc2\xa0", "\xe2\x80\x8b", "\xef\xbb\xbf"};
 // The last four are those that word processors and web pages make of the first two.
 constexpr std::string_view kQuotes[] = {
     "\"", "'", "`", "\xe2\x80\x9c", "\xe2\x80\x9d", "\xe2\x80\x98", "\xe2\x80\x99"};
@@ -20,17 +18,6 @@ bool is_remote(std::string_view path) {
 }
 
 }  // namespace
-
-std::string_view trimmed(std::string_view text) {
-  for (bool found = true; found;) {
-    found = false;
-    for (const std::string_view blank : kBlanks) {
-      if (text.starts_with(blank)) text.remove_prefix(blank.size()), found = true;
-      if (text.ends_with(blank)) text.remove_suffix(blank.size()), found = true;
-    }
-  }
-  return text;
-}
 
 Result<std::string> clean_setting(std::string_view typed, Setting kind) {
   std::string text(trimmed(typed));

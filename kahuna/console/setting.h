@@ -7,12 +7,12 @@
 #include <string>
 #include <string_view>
 
+#include "kahuna/text/typed.h"
 #include "runtime/error.h"
 
 namespace kahuna::console {
 
-// Without white space at its ends: blanks, line ends, no-break spaces, byte-order marks.
-std::string_view trimmed(std::string_view text);
+using text::trimmed;
 
 enum class Setting : uint8_t { kNumber, kText, kPath };
 

@@ -12,6 +12,7 @@
 #include "kahuna/cli/expiry_text.h"
 #include "kahuna/console/output.h"
 #include "kahuna/node/auth/gate.h"
+#include "kahuna/text/typed.h"
 #include "net/codec/tls_checks.h"
 #include "net/sockets.h"
 
@@ -66,6 +67,8 @@ Result<> Protection::open() {
   if (!settings.root_password_file.empty()) {
     ASSIGN_OR_RETURN(const std::string password,
                      cli::read_secret(settings.root_password_file, "Password of root"));
+    if (const std::string flaw = text::password_flaw(password); !flaw.empty())
+      log_.warn("root-password", {{"text", settings.root_password_file + ": " + flaw}});
     root_password_hash_ = access::hash_password(password);
   }
   for (Port* port : {&native_, &http_, &redis_, &etcd_}) {

@@ -112,6 +112,20 @@ TEST(Arguments, EveryTimeTakesAUnit) {
   expect_refusal({"server", "--merge-after-s", "500ms"}, "whole number of seconds");
 }
 
+TEST(Arguments, NoCountIsRoundedOrWrapped) {
+  expect_refusal({"server", "--request-timeout-ms", "1.500"}, "without a point");
+  expect_refusal({"server", "--retention-s", "10.000"}, "without a point");
+  expect_refusal({"get", "k", "--timeout", "1,5"}, "has a comma");
+  expect_refusal({"server", "--data", "d", "--heartbeat-ms", "9223372036854775809"}, "heartbeat");
+}
+
+TEST(Arguments, SizesAreReadAsPeopleWriteThem) {
+  for (const char* typed : {"1536", "01536 B\r", "1536.0", "1.5KiB", "1.5\u00a0k"})
+    EXPECT_EQ(text::read_size(typed), 1536U) << typed;
+  for (const char* typed : {"", "0", "-1k", "1.5", "500.000", "1,5G", "1e3", "nan", "9999999T"})
+    EXPECT_FALSE(text::read_size(typed)) << typed;
+}
+
 TEST(Arguments, DurationsAreReadAsPeopleWriteThem) {
   for (const char* text : {"5400", "90m", "1.5h", "1h30m", "1h 30min", "90 minutes", "5400S"})
     EXPECT_EQ(parse_duration(text), 5400_s) << text;

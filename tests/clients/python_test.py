@@ -567,6 +567,7 @@ class ClientTest(unittest.TestCase):
         token, password = (pathlib.Path(name).read_text("utf-8") for name in ("token", "password"))
         self.assertEqual(add("shop/n", tls=tls, user="root", password=password), 1)
         self.assertEqual([add("shop/n", tls=tls, token=token), add("shop/n", tls=ada)], [2, 3])
+        self.assertRaisesRegex(kahuna.InvalidRequest, "blank", kahuna.Client, token=b"\t\n")
         self.assertRaisesRegex(kahuna.AccessDenied, "lacks the right", add, "salaries", tls=ada)
         self.assertRaises(kahuna.AccessDenied, add, "shop/n", tls=tls, user="root", password="wrong")
         self.assertRaises(kahuna.AccessDenied, add, "shop/n", tls=tls)

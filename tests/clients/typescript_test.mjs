@@ -473,6 +473,7 @@ await test('TLS and credentials', async () => {
   const [tls, token] = [{ ca: read('ca.pem') }, read('token', 'utf8')];
   same(await add({ tls, user: 'root', password: read('password', 'utf8') }), 1n);
   same(await add({ tls, token }), 2n);
+  await rejects(async () => add({ tls, token: '\n' }), /the token is blank/);
   same(await add({ tls: { ...tls, cert: read('ada.pem'), key: read('ada.key') } }), 3n);
   await rejects(add({ tls, token }, 'salaries'), /AccessDenied.*lacks the right/);
   await rejects(add({ tls, user: 'root', password: 'wrong' }), kahuna.AccessDenied);

@@ -80,6 +80,8 @@ export function dispatcherFor(options: ClientOptions): Dispatcher {
   const endpoints = readEndpoints(String(listed), Boolean(tls));
   if (!user !== !password || (user && token))
     throw new InvalidRequest('pass either a user with a password, or a token');
+  if (token && !String(token).trim())
+    throw new InvalidRequest('the token is blank; is its file empty?');
   return new Dispatcher(
     options.runtime ?? NODE,
     endpoints,

@@ -2,10 +2,9 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
-
 #include "kahuna/cli/settings.h"
 #include "kahuna/client/keys.h"
+#include "kahuna/text/typed.h"
 
 namespace kahuna::cli {
 namespace {
@@ -40,14 +39,10 @@ Result<> check_keyspace_name(const std::string& where, const std::string& name) 
 }
 
 Result<int64_t> read_bounded(const std::string& where, const std::string& text, int64_t most) {
-  const std::string_view digits = console::trimmed(text);
-  int64_t number = 0;
-  const auto [end, error] = std::from_chars(digits.begin(), digits.end(), number);
-  if (text.empty() ||
-      (error == std::errc() && end == digits.end() && number >= 0 && number <= most))
-    return number;
+  if (text.empty()) return 0;
+  if (const Result<int64_t> number = text::read_integer(text, 0, most)) return *number;
   return fail(ErrorCode::kInvalid,
-              fmt::format("{} must be a whole number from 0 to {}", where, most));
+              fmt::format("{} must be a whole number from 0 to {}, not '{}'", where, most, text));
 }
 
 Result<keyspace::Reply> KeyspaceClient::ask(std::string_view name, const Request& request,

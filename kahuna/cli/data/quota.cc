@@ -1,6 +1,5 @@
 // `kahuna quota`.
 #include <algorithm>
-#include <charconv>
 
 #include "kahuna/cli/data/keyspaces.h"
 #include "kahuna/cli/data/operator_client.h"
@@ -13,28 +12,10 @@
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/redis_keys.h"
 #include "kahuna/placement/survey.h"
+#include "kahuna/text/typed.h"
 
 namespace kahuna::cli {
 namespace {
-
-// "1048576", "512KiB", "1.5 GB", "10Gi". A letter alone counts in powers of 1,024.
-Result<uint64_t> read_size(const std::string& text) {
-  double number = 0;
-  const auto [end, error] =
-      std::from_chars(text.data(), text.data() + text.size(), number, std::chars_format::fixed);
-  std::string unit(console::trimmed(std::string_view(end, text.data() + text.size())));
-  for (char& c : unit) c = static_cast<char>(std::tolower(static_cast<uint8_t>(c)));
-  const size_t power = unit.empty() ? 0 : std::string_view("bkmgt").find(unit[0]);
-  const std::string rest = unit.empty() ? "" : unit.substr(1);
-  const bool is_unit = rest.empty() || (power > 0 && (rest == "b" || rest == "i" || rest == "ib"));
-  if (error == std::errc() && power != std::string_view::npos && is_unit) {
-    for (size_t i = 0; i < power; ++i) number *= rest == "b" ? 1000 : 1024;
-    if (number >= 1 && number <= 1e18) return static_cast<uint64_t>(number);
-  }
-  return fail(
-      ErrorCode::kInvalid,
-      "'" + text + "' is no size: write a number of bytes above 0, or one like 512MiB or 10GB");
-}
 
 class QuotaVerb final : public Verb {
  public:
@@ -69,7 +50,7 @@ class QuotaVerb final : public Verb {
     quota_ = {!keyspace_.empty(),
               keyspace_.empty() ? partition::database_key(database, prefix_) : keyspace_};
     if (what_ == "set") {
-      ASSIGN_OR_RETURN(quota_.bytes_max, read_size(size_text_));
+      ASSIGN_OR_RETURN(quota_.bytes_max, text::read_size(size_text_));
     }
     return {};
   }

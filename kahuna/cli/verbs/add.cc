@@ -1,11 +1,10 @@
 #include "kahuna/cli/verbs/add.h"
 
-#include <charconv>
-
 #include "kahuna/cli/json.h"
 #include "kahuna/cli/verbs.h"
 #include "kahuna/client/counters.h"
 #include "kahuna/console/output.h"
+#include "kahuna/text/typed.h"
 
 namespace kahuna::cli {
 namespace {
@@ -22,7 +21,7 @@ class Add final : public Verb {
   }
 
   Result<> check() override {
-    std::from_chars(text_.data(), text_.data() + text_.size(), amount_);
+    ASSIGN_OR_RETURN(amount_, text::read_integer(text_));
     return {};
   }
 

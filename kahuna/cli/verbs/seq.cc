@@ -2,14 +2,13 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
-
 #include "kahuna/cli/settings.h"
 #include "kahuna/cli/text.h"
 #include "kahuna/cli/times.h"
 #include "kahuna/cli/verbs.h"
 #include "kahuna/client/sequences.h"
 #include "kahuna/console/output.h"
+#include "kahuna/text/typed.h"
 
 namespace kahuna::cli {
 namespace {
@@ -97,14 +96,9 @@ class Seq final : public Verb {
  private:
   static Result<> read(std::optional<int64_t>& to, std::string_view name, const std::string& text) {
     if (text.empty()) return {};
-    int64_t number = 0;
-    const char* end = text.c_str() + text.size();
-    const char* begin = text.c_str() + (text[0] == '+' ? 1 : 0);
-    const auto [stop, error] = std::from_chars(begin, end, number);
-    if (error != std::errc() || stop != end)
-      return fail(ErrorCode::kInvalid,
-                  fmt::format("{} is a whole number of up to 63 bits, and not '{}'", name, text));
-    to = number;
+    const Result<int64_t> number = text::read_integer(text);
+    if (!number) return fail(ErrorCode::kInvalid, fmt::format("{}: {}", name, number.error().text));
+    to = *number;
     return {};
   }
 

@@ -14,6 +14,7 @@
 #include "kahuna/cli/verbs.h"
 #include "kahuna/client/users.h"
 #include "kahuna/console/output.h"
+#include "kahuna/text/typed.h"
 
 namespace kahuna::cli {
 namespace {
@@ -121,6 +122,8 @@ class UserVerb final : public AdminVerb {
     if (!names_file && isatty(STDIN_FILENO) != 0 &&
         read_secret("-", "Once more").value_or("") != password)
       return fail(ErrorCode::kInvalid, "the two passwords differ; nothing was changed");
+    if (const std::string flaw = text::password_flaw(password); !flaw.empty())
+      console::print_error("kahuna: warning: {}\n", flaw);
     command.secret = access::hash_password(password);
     return {};
   }

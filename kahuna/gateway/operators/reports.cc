@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 
 #include "kahuna/gateway/server/admission.h"
 #include "kahuna/node/api/reports.h"
+#include "kahuna/text/typed.h"
 #include "kahuna/text/writer.h"
 #include "net/codec/http/url.h"
 
@@ -52,15 +52,18 @@ void collect_history(node::Service& service, const std::shared_ptr<http::Respons
   }
 }
 
-std::string parameters_of(std::string_view name, http::Query query) {
+Result<std::string> parameters_of(std::string_view name, std::string_view typed) {
+  auto parsed = http::read_query(typed);
+  if (!parsed) return fail(ErrorCode::kInvalid, "the query repeats a name, or has a wrong %XX");
+  http::Query& query = *parsed;
   text::Object out;
   out.bytes("prefix", query["prefix"]);
   name == "leases" ? out.text("after", query["after"]) : out.bytes("after", query["after"]);
   for (const char* field : {"database", "limit"}) {
-    const std::string text = query[field];
-    int number = 0;
-    if (std::from_chars(text.data(), text.data() + text.size(), number).ec == std::errc())
-      out.number(field, number);
+    if (!query.contains(field)) continue;
+    const Result<int64_t> number = text::read_integer(query[field], 0, INT32_MAX);
+    if (!number) return fail(ErrorCode::kInvalid, field + (": " + number.error().text));
+    out.number(field, *number);
   }
   return out.take();
 }
@@ -77,8 +80,12 @@ bool serve_report(node::Service& service, const http::Head& head,
   if (head.admission &&
       !head.admission->passes(head.admission->caller->may_all(access::Right::kRead, "")))
     return true;
-  const http::Query query = http::read_query(head.query).value_or(http::Query());
-  node::Request request = report_request(name, parameters_of(name, query), kReportTimeout);
+  const Result<std::string> parameters = parameters_of(name, head.query);
+  if (!parameters) {
+    send_json(*response, 400, text::Object().text("error", parameters.error().text).take());
+    return true;
+  }
+  node::Request request = report_request(name, *parameters, kReportTimeout);
   if (head.admission && !head.admission->caller->has(access::Right::kAdmin, ""))
     request.command.value = node::kWithoutKeyspaces;
   service.ask(std::move(request), [response](const node::Response& report) {

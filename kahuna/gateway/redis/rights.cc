@@ -6,6 +6,7 @@
 #include "kahuna/gateway/redis/text.h"
 #include "kahuna/node/auth/caller.h"
 #include "kahuna/node/auth/gate.h"
+#include "kahuna/text/typed.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
@@ -15,7 +16,8 @@ namespace {
 std::optional<access::Credentials> credentials_in(const Command& command, Args args) {
   const auto of = [](std::string_view user, std::string_view secret) {
     // Clients that are given no user's name send this one.
-    const bool is_token = user == "default" && secret.starts_with(access::kTokenPrefix);
+    const bool is_token =
+        user == "default" && kahuna::text::trimmed(secret).starts_with(access::kTokenPrefix);
     return access::Credentials{std::string(is_token ? "" : user), std::string(secret)};
   };
   if (command.name == "auth" && args.size() <= 3)
@@ -70,16 +72,20 @@ bool Connection::signs_in(const CountedPtr<Entry>& entry) {
     entry->reply(Reply::error("ERR AUTH inside MULTI is not allowed"));
     return true;
   }
+  const std::string flaw =
+      credentials->user.empty() ? "" : kahuna::text::password_flaw(credentials->secret);
   const std::shared_ptr<node::Caller> caller = make_caller(*std::move(credentials));
   presented_ = caller;
   if (!caller_) return false;
-  caller->sign_in(account(), [this, entry, caller] {
+  caller->sign_in(account(), [this, entry, caller, flaw] {
     if (!entry->is_there()) return;
     caller_ = caller;
     monitor_subscriptions();
     if (const Result<> entered = caller->may_enter(); !entered) {
       const bool is_wrong = entered.error().code == ErrorCode::kUnauthenticated;
-      return entry->reply(is_wrong ? wrong_password() : reply_of(entered.error()));
+      Reply refusal = is_wrong ? wrong_password() : reply_of(entered.error());
+      if (is_wrong && !flaw.empty()) refusal.text += " Note that " + flaw + ".";
+      return entry->reply(refusal);
     }
     entry->reply(entry->command->name == "auth" ? Reply::ok() : hello(entry->args(), client_));
   });

@@ -1,9 +1,9 @@
 #include "kahuna/gateway/rest/conditions.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "kahuna/gateway/rest/parameters.h"
+#include "kahuna/text/typed.h"
 
 namespace kahuna::gateway::rest {
 namespace {
@@ -39,10 +39,8 @@ std::string etag_of(int64_t revision) {
 
 std::optional<int64_t> read_revision(std::string_view text) {
   if (is_in_quotes(text)) text = text.substr(1, text.size() - 2);
-  int64_t revision = 0;
-  const auto [stop, error] = std::from_chars(text.data(), text.data() + text.size(), revision);
-  if (error != std::errc() || stop != text.data() + text.size()) return std::nullopt;
-  return revision;
+  const Result<int64_t> revision = text::read_integer(text);
+  return revision ? std::optional(*revision) : std::nullopt;
 }
 
 bool Etags::matches(std::optional<int64_t> revision) const {

@@ -7,6 +7,7 @@
 #include "kahuna/gateway/rest/conditions.h"
 #include "kahuna/gateway/rest/parameters.h"
 #include "kahuna/text/reader.h"
+#include "kahuna/text/typed.h"
 #include "kahuna/text/writer.h"
 #include "runtime/duration_text.h"
 #include "runtime/probe.h"
@@ -98,10 +99,11 @@ void put(Suspend s, compat::Operations& operations, const KeysRequest& request) 
                   "Content-Encoding is not supported: send the value itself",
                   {{"accept-encoding", "identity"}});
   if (const auto ttl = request.query.find("ttl"); ttl != request.query.end()) {
-    const Duration time = parse_duration(ttl->second).value_or(Duration());
+    const Duration time = parse_duration(text::trimmed(ttl->second)).value_or(Duration());
     if (time == Duration() || time > Duration::seconds(int64_t{36'500} * 86'400))
-      return refuse(*request.response, 400,
-                    "'ttl' must be a time such as 30s, 500ms, 5m, 2h or 7d");
+      return refuse(
+          *request.response, 400,
+          "'ttl' must be a time such as 30s, 500ms, 5m, 2h or 7d" + text::number_flaw(ttl->second));
     set.expires_ms = time.millis();
   }
   write_if(s, operations, request, [&](const Conditions& simple) {

@@ -1,9 +1,9 @@
 // GET /v1/keys?prefix=…: all keys at one snapshot, sent page by page as the client takes them.
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "kahuna/gateway/rest/keys_api.h"
+#include "kahuna/text/typed.h"
 #include "kahuna/text/writer.h"
 #include "runtime/probe.h"
 
@@ -85,10 +85,10 @@ void serve_listing(Suspend s, compat::Operations& operations, const KeysRequest&
     return refuse(*request.response, 400, "give a prefix: /v1/keys?prefix=config/");
   size_t limit = SIZE_MAX;
   if (const auto its = request.query.find("limit"); its != request.query.end()) {
-    const char* const end = its->second.data() + its->second.size();
-    limit = 0;
-    if (std::from_chars(its->second.data(), end, limit).ptr != end || limit == 0)
-      return refuse(*request.response, 400, "'limit' must be a number from 1");
+    const Result<uint64_t> count = text::read_count(its->second);
+    if (!count) return refuse(*request.response, 400, "'limit': " + count.error().text);
+    if (*count == 0) return refuse(*request.response, 400, "'limit' must be a number from 1");
+    limit = *count;
   }
   Listing(s, operations, *request.response,
           {.key = prefix->second, .ephemeral = request.query.contains("ephemeral")})

@@ -6,6 +6,7 @@
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/redis_keys.h"
+#include "kahuna/text/typed.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -16,8 +17,10 @@ constexpr Duration kPasswordPause = Duration::millis(200);
 
 // Longer texts are wrong anyway, and the connection would keep them in memory.
 access::Credentials bounded(const access::Credentials& credentials) {
-  return {credentials.user.substr(0, access::kSecretBytesMax),
-          credentials.secret.substr(0, access::kSecretBytesMax + 1)};
+  std::string secret = credentials.secret.substr(0, access::kSecretBytesMax + 1);
+  if (credentials.user.empty() && !secret.empty())
+    secret = std::string(text::read_token(secret).value_or(secret));
+  return {credentials.user.substr(0, access::kSecretBytesMax), std::move(secret)};
 }
 
 }  // namespace
@@ -138,15 +141,17 @@ Result<std::string> Caller::find_user() const {
     if (!matches_) return fail(matches_.error());
     if (*matches_ && !stored_hash().empty() && checked_hash_ == stored_hash())
       return credentials_.user;
-    return fail(ErrorCode::kUnauthenticated, "the password of user " +
-                                                 access::shown(credentials_.user) +
-                                                 " is wrong, or there is no such user");
+    const std::string flaw = text::password_flaw(credentials_.secret);
+    return fail(ErrorCode::kUnauthenticated,
+                "the password of user " + access::shown(credentials_.user) +
+                    " is wrong, or there is no such user" + (flaw.empty() ? "" : "; " + flaw));
   }
   if (!credentials_.secret.empty()) {
     std::string owner = gate_.directory.owner_of_token(credentials_.secret);
-    if (owner.empty())
-      return fail(ErrorCode::kUnauthenticated, "the token is wrong, or was deleted");
-    return owner;
+    if (!owner.empty()) return owner;
+    const Result<std::string_view> token = text::read_token(credentials_.secret);
+    return fail(ErrorCode::kUnauthenticated,
+                token ? "the token is wrong, or was deleted" : token.error().text);
   }
   if (certified_.name.empty() || certified_.is_node) return "";
   if (claims_root() || gate_.directory.users().users.contains(certified_.name))

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import TypeVar, cast
 
 from . import _batches, _leases, _schema, _writes
-from ._connection import read_endpoints
+from ._connection import read_endpoints, read_token
 from ._dispatcher import Dispatcher
 from ._elections import Election
 from ._errors import InvalidRequest, LeaseLost, LockLost
@@ -68,7 +68,7 @@ class Client:
             raise InvalidRequest("tls takes a context: ssl.create_default_context(cafile=...)")
         if not all(isinstance(each, (str, bytes)) for each in (user, password or token)):
             raise InvalidRequest("user, password and token are texts; is a variable unset?")
-        credentials = to_bytes(user), to_bytes(password or token.strip("\ufeff \r\n"))
+        credentials = to_bytes(user), to_bytes(password or read_token(token))
         timeout = seconds("timeout", timeout, most=TIMEOUT_S_MAX)
         self._dispatcher = Dispatcher(
             runtime or self._RUNTIME, nodes, timeout, tls, credentials, ephemeral

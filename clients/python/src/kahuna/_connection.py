@@ -38,6 +38,15 @@ def read_endpoints(endpoints: str | Iterable[str], has_tls: bool) -> list[str]:
     return list(dict.fromkeys(nodes))
 
 
+def read_token(typed: str | bytes) -> str:
+    """Returns the token without the white space of its file."""
+    text = typed.decode(errors="replace") if isinstance(typed, bytes) else typed
+    token = text.strip("\ufeff\u200b\xa0 \t\r\n")
+    if typed and not token:
+        raise InvalidRequest("the token is blank; is its file empty?")
+    return token
+
+
 def _is_listed(host: str, verified: Socket) -> bool:
     """OpenSSL matches the CN if there is no DNS name, so a user could pass for a host."""
     try:

@@ -61,7 +61,8 @@ export async function simulate(
     const asked = options.replay ?? process.env.KAHUNA_REPLAY?.trim();
     let token = asked;
     if (!token) {
-      const twin = (options.twin ?? process.env.KAHUNA_TWIN) ? ['--twin'] : [];
+      const isOff = /^(|0|false|no|off)$/i.test(process.env.KAHUNA_TWIN?.trim() ?? '');
+      const twin = (options.twin ?? !isOff) ? ['--twin'] : [];
       const range = seeds.includes('..') ? seeds : `1..${seeds}`;
       const search = await drive(serve, [...common, `--seeds=${range}`, ...twin]);
       token = /^replay: (\S+)$/.exec(search.text)?.[1];

@@ -2,6 +2,7 @@
 import { button, duration, element, figures, make, problem } from "./dom";
 import { bytesOf, collection, decoded, encoded, shown, stored, textOf, utf8 } from "./names";
 import { call, Refusal } from "./requests";
+import { millisIn } from "./seconds";
 
 interface Entry {
   value?: string;
@@ -27,14 +28,6 @@ function editable(value: Uint8Array): string | undefined {
 
 function field(text: string, input: HTMLElement): HTMLElement {
   return make("label", "", make("span", "", text), input);
-}
-
-// Undefined: the key does not expire.
-function millisIn(seconds: HTMLInputElement): number | undefined {
-  if (seconds.value.trim() === "") return undefined;
-  const ms = Math.round(Number(seconds.value.replace(",", ".")) * 1000);
-  if (ms > 0 && Number.isSafeInteger(ms)) return ms;
-  throw new Error("The time to live is a number of seconds above 0. Leave it empty for a key that does not expire.");
 }
 
 async function history(key: string): Promise<HTMLElement> {
@@ -66,7 +59,7 @@ function form(database: number, name: Uint8Array | undefined, entry: Entry | und
   };
   const save = write("Put", "Saved.", () => ({
     value: encoded(text === undefined ? value : utf8(area.value)),
-    ...(seconds.value !== secondsBefore || !entry ? { ttlMs: millisIn(seconds) } : entry.lease ? { lease: entry.lease } : { keepTtl: true }),
+    ...(seconds.value !== secondsBefore || !entry ? { ttlMs: millisIn(seconds.value) } : entry.lease ? { lease: entry.lease } : { keepTtl: true }),
   }));
   const remove = write("Delete", "Deleted.", () => ({}));
   const buttons = make("div", "buttons", ...(collection(value) ? [] : [button("Save", () => void save())]));
