@@ -5,8 +5,17 @@
 
 #include <filesystem>
 
+#include "kahuna/text/typed.h"
+
 namespace kahuna::backup {
 namespace {
+
+// A key keeps these bytes, because existing backups may be encrypted with them.
+std::string key_flaw(std::string_view key) {
+  if (key.starts_with("\xff\xfe") || key.starts_with("\xfe\xff"))
+    return "; this key's file is in UTF-16, so try it in UTF-8";
+  return text::trimmed(key) == key ? "" : "; this key begins or ends with an invisible character";
+}
 
 constexpr std::string_view kMagic = "KAHUNAB2", kFirstMagic = "KAHUNAB1";
 constexpr uint32_t kSummaryFrame = 1, kPageFrame = 2, kKeyFrame = 3, kPackedFrame = 4;
@@ -90,7 +99,8 @@ struct FrameReader {
       return fail(ErrorCode::kInvalid, name + " is encrypted; name its key with --key-file");
     const std::string_view salt = std::string_view(payload).substr(0, Cipher::kSaltBytes);
     if (!cipher.emplace(access.passphrase, salt).open(payload.substr(salt.size()), bytes_of(first)))
-      return fail(ErrorCode::kInvalid, name + " is encrypted with another key");
+      return fail(ErrorCode::kInvalid,
+                  name + " is encrypted with another key" + key_flaw(access.passphrase));
     RETURN_IF_ERROR(next());
     return first;
   }

@@ -34,8 +34,8 @@ Result<std::string> canonical_duration(const std::string& text, Duration unit,
                                        const std::string& units) {
   if (auto count = canonical_number(text::read_count(text))) return count;
   // "1.500" would pass as 2 milliseconds, and "10.000" as 10 seconds.
-  if (text.contains('.') && text.find_first_not_of(".0123456789") == std::string::npos &&
-      !text.ends_with(".0"))
+  if (text.find('.') <= 3 && text.find('.') + 4 == text.size() &&
+      text.find_first_not_of(".0123456789") == std::string::npos)
     return bad_argument("'" + text + "' is not a whole number of " + units +
                         "; write it without a point, or add a unit");
   const std::optional<Duration> duration = parse_duration(text, unit);

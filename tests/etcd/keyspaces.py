@@ -7,6 +7,7 @@ import re
 import shutil
 import sys
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from etcd.caller import ALL, Caller, Refused, b64, events, put
@@ -215,6 +216,17 @@ class Users(Case):
         ada("lease/revoke", ID=own)
         self.k.put("last", lease=mixed)  # behind a hundred keys of ada
         self.assertRaisesRegex(Refused, "permission denied", ada.put, "ada/more", lease=mixed)
+
+    def test_a_waiter_leaves_the_queue_when_it_loses_the_right(self) -> None:
+        self.cluster.add_user("eve", "write", "eve/", self.k.name)
+        self.cluster.cli("role", "grant", "eve", "write", "else/", "--keyspace", self.k.name)
+        self.k("lock/lock", name=b64("eve/lock"), lease=self.k.grant(600))
+        with ThreadPoolExecutor() as pool:
+            waiter = pool.submit(self.caller(self.k, "eve"), "lock/lock", name=b64("eve/lock"), lease=self.k.grant(600))
+            until("it waits", lambda: len(self.k.pairs()) == 2)
+            self.cluster.cli("role", "revoke", "eve", "eve/", "--keyspace", self.k.name)
+            self.assertRaisesRegex(Refused, "permission denied", waiter.result)
+        until("its key is gone", lambda: len(self.k.pairs()) == 1)
 
     def test_a_name_with_a_colon_signs_in_by_certificate_and_password(self):
         name = "system:apiserver"

@@ -57,6 +57,22 @@ TEST(RedisReader, ReadsArraysOfBulkStrings) {
   EXPECT_EQ(read_all("*2\r\n$3\r\nGET\r\n$3\r\nke"), "");
 }
 
+TEST(RedisReader, NamesARequestThatIsRefusedAtAnyByte) {
+  const std::string bytes = array({"SELECT", "3"});
+  for (size_t cut = bytes.find('$'); cut < bytes.size(); ++cut) {
+    Reader reader;
+    reader.add(as_bytes(std::string_view(bytes).substr(0, cut)));
+    ASSERT_EQ(reader.next(), Found::kNothing);
+    reader.keep();
+    reader.refuse("no room");
+    ASSERT_EQ(reader.next(), Found::kNothing);
+    reader.keep();
+    reader.add(as_bytes(std::string_view(bytes).substr(cut)));
+    ASSERT_EQ(reader.next(), Found::kTooLarge);
+    EXPECT_EQ(reader.refused_name(), "SELECT") << cut;
+  }
+}
+
 TEST(RedisReader, ReadsTypedLines) {
   EXPECT_EQ(read_all("PING\r\n\r\n  SET  a\t1 \nGET a\r\n"), "[PING][SET|a|1][GET|a]");
   EXPECT_EQ(read_all("SET a \"two words\\n\\x41\\\"\" 'it\\'s'\r\n"),

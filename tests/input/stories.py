@@ -163,6 +163,23 @@ class Names(unittest.TestCase):
         self.assertEqual(dashboard("sequence", "large"), [[str(2**53 + 1), "1", str(2**63 - 2)]])
 
 
+class TypedNumbers(unittest.TestCase):
+    def test_reports_refuse_a_number_that_they_would_cut(self) -> None:
+        for query in "top?limit=1e3", "top?limit=1,5", "top?limit=-1", "du?database=x", "du?database=4294967297":
+            status, body, _ = rest("GET", f"/dashboard/{query}")
+            self.assertEqual((status, b"whole number" in body), (400, True), query)
+        self.assertEqual(rest("GET", "/dashboard/top?limit=%20010")[0], 200)
+
+    def test_the_dashboard_reads_seconds_or_names_the_cause(self) -> None:
+        expected = {" 010\xa0": "^10000$", "1,5": "^1500$", "0.125": "^125$", "1e3": "^1000000$", "": "^undefined$", "3,600": "ambiguous",
+                    "86.400": "ambiguous", "0x10": "no number", "-1": "no number", "5m": "no number", "0": "below", "1e99": "too long"}
+        source = """const { millisIn } = require('./kahuna/gateway/operators/page/seconds');
+                    for (const each of %s) try { console.log(String(millisIn(each))); } catch (error) { console.log(error.message); }"""
+        script = subprocess.check_output(["esbuild", "--bundle"], input=source % json.dumps(list(expected)), cwd=HERE.parents[1], text=True)
+        for line, pattern in zip(subprocess.check_output(["node"], input=script, text=True).splitlines(), expected.values(), strict=True):
+            self.assertRegex(line, pattern)
+
+
 class SlowReaders(unittest.TestCase):
     def test_listings_outlast_the_retention(self) -> None:
         names = [f"slow/{i:04}" + "." * 200 for i in range(2500)]

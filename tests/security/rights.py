@@ -13,7 +13,7 @@ import unittest
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import until
 from harness.resp import recorded
-from security.secured import PASSWORD, Secured, basic, context, issue, read
+from security.secured import PASSWORD, Secured, basic, context, issue, read, write
 
 REFUSED = 6  # exit status
 # For each right: a user that has it, and a user that just misses it.
@@ -304,6 +304,40 @@ class Rights(Secured):
             self.assertIn(b"lacks the right", text)
             self.assertNotIn(base64.b64encode(b"hidden"), text)
         self.assertIn("-NOPERM", client.record("EXEC"))
+
+    def test_a_revoked_right_ends_sessions_and_lock_waits(self) -> None:
+        def ask(user: str, route: str, **fields: object) -> dict[str, object]:
+            return dict(json.load(self.open(user, "POST", f"/v1/kv/{route}", {"coordinatorKey": "c", **fields})))
+        self.add_user("leaver", "write", "gone/")
+        session = ask("leaver", "start-tx-session", timeout=300000)["transactionId"]
+        self.assertEqual(ask("leaver", "try-set", transactionId=session, key="gone/k", value="MQ==", operationIdLow=1)["type"], 0)
+        self.root("lock", "gone/l", "--ttl", "1h")
+        waiter = self.enterContext(self.launch("leaver", "lock", "gone/l", "--wait", "1h"))
+        self.addCleanup(waiter.kill)
+        until("it waits", lambda: json.loads(self.root("locks", "gone/", "--json"))["locks"][0]["waiting"] == 1)
+        self.root("role", "grant", "leaver", "read", "gone/")
+        self.assertEqual(waiter.wait(60), REFUSED)
+        self.root("put", "gone/k", "of root")  # the session has locked this key
+        self.assertEqual(ask("leaver", "commit-tx-session", transactionId=session)["type"], 102)
+        self.assertEqual(self.root("get", "gone/k"), "of root")
+
+    def test_only_writers_store_scripts(self) -> None:
+        reader, writer = self.redis("reader"), self.redis("writer")
+        self.assertEqual(reader("EVAL_RO", "return 62", 0), 62)
+        self.assertIn("-NOPERM", reader.record("SCRIPT", "LOAD", "return 62"))
+        self.assertEqual(writer("SCRIPT", "LOAD", "return 62"), reader("SCRIPT", "LOAD", "return 62"))
+
+    def test_secrets_as_people_paste_them(self) -> None:
+        self.assertIn("a blank", self.kahuna("root", "user", "add", "paster", given="word \n").stderr)
+        token = self.root("user", "add-token", "paster", "t")
+        write("pasted", f"\ufeff\r\n {token}\xa0 \r\n\r\n")
+        self.assertIn("user 'paster' lacks", self.kahuna(None, "get", "k", "--token-file", "pasted").stderr)
+        self.assertIn("has quotes", self.kahuna(None, "get", "k", KAHUNA_TOKEN=f'"{token}"').stderr)
+        self.assertIn("a line end", self.kahuna(None, "get", "k", KAHUNA_USER="paster", KAHUNA_PASSWORD="word \r").stderr)
+        client = self.redis()
+        self.assertEqual([client.record("AUTH", read("pasted")), client.record("AUTH", "paster", "word ")], ["+OK", "+OK"])
+        self.assertIn("a blank", client.record("AUTH", "paster", " word"))
+        self.assertIn("-NOAUTH", client.record("PING"))
 
     def test_changes_at_once_all_count(self):
         for process in [self.launch("root", "role", "add", f"many{i}") for i in range(8)]:

@@ -72,6 +72,8 @@ TEST(RedisChecker, RequiresAnAbortExactlyAfterAWatchedKeyHasChanged) {
   EXPECT_EQ(after({"SET a 1", "+OK"}, "*1\r\n+PONG"), Finding::kViolation);
   EXPECT_EQ(after({"SET b 1", "+OK"}, "*1\r\n+PONG"), Finding::kOk);
   EXPECT_EQ(after({"SET b 1", "+OK"}, "*-1"), Finding::kViolation);
+  EXPECT_EQ(after({"WATCH b", "-TRYAGAIN"}, "*-1"), Finding::kOk);
+  EXPECT_EQ(after({"WATCH b", "-TRYAGAIN"}, "*1\r\n+PONG"), Finding::kViolation);
 }
 
 TEST(RedisChecker, KnowsTheOrderOfEachCollection) {
