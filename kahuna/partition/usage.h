@@ -1,5 +1,6 @@
 // The query behind `kahuna du`, `kahuna lease list` and quotas. Like a dump, it names a position and
-// no partition, so a walk follows splits and merges. It reads the newest records, and ignores intents.
+// no partition, so a walk follows splits and merges. It reads the newest records. A walk first awaits
+// the intents that it finds, since their commits may have been acknowledged.
 //
 // The bytes of a key are those of its name and its value, and of its pages if it is a collection.
 #pragma once

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "kahuna/partition/usage.h"
 #include "schemas/keys_generated.h"
 #include "tests/partition/txn_fixture.h"
 
@@ -47,6 +48,20 @@ TEST_F(TransactionsTest, ReadsMindIntentsThatMayBeCommittedByTheirTime) {
   EXPECT_EQ(ask({.kind = CommandKind::kGet, .key = "b/1", .at = time(10)}).record->value, "old");
   EXPECT_FALSE(ask({.kind = CommandKind::kGet, .key = "b/2"}).obstacle);
   EXPECT_FALSE(ask({.kind = CommandKind::kScan, .key = "c", .limit = 10}).obstacle);
+}
+
+TEST_F(TransactionsTest, UsageAwaitsTheIntentsThatItFindsAndNoLaterOnes) {
+  hear(10);
+  const OperationId found = prepared({"a"});
+  const Answer first = ask({.kind = kUsage, .body = encode(UsageQuery{.from = user_positions()})});
+  ASSERT_TRUE(first.obstacle);
+  EXPECT_TRUE(ask(first.obstacle->query).obstacle);
+  settle(found, time(20), {"a"});
+  hear(20);
+  prepared({"b"});
+  const Answer repeated = ask(first.obstacle->query);
+  ASSERT_FALSE(repeated.obstacle);
+  EXPECT_EQ(decode_usage_page(repeated.body)->rows.at(0).keys, 1u);
 }
 
 TEST_F(TransactionsTest, AnIntentBecomesAVersionOrGoes) {

@@ -156,6 +156,19 @@ Result<UsagePage> walk_usage(engine::Engine& engine, const HeadCache& heads, std
   return page;
 }
 
+// The repeated query ignores later intents, so a stream of transactions cannot starve it.
+std::unique_ptr<BlockedRead> block_on_intent(const Transactions& transactions,
+                                             const PositionRange& page, Query query) {
+  const auto* blocker = transactions.blocker_of(page, query.last_intent);
+  if (!blocker) return nullptr;
+  Timestamp newest;
+  for (const auto& [position, intent] : transactions.intents())
+    newest = std::max(newest, intent.version);
+  query.last_intent = std::min(query.last_intent, newest);
+  return std::make_unique<BlockedRead>(encode_intent_owner(blocker->first, blocker->second),
+                                       std::move(query));
+}
+
 }  // namespace
 
 size_t group_bytes(std::string_view name, size_t prefix_bytes) {
@@ -225,6 +238,8 @@ Result<Answer> read_usage(StateMachine& machine, const Query& query) {
   } else {
     ASSIGN_OR_RETURN(page, walk_usage(state.engine, state.heads, descriptor.end, *usage,
                                       std::max(query.now, state.log_time)));
+    if (auto blocked = block_on_intent(state.transactions, {page.from, page.next}, query))
+      return Answer{.obstacle = std::move(blocked)};
   }
   return Answer{.body = encode_usage_page(page)};
 }
