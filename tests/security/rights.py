@@ -321,11 +321,12 @@ class Rights(Secured):
         self.assertEqual(ask("leaver", "commit-tx-session", transactionId=session)["type"], 102)
         self.assertEqual(self.root("get", "gone/k"), "of root")
 
-    def test_only_writers_store_scripts(self) -> None:
-        reader, writer = self.redis("reader"), self.redis("writer")
-        self.assertEqual(reader("EVAL_RO", "return 62", 0), 62)
-        self.assertIn("-NOPERM", reader.record("SCRIPT", "LOAD", "return 62"))
-        self.assertEqual(writer("SCRIPT", "LOAD", "return 62"), reader("SCRIPT", "LOAD", "return 62"))
+    def test_a_reader_loads_scripts_and_a_user_without_rights_does_not(self) -> None:
+        reader, nobody = self.redis("reader"), self.redis()
+        self.assertEqual(reader("EVALSHA_RO", reader("SCRIPT", "LOAD", "return 5"), 0), 5)
+        self.kahuna("root", "user", "add", "rightless", given="a word")
+        nobody("AUTH", "rightless", "a word")
+        self.assertIn("-NOPERM", nobody.record("SCRIPT", "LOAD", "return 6"))
 
     def test_secrets_as_people_paste_them(self) -> None:
         self.assertIn("a blank", self.kahuna("root", "user", "add", "paster", given="word \n").stderr)
@@ -337,7 +338,7 @@ class Rights(Secured):
         client = self.redis()
         self.assertEqual([client.record("AUTH", read("pasted")), client.record("AUTH", "paster", "word ")], ["+OK", "+OK"])
         self.assertIn("a blank", client.record("AUTH", "paster", " word"))
-        self.assertIn("-NOAUTH", client.record("PING"))
+        self.assertEqual(client.record("PING"), "+PONG")
 
     def test_changes_at_once_all_count(self):
         for process in [self.launch("root", "role", "add", f"many{i}") for i in range(8)]:

@@ -9,8 +9,8 @@
 //   RC5 after the end of the input, each command that lists keys has Limits::half_closed_timeout.
 //       A command that blocks ends the connection instead;
 //   RC6 no command runs in a state that the node has failed to set. A failed WATCH aborts the next
-//       EXEC, and a failed AUTH signs the client out. Other such failures end the connection behind
-//       their reply. A wrong argument leaves the state, as in Redis.
+//       EXEC. Other such failures end the connection behind their reply. A wrong argument or
+//       password leaves the state, as in Redis.
 #pragma once
 
 #include <memory>

@@ -75,19 +75,25 @@ bool Connection::signs_in(const CountedPtr<Entry>& entry) {
   const std::string flaw =
       credentials->user.empty() ? "" : kahuna::text::password_flaw(credentials->secret);
   const std::shared_ptr<node::Caller> caller = make_caller(*std::move(credentials));
-  presented_ = caller;
-  if (!caller_) return false;
+  if (!caller_) {
+    presented_ = caller;
+    return false;
+  }
   caller->sign_in(account(), [this, entry, caller, flaw] {
     if (!entry->is_there()) return;
-    caller_ = caller;
-    monitor_subscriptions();
     if (const Result<> entered = caller->may_enter(); !entered) {
       const bool is_wrong = entered.error().code == ErrorCode::kUnauthenticated;
       Reply refusal = is_wrong ? wrong_password() : reply_of(entered.error());
       if (is_wrong && !flaw.empty()) refusal.text += " Note that " + flaw + ".";
       return entry->reply(refusal);
     }
-    entry->reply(entry->command->name == "auth" ? Reply::ok() : hello(entry->args(), client_));
+    const Reply reply =
+        entry->command->name == "auth" ? Reply::ok() : hello(entry->args(), client_);
+    if (reply.kind != Reply::Kind::kError) {
+      caller_ = presented_ = caller;
+      monitor_subscriptions();
+    }
+    entry->reply(reply);
   });
   return true;
 }

@@ -2,7 +2,7 @@
 //
 // The cluster stores the text of a script under its hash, so EVALSHA works on every node. That of
 // SCRIPT LOAD stays until SCRIPT FLUSH. That of EVAL stays for an hour, because some programs send
-// a new text each time. Only a user that may write some key stores a script.
+// a new text each time. The script of a user that may only read stays in its node's cache.
 #include <algorithm>
 #include <utility>
 
@@ -34,10 +34,16 @@ std::string script_key(std::string_view sha) {
   return std::string(partition::kRedisStatePrefix).append("script:").append(sha);
 }
 
+// The name in the node's cache of a script that the cluster does not store.
+std::string unstored_name(std::string_view sha) {
+  return std::string("unstored:").append(sha);
+}
+
 // Null: the cluster has no such script.
 Result<ScriptText> find_script(Scope& scope, const std::string& sha) {
   ServerContext& context = scope.context;
   if (ScriptText text = context.port->scripts.find(sha)) return text;
+  if (ScriptText text = context.port->scripts.find(unstored_name(sha))) return text;
   if (sha.size() != kShaDigits || !context.cluster.is_upgraded()) return nullptr;
   node::Response response = context.cluster.call(
       scope.s, {.command = {.kind = partition::CommandKind::kGet, .key = script_key(sha)}});
@@ -48,16 +54,21 @@ Result<ScriptText> find_script(Scope& scope, const std::string& sha) {
   return std::make_shared<const std::string>(std::move(response.value));
 }
 
-bool may_store(const Scope& scope) {
-  const auto writes = [](const auto& grant) { return grant.second >= access::Right::kWrite; };
-  return !scope.grants || std::ranges::any_of(*scope.grants, writes) ||
+bool has_right_somewhere(const Scope& scope, access::Right right) {
+  const auto grants_it = [right](const auto& grant) { return grant.second >= right; };
+  return !scope.grants || std::ranges::any_of(*scope.grants, grants_it) ||
          MUTANT(redis_any_user_stores_scripts);
 }
 
 Result<> store_script(Scope& scope, const lua::Script& script, bool is_loaded) {
   ServerContext& context = scope.context;
   const std::string sha(script.sha);
-  if (!is_loaded && (context.port->scripts.find(sha) || !may_store(scope))) return {};
+  if (!is_loaded && context.port->scripts.find(sha)) return {};
+  if (!has_right_somewhere(scope, access::Right::kWrite)) {
+    if (has_right_somewhere(scope, access::Right::kRead))
+      context.port->scripts.add(unstored_name(sha), std::string(script.text));
+    return {};
+  }
   if (context.cluster.is_upgraded() && !MUTANT(redis_script_stays_on_its_node)) {
     partition::Command put{.key = script_key(sha), .value = std::string(script.text)};
     if (!is_loaded) {
@@ -192,13 +203,8 @@ bool declares_no_writes(std::string_view text) {
 
 Result<Reply> load_script(Scope& scope, std::string_view text) {
   const std::string sha = text::to_hex(sha1(text));
-  if (!may_store(scope)) {
-    ASSIGN_OR_RETURN(const ScriptText known, find_script(scope, sha));
-    return known ? Reply::bulk(sha)
-                 : Reply::error(
-                       "NOPERM the user lacks the right 'write' on any key, so it stores "
-                       "no script; send the text with EVAL_RO");
-  }
+  if (!has_right_somewhere(scope, access::Right::kRead))
+    return Reply::error("NOPERM SCRIPT LOAD needs a right on some key, and the user has none");
   if (std::optional<Reply> error = Borrowed(scope.context)->compile({sha, text})) return *error;
   RETURN_IF_ERROR(store_script(scope, {sha, text}, /*is_loaded=*/true));
   return Reply::bulk(sha);
