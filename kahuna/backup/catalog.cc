@@ -72,7 +72,7 @@ void verify(Catalog& catalog, const Access& access) {
 Result<> remove_old(const std::string& directory, ClusterId cluster, size_t kept,
                     const Access& access) {
   ASSIGN_OR_RETURN(const Catalog catalog, read_catalog(directory, access));
-  const std::unique_ptr<Storage> storage = storage_of(directory, access);
+  const auto storage = storage_of(directory, access);
   std::set<std::string> parents;
   for (const Stored& each : catalog | std::views::reverse) {
     if (each.summary.cluster != cluster) continue;

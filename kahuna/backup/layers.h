@@ -1,5 +1,5 @@
 // Selects the records that count from a chain of backups. It gets the backups from the newest to the
-// oldest, and the first version of a position counts. It touches no file, so the simulator uses it too.
+// oldest, and the first version of a position counts.
 #pragma once
 
 #include <functional>

@@ -1,19 +1,11 @@
 #include "kahuna/backup/restore.h"
 
-#include "kahuna/backup/catalog.h"
-#include "kahuna/backup/layers.h"
 #include "kahuna/txn/timeline.h"
 
 namespace kahuna::backup {
-namespace {
-
-struct Chosen {
-  Catalog chain;
-  Timestamp moment = {};  // 0: that of the chain's last backup
-};
 
 Result<Chosen> choose_chain(const Source& source) {
-  if (!is_directory(source.path)) {
+  if (!storage_of(source.path, source.access)->is_directory(source.path)) {
     if (source.id.empty() && !source.moment) return Chosen{{{.path = source.path}}};
     return fail(
         ErrorCode::kInvalid,
@@ -39,16 +31,8 @@ Result<Chosen> choose_chain(const Source& source) {
               "between two backups needs --keep-history on the earlier one");
 }
 
-}  // namespace
-
-Result<Founded> restore(const Source& source, const Target& target) {
-  ASSIGN_OR_RETURN(const Chosen chosen, choose_chain(source));
-  // A wrong key leaves no directory behind.
-  if (const std::string& path = chosen.chain.back().path; path != "-")
-    RETURN_IF_ERROR(check_key(path, source.access));
-  NewCluster cluster(target);
-  RETURN_IF_ERROR(cluster.begin());
-  Layers layers([&](std::string_view position) { return cluster.has(position); });
+Result<Timestamp> read_chain(const Chosen& chosen, const Access& access, Layers layers,
+                             const AddRecords& add) {
   Timestamp moment = chosen.moment;
   for (size_t i = chosen.chain.size(); i-- > 0;) {
     const auto visit = [&](const Summary& summary, const partition::DumpPage& page,
@@ -58,11 +42,25 @@ Result<Founded> restore(const Source& source, const Target& target) {
                     "this backup is incremental; name the directory that holds it and its parents");
       if (!moment) moment = summary.at;
       ASSIGN_OR_RETURN(const auto records, layers.select(page, moment));
-      return cluster.add(page, records, static_cast<int64_t>(read_ms - txn::millis_of(moment)));
+      return add(page, records, static_cast<int64_t>(read_ms - txn::millis_of(moment)));
     };
-    RETURN_IF_ERROR(read_archive(chosen.chain[i].path, source.access, visit));
+    RETURN_IF_ERROR(read_archive(chosen.chain[i].path, access, visit));
     layers.end_backup();
   }
+  return moment;
+}
+
+Result<Founded> restore(const Source& source, const Target& target) {
+  ASSIGN_OR_RETURN(const Chosen chosen, choose_chain(source));
+  // A wrong key leaves no directory behind.
+  if (const std::string& path = chosen.chain.back().path; path != "-")
+    RETURN_IF_ERROR(check_key(path, source.access));
+  NewCluster cluster(target);
+  RETURN_IF_ERROR(cluster.begin());
+  ASSIGN_OR_RETURN(
+      const Timestamp moment,
+      read_chain(chosen, source.access, Layers(std::bind_front(&NewCluster::has, &cluster)),
+                 std::bind_front(&NewCluster::add, &cluster)));
   return cluster.finish(moment);
 }
 

@@ -1,6 +1,8 @@
 // Makes a new cluster from backups, which it verifies as it reads them. Blocks.
 #pragma once
 
+#include "kahuna/backup/catalog.h"
+#include "kahuna/backup/layers.h"
 #include "kahuna/backup/new_cluster.h"
 
 namespace kahuna::backup {
@@ -13,7 +15,21 @@ struct Source {
   Access access = {};
 };
 
-// kInvalid: no backup covers the moment. Other errors: read_archive(), chain_of(), NewCluster::begin().
+struct Chosen {
+  Catalog chain;
+  Timestamp moment = {};  // 0: that of the chain's last backup
+};
+// kInvalid: no backup covers the moment. Other errors: chain_of().
+Result<Chosen> choose_chain(const Source& source);
+
+// As NewCluster::add().
+using AddRecords = std::function<Result<>(const partition::DumpPage&,
+                                          const partition::DumpPage::Records&, int64_t late_ms)>;
+// Passes on the records that count, and returns their moment. Errors: read_archive().
+Result<Timestamp> read_chain(const Chosen& chosen, const Access& access, Layers layers,
+                             const AddRecords& add);
+
+// Both steps, into the directories of a NewCluster.
 Result<Founded> restore(const Source& source, const Target& target);
 
 }  // namespace kahuna::backup

@@ -128,9 +128,10 @@ Result<> check_place(std::string_view path) {
               "server of another provider");
 }
 
-std::unique_ptr<Storage> storage_of(std::string_view path, const Access& access) {
-  if (is_in_s3(path)) return make_s3_storage(access);
-  return std::make_unique<LocalStorage>();
+std::shared_ptr<const Storage> storage_of(std::string_view path, const Access& access) {
+  if (!is_in_s3(path)) return std::make_shared<LocalStorage>();
+  if (access.bucket) return access.bucket;
+  return make_s3_storage(access);
 }
 
 }  // namespace kahuna::backup

@@ -12,10 +12,14 @@
 
 namespace kahuna::backup {
 
+class Storage;
+
 struct Access {
   std::string passphrase = {};  // empty: new backups are not encrypted
   // Another thread sets it to end the calls to S3. May be null.
   std::shared_ptr<const std::atomic<bool>> is_cancelled = {};
+  // Takes the place of S3 in the simulator. May be null.
+  std::shared_ptr<const Storage> bucket = {};
 };
 
 class Input {
@@ -62,6 +66,6 @@ inline bool is_in_s3(std::string_view path) {
 }
 // Fails for another scheme, or a malformed address in S3.
 Result<> check_place(std::string_view path);
-std::unique_ptr<Storage> storage_of(std::string_view path, const Access& access = {});
+std::shared_ptr<const Storage> storage_of(std::string_view path, const Access& access = {});
 
 }  // namespace kahuna::backup

@@ -5,17 +5,21 @@
 #include <algorithm>
 #include <array>
 
+#include "kahuna/backup/take.h"
 #include "kahuna/client/locks.h"
+#include "kahuna/client/sequences.h"
 #include "kahuna/client/watch.h"
 #include "kahuna/keyspace/messages.h"
 #include "kahuna/partition/dump.h"
 #include "runtime/probe.h"
+#include "sim/cluster/restore_bucket.h"
 
 namespace kahuna::sim {
 namespace {
 
 constexpr Duration kRestoreRetry = Duration::millis(300), kRestoreTimeout = Duration::seconds(300);
-constexpr std::string_view kRestoredName = "restored";  // of a hold, a keyspace and a key
+constexpr std::string_view kRestoredName =
+    "restored";  // of a hold, a keyspace, a sequence and a key
 constexpr std::array kChainKeys{"chain-a", "chain-b", "chain/a", "chain/b"};
 
 std::unexpected<Error> broken_promise(std::string text) {
@@ -35,15 +39,37 @@ class Restore::Operator {
 
   void back_up(Suspend s) {
     RandomStream random = host_.random("backups");
+    const auto bucket = std::make_shared<BackupBucket>(host_.random("bucket"));
+    backup::TakeOptions options{.directory = BackupBucket::kPath,
+                                .access = access_to(bucket),
+                                .chain_max = random.between(2, 6),
+                                .kept = random.below(3)};
     TakenBackup taken;
-    for (uint64_t left = random.between(1, 4); left > 0; --left) {
+    const size_t count = random.between(1, 4);
+    for (size_t number = 1; number <= count && kept_backups; ++number) {
       client_ = connect(/*ephemeral=*/false);
-      change_keys(s, random, /*deletes=*/!taken.chain.empty());
-      taken = retried<TakenBackup>(s, [&] {
+      change_keys(s, random, /*deletes=*/number > 1);
+      // Some clusters forget the deleted keys meanwhile.
+      const bool forgets =
+          number > 1 && workload_.workload.limits.forget_after < Duration::seconds(5);
+      const auto pause_ms = static_cast<int64_t>(random.below(forgets ? 15'000 : 1000));
+      s.sleep_until(host_.clock->now() + Duration::millis(pause_ms));
+
+      bucket->failures_left = random.below(3);
+      options.bytes_per_second = random.chance(2, 3) ? 4 << 20 : 0;  // a limit makes pages small
+      options.keep_history =
+          number < count && random.chance(1, 2) ? Duration::seconds(60) : Duration();
+      taken = retried<TakenBackup>(s, [&]() -> Result<TakenBackup> {
         client_ = connect(/*ephemeral=*/false);
-        return try_backup(s, taken, /*is_last=*/left == 1);
+        if (number == 1) RETURN_IF_ERROR(create_counters(s));
+        if (number == count) return try_last_backup(s, options, random);
+        RETURN_IF_ERROR(take(s, options));
+        return TakenBackup();
       });
+      kept_backups =
+          check_backups(*bucket, options.kept > 0 ? std::min(options.kept, number) : number);
     }
+    bucket->failures_left = 0;
     backup = std::move(taken);
     client_.reset();
   }
@@ -60,6 +86,7 @@ class Restore::Operator {
                             retried<int64_t>(s, [&] { return lock(s, *ephemeral, "ephemeral"); })));
       RETURN_IF_ERROR(
           rises("the keyspace", retried<int64_t>(s, [&] { return put_in_keyspace(s); })));
+      RETURN_IF_ERROR(rises("the sequence", retried<int64_t>(s, [&] { return next_number(s); })));
     }
     return {};
   }
@@ -91,6 +118,7 @@ class Restore::Operator {
 
   Fibers fibers;
   std::optional<TakenBackup> backup;
+  Result<> kept_backups;  // of check_backups()
   std::string last_error;
 
  private:
@@ -137,6 +165,15 @@ class Restore::Operator {
     if (reply.refusal != keyspace::Refusal::kNone)
       return fail(ErrorCode::kInvalid, "the keyspace refuses a put");
     return reply.status.revision;
+  }
+
+  Result<int64_t> next_number(Suspend s) {
+    ASSIGN_OR_RETURN(const auto numbers,
+                     await<Result<std::optional<client::Numbers>>>(s, [&](auto done) {
+                       client::next_numbers(*client_, kRestoredName, 1, {}, std::move(done));
+                     }));
+    if (!numbers) return fail(ErrorCode::kNotFound, "the sequence is missing");
+    return numbers->first;
   }
 
   // Returns the fencing token. The lock expires soon.
@@ -194,16 +231,12 @@ class Restore::Operator {
         client_->set(key, std::to_string(random.next()), {}, std::move(done));
       });
     }
-    // Some clusters forget the deleted keys meanwhile.
-    const bool forgets = deletes && workload_.workload.limits.forget_after < Duration::seconds(5);
-    const auto pause_ms = static_cast<int64_t>(random.below(forgets ? 15'000 : 1000));
-    s.sleep_until(host_.clock->now() + Duration::millis(pause_ms));
   }
 
-  Result<BackupPages> dump(Suspend s, Timestamp since, Timestamp at) {
+  Result<BackupPages> dump(Suspend s, Timestamp at) {
     constexpr uint32_t kPageBytes = 16'000;
     BackupPages pages;
-    partition::DumpRequest next{.since = since, .bytes = kPageBytes};
+    partition::DumpRequest next{.bytes = kPageBytes};
     do {
       ASSIGN_OR_RETURN(const client::Reply reply,
                        ask(s, {.kind = uint8_t(partition::kDump),
@@ -218,26 +251,42 @@ class Restore::Operator {
     return pages;
   }
 
-  // Returns the chain with one more backup.
-  Result<TakenBackup> try_backup(Suspend s, TakenBackup taken, bool is_last) {
-    if (taken.chain.empty()) {
-      RETURN_IF_ERROR(call_keyspace(s, {.what = keyspace::Request::What::kCreate}));
-      RETURN_IF_ERROR(lock(s, *client_, "lock-before"));
-    }
-    const Timestamp since = taken.at;
-    ASSIGN_OR_RETURN(taken.at, await<Result<Timestamp>>(s, [&](auto done) {
+  Result<> create_counters(Suspend s) {
+    RETURN_IF_ERROR(call_keyspace(s, {.what = keyspace::Request::What::kCreate}));
+    RETURN_IF_ERROR(lock(s, *client_, "lock-before"));
+    RETURN_IF_ERROR(await<Result<bool>>(s, [&](auto done) {
+      client::create_sequence(*client_, kRestoredName, {.gapless = true}, std::move(done));
+    }));
+    return {};
+  }
+
+  Result<backup::Summary> take(Suspend s, const backup::TakeOptions& options) {
+    return backup::take(s, host_, std::bind_front(&Operator::ask, this), options);
+  }
+
+  Result<TakenBackup> try_last_backup(Suspend s, const backup::TakeOptions& options,
+                                      RandomStream& random) {
+    ASSIGN_OR_RETURN(const Timestamp before, await<Result<Timestamp>>(s, [&](auto done) {
                        client::now(*client_, std::nullopt, std::move(done));
                      }));
-    RETURN_IF_ERROR(hold(s, taken.at, kRestoreTimeout));
-    ASSIGN_OR_RETURN(taken.chain.emplace_back(), dump(s, since, taken.at));
-    if (is_last) RETURN_IF_ERROR(read_expected(s, taken));
-    (void)hold(s, taken.at, {});  // otherwise it expires
+    RETURN_IF_ERROR(hold(s, before, kRestoreTimeout));
+    if (random.chance(1, 2)) change_keys(s, random, /*deletes=*/true);
+    ASSIGN_OR_RETURN(const backup::Summary summary, take(s, options));
+    TakenBackup taken{.at = summary.at,
+                      .source = {.path = options.directory, .access = options.access}};
+    if (random.chance(1, 2)) taken.source.id = summary.id();
+    if (before > summary.earliest() && client::millis_of(before) < client::millis_of(summary.at)) {
+      SOMETIMES(sim_restores_between_backups);
+      taken.at = taken.source.moment = before;
+    }
+    RETURN_IF_ERROR(read_expected(s, taken));
+    (void)hold(s, before, {});  // otherwise it expires
     return taken;
   }
 
   Result<> read_expected(Suspend s, TakenBackup& taken) {
     constexpr size_t kComparedKeysMax = 32;
-    ASSIGN_OR_RETURN(taken.full, dump(s, {}, taken.at));
+    ASSIGN_OR_RETURN(taken.full, dump(s, taken.at));
     std::vector<std::string> keys(kChainKeys.begin(), kChainKeys.end());
     const std::vector<std::string> names = workload_.history.names();
     for (size_t i = 0; i < names.size(); i += (names.size() / kComparedKeysMax) + 1)
@@ -301,6 +350,7 @@ Result<> Restore::restore_and_check(const std::vector<size_t>& founders) {
   }));
   // An operator needs longer than this to notice the loss of a cluster.
   world_.run_until(world_.now() + Duration::seconds(5));
+  operator_->backup->skipped_numbers += 1000;
   Result<> written;
   cluster_.refound(founders, [&] {
     written = write_restored_stores(world_, cluster_, founders, *operator_->backup);
@@ -328,7 +378,7 @@ std::optional<Violation> Restore::run(std::vector<size_t> core) {
   core.resize(std::min(core.size(), kFoundersMax));
   Result<> result = perform([this](Suspend s) {
     while (!operator_->backup) s.sleep_until(s.fibers().clock().now() + kRestoreRetry);
-    return operator_->take_numbers(s);
+    return operator_->kept_backups ? operator_->take_numbers(s) : operator_->kept_backups;
   });
   if (result && world_.random("restore-clock").chance(1, 5)) {
     MachineClock& clock = world_.clock(cluster_.handle(core[0]));

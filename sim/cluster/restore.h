@@ -1,10 +1,11 @@
 // The fault `restore`. A chain of backups is taken while faults strike, with puts and deletions between
 // them. When all other checks of the run have passed, the cluster is destroyed and restored from that
-// chain on the same addresses. Checked:
+// chain on the same addresses, to its end or to a moment between its last two backups. Checked:
 //
-//   - the chain has the same live records as a full backup at its last timestamp;
+//   - the backups that the retention has left are whole;
+//   - the chain has the same live records as a full backup at that moment;
 //   - keys have the values that reads of the old cluster showed at the backup's timestamp;
-//   - no fencing token and no revision of a keyspace is given out again, also by a second restore;
+//   - no fencing token, skipped number or revision of a keyspace is given out again, also by a second restore;
 //   - clients and watch tokens of the old cluster get an error.
 //
 // The workloads do not run on the restored cluster, since their checkers know of no restore.
@@ -16,6 +17,7 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/backup/restore.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/partition/dump.h"
 #include "sim/cluster/cluster.h"
@@ -27,9 +29,10 @@ using BackupPages = std::vector<partition::DumpPage>;
 // A chain of backups, and the expected state after its restore.
 struct TakenBackup {
   Timestamp at;
-  std::vector<BackupPages> chain;  // the oldest first
-  BackupPages full;                // at the same timestamp
+  backup::Source source;
+  BackupPages full;  // at the same timestamp
   std::map<std::string, std::optional<client::Value>> values;
+  uint64_t skipped_numbers = 0;  // more than all clusters since the backup have given out
 };
 
 // Writes the directories of a new cluster on these machines, on which no process runs (restore_store.cc).

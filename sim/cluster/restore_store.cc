@@ -1,7 +1,6 @@
 // Writes restored stores to simulated disks, as `kahuna restore` does to real directories.
-#include <ranges>
+#include <tuple>
 
-#include "kahuna/backup/layers.h"
 #include "kahuna/backup/restored_state.h"
 #include "kahuna/journal/journal.h"
 #include "kahuna/text/encoding.h"
@@ -79,22 +78,27 @@ class RestoreProcess {
   std::unique_ptr<Parts> parts_;
 };
 
-using RestoredRecords = std::map<std::string_view, partition::RecordRow>;  // by position
+// Without the deadline, which counts in the log time of the record's partition at that backup.
+auto content_of(const partition::RecordRow& record) {
+  return std::tuple(record.tombstone, record.version, record.revision, std::string(record.value),
+                    record.fields.lease, record.fields.type, bool(record.fields.deadline));
+}
+using RestoredRecords =
+    std::map<std::string, decltype(content_of({})), std::less<>>;  // by position
 
 Result<> compare_with_full_backup(RestoredRecords restored, const BackupPages& full) {
   const auto differs = [](const std::string& how, std::string_view position) {
     return fail(ErrorCode::kDamaged,
                 "a chain of backups " + how + " " + text::printable(partition::key_of(position)));
   };
-  std::erase_if(restored, [](const auto& each) { return each.second.tombstone; });
+  std::erase_if(restored, [](const auto& each) { return std::get<0>(each.second); });
   for (const partition::DumpPage& page : full) {
     ASSIGN_OR_RETURN(const auto records, page.records());
     for (const auto& [position, record] : records) {
       if (record.tombstone) continue;
-      const auto found = restored.extract(position);
+      const auto found = restored.extract(std::string(position));
       if (!found) return differs("lacks", position);
-      if (found.mapped().version != record.version || found.mapped().value != record.value)
-        return differs("has another version of", position);
+      if (found.mapped() != content_of(record)) return differs("has another version of", position);
     }
   }
   if (!restored.empty()) return differs("revives", restored.begin()->first);
@@ -112,20 +116,24 @@ Result<> write_restored_stores(World& world, Cluster& cluster, const std::vector
   const size_t partitions = world.random("restored-partitions").between(1, 5);
   std::optional<backup::RestoredState> state;
   world.in_turn(cluster.handle(founders[0]), [&] {
-    state.emplace(backup::Target{.directory = {}, .partitions = partitions}, processes[0]->host());
+    state.emplace(
+        backup::Target{
+            .directory = {}, .partitions = partitions, .skipped_numbers = backup.skipped_numbers},
+        processes[0]->host());
   });
   CHECK(state.has_value());
   engine::WriteBatch rows;
   RestoredRecords restored;
-  backup::Layers layers([&](std::string_view position) { return restored.contains(position); });
-  for (const BackupPages& pages : std::views::reverse(backup.chain)) {
-    for (const partition::DumpPage& page : pages) {
-      ASSIGN_OR_RETURN(const auto records, layers.select(page, backup.at));
-      restored.insert(records.begin(), records.end());
-      RETURN_IF_ERROR(state->add(page, records, /*late_ms=*/0, rows));
-    }
-    layers.end_backup();
-  }
+  const backup::Layers layers(
+      [&](std::string_view position) { return restored.contains(position); });
+  const auto add = [&](const partition::DumpPage& page, const auto& records, int64_t late_ms) {
+    for (const auto& [position, record] : records)
+      restored[std::string(position)] = content_of(record);
+    return state->add(page, records, late_ms, rows);
+  };
+  ASSIGN_OR_RETURN(const backup::Chosen chosen, choose_chain(backup.source));
+  ASSIGN_OR_RETURN(const Timestamp moment, read_chain(chosen, backup.source.access, layers, add));
+  if (moment != backup.at) return fail(ErrorCode::kDamaged, "a restore chooses another moment");
   RETURN_IF_ERROR(compare_with_full_backup(std::move(restored), backup.full));
   state->finish(backup.at, rows);
   node::Founding founding = state->founding();

@@ -64,7 +64,8 @@ Result<> SplitMerge::begin(Group& group, const partition::Command& command, Toke
     return fail(ErrorCode::kUnavailable, "the partition is being split or merged already");
   group.split_or_merge = {command, token};
   saver_.save_first(group);
-  if (command.kind != partition::kSplit || group.state.unsaved_entries() <= kUnsavedAtASplitMax)
+  if (command.kind != partition::kSplit) return {};
+  if (group.state.unsaved_entries() <= kUnsavedAtASplitMax && !FAULT_POINT(split_is_announced))
     return {};
   // The child needs a majority, so its first answer would wait for the followers' engines.
   SOMETIMES(split_is_announced);
