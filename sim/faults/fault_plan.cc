@@ -223,6 +223,8 @@ bool FaultPoints::fires(Site& site) const {
     --site.left;
     return true;
   }
+  constexpr uint64_t kFirstHits = 12;
+  if (firing_ > 0 && site.hits++ < kFirstHits && site.random.chance(1, 3)) return true;
   uint64_t mean_twice = uint64_t{burst_max_} + 1, f = firing_, whole = 1'000'000;
   uint64_t begins = 2 * f * whole / (mean_twice * (whole - f) + 2 * f);
   if (!happens(site.random, static_cast<PerMillion>(std::max<uint64_t>(begins, 1)))) return false;

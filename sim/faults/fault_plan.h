@@ -157,7 +157,7 @@ struct FaultRecord {
 
 // Decides FAULT_POINT: a site is active in a run with probability `active`, and then fires at a
 // share `firing` of its hits, 1 to burst_max of them in a row. Besides, a site held on a node fires
-// at every hit there.
+// at every hit there. The first hits of an active site fire more often, since many sites have few.
 class FaultPoints final : public FaultInjector {
  public:
   FaultPoints(uint64_t seed, PerMillion active, PerMillion firing, uint32_t burst_max = 1,
@@ -184,6 +184,7 @@ class FaultPoints final : public FaultInjector {
     bool active;
     RandomStream random;
     uint64_t left = 0;  // of the burst
+    uint64_t hits = 0;
   };
   bool fires(Site& site) const;
   Site& find(const FaultSite& point);

@@ -160,6 +160,14 @@ TEST(FaultPoints, FireOnlyWhereActive) {
   EXPECT_NEAR(fired, hits / 4, hits / 20);
 }
 
+TEST(FaultPoints, FireAtASiteWithFewHits) {
+  static const FaultSite site("some_point");
+  int fired = 0;
+  for (uint64_t seed = 0; seed < 300; ++seed)
+    fired += FaultPoints(seed, 1'000'000, 10'000).fires(site);
+  EXPECT_NEAR(fired, 100, 30);
+}
+
 TEST(FaultPoints, FireInBurstsAsOftenAsAlone) {
   static const FaultSite site("some_point");
   int fired = 0, bursts = 0, hits = 400'000;
