@@ -3,6 +3,7 @@
 
 #include "kahuna/backup/restored_state.h"
 #include "kahuna/journal/journal.h"
+#include "kahuna/partition/lock.h"
 #include "kahuna/text/encoding.h"
 #include "sim/cluster/restore.h"
 
@@ -78,13 +79,16 @@ class RestoreProcess {
   std::unique_ptr<Parts> parts_;
 };
 
-// Without the deadline, which counts in the log time of the record's partition at that backup.
-auto content_of(const partition::RecordRow& record) {
-  return std::tuple(record.tombstone, record.version, record.revision, std::string(record.value),
-                    record.fields.lease, record.fields.type, bool(record.fields.deadline));
+// Without deadlines, since a merge converts them to another log time. A lock has some in its value.
+auto content_of(std::string_view position, const partition::RecordRow& record) {
+  std::string value(record.value);
+  if (partition::is_lock(position) && !record.tombstone)
+    value = partition::with_deadlines(value, [](LogTime) { return LogTime(); });
+  return std::tuple(record.tombstone, record.version, record.revision, value, record.fields.lease,
+                    record.fields.type, bool(record.fields.deadline));
 }
 using RestoredRecords =
-    std::map<std::string, decltype(content_of({})), std::less<>>;  // by position
+    std::map<std::string, decltype(content_of({}, {})), std::less<>>;  // by position
 
 Result<> compare_with_full_backup(RestoredRecords restored, const BackupPages& full) {
   const auto differs = [](const std::string& how, std::string_view position) {
@@ -98,7 +102,8 @@ Result<> compare_with_full_backup(RestoredRecords restored, const BackupPages& f
       if (record.tombstone) continue;
       const auto found = restored.extract(std::string(position));
       if (!found) return differs("lacks", position);
-      if (found.mapped() != content_of(record)) return differs("has another version of", position);
+      if (found.mapped() != content_of(position, record))
+        return differs("has another version of", position);
     }
   }
   if (!restored.empty()) return differs("revives", restored.begin()->first);
@@ -128,7 +133,7 @@ Result<> write_restored_stores(World& world, Cluster& cluster, const std::vector
       [&](std::string_view position) { return restored.contains(position); });
   const auto add = [&](const partition::DumpPage& page, const auto& records, int64_t late_ms) {
     for (const auto& [position, record] : records)
-      restored[std::string(position)] = content_of(record);
+      restored[std::string(position)] = content_of(position, record);
     return state->add(page, records, late_ms, rows);
   };
   ASSIGN_OR_RETURN(const backup::Chosen chosen, choose_chain(backup.source));
