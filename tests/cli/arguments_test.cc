@@ -7,6 +7,7 @@
 
 #include "kahuna/cli/times.h"
 #include "kahuna/cli/txn_text.h"
+#include "kahuna/text/typed.h"
 #include "runtime/duration_text.h"
 #include "tests/cli/fixture.h"
 
