@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 
 #include "runtime/probe.h"
 
@@ -108,13 +109,20 @@ Watermark merge_operations(OperationTable& table, Watermark floor, CarriedOperat
   floor = std::max(floor, theirs.floor);
   while (table.size() > 0 && table.oldest_stamp() <= floor) table.evict_oldest();
   std::vector<OperationRow>& rows = theirs.records;
-  // The halves of a split share their earlier records.
+  // The halves of a split share their earlier records. A merge may have raised the stamp of one copy, and the
+  // higher stamp stays (OM1).
+  std::map<std::pair<uint64_t, uint64_t>, Watermark> shared;
   std::erase_if(rows, [&](const OperationRow& row) {
-    return table.find(row.client, row.sequence).has_value();
+    if (!table.find(row.client, row.sequence)) return false;
+    shared[{row.client, row.sequence}] = row.stamp;
+    return true;
   });
-  const auto middle = std::ssize(rows);
-  for (; table.size() > 0; table.evict_oldest()) rows.push_back(table[0]);
-  std::ranges::inplace_merge(rows, rows.begin() + middle, {}, &OperationRow::stamp);
+  for (; table.size() > 0; table.evict_oldest()) {
+    OperationRow& row = rows.emplace_back(table[0]);
+    if (const auto copy = shared.find({row.client, row.sequence}); copy != shared.end())
+      row.stamp = std::max(row.stamp, copy->second);
+  }
+  std::ranges::stable_sort(rows, {}, &OperationRow::stamp);
   if (rows.size() > records_max) floor = std::max(floor, rows[rows.size() - records_max - 1].stamp);
   Watermark last = floor;
   for (OperationRow& row : rows) {

@@ -156,6 +156,15 @@ RC_GTEST_PROP(MergedOperations, AreRememberedOrBelowTheFloor, ()) {
   RC_ASSERT(!unpack_operations(packed.substr(0, packed.size() - 1)));
 }
 
+TEST(SharedOperation, KeepsItsHigherStampInAMerge) {
+  OperationTable table;
+  table.append({1, 1, Watermark(1), {.outcome = Outcome::kDone}});
+  table.append({1, 2, Watermark(2), {.outcome = Outcome::kDone}});
+  const CarriedOperations theirs{.records = {{1, 1, Watermark(3), {.outcome = Outcome::kDone}}}};
+  EXPECT_EQ(merge_operations(table, {}, theirs, 1), Watermark(2));
+  EXPECT_TRUE(table.find(1, 1).has_value());
+}
+
 TEST_F(Reshapes, MergeIsRememberedThroughLaterSplits) {
   StateMachine right = split_at("b/m", 2);
   const Command absorb = freeze(right);
