@@ -213,6 +213,19 @@ TEST_F(SharedScripts, AreKnownByTheirHashOnAllNodes) {
             "Syntax error at line 1, column 1: expected a statement, found 'retrun'");
 }
 
+TEST_F(SharedScripts, RunByHashAtALeaderThatLacksTheText) {
+  for (int i = 0; i < 12; ++i) {
+    const std::string number = std::to_string(i);
+    const auto hash = wait<Result<std::string>>([&](auto done) {
+      client::prepare_script(*client_, "set @key " + number, std::nullopt, std::move(done));
+    });
+    ASSERT_TRUE(hash) << hash.error().text;
+    const auto outcome = run({.hash = *hash, .parameters = {{"@key", "hashed" + number}}});
+    ASSERT_TRUE(outcome) << outcome.error().text;
+    EXPECT_EQ(told("get hashed" + number), number);
+  }
+}
+
 // The scripts outlast the test, so it has a cluster of its own.
 using Scripts = SharedScripts;
 

@@ -122,6 +122,7 @@ class Client {
   std::string count() {
     return case_.count_is_ephemeral ? node_.ephemeral_value(count_) : node_.value(count_);
   }
+  void withhold_replies() { node_.withholds_replies = true; }
   int steps() const { return steps_; }
 
  private:
@@ -203,6 +204,14 @@ bool repeats_its_first_outcome(const Case& its) {
 TEST(ScriptRetry, ReturnsTheOutcomeOfTheFirstRun) {
   EXPECT_TRUE(repeats_its_first_outcome(kSecondRunWritesNothing));
   EXPECT_TRUE(repeats_its_first_outcome(kSecondRunWritesElsewhere));
+}
+
+TEST(ScriptTimeout, DoesNotDenyTheWriteOfASingleCommand) {
+  constexpr Case kSingle{.text = "SET @count 'x'"};
+  Client client(kSingle);
+  client.withhold_replies();
+  EXPECT_NE(client.ask(/*again=*/false, 0).kind, kAborted);
+  EXPECT_EQ(client.count(), "x");
 }
 
 #ifdef KAHUNA_MUTANTS

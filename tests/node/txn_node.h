@@ -166,6 +166,7 @@ class TxnNode final : private node::Partitions {
   // Sees each command that is proposed, before it is applied; false: it is not, and leadership is lost before
   // anybody knows.
   std::function<bool(const partition::Command&)> on_command;
+  bool withholds_replies = false;    // commands are applied, and their requests time out
   bool reads_are_uncertain = false;  // those of snapshots
   // Called before each read.
   std::function<void(const node::ReadRequest&)> on_read;
@@ -202,6 +203,10 @@ class TxnNode final : private node::Partitions {
       return {};
     }
     const Payload payload = partition::encode(heard(std::move(command)), log_time());
+    if (withholds_replies) {
+      (void)apply(id, payload);
+      return {};
+    }
     host_.post(
         [done = std::move(done), reply = apply(id, payload)]() mutable { done(std::move(reply)); });
     return {};

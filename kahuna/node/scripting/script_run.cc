@@ -134,6 +134,10 @@ class Run {
     if (direct.is_locked())
       return provisional({.outcome = aborted("Transaction aborted: another one has locked the key"),
                           .conflict = true});
+    // The write is on its way, so a timeout aborts nothing.
+    if (!outcome && may_write_ && did_it_happen(outcome.error().code) == Happened::kUnknown &&
+        !MUTANT(single_command_denies_its_write))
+      return {.error = std::move(outcome.error())};
     if (!outcome) return failed(std::move(outcome.error()));
     return script_answer(ran_of({.outcome = *std::move(outcome)}), direct.version(),
                          direct.replayed());

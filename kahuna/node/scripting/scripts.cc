@@ -81,7 +81,8 @@ void Scripts::run(Request&& request, Done done, CountedPtr<Responder> client) {
       return begin(std::move(request), hash, std::move(program), std::move(done),
                    std::move(client));
     if (hash.empty()) return done(script_error("Syntax error: the script is empty"));
-    if (request.forwarded)
+    // A forwarded run fetches the text too. Only the query of fetch() ends here.
+    if (request.forwarded && ((*body)->only_compiles() || MUTANT(leader_fetches_no_script)))
       return done(
           refused({ErrorCode::kNotFound, "this node does not know the script with that hash"}));
     return fetch(hash, std::move(request), std::move(done), std::move(client));
