@@ -485,11 +485,12 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
     static void page(const std::shared_ptr<State>& state, const std::shared_ptr<Scan>& scan,
                      size_t wanted) {
       const size_t left = wanted > 0 ? wanted - scan->found.size() : kPageMax;
+      const size_t most = FAULT_POINT(transaction_page_is_short) ? 2 : kPageMax;
       Request request{.kind = kRange,
                       .key = scan->bucket,
                       .of_a_bucket = true,
                       .cursor = scan->cursor,
-                      .limit = static_cast<uint32_t>(std::min<size_t>(left, kPageMax))};
+                      .limit = static_cast<uint32_t>(std::min(left, most))};
       request.body = make_body([&](auto& builder) {
         const auto from = bytes_in(builder, scan->options.from),
                    to = bytes_in(builder, scan->options.to);

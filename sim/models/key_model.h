@@ -65,8 +65,15 @@ class KeyModel {
   void grant_lease();
   void renew_lease();
   void put_under_lease();
+  void put_after_a_sweep();
   void show_lease();
   void end_lease();
+
+  // --- scripts.cc ---
+  // Reads a key that the script of `call` has written. No `value`: it is deleted. No `ttl`: its
+  // time to live stays.
+  void read_after_script(const std::string& name, const std::optional<std::string>& value,
+                         bool writes_value, std::optional<Duration> ttl, ModelTest::Deadline call);
 
   // --- transactions.cc ---
   void run_plan();
@@ -101,6 +108,7 @@ class KeyModel {
   std::optional<client::Found> get(const std::string& name, client::ReadOptions options = {});
   void expect_found(const std::optional<client::Found>& found, const Key& key);
   std::pair<const uint64_t, Lease>& draw_lease();
+  void show_lease(uint64_t id);
   client::Condition draw_condition(bool& holds);
   std::vector<client::Step> draw_steps();
   void apply_steps(const std::vector<client::Step>& steps, const client::PlanReply& reply);

@@ -239,9 +239,7 @@ void KeyModel::read_all() {
 void KeyModel::take_snapshot() {
   if (test_.is_ephemeral()) return;
   const Time taken = test_.now();
-  const auto at = test_.call<Timestamp>(
-      "take a snapshot", [&](auto done) { client::now(test_.client(), {}, std::move(done)); });
-  snapshot_ = Snapshot{at, taken, keys_};
+  snapshot_ = Snapshot{test_.timestamp(), taken, keys_};
 }
 
 void KeyModel::read_snapshot() {

@@ -3,6 +3,12 @@
 
 #include <algorithm>
 
+#include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/keys_generated.h"
+#include "schemas/kinds_generated.h"
+#include "schemas/leases_generated.h"
+#include "schemas/tables.h"
 #include "sim/models/key_model.h"
 
 namespace kahuna::sim {
@@ -79,8 +85,46 @@ void KeyModel::put_under_lease() {
   note_put(name, {value, std::nullopt, id, reply->version, reply->revision.value()});
 }
 
+// A client stalls between the two requests of a put. The lease may refuse that put, but not lose its key.
+void KeyModel::put_after_a_sweep() {
+  const uint64_t id = draw_lease().first;
+  if (!leases_.at(id).alive) return;
+  const std::string& name = draw_key();
+  const auto request = [&](std::string call, wire::RequestKind kind, std::string key, auto body) {
+    return test_.attempt<client::Reply>(std::move(call), [&](auto done) {
+      test_.client().ask({uint8_t(kind), true, key, "", make_body(body)}, std::move(done));
+    });
+  };
+  Result<client::Reply> reply;
+  for (const std::string& key : {bucket() + "/unwritten", name})
+    reply = request(
+        "attach " + key, wire::RequestKind::LeaseAttach, client::lease_name(id),
+        [&](auto& builder) { return leases::CreateAttach(builder, bytes_in(builder, key)); });
+  const std::string body = reply ? reply->body : "";
+  const auto attached = kahuna::Body<leases::Attached>::read(body);
+  test_.expect(attached.has_value(), "a lease attaches a key");
+  // A show starts the sweep, which spares attachments of the last two seconds by its node's timestamps.
+  test_.sleep(Duration::millis(2'200));
+  test_.timestamp();
+  renew_for(test_, id, std::nullopt);
+  leases_.at(id).deadline = test_.deadline(leases_.at(id).deadline.ttl);
+  show_lease(id);
+  test_.sleep((test_.now() - test_.call_began()) * static_cast<int64_t>(test_.random().below(12)));
+  reply = request("put " + name + " late", wire::RequestKind::Put, name, [&](auto& builder) {
+    return keys::CreatePut(builder, 0, false, id, (*attached)->place(), (*attached)->stamp());
+  });
+  if (reply) note_put(name, {"", std::nullopt, id, reply->version, reply->revision.value()});
+  if (!reply && test_.going()) SOMETIMES(sim_model_put_follows_a_sweep);
+  read(name);
+  show_lease(id);
+}
+
 void KeyModel::show_lease() {
-  const auto& [id, lease] = draw_lease();
+  show_lease(draw_lease().first);
+}
+
+void KeyModel::show_lease(uint64_t id) {
+  const Lease& lease = leases_.at(id);
   const auto info = lease_info(test_, id);
   test_.expect_equal(info.has_value(), lease.alive, "whether a lease exists");
   if (!info) return;
@@ -148,6 +192,7 @@ void test_leases(ModelTest& test) {
     else
       model.reshape();
   }
+  if (test.random().chance(1, 2)) model.put_after_a_sweep();
   model.end_lease();
   model.read_all();
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/client/keys.h"
 #include "kahuna/client/partitions.h"
 #include "runtime/probe.h"
 
@@ -23,6 +24,11 @@ Duration at_slowest_clock(Duration length) {
 }
 
 }  // namespace
+
+bool names_a_lowered_limit(std::string_view error) {
+  return error.contains("not kept any more") || error.contains("names of keys included") ||
+         error.contains("--request-memory-mib");
+}
 
 ModelTest::ModelTest(Suspend suspend, Setup setup)
     : suspend_(suspend),
@@ -78,7 +84,14 @@ void ModelTest::end_call(const Error* error) {
   if (is_below_the_horizon)
     expect_when_calm(fastest_clock() - began_ + kClockLeadMax > limits().retention,
                      "a snapshot is readable within the retention");
+  if (checks_sizes_ && error->code == ErrorCode::kTooLarge && !names_a_lowered_limit(error->text))
+    return;
   if (error->code != ErrorCode::kInvalid || is_below_the_horizon) abandon();
+}
+
+Timestamp ModelTest::timestamp() {
+  return call<Timestamp>("take a timestamp",
+                         [&](auto done) { client::now(client(), {}, std::move(done)); });
 }
 
 std::optional<PartitionId> ModelTest::reshape(const std::string& key) {

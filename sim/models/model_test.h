@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "kahuna/client/client.h"
+#include "kahuna/client/scripts.h"
 #include "runtime/fiber.h"
 #include "sim/workloads/workload.h"
 
@@ -89,6 +90,10 @@ class ModelTest {
     expect(reply.has_value(), "a valid request is accepted");
     if constexpr (!std::is_void_v<T>) return reply ? *std::move(reply) : T();
   }
+  // From now on a refusal as too large counts like one as invalid, unless the run has lowered that limit.
+  void check_sizes() { checks_sizes_ = true; }
+  // Requests the cluster's time.
+  Timestamp timestamp();
   // Splits the partition at a stored key, or may merge the child of that split. Does so once each, and
   // only in runs whose partitions change. Returns the child of a split.
   std::optional<PartitionId> reshape(const std::string& key);
@@ -145,7 +150,7 @@ class ModelTest {
   uint64_t clients_ = 0, matches_ = 0;
   std::function<bool()> is_lost_;
   Outcome outcome_ = Outcome::kMatches;
-  bool assumes_calm_ = false;
+  bool assumes_calm_ = false, checks_sizes_ = false;
   std::string expectation_, detail_;
   std::deque<std::string> calls_;
   Time call_began_;
@@ -154,12 +159,19 @@ class ModelTest {
   std::optional<PartitionId> child_;
 };
 
+// Runs shrink the retention, the size of a transaction and the memory for requests.
+bool names_a_lowered_limit(std::string_view error);
+// Abandons the test if a fault has aborted the script or lost its result.
+client::ScriptOutcome run_model_script(ModelTest& test, const std::string& text);
+
 // The subjects of model tests.
 void test_keys(ModelTest& test);
 void test_leases(ModelTest& test);
+void test_limits(ModelTest& test);
 void test_locks(ModelTest& test);
 void test_order(ModelTest& test);
 void test_queue(ModelTest& test);
+void test_scripts(ModelTest& test);
 void test_sequences(ModelTest& test);
 void test_transactions(ModelTest& test);
 void test_watches(ModelTest& test);

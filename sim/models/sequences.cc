@@ -1,6 +1,7 @@
 // One sequence: increments, bounds, cycles, reservations, idempotency keys, changes and deletion.
 #include "kahuna/client/sequences.h"
 
+#include <algorithm>
 #include <array>
 #include <limits>
 #include <map>
@@ -29,7 +30,9 @@ class SequenceModel {
 
   void step() {
     const uint64_t dice = state_ ? test_.random().below(20) : 11 + test_.random().below(18);
-    if (dice < 12)
+    if (dice < 2 && kind_ == Kind::kBlocks)
+      take_at_once();
+    else if (dice < 12)
       take();
     else if (dice < 15)
       alter();
@@ -133,6 +136,29 @@ class SequenceModel {
     state_->next = state_->exhausted ? numbers.last : numbers.last + state_->increment;
     state_->has_block = true;
     if (!key.empty()) state_->by_idempotency_key[key] = numbers;
+  }
+
+  // The requests wait for a block that is too small for all of them.
+  void take_at_once() {
+    constexpr size_t kRequests = 5;
+    if (!test_.going()) return;
+    const uint64_t count = test_.random().between(400, 3000);
+    test_.log(fmt::format("next count={}, {} times at once", count, kRequests));
+    const auto replies = std::make_shared<std::vector<client::Numbers>>();
+    for (size_t i = 0; i < kRequests; ++i)
+      client::next_numbers(test_.client(), name_, count, "", [replies](const auto& reply) {
+        if (reply) replies->push_back(reply->value_or(client::Numbers()));
+      });
+    if (!test_.wait_for([&] { return replies->size() == kRequests; }, Duration::seconds(10)))
+      return test_.abandon();
+    const int64_t increment = state_->increment;
+    std::ranges::sort(*replies, {}, [&](const auto& each) { return each.first * increment; });
+    state_->has_block = true;
+    for (const client::Numbers& numbers : *replies) {
+      expect_next(numbers.first, state_->next);
+      state_->next = numbers.first + (increment * static_cast<int64_t>(count));
+      test_.expect_equal(numbers.last + increment, state_->next, "the end of a reservation");
+    }
   }
 
   void expect_next(int64_t actual, int64_t expected) {

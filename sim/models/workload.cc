@@ -17,9 +17,11 @@ struct ModelSubject {
 // The last one runs only after healing.
 constexpr std::array kModelSubjects{ModelSubject{"keys", test_keys},
                                     ModelSubject{"leases", test_leases},
+                                    ModelSubject{"limits", test_limits},
                                     ModelSubject{"locks", test_locks},
                                     ModelSubject{"order", test_order},
                                     ModelSubject{"queue", test_queue},
+                                    ModelSubject{"scripts", test_scripts},
                                     ModelSubject{"sequences", test_sequences},
                                     ModelSubject{"transactions", test_transactions},
                                     ModelSubject{"watches", test_watches},

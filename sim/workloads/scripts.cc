@@ -53,6 +53,21 @@ constexpr std::string_view kReads = R"(
 let a = GET @a
 let b = GET @b
 return [to_string(a), to_string(b)])";
+// Reads the first key only through its bucket, and appends to the second.
+constexpr std::string_view kThroughBucket = R"(
+let names = GET keys by bucket @bucket
+let lists = GET by bucket @bucket
+let a = ''
+let i = 0
+for name in names do
+  if name = @a then let a = lists[i] end
+  let i = i + 1
+end
+let b = GET @b
+SET @b to_string(b) + @value
+return [a, to_string(b)])";
+// A node runs a single command as a plain write.
+constexpr std::string_view kSingle = "SET @a @value nx";
 
 std::string text_for(std::string_view script, bool ephemeral) {
   std::string text(script);
@@ -81,8 +96,11 @@ class ScriptsGenerator final : public Generator {
     const uint64_t era = arrival / kScriptsPerEra;
     const uint64_t first = random.below(kScriptKeys),
                    second = (first + 1 + random.below(kScriptKeys - 1)) % kScriptKeys;
-    const std::string a = key_of(era, first), b = key_of(era, second);
-    const uint64_t which = random.below(4);
+    const std::string b = key_of(era, second);
+    uint64_t which = random.below(10) % 6;
+    if (which == 4 && !b.contains('/')) which = 0;
+    // A single command can only begin a list, so it takes a new key.
+    const std::string a = key_of(era, which == 5 ? kScriptKeys + (arrival / 8) : first);
     if (!ephemeral_) return run(arrival, which, a, b);
     // Clusters of older programs have no ephemeral keys, and none is to be looked for at the end.
     issuer_.ephemeral_client().get(a, std::nullopt,
@@ -105,7 +123,7 @@ class ScriptsGenerator final : public Generator {
   }
 
   void run(uint64_t arrival, uint64_t which, const std::string& a, const std::string& b) {
-    constexpr std::array kScripts{kBoth, kAside, kPerhaps, kReads};
+    constexpr std::array kScripts{kBoth, kAside, kPerhaps, kReads, kThroughBucket, kSingle};
     const OperationNumber number =
         issuer_.begin_transaction({.family = family_, .arrival = arrival});
     const ValueId value = which == 3 ? kNothing : issuer_.fresh_value(arrival);
@@ -115,14 +133,17 @@ class ScriptsGenerator final : public Generator {
         to_second{.appends = true, .key = second, .value = value};
     // Until it is known better, it may have done any of these.
     if (which == 0) history.set_steps(number, {to_first, to_second});
-    if (which == 1) history.set_steps(number, {to_second});
-    if (which == 2) history.set_steps(number, {to_first});
+    if (which == 1 || which == 4) history.set_steps(number, {to_second});
+    if (which == 2 || which == 5) history.set_steps(number, {to_first});
     const bool computes = !ephemeral_ && arrival % 3 == 0;
     client::Script script{
         .text =
             computes ? with_computed_keys(kScripts[which]) : text_for(kScripts[which], ephemeral_),
         .parameters = {
             {"@a", a}, {"@b", b}, {"@aside", a + "aside"}, {"@value", fmt::format("{} ", value)}}};
+    script.parameters.emplace_back("@bucket", History::bucket_of(a));
+    // A script that sleeps runs in a fiber, even over one partition.
+    if (arrival % 7 == 0) script.text.insert(0, "sleep 0 ");
     client::run_script(
         issuer_.host(), issuer_.client(), std::move(script),
         [=, this](Result<ScriptOutcome> outcome) {
@@ -134,12 +155,13 @@ class ScriptsGenerator final : public Generator {
             return place < outcome->items.size() ? outcome->items[place].value.value_or("")
                                                  : std::string();
           };
-          if ((which == 0 || which == 3) && !outcome->forgotten) {
+          if ((which == 0 || which == 3 || which == 4) && !outcome->forgotten) {
             steps.push_back({.key = first, .seen = list_of(item(0)), .answered = true});
             steps.push_back({.key = second, .seen = list_of(item(1)), .answered = true});
           }
           if (which == 0) steps.insert(steps.end(), {to_first, to_second});
-          if (which == 1) steps.push_back(to_second);
+          if (which == 1 || which == 4) steps.push_back(to_second);
+          if (which == 5 && outcome->kind == ScriptOutcome::Kind::kSet) steps.push_back(to_first);
           if (which == 2 && item(0) == "yes") steps.push_back(to_first);
           issuer_.state().history.set_steps(number, std::move(steps));
           issuer_.end_transaction(number);

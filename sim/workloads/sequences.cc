@@ -33,8 +33,8 @@ class SequencesGenerator final : public Generator {
     const std::string name = fmt::format("seq{}", which);
     if (draws.chance(missing_.contains(name) ? 10 : 1, 12))
       return create(name, arrival, which == 0);
-    const int64_t count =
-        draws.chance(2, 3) ? 1 : static_cast<int64_t>(draws.between(1, kCountMax));
+    int64_t count = draws.chance(2, 3) ? 1 : static_cast<int64_t>(draws.between(1, kCountMax));
+    if (which == 2 && count > 1) count <<= draws.below(20);  // up to more than the largest block
     const bool is_idempotent = draws.chance(1, 10);
     take(name, arrival, count,
          is_idempotent ? static_cast<ValueId>(draws.between(1, kIdempotencyKeys)) : 0, {});

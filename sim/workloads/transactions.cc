@@ -52,6 +52,7 @@ class Attempt {
         value_(value) {}
 
   Result<std::vector<ValueId>> read(Suspend s, const std::string& key) {
+    if (takes_locks && random.chance(1, 2)) RETURN_IF_ERROR(txn_.lock(s, key, draw_mode()));
     ASSIGN_OR_RETURN(const std::optional<client::Value> found, txn_.get(s, key));
     return note(key, found ? list_of(found->value) : std::vector<ValueId>());
   }
@@ -64,7 +65,10 @@ class Attempt {
   // All keys that the bucket may have, absent ones as empty lists.
   Result<std::vector<std::pair<std::string, std::vector<ValueId>>>> scan(
       Suspend s, const std::string& bucket, const std::vector<std::string>& keys) {
+    const bool locks_first = takes_locks && random.chance(1, 2);
+    if (locks_first) RETURN_IF_ERROR(txn_.lock_bucket(s, bucket, "", "", draw_mode()));
     ASSIGN_OR_RETURN(const std::vector<client::Item> items, txn_.scan(s, bucket));
+    if (takes_locks && !locks_first) RETURN_IF_ERROR(txn_.lock(s, keys[0], draw_mode()));
     std::map<std::string, std::vector<ValueId>> lists;
     for (const client::Item& item : items) lists[item.key] = list_of(item.value.value);
     std::vector<std::pair<std::string, std::vector<ValueId>>> found;
@@ -74,10 +78,12 @@ class Attempt {
 
   RandomStream& random;
   const uint64_t era;
-  const bool one_bucket;  // it keeps to one bucket
+  const bool one_bucket;     // it keeps to one bucket
+  bool takes_locks = false;  // on some of its reads
   std::vector<Step> steps;
 
  private:
+  client::LockMode draw_mode() { return client::LockMode(random.below(2)); }
   NameId name(const std::string& key) { return issuer_.state().history.name(key); }
   std::vector<ValueId> note(const std::string& key, std::vector<ValueId> list) {
     steps.push_back({.key = name(key), .seen = list, .answered = true});
@@ -214,6 +220,7 @@ class TransactionsGenerator final : public Generator {
             s, [&](auto done) { client::now(its_client(), std::nullopt, std::move(done)); });
         if (!now) return end(number, fail(now.error()));
       }
+      if (planned && arrival % 3 == 0) return read_plan(s, number, arrival);
       if (planned) return plan(s, number, arrival, random);
       if (dice == 1) return plain(s, number, arrival, random);
       transact(s, number, arrival, random, dice < 6);
@@ -262,6 +269,7 @@ class TransactionsGenerator final : public Generator {
     const ValueId value = issuer_.fresh_value(arrival);
     const auto body = [&](Suspend suspend, Transaction& txn) -> Result<> {
       Attempt attempt(issuer_, txn, random, era, value, one_bucket);
+      attempt.takes_locks = !one_bucket && !options.locks && arrival % 8 == 0;
       const Result<> done = shape_.body(suspend, attempt);
       issuer_.state().history.set_steps(number, std::move(attempt.steps));
       return done;
@@ -277,6 +285,25 @@ class TransactionsGenerator final : public Generator {
     if (*committed) return end(number, {});
     SOMETIMES(transaction_meets_a_conflict);
     end(number, fail(ErrorCode::kTimeout, "a conflict"));
+  }
+
+  // Reads four keys in one request.
+  void read_plan(Suspend s, OperationNumber number, uint64_t arrival) {
+    client::Plan plan;
+    for (uint64_t i = 0; i < kAccounts; ++i)
+      plan.then.push_back({.key = key_of(shape_.name, era_of(arrival), i)});
+    const auto reply = await<Result<client::PlanReply>>(s, [&](auto done) {
+      client::carry_out(issuer_.host(), its_client(), plan, std::nullopt, std::move(done));
+    });
+    if (!reply) return end(number, fail(reply.error()));
+    History& history = issuer_.state().history;
+    std::vector<Step> steps;
+    for (const client::PlanReply::Found& found : reply->results)
+      steps.push_back({.key = history.name(plan.then.at(steps.size()).key),
+                       .seen = list_of(found.value.value),
+                       .answered = true});
+    history.set_steps(number, std::move(steps));
+    end(number, {});
   }
 
   // Appends in one request, if the list is still as it was; else reads both keys.

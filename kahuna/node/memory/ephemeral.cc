@@ -54,6 +54,17 @@ partition::StateMachine open(engine::Engine& engine, const partition::Descriptor
   return std::move(*state);
 }
 
+// The positions among `uses` that hold the tombstone of a key.
+std::vector<std::string> deleted_keys(partition::StateMachine& state, const auto& uses) {
+  std::vector<std::string> positions;
+  for (const auto& [position, use] : uses)
+    if (const auto record = state.record_at(use->position);
+        record && !*record && !partition::key_of(position).starts_with(partition::kReservedPrefix))
+      positions.emplace_back(position);
+  std::ranges::sort(positions);
+  return positions;
+}
+
 }  // namespace
 
 // --- memory ---
@@ -146,6 +157,7 @@ Ephemeral::~Ephemeral() {
 
 Result<ReadAnswer> Ephemeral::serve(const ReadRequest& request) {
   expire();
+  if (FAULT_POINT(ephemeral_keys_are_forgotten_early)) drop(deleted_keys(state_, uses_));
   if (request.script) return run(*request.script);
   if (request.command) {
     if (takes_memory(request.command->kind)) RETURN_IF_ERROR(make_room());

@@ -228,11 +228,13 @@ Result<Answer> read_lease(StateMachine& state, const Query& query) {
   std::vector<std::tuple<std::string, Places, Timestamp>> keys;
   std::string next;
   size_t bytes = 0;
+  const size_t most =
+      (*body)->attachments() && FAULT_POINT(lease_page_is_short) ? 1 : kShownKeysMax;
   RETURN_IF_ERROR(state.visit(attachments(query.key, view_of((*body)->from())),
                               [&](std::string_view position, const Record& record) {
                                 std::string key = attached_key(query.key, position);
                                 bytes += key.size();
-                                if (keys.size() == kShownKeysMax || bytes > kShownBytesMax) {
+                                if (keys.size() == most || bytes > kShownBytesMax) {
                                   next = std::move(key);
                                   return false;
                                 }
