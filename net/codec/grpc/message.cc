@@ -33,11 +33,16 @@ Fields::Fields(std::string_view bytes, bool is_cut) : whole_(bytes) {
 
 std::vector<int64_t> Fields::numbers(Number number) const {
   std::vector<int64_t> found;
-  const std::string_view packed = bytes(number);
-  const char* at = packed.data();
-  const char* const end = at + packed.size();
   try {
-    while (at != end) found.push_back(static_cast<int64_t>(protozero::decode_varint(&at, end)));
+    // A writer may pack the items, send them one by one, or mix both.
+    for (protozero::pbf_reader reader(whole_.data(), whole_.size()); reader.next(number);) {
+      if (reader.wire_type() == protozero::pbf_wire_type::varint)
+        found.push_back(reader.get_int64());
+      else if (reader.wire_type() == protozero::pbf_wire_type::length_delimited)
+        for (const int64_t item : reader.get_packed_int64()) found.push_back(item);
+      else
+        reader.skip();
+    }
   } catch (const protozero::exception&) {
     return {};
   }
