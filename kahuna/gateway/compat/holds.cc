@@ -10,6 +10,7 @@
 #include "kahuna/gateway/compat/parts.h"
 #include "kahuna/partition/kinds.h"
 #include "runtime/hash.h"
+#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "schemas/tables.h"
@@ -76,6 +77,7 @@ node::Request hold_request(const std::string& name, const Moment& at, int64_t le
 }
 
 Result<std::vector<std::string>> list_holds(Cluster& cluster, Suspend s, std::string_view prefix) {
+  if (FAULT_POINT(snapshot_read_times_out)) return fail(ErrorCode::kTimeout, "a fault point");
   node::Request request;
   request.command.kind = partition::kListPart;
   request.command.body = make_body([](auto& builder) {
@@ -116,7 +118,8 @@ Hold end_hold(Cluster& cluster, Suspend s, const std::string& id) {
 Floor find_floor(Cluster& cluster, Suspend s) {
   Floor floor;
   const auto names = list_holds(cluster, s, "o");
-  if (!names) return floor;
+  if (!names && MUTANT(unread_floor_has_no_holds)) return floor;
+  if (!names) return {.type = type_of(names.error(), /*writes=*/false)};
   const auto order = [](const Moment& a, const Moment& b) {
     return std::tie(a.ms, a.counter, a.node) < std::tie(b.ms, b.counter, b.node);
   };

@@ -101,6 +101,7 @@ Result<Request> request_of(Cluster& cluster, Suspend s, const Read& read) {
   request.ephemeral = read.ephemeral;
   // A revision has its time already, and ephemeral keys have no snapshots.
   if (read.revision < 0 && !read.ephemeral && read.at) {
+    if (FAULT_POINT(snapshot_read_times_out)) return fail(ErrorCode::kTimeout, "a fault point");
     ASSIGN_OR_RETURN(request.at, cluster.snapshot_at(s, read.at));
   }
   if (MUTANT(door_reads_what_it_has_heard_of) && read.revision < 0)

@@ -7,6 +7,7 @@
 #include "kahuna/partition/kinds.h"
 #include "kahuna/text/encoding.h"
 #include "kahuna/txn/attempt.h"
+#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "schemas/tables.h"
@@ -201,6 +202,9 @@ Page list_range(Cluster& cluster, Suspend s, const Range& range) {
                                          .at = is_past ? moment_of(found->at) : Moment(),
                                          .ephemeral = range.ephemeral}},
                                        /*exists_only=*/false);
+    if (own[0].type != Type::kGot && own[0].type != Type::kDoesNotExist &&
+        !MUTANT(range_omits_an_unread_key))
+      return {.type = own[0].type};
     if (own[0].type == Type::kGot) page.items.push_back(std::move(own[0]));
   }
   std::move(found->entries.begin(), found->entries.end(), std::back_inserter(page.items));

@@ -67,9 +67,6 @@ Ending ending_of(const std::vector<Entry>& entries) {
   for (const Entry& entry : entries) worst = std::max(worst, ending_of(entry.type));
   return worst;
 }
-Ending ending_of(const Floor&) {
-  return Ending::kOk;
-}
 
 // The counters of one protocol.
 struct Metrics {

@@ -232,6 +232,7 @@ struct Hold {
   Moment expires;
 };
 struct Floor {
+  Type type = Type::kGot;
   Moment floor;
   int32_t holds = 0;
 };

@@ -109,7 +109,7 @@ std::string snapshot_floor(Suspend s, Operations& operations, const Fields&) {
   return Writer()
       .moment(1, floor.floor)
       .number(4, floor.holds)
-      .number(5, number_of(Type::kGot))
+      .number(5, number_of(floor.type))
       .take();
 }
 

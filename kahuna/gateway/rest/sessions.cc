@@ -130,7 +130,7 @@ Reply release_hold(Call& call) {
 Reply floor(Call& call) {
   const compat::Floor floor = call.operations.floor(call.s);
   return {.body = text::Object()
-                      .number("type", Type::kGot)
+                      .number("type", floor.type)
                       .moment("effectiveFloor", floor.floor)
                       .number("liveHolds", floor.holds)
                       .json()};
