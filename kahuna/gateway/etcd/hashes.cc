@@ -30,7 +30,8 @@ void continue_checksum(Checksum its) {
         is_refused(page, Refusal::kFutureRevision) || is_refused(page, Refusal::kNoKeyspace);
     if (!is_served(page) &&
         (!its.is_local || (page && (!is_behind || call->context.now() >= its.until))))
-      return call->fail(failure_of(page));
+      return call->fail(its.is_local && is_behind ? failure_of(Refusal::kFutureRevision)
+                                                  : failure_of(page));
     if (!page) its.is_local = false;
     if (is_served(page)) {
       std::string bytes;
