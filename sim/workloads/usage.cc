@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <map>
 
+#include "kahuna/client/transactions.h"
 #include "kahuna/node/api/backup_schedule.h"
 #include "kahuna/node/api/quotas.h"
 #include "kahuna/text/reader.h"
@@ -21,6 +22,13 @@ namespace {
 
 constexpr std::string_view kUsedPrefix = "used-", kUsedSetting = "usage-setting";
 constexpr uint64_t kUsedKeys = 6, kUsedValueBytesMax = 100;
+// Operation::value of a write in a transaction, and of a report that need not count its intents.
+constexpr ValueId kLeavesIntents = 1, kIgnoresIntents = 1;
+
+// Half of the keys lie directly below the prefix.
+std::string used_key(uint64_t i) {
+  return fmt::format("{}{}{}", kUsedPrefix, i % kUsedKeys, i % 2 == 0 ? "/k" : "");
+}
 
 // The argument of a write is the bytes of its key and value. kExists is a report, whose reply has
 // the bytes as its value, and is not done if the node knew no quota.
@@ -30,9 +38,10 @@ class UsageGenerator final : public Generator {
 
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
-    const std::string key = fmt::format("{}{}/k", kUsedPrefix, draws.below(kUsedKeys));
+    const std::string key = used_key(draws.below(kUsedKeys));
     const uint64_t kind = issuer_.state().workload.has_older_members ? 0 : draws.below(20);
-    if (kind < 8) return put(key, arrival, draws.between(1, kUsedValueBytesMax));
+    if (kind < 5) return put(key, arrival, draws.between(1, kUsedValueBytesMax));
+    if (kind < 8) return transact(arrival);
     if (kind < 11) return remove(key, arrival);
     if (kind < 18) return measure(arrival, draws.chance(1, 2));
     if (kind < 19) {
@@ -46,7 +55,33 @@ class UsageGenerator final : public Generator {
             .target = draws.chance(1, 3) ? "" : "/b", .every_seconds = 2, .kept = 1}));
   }
 
+  void stop() override { is_stopped_ = true; }
+
  private:
+  // Puts or deletes three keys. `du` follows at once, while some intents are still unresolved.
+  void transact(uint64_t arrival) {
+    RandomStream& draws = issuer_.draws();
+    const bool deletes = draws.chance(1, 4);
+    client::Plan plan;
+    std::vector<OperationNumber> numbers;
+    for (uint64_t i = draws.below(kUsedKeys); numbers.size() < 3; ++i) {
+      const client::Step& step = plan.then.emplace_back(
+          deletes ? client::Step::What::kDelete : client::Step::What::kPut, used_key(i),
+          std::string(deletes ? 0 : draws.between(1, kUsedValueBytesMax), 'u'));
+      Operation op = operation(step.key, arrival, deletes ? Function::kDelete : Function::kWrite);
+      op.argument = deletes ? 0 : static_cast<int64_t>(step.key.size() + step.value.size());
+      op.value = kLeavesIntents;
+      numbers.push_back(issuer_.begin(op));
+    }
+    client::carry_out(
+        issuer_.host(), issuer_.client(), std::move(plan), issuer_.client_options().timeout,
+        [this, numbers, arrival](const Result<client::PlanReply>& reply) {
+          for (const OperationNumber number : numbers)
+            reply ? issuer_.end(number, Reply{.done = true}) : issuer_.fail(number, reply.error());
+          if (reply && !is_stopped_) measure(arrival, /*walks=*/true);
+        });
+  }
+
   void put(const std::string& key, uint64_t arrival, size_t value_bytes) {
     Operation op = operation(key, arrival, Function::kWrite);
     op.argument = static_cast<int64_t>(key.size() + value_bytes);
@@ -68,11 +103,12 @@ class UsageGenerator final : public Generator {
       return Reply{.done = !rows.empty(),
                    .value = rows.empty() ? 0 : rows[0].long_integer("bytes")};
     };
-    issuer_.client().ask(
-        {.kind = static_cast<uint8_t>(wire::RequestKind::Reports),
-         .key = walks ? "du" : "quotas",
-         .body = text::Object().bytes("prefix", std::string(kUsedPrefix)).take()},
-        record(issuer_.begin(operation(kUsedPrefix, arrival, Function::kExists)), bytes_of));
+    Operation op = operation(kUsedPrefix, arrival, Function::kExists);
+    if (!walks) op.value = kIgnoresIntents;
+    issuer_.client().ask({.kind = static_cast<uint8_t>(wire::RequestKind::Reports),
+                          .key = walks ? "du" : "quotas",
+                          .body = text::Object().bytes("prefix", std::string(kUsedPrefix)).take()},
+                         record(issuer_.begin(op), bytes_of));
   }
 
   void set(uint64_t arrival, std::string_view setting, std::string value) {
@@ -84,13 +120,17 @@ class UsageGenerator final : public Generator {
         record(issuer_.begin(operation(kUsedSetting, arrival, Function::kScan)),
                [](const client::Reply& reply) { return done_reply_of(reply.done); }));
   }
+
+  bool is_stopped_ = false;
 };
 
 // The least and the most bytes that a key with these writes may have had during `report`.
 std::pair<int64_t, int64_t> possible_bytes(const Operations& writes, const Operation& report) {
   EventNumber newest = 0;  // the latest invocation of a write that had ended before
   for (const Operation* op : writes)
-    if (op->is_ok() && op->completed < report.invoked) newest = std::max(newest, op->invoked);
+    if (op->is_ok() && op->completed < report.invoked &&
+        (op->value != kLeavesIntents || report.value != kIgnoresIntents))
+      newest = std::max(newest, op->invoked);
   int64_t least = newest == 0 ? 0 : INT64_MAX;
   int64_t most = 0;
   for (const Operation* op : writes) {

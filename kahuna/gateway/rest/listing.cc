@@ -22,7 +22,8 @@ class Listing {
   void send(size_t limit) {
     read_.cursor.emplace();
     while (read_.cursor && count_ < limit && response_.is_open()) {
-      read_.limit = std::min(page_keys_, limit - count_);
+      const bool is_short = FAULT_POINT(listing_page_is_short);
+      read_.limit = std::min(is_short ? 1 : page_keys_, limit - count_);
       const size_t charged = s_.charge()->bytes();
       compat::Page page = operations_.prefix(s_, read_);
       s_.charge()->set(charged);
@@ -33,7 +34,7 @@ class Listing {
       } else {
         return has_begun_ ? response_.abort() : refuse_type(response_, page.type);
       }
-      if (text_.size() >= kListingPageBytes) flush();
+      if (text_.size() >= kListingPageBytes || is_short) flush();
     }
     text_ += "]}\n";
     if (!has_begun_) return respond(response_, 200, text_, {{"cache-control", "no-cache"}});

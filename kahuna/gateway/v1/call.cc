@@ -3,8 +3,13 @@
 #include <algorithm>
 
 #include "kahuna/text/encoding.h"
+#include "runtime/probe.h"
 
 namespace kahuna::gateway::v1 {
+
+bool Call::is_full() const {
+  return out.size() >= kResponseBytesFull || (out.size() > 0 && FAULT_POINT(v1_response_is_full));
+}
 
 Time Call::begin_wait(Duration wait) {
   if (wait > Duration()) channel.response().set_open_ended();

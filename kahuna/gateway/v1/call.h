@@ -55,6 +55,8 @@ struct Call {
     return std::move(results->all);
   }
 
+  // Whether the next item belongs into another response.
+  bool is_full() const;
   Time now() const { return backend.host.clock->now(); }
   // Prepares for a wait, and returns its end. That leaves time to answer before the client's deadline.
   Time begin_wait(Duration wait);

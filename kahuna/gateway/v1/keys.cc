@@ -155,7 +155,7 @@ Result<> add_values(Call& call, client::Listing& listing) {
       client::read(call.client, item.key, {.at = listing.at}, std::move(done));
     });
     for (size_t i = 0; i < items.size(); ++i) {
-      if (call.out.size() >= kResponseBytesFull) {
+      if (call.is_full()) {
         listing.next = items[i].key;
         return {};
       }
@@ -189,7 +189,7 @@ Outcome key_history(Call& call) {
                    call.ask<std::vector<client::Version>>(
                        client::history, key, from, uint32_t(limit.value_or(0)), std::nullopt));
   for (const client::Version& version : versions) {
-    if (call.out.size() >= kResponseBytesFull) break;
+    if (call.is_full()) break;
     add_event(call.out, version.alive ? client::Event::What::kPut : client::Event::What::kDelete,
               key, version.value);
   }

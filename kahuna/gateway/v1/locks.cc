@@ -100,7 +100,7 @@ Outcome list_locks(Call& call) {
                    call.ask<client::LockPage>(client::list_locks, call.in.bytes("prefix"),
                                               call.in.bytes("page_token")));
   for (const client::LockInfo& info : page.locks) {
-    if (call.out.size() >= kResponseBytesFull) {
+    if (call.is_full()) {
       page.next = info.name;
       break;
     }

@@ -88,7 +88,7 @@ Outcome watch_keys(Call& call) {
     Result<EventBatch> batch = next_batch(call, std::move(from), wait);
     if (!batch) return watch_failed(std::move(batch.error()));
     for (client::Event& event : batch->events) {
-      if (call.out.size() >= kResponseBytesFull) call.send();
+      if (call.is_full()) call.send();
       add_change(call, event);
     }
     from = std::move(batch->token);

@@ -9,6 +9,7 @@
 #include "kahuna/partition/lease.h"
 #include "kahuna/partition/redis_keys.h"
 #include "kahuna/partition/state.h"
+#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/usage_generated.h"
@@ -139,7 +140,7 @@ Result<UsagePage> walk_usage(engine::Engine& engine, const HeadCache& heads, std
   if (!query.to.empty() && (end.empty() || query.to < end)) end = query.to;
   UsagePage page{.from = query.from, .next = end};
   UsageRows rows(query, now);
-  WalkBudget budget{kUsageRecords, kUsageReadBytes};
+  WalkBudget budget{FAULT_POINT(usage_page_is_short) ? 3 : kUsageRecords, kUsageReadBytes};
   const auto take = [&](std::string_view position, const Head& head) {
     // The root of a keyspace has its sizes.
     const bool is_skipped = head.fields.type == kKeyspaceType && !is_keyspace_root(position);
@@ -160,7 +161,7 @@ Result<UsagePage> walk_usage(engine::Engine& engine, const HeadCache& heads, std
 std::unique_ptr<BlockedRead> block_on_intent(const Transactions& transactions,
                                              const PositionRange& page, Query query) {
   const auto* blocker = transactions.blocker_of(page, query.last_intent);
-  if (!blocker) return nullptr;
+  if (!blocker || MUTANT(usage_passes_over_intents)) return nullptr;
   Timestamp newest;
   for (const auto& [position, intent] : transactions.intents())
     newest = std::max(newest, intent.version);
