@@ -13,6 +13,7 @@ namespace kahuna::sim::etcd {
 Operation operation_of(const Request& request, uint64_t arrival, History& history) {
   const Rpc rpc = request.rpc;
   const bool reads = rpc == Rpc::kTimeToLive || rpc == Rpc::kLeader ||
+                     rpc >= Rpc::kSerializableRange ||
                      (rpc == Rpc::kStep && request.step.what == Step::What::kRange);
   return {.family = family(),
           .writes = !reads,
@@ -69,7 +70,8 @@ void Caller::call(Request request, uint64_t arrival, Done done) {
         .body = body_of(call.request),
         .timeout = timeout_,
         .on_end = std::move(on_end),
-        .must_be_answered = rpc != Rpc::kLock && rpc != Rpc::kCampaign && !node_});
+        .must_be_answered =
+            rpc != Rpc::kLock && rpc != Rpc::kCampaign && rpc != Rpc::kHash && !node_});
 }
 
 void Caller::end(Call& call, Connection::End how, std::string_view body) {
@@ -88,6 +90,17 @@ void Caller::end(Call& call, Connection::End how, std::string_view body) {
                          : answer.outcome == Outcome::kFailed ? ErrorCode::kUnavailable
                                                               : ErrorCode::kUnknown;
   issuer_.fail(call.operation, {code, answer.error});
+}
+
+void Caller::observe(const std::string& name, Duration span) {
+  auto on_line = [this,
+                  &kept = transcript_.observations.emplace_back(name)](std::string_view line) {
+    const auto notice = notice_in(line);
+    if (notice) kept.notices.emplace_back(*notice).at = moment();
+    return notice.has_value();
+  };
+  post({"/v3/election/observe", body_of(Request{Rpc::kLeader, {}, name}), span, std::move(on_line),
+        [](Connection::End, std::string_view) {}});
 }
 
 void Caller::watch(Watch watch, Duration span, std::function<bool(const Notice&)> on_notice,

@@ -26,6 +26,8 @@ class Caller {
   // The watch lasts `span` at most, or until `on_notice` returns false. `on_end` follows in any case.
   void watch(Watch watch, Duration span, std::function<bool(const Notice&)> on_notice,
              std::function<void()> on_end);
+  // Records the leaders of an election for `span`.
+  void observe(const std::string& name, Duration span);
   void after(Duration wait, std::function<void()> task);
 
   Transcript& transcript() { return transcript_; }

@@ -18,6 +18,9 @@ std::vector<Step> unreported_steps(const Call& call) {
     case Rpc::kCampaign:
       if (call.is_ok()) return {contend(request.name, request.lease)};
       return {contend(request.name, request.lease), leave};
+    case Rpc::kProclaim:
+      if (!is_unknown && !call.is_ok()) return {};
+      return {Step{Step::What::kPut, leave.keys, request.step.value, request.lease}};
     case Rpc::kUnlock:
     case Rpc::kResign:
       if (is_unknown || call.is_ok()) return {leave};

@@ -39,6 +39,8 @@ class TranscriptChecker {
     for (const Call& call : transcript.calls) check_lease(call);
     check_leased_keys();
     for (const Claim& claim : transcript.claims) check_claim(claim);
+    for (const Observation& observation : transcript.observations) check_leaders(observation);
+    for (const std::string& mismatch : transcript.mismatches) reject("reply", mismatch);
     if (const auto revision = first_revision_without_cause(past_))
       reject("revision", fmt::format("no request and no due lease explains revision {}\n  {}",
                                      *revision, text_of(past_.changes.at(*revision))));
@@ -83,6 +85,16 @@ class TranscriptChecker {
     };
     switch (request.rpc) {
       case Rpc::kStep: return check_step(call, state->first);
+      case Rpc::kSerializableRange:
+        return expect(effect_of(request.step, past_.states, state->first).reply.pairs);
+      case Rpc::kHash: return check_hash(call);
+      case Rpc::kListLeases: return check_listed_leases(call);
+      case Rpc::kProclaim:
+        if (const auto own = state->second.find(contender(request.name, request.lease));
+            own == state->second.end() || own->second.created != request.revision ||
+            own->second.value != request.step.value)
+          reject("lock", "a proclamation is not in the key of its campaign" + line_of(call));
+        break;
       case Rpc::kTimeToLive:
       case Rpc::kRevoke: return expect(keys_with_lease(state->second, request.lease));
       case Rpc::kLeader: return expect(first_contender(request.name, state->first));
@@ -112,10 +124,25 @@ class TranscriptChecker {
                           text_of(reported));
   }
 
+  void check_hash(const Call& call) {
+    if (!past_.states.contains(call.request.revision)) return;
+    for (const Call* other : hashes_)
+      if ((other->answer.hash == call.answer.hash) !=
+          (past_.states.at(other->request.revision) == past_.states.at(call.request.revision)))
+        reject("reply", "two hashes disagree with their states" + line_of(*other) + line_of(call));
+    hashes_.push_back(&call);
+  }
+
   bool is_refusal_right(const Call& call) const {
     const Request& request = call.request;
     const Refusal refusal = call.answer.refusal;
-    if (request.rpc == Rpc::kCompact)
+    if (request.rpc == Rpc::kProclaim && refusal == Refusal::kKeyNotFound)
+      return past_.at_some_revision(call.begun, call.ended, [&](int64_t revision) {
+        return !past_.states.at(revision).contains(contender(request.name, request.lease));
+      });
+    // A hash is of the node's own replica, which may lag.
+    if (request.rpc == Rpc::kHash && refusal == Refusal::kFutureRevision) return true;
+    if (request.rpc == Rpc::kCompact || request.rpc == Rpc::kHash)
       return refusal == Refusal::kCompacted
                  ? request.revision <= past_.compacted_at_most(call.ended)
                  : request.revision > past_.at_least(call.begun);
@@ -200,6 +227,16 @@ class TranscriptChecker {
       reject("lease", "a lease lives again" + line_of(call));
   }
 
+  void check_listed_leases(const Call& list) {
+    for (const Call& grant : past_.transcript.calls) {
+      if (grant.request.rpc != Rpc::kGrant || !grant.is_ok() || list.begun < grant.ended) continue;
+      const LeaseLife& life = past_.leases.at(grant.answer.lease);
+      const bool is_listed = std::ranges::count(list.answer.leases, grant.answer.lease) > 0;
+      if (is_listed ? life.gone < list.begun : !life.may_have_ended(list.ended))
+        reject("lease", "a list is wrong about a lease" + line_of(grant) + line_of(list));
+    }
+  }
+
   void check_leased_keys() {
     for (const auto& [revision, state] : past_.states) {
       for (const auto& [key, pair] : state) {
@@ -213,6 +250,27 @@ class TranscriptChecker {
 
   std::vector<Pair> first_contender(const std::string& name, int64_t revision) const {
     return effect_of(oldest_contender(name), past_.states, revision).reply.pairs;
+  }
+
+  // Only a compaction lets a stream skip a leader.
+  void check_leaders(const Observation& observation) {
+    std::vector<Pair> reported;
+    int64_t revision = 0;
+    for (const Notice& notice : observation.notices) {
+      if (notice.revision <= revision || notice.events.size() != 1)
+        return reject("lock", "an observer gets its leaders out of order");
+      if (revision == 0 || past_.compacted_at_most(notice.at) > revision)
+        revision = notice.revision - 1;
+      while (revision < notice.revision) {
+        const bool is_last = ++revision == notice.revision;
+        if (is_last) reported = {notice.events[0].pair};
+        if (!past_.states.contains(revision)) continue;
+        const std::vector<Pair> leader = first_contender(observation.name, revision);
+        if (leader != reported && (is_last || !leader.empty()))
+          return reject("lock", fmt::format("an observer has {} for {} at revision {}",
+                                            text_of(reported), text_of(leader), revision));
+      }
+    }
   }
 
   // The oldest key stays the oldest until it is deleted. So two such claims cannot hold at one revision.
@@ -229,6 +287,7 @@ class TranscriptChecker {
 
   const KeyspaceHistory past_;
   Judgement judgement_;
+  std::vector<const Call*> hashes_;
   bool has_checked_write_ = false, has_checked_event_ = false;
 };
 

@@ -76,13 +76,21 @@ class Competitor : public std::enable_shared_from_this<Competitor> {
     lease_ = grant.answer.lease;
     const uint64_t way = random_.below(3);
     if (way == 0) return send({Rpc::kLock, {}, kLockName, lease_}, &Competitor::on_locked);
+    if (way == 1 && random_.chance(1, 2)) caller_.observe(kElectionName, Duration::seconds(4));
     if (way == 1) return send({Rpc::kCampaign, {}, kElectionName, lease_}, &Competitor::on_elected);
     send({.step = contend(kLockName, lease_)}, &Competitor::on_queued);
   }
   void on_locked(const Call&) { hold({Rpc::kUnlock, {}, kLockName, lease_}); }
   void on_elected(const Call& call) {
     caller_.call({Rpc::kLeader, {}, kElectionName}, arrival_);
-    hold({Rpc::kResign, {}, kElectionName, lease_, call.answer.step.pairs[0].created});
+    const int64_t created = call.answer.step.pairs[0].created;
+    // Some proclamations come after the resignation.
+    caller_.after(up_to_ms(random_, 600), [self = shared_from_this(), created] {
+      self->caller_.call(
+          {Rpc::kProclaim, {.value = "proclaimed"}, kElectionName, self->lease_, created},
+          self->arrival_);
+    });
+    hold({Rpc::kResign, {}, kElectionName, lease_, created});
   }
 
   void on_queued(const Call& call) {

@@ -39,7 +39,11 @@ enum class Rpc : uint8_t {
   kUnlock,
   kCampaign,
   kResign,
-  kLeader
+  kLeader,
+  kProclaim,  // the value of `step`
+  kSerializableRange,
+  kHash,
+  kListLeases
 };
 
 struct Request {
@@ -47,8 +51,9 @@ struct Request {
   Step step;
   std::string name;  // of a lock or an election
   int64_t lease = 0;
-  int64_t revision = 0;  // kCompact; kResign: at which the leader's key was created
-  int64_t seconds = 0;   // kGrant
+  int64_t revision =
+      0;  // kCompact, kHash; kResign, kProclaim: at which the leader's key was created
+  int64_t seconds = 0;  // kGrant
 };
 
 // A refused or failed request has had no effect, except for kLock and kCampaign.
@@ -63,6 +68,8 @@ struct Answer {
   StepReply step;
   int64_t lease = 0;
   int64_t seconds = 0;  // that were granted; 0: the lease is gone
+  int64_t hash = 0;
+  std::vector<int64_t> leases;  // kListLeases
 };
 
 struct Call {
@@ -103,12 +110,20 @@ struct Claim {
   Moment begun, ended;
 };
 
+// One stream of an election's leaders. Each notice has the leader as its only event.
+struct Observation {
+  std::string name;
+  std::vector<Notice> notices;
+};
+
 struct Transcript {
   int64_t history_seconds = 0;
   std::deque<Call> calls;  // in the order of their beginnings
   std::deque<Watch> watches;
   std::vector<Claim> claims;
   uint64_t moments = 0;
+  std::deque<Observation> observations;
+  std::vector<std::string> mismatches;  // of lifecycle.h
 };
 
 Keys all_keys();

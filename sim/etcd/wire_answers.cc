@@ -69,6 +69,7 @@ Answer error_in(const Json& json, std::string_view body) {
       {"etcdserver: no leader", Refusal::kNone},
       {"etcdserver: too many requests", Refusal::kNone},
       {"election: no leader", Refusal::kNone},
+      {"election: not leader", Refusal::kKeyNotFound},
       {"mutex: session is expired", Refusal::kNone}};
   const std::string& message = field(json, "message").text;
   for (const auto& [text, refusal] : kCertain)
@@ -92,6 +93,9 @@ Answer answer_in(std::string_view body, const Request& request) {
                 .lease = number_in(json, "ID"),
                 .seconds = number_in(json, request.rpc == Rpc::kTimeToLive ? "grantedTTL" : "TTL")};
   for (const Json& key : field(json, "keys").list) answer.step.pairs.push_back({bytes_in(key)});
+  for (const Json& lease : field(json, "leases").list)
+    answer.leases.push_back(number_in(lease, "ID"));
+  answer.hash = field(json, "hash").number + number_in(json, "hash");
   if (request.rpc != Rpc::kLock && request.rpc != Rpc::kCampaign) return answer;
   const Json& own = request.rpc == Rpc::kLock ? json : field(json, "leader");
   answer.step.pairs = {{.key = bytes_in(field(own, "key")), .created = number_in(own, "rev")}};
@@ -107,6 +111,7 @@ std::optional<Notice> notice_in(std::string_view line) {
   if (!json.find("header") || field(json, "canceled").flag) return std::nullopt;
   Notice notice{field(json, "created").flag ? Notice::What::kCreated : Notice::What::kProgress,
                 revision_in(json)};
+  if (const Json* leader = json.find("kv")) notice.events.emplace_back(pair_in(*leader));
   for (const Json& each : field(json, "events").list) {
     notice.what = Notice::What::kEvents;
     Event& event = notice.events.emplace_back(pair_in(field(each, "kv")));

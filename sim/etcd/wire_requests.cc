@@ -85,16 +85,23 @@ std::string spell(const Request& request, Spelling spelling) {
   const auto key = [&] { return contender(request.name, request.lease); };
   switch (request.rpc) {
     case Rpc::kStep: return message.step(request.step).text();
+    case Rpc::kSerializableRange:
+      return message.step(request.step).flag("serializable", true).text();
+    case Rpc::kHash:
     case Rpc::kCompact: return message.number("revision", request.revision).text();
     case Rpc::kLock:
     case Rpc::kCampaign:
     case Rpc::kLeader:
       return message.bytes("name", request.name).number("lease", request.lease).text();
     case Rpc::kUnlock: return message.bytes("key", key()).text();
+    case Rpc::kProclaim:
     case Rpc::kResign:
       message.bytes("name", request.name).bytes("key", key());
       message.number("rev", request.revision).number("lease", request.lease);
-      return message.inner().raw("leader", message.text()).text();
+      return message.inner()
+          .raw("leader", message.text())
+          .bytes("value", request.step.value)
+          .text();
     default:
       message.number("ID", request.lease).number("TTL", request.seconds);
       return message.flag("keys", request.rpc == Rpc::kTimeToLive).text();
@@ -125,7 +132,11 @@ std::string_view path_of(const Request& request) {
                                           "lock/unlock",
                                           "election/campaign",
                                           "election/resign",
-                                          "election/leader"};
+                                          "election/leader",
+                                          "election/proclaim",
+                                          "kv/range",
+                                          "maintenance/hashkv",
+                                          "lease/leases"};
   return request.rpc == Rpc::kStep ? kOfSteps[size_t(request.step.what)]
                                    : kOfRpcs[size_t(request.rpc)];
 }

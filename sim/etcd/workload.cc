@@ -5,6 +5,7 @@
 
 #include "sim/etcd/checker.h"
 #include "sim/etcd/draws.h"
+#include "sim/etcd/lifecycle.h"
 #include "sim/etcd/recipes.h"
 #include "sim/workloads/arrivals.h"
 #include "sim/workloads/workload.h"
@@ -62,6 +63,13 @@ class EtcdGenerator final : public Generator {
     const ValueId fresh = issuer_.fresh_value(arrival);
     Draws draws(random, std::to_string(fresh), observer_->revision(), leases_);
     const uint64_t percent = random.below(100);
+    if (percent < 4) return caller_->call({Rpc::kSerializableRange, {.keys = all_keys()}}, arrival);
+    if (percent < 5) return compare_hashes(arrival);
+    if (percent < 6 && fibers_.live() == 0)
+      fibers_.spawn("lifecycle", [this, fresh, its = random.split("lifecycle")](Suspend s) {
+        run_lifecycle(s, issuer_, "life" + std::to_string(fresh), its);
+      });
+    if (percent < 7) return caller_->call({Rpc::kListLeases}, arrival);
     if (percent < 68) return caller_->call({.step = draws.step()}, arrival);
     if (percent < 70)
       return caller_->call({.rpc = Rpc::kCompact, .revision = draws.revision()}, arrival);
@@ -93,10 +101,12 @@ class EtcdGenerator final : public Generator {
   }
 
   void release_client() override {
+    fibers_.cancel_all();
     caller_.reset();
     competitors_ = 0;
   }
   void stop() override {
+    fibers_.cancel_all();
     if (caller_) caller_->stop();
     if (observer_) observer_->stop();
   }
@@ -119,6 +129,11 @@ class EtcdGenerator final : public Generator {
     follow(*caller_, std::move(watch), /*connections=*/2, issuer_.draws());
   }
 
+  void compare_hashes(uint64_t arrival) {
+    caller_->call({.rpc = Rpc::kHash, .revision = caller_->revision()}, arrival,
+                  [this, arrival](const Call& first) { caller_->call(first.request, arrival); });
+  }
+
   void begin_competing(uint64_t arrival) {
     if (competitors_ == kCompetitorsMax) return;
     ++competitors_;
@@ -138,6 +153,7 @@ class EtcdGenerator final : public Generator {
   std::vector<int64_t> leases_;  // the last that were granted; they may have ended
   size_t competitors_ = 0;
   uint64_t starts_ = 0;  // of nodes
+  Fibers fibers_{*issuer_.host().clock, *issuer_.host().scheduler};
 };
 
 Judgement check_keyspace(const History& history, const Family*) {

@@ -70,6 +70,29 @@ class EtcdChecker : public testing::Test {
   Watch& all = watch(all_keys(), 1);
 };
 
+TEST_F(EtcdChecker, RejectsAnObserverThatSkipsALeader) {
+  create("vote/1", 3);
+  std::vector<Notice>& notices = transcript.observations.emplace_back("vote").notices;
+  notices.push_back({.revision = 3, .events = {{new_pair("vote/1", 3)}}, .at = now()});
+  for (const int64_t revision : {4, 5}) {
+    const Pair leader{"vote/1", "v", 3, revision, revision - 2};
+    call({.step = put("vote/1")}, ok(revision));
+    show(all, {leader});
+    notices.push_back({.revision = revision, .events = {{leader}}, .at = now()});
+  }
+  passes();
+  notices.erase(notices.begin() + 1);
+  fails("an observer has");
+}
+
+TEST_F(EtcdChecker, RejectsTwoHashesOfOneRevision) {
+  call({.rpc = Rpc::kHash, .revision = 2}, ok(2));
+  Call& second = call({.rpc = Rpc::kHash, .revision = 2}, ok(2));
+  passes();
+  second.answer.hash = 1;
+  fails("two hashes disagree");
+}
+
 TEST_F(EtcdChecker, CallsARunWithoutEventsOrWritesVacuous) {
   passes();
   Transcript unwatched = transcript;
