@@ -164,6 +164,11 @@ std::optional<Message> from_protobuf(std::string_view type, std::string_view byt
   if (!input.is_valid()) return std::nullopt;
   Message message;
   for (const FieldType& field : fields_of(type)) {
+    if (field.is_repeated && field.is_text()) {
+      for (const std::string_view item : input.all(field.number))
+        message.fields.emplace_back(field.name, std::string(item));
+      continue;
+    }
     if (field.kind != FieldType::kMessage) {
       if (input.has_message(field.number))
         message.fields.emplace_back(field.name, input.text(field.number));

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "sim/checkers/isolation.h"
+#include "sim/frontends/http_comparison.h"
 #include "sim/frontends/http_operations.h"
 #include "sim/workloads/lists.h"
 #include "sim/workloads/workload.h"
@@ -44,6 +45,7 @@ class HttpGenerator final : public Generator {
       its.route = its.caller.draw_route(its.random);
       task->run(its);
     });
+    compare_if_due(arrival, random.split("comparison"));
     if (!watcher_) plan_watches();
     for (const WatchPlan& plan : std::exchange(idle_watches_, {}))
       spawn(*watcher_, arrival, random.split("watch", ++watches_), [this, plan](Arrival& its) {
@@ -102,12 +104,34 @@ class HttpGenerator final : public Generator {
     return true;
   }
 
+  // All hosts together begin one comparison in two seconds at most. The models describe the newest level.
+  void compare_if_due(uint64_t arrival, RandomStream random) {
+    constexpr std::array kModels{compare_keys,     compare_keys,  compare_session,
+                                 compare_session,  compare_locks, compare_leases,
+                                 compare_sequence, compare_holds, compare_pages};
+    constexpr uint64_t kUsersMax = 6;  // of all hosts; their record must fit into a small segment
+    const Workload& workload = issuer_.state().workload;
+    if (workload.has_older_members || (next_comparison_ && caller().now() < *next_comparison_))
+      return;
+    next_comparison_ =
+        caller().now() + Duration::seconds(2) * static_cast<int64_t>(workload.clients);
+    auto* model = kModels.at(random.below(kModels.size()));
+    if (workload.secure && users_++ * workload.clients < kUsersMax)
+      model = workload.etcd && users_ % 3 == 0 ? compare_accounts : compare_rights;
+    spawn(caller(), arrival, random, [model](Arrival& its) {
+      Comparison test(its);
+      model(test);
+    });
+  }
+
   // One watch moves. The hosts share the others, so that a node has each kind when it is cut off.
   void plan_watches() {
     watcher_.emplace(issuer_, family_, is_grpc());
     const WorkloadState& state = issuer_.state();
     const uint64_t hosts = state.workload.clients, host = state.world->running_node() % hosts;
-    for (size_t node = host; node < issuer_.endpoints().size(); node += hosts) {
+    // With TLS their handshakes would take most of the run.
+    const size_t nodes = state.workload.secure ? 0 : issuer_.endpoints().size();
+    for (size_t node = host; node < nodes; node += hosts) {
       if (!is_grpc()) idle_watches_.push_back({.has_ids = true, .node = node});
       idle_watches_.push_back({.node = node});
     }
@@ -131,7 +155,8 @@ class HttpGenerator final : public Generator {
 
   Time next_arrival_, next_disconnect_;
   std::vector<WatchPlan> idle_watches_;
-  uint64_t watches_ = 0;
+  std::optional<Time> next_comparison_;
+  uint64_t watches_ = 0, users_ = 0;
   std::optional<Caller> caller_;
   std::optional<Caller> watcher_;  // outlives the replacement of a client
 };
@@ -171,6 +196,26 @@ const Family* rest_family() {
 const Family* grpc_family() {
   static const HttpFamily family("grpc");
   return &family;
+}
+
+void draw_users(Spec& spec) {
+  // Each connection costs a handshake, so these runs are small.
+  constexpr std::string_view kPins =
+      "secure=on,rest=200,etcd=50,grpc=0,redis=0,records=0,models=0,older-programs=0,"
+      "rate=10,clients=1,processes=10,nodes=3,time=35s,timeout=5s,lulls=off,bursts=off,"
+      "replace-clients=off,sessions-spare=0,http-idle-ms=180000";
+  if (!spec.flag("users", 4, 100)) {
+    if (!spec.pinned("secure")) spec.pin("secure", "off");
+    return;
+  }
+  std::vector<std::vector<std::string>> pins;
+  for (const std::string& each : split_list(kPins)) {
+    const std::vector<std::string> pin = split_list(each, '=');
+    const auto own = spec.pinned(pin[0]);
+    if (own && *own != pin[1] && !spec.pinned("users")) return;
+    if (!own) pins.push_back(pin);
+  }
+  for (const auto& pin : pins) spec.pin(pin[0], pin[1]);
 }
 
 bool is_drawn(const Workload& workload) {

@@ -153,6 +153,7 @@ class Run {
     for (const auto& [name, value] : options_.pins) RETURN_IF_ERROR(pin(name, value));
     const Focus focus = draw_focus(spec_, !options_.workload.empty(), faults);
     if (!scenario_) RETURN_IF_ERROR(pin_prerequisites(spec_, options_.workload, faults));
+    if (!scenario_ && options_.workload.empty() && focus == Focus::kNone) http::draw_users(spec_);
     state_.workload = draw_workload(spec_);
     apply_focus(focus, state_.workload);
     if (!options_.workload.empty())

@@ -4,6 +4,7 @@
 #include <map>
 #include <string>
 
+#include "runtime/probe.h"
 #include "sim/frontends/http_message.h"
 #include "sim/run/runner.h"
 #include "sim/workloads/family.h"
@@ -34,6 +35,26 @@ TEST_P(HttpWorkload, EachKindOfOperationMostlySucceedsWithoutFaults) {
   for (const char* function : {"txn", "lock", "unlock", "create", "next", "lend", "extend", "find",
                                "add", "count", "put-watched", "delete-watched", "event"})
     EXPECT_GT(successes[function], failures[function]) << function;
+}
+
+// A comparison ends silently at an error, so it would pass with requests that are always refused.
+TEST_P(HttpWorkload, EachModelReachesItsEndWithoutFaults) {
+  RunOptions options;
+  options.seed = 1;
+  options.workload = GetParam();
+  options.faults = "off";
+  options.pins = {{"time", "200s"},        {"engine", "memory"},       {"nodes", "1"},
+                  {"rate", "1"},           {"clients", "1"},           {"net.place", "rack"},
+                  {"older-programs", "0"}, {"replace-clients", "off"}, {"sessions-spare", "0"},
+                  {"lulls", "off"},        {"bursts", "off"},          {"retention", "100s"}};
+  const auto report = run_seed(options);
+  ASSERT_TRUE(report) << report.error().text;
+  ASSERT_EQ(report->verdict, Verdict::kPass) << report->reason << "\n" << report->details;
+  std::map<std::string, uint64_t> hits;
+  for (const ProbeSite* site = first_probe_site(); site; site = site->next)
+    hits[site->name] += site->hits;
+  for (const char* model : {"keys", "sessions", "locks", "leases", "sequences", "holds", "pages"})
+    EXPECT_GT(hits[std::string("sim_http_") + model + "_match"], 0U) << model;
 }
 
 INSTANTIATE_TEST_SUITE_P(HttpWorkloads, HttpWorkload, testing::Values("rest", "grpc"));
