@@ -42,7 +42,7 @@ class Fields {
   std::optional<int64_t> optional_number(Number number) const {
     return at(number).kind == Kind::kNumber ? std::optional(this->number(number)) : std::nullopt;
   }
-  // Of a repeated, packed field.
+  // Of a repeated field, packed or not.
   std::vector<int64_t> numbers(Number number) const;
   // All fields of a repeated number, in order.
   std::vector<std::string_view> all(Number number) const;
