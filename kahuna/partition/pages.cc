@@ -68,7 +68,11 @@ Result<> remove_pages(Change& change, const std::string& position, size_t& work)
   const std::optional<uint64_t> named = tree_of(owner->value);
   const bool is_in_use = named && page_key(key, *named, 0) == name;
   ASSIGN_OR_RETURN(const Head* marker, change.newest(position));
-  const PositionRange rest{std::max(std::string(marker->value), position + '\0'), tree + '\xff'};
+  // The engine's rows of page 0 begin with its position, so a range from just behind that has them.
+  const std::string first = MUTANT(saved_page_0_counts_as_a_page)
+                                ? position + '\0'
+                                : position.substr(0, position.size() - 1) + '\2';
+  const PositionRange rest{std::max(std::string(marker->value), first), tree + '\xff'};
   std::vector<std::string> pages;
   std::string next;
   // A transaction that has committed may not have settled all its pages yet.

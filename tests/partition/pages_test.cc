@@ -33,6 +33,7 @@ class RedisKeys : public ::testing::Test {
     store_.write();
   }
   bool has(const std::string& key) { return state().get(key).value().has_value(); }
+  void save() { store_.write(); }
   StateMachine& state() { return store_.machine(); }
 
  private:
@@ -77,6 +78,18 @@ TEST_F(RedisKeys, DroppedTreeLosesItsPagesInSteps) {
   EXPECT_FALSE(has(page_key("k", kTree, kPages)));
   EXPECT_FALSE(has(first));
   EXPECT_TRUE(has("k"));
+}
+
+// Replicas save at different moments.
+TEST_F(RedisKeys, RemovalOfPagesDoesNotDependOnASave) {
+  for (const std::string key : {"saved", "unsaved"}) {
+    write_tree(key, 257);
+    run({.key = key, .value = "text"});
+    if (key == "saved") save();
+    run({.kind = kExpire, .body = expiry_of({position_of(page_key(key, kTree, 0))})});
+    EXPECT_FALSE(has(page_key(key, kTree, 256))) << key;
+    EXPECT_TRUE(has(page_key(key, kTree, 257))) << key;
+  }
 }
 
 TEST_F(RedisKeys, DeletionOfRedisLeavesOtherKeys) {
