@@ -359,6 +359,20 @@ void notification_of_an_expiry(Stage& s) {
   s.must("it arrives once", notifications() == 1);
 }
 
+void setting_of_notifications_is_lost(Stage& s) {
+  s.lead_all(0);
+  RedisConnection client(s, 0), subscriber(s, 2);
+  must_answer(s, subscriber, {"SUBSCRIBE __keyevent@1__:del"}, "subscribe __keyevent@1__:del 1");
+  s.hold("redis_messages_are_lost", 2);
+  must_answer(s, client, {"SET a 1", "CONFIG SET notify-keyspace-events Eg"}, "OK | OK");
+  must_answer(s, subscriber, {"SUBSCRIBE __keyevent@0__:del"}, "subscribe __keyevent@0__:del 2");
+  must_answer(s, client, {"DEL a"}, "1");
+  s.must("the notification arrives", [&] {
+    return std::ranges::count(subscriber.unasked(), "message __keyevent@0__:del a") > 0;
+  });
+  s.hold("redis_messages_are_lost", 2, false);
+}
+
 void endless_script(Stage& s) {
   s.settle();
   RedisConnection client(s, s.random().below(3));
@@ -438,6 +452,8 @@ constexpr Scenario kRedisScenarios[] = {
      "door=redis,rate=0,sessions-spare=0,disk.kind=fast", "", leased_keys_in_transactions},
     {"R-8", "a subscriber is notified of an expired key", kQuietRedis, "",
      notification_of_an_expiry},
+    {"R-8-setting", "a node misses the notice of a CONFIG SET, and then gets a subscription",
+     kQuietRedis, "", setting_of_notifications_is_lost},
     {"R-9", "an endless Lua script ends without its writes", kQuietRedis, "", endless_script},
     {"R-10", "leaders move while a Redis client pops long elements", kQuietRedis, "",
      pops_while_leaders_move},

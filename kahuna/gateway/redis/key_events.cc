@@ -39,29 +39,31 @@ KeyEvents::KeyEvents(ServerContext& context, Subscriptions& subscribers)
   context.notices.on(Notice::kSettings, take, &context.port->subscribed_loops);
 }
 
-void KeyEvents::read_setting(Suspend s) {
-  if (subscriptions + beginning_ == 0) return;
+bool KeyEvents::read_setting(Suspend s) {
+  if (subscriptions + beginning_ == 0) return false;
   const node::Response response = context_.cluster.call(
       s, {.command = {.kind = partition::CommandKind::kGet, .key = events_setting_key()}});
-  if (!response.ok() || response.revision < setting_revision_) return;
+  if (!response.ok() || response.revision < setting_revision_) return response.ok();
   setting_ = response.value;
   setting_revision_ = response.revision;
+  return true;
 }
 
 bool KeyEvents::begin(Suspend s, Time until) {
   ++beginning_;
+  // This loop may have missed the notice of a CONFIG SET, and would drop the subscriber's events.
+  const bool has_setting = MUTANT(redis_subscribes_with_old_setting) || read_setting(s);
   if (!std::exchange(is_running_, true))
     context_.spawn("redis key events", [this](Suspend its) { watch(its); });
-  while (!is_watching_ && changed_.wait(s, until)) continue;
+  while (has_setting && !is_watching_ && changed_.wait(s, until)) continue;
   --beginning_;
-  return is_watching_;
+  return has_setting && is_watching_;
 }
 
 void KeyEvents::watch(Suspend s) {
   Cluster& cluster = context_.cluster;
   std::map<uint64_t, uint64_t> positions;
   uint64_t from = 0;
-  read_setting(s);
   while (subscriptions + beginning_ > 0) {
     const std::string body = make_body([&](auto& builder) {
       std::vector<watch::Position> list;

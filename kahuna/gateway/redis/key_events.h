@@ -21,11 +21,11 @@ class KeyEvents {
  public:
   KeyEvents(ServerContext& context, Subscriptions& subscribers);
 
-  // Returns when the watch has begun. False: the time is over.
+  // Returns when the setting is read and the watch has begun. False: one has failed in that time.
   bool begin(Suspend s, Time until);
   bool is_watching() const { return is_watching_; }
-  // Keeps the old setting after an error.
-  void read_setting(Suspend s);
+  // False: the old setting stays, because the read has failed or no subscriber needs it.
+  bool read_setting(Suspend s);
 
   size_t subscriptions = 0;  // for which may_match_events() holds
 
