@@ -13,7 +13,8 @@ namespace kahuna::sim::redis {
 namespace {
 
 bool is_unavailable(const Value& reply) {
-  for (const char* start : {"NOTSENT", "CLUSTERDOWN", "TRYAGAIN", "LOADING", "ERR max number of"})
+  for (const char* start : {"NOTSENT", "CLUSTERDOWN", "TRYAGAIN", "LOADING", "ERR max number of",
+                            "ERR the command reads too much"})
     if (reply.text.starts_with(start)) return true;
   return reply.is_unknown() || reply.needs_upgrade();
 }
@@ -54,9 +55,10 @@ void Caller::reject(const Call& call, const Command& command, const Value& reply
       fmt::format("{} in #{} answers {}", describe(command), call.operation, describe(reply)));
 }
 
-Value Caller::send(Suspend s, std::span<const Command> commands, RandomStream& random) {
+Value Caller::send(Suspend s, std::span<const Command> commands, RandomStream& random,
+                   int database) {
   std::unique_ptr<Connection> connection = pool.take(random);
-  Value reply = connection->call(s, commands).back();
+  Value reply = connection->call(s, commands, database).back();
   pool.give_back(std::move(connection));
   return reply;
 }

@@ -18,7 +18,7 @@ class Caller {
   // Fails the run.
   void reject(const Call& call, const Command& command, const Value& reply) const;
   // Sends the commands on a connection of the pool, and returns the last reply.
-  Value send(Suspend s, std::span<const Command> commands, RandomStream& random);
+  Value send(Suspend s, std::span<const Command> commands, RandomStream& random, int database = 0);
   // Sends a read to one node after another. None: none was available, which the checks of liveness
   // cover. Any other refusal that lasts fails the run.
   std::optional<Value> read_healed(Suspend s, const Command& command, int database = 0);

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
 #include <set>
 
 #include "sim/faults/spec.h"
@@ -12,6 +13,21 @@ namespace kahuna::sim::redis {
 namespace {
 
 constexpr const char* kAllChannels = "redis-channel*";
+// The channel of a subscription to notifications, and the prefix of their keys.
+constexpr std::string_view kEvents = "redis-event";
+
+std::string event_channel(int database, std::string_view event) {
+  return fmt::format("{} {} {}", kEvents, database, event);
+}
+
+// Takes both forms: __keyspace@0__:KEY with the event as text, and __keyevent@0__:EVENT with the key.
+void add_notification(Subscription& subscription, const std::string& channel, std::string key) {
+  std::string event = channel.substr(channel.find(':') + 1);
+  if (channel.starts_with("__keyspace")) std::swap(event, key);
+  if (!key.starts_with(kEvents)) return;
+  const int database = std::atoi(channel.c_str() + (channel.find('@') + 1));
+  subscription.received.emplace_back(event_channel(database, event), key.substr(kEvents.size()));
+}
 
 std::string draw_channel(RandomStream& random) {
   return fmt::format("{}{}", Channels::kPrefix, random.below(2));
@@ -35,6 +51,7 @@ std::vector<Command> draw_publish(const std::string& channel, const std::string&
 }
 
 bool covers(const Subscription& subscription, const Message& message) {
+  if (message.channel.starts_with(kEvents)) return subscription.channel == kEvents;
   return subscription.channel.empty() || subscription.channel == message.channel;
 }
 
@@ -98,20 +115,79 @@ void Channels::round(Suspend s, uint64_t arrival, RandomStream& random) {
   for (uint64_t left = random.between(1, 2); left > 0 && !connection->is_closed(); --left)
     publish(s, *connection, arrival, publisher, random);
   caller_.pool.give_back(std::move(connection));
+  if (random.chance(1, 3) && !caller_.pool.is_stopped()) unsubscribe(s, arrival, random);
+  const auto wants_events = [](const Subscription& each) {
+    return each.is_connected && each.channel == kEvents;
+  };
+  for (int i = 0; i < 3 && std::ranges::any_of(transcript.subscriptions, wants_events); ++i)
+    end_key(s, arrival, random);
+}
+
+void Channels::end_key(Suspend s, uint64_t arrival, RandomStream& random) {
+  if (caller_.pool.is_stopped()) return;
+  Transcript& transcript = caller_.transcript();
+  const bool expires = random.chance(1, 2);
+  const int database = random.chance(1, 2) ? 0 : kSpareDatabase;
+  const std::string key = fmt::format("{}{}", kEvents, transcript.messages.size());
+  Message& message = transcript.messages.emplace_back(
+      caller_.begin(kPrefix, arrival), event_channel(database, expires ? "expired" : "del"),
+      ++transcript.publishers);
+  Command set{"SET", key, "1"};
+  if (expires) set.insert(set.end(), {"PX", std::to_string(random.between(1, 2000))});
+  Value reply = caller_.send(s, std::array{set}, random, database);
+  if (!expires && reply.text == "OK")
+    reply = caller_.send(s, std::array{Command{"DEL", key}}, random, database);
+  caller_.end(message.call, reply);
+}
+
+void Channels::unsubscribe(Suspend s, uint64_t arrival, RandomStream& random) {
+  Call call = caller_.begin(kPrefix, arrival, false);
+  const std::string own = fmt::format("redis-private{}", call.operation);
+  // Each command, and the last number of its reply.
+  std::vector<std::pair<Command, int64_t>> steps{{{"SUBSCRIBE", own}, 1},
+                                                 {{"PSUBSCRIBE", own}, 2},
+                                                 {{"SUBSCRIBE", own}, 2},
+                                                 {{"UNSUBSCRIBE", "other"}, 2}};
+  if (random.chance(1, 3))
+    steps.push_back({{"RESET"}, 0});
+  else
+    steps.insert(steps.end(), {{{"UNSUBSCRIBE", own}, 1}, {{"PUNSUBSCRIBE"}, 0}});
+  steps.insert(steps.end(), {{{"PUBLISH", own, "1"}, 0}, {{"PUBSUB", "NUMSUB", own}, 0}});
+  const std::unique_ptr<Connection> connection = caller_.pool.open(random);
+  Value reply;
+  for (const auto& [command, number] : steps) {
+    reply = connection->call(s, std::array{command})[0];
+    if (reply.is_unknown() || (reply.is_error() && !reply.text.contains("Can't execute"))) break;
+    const Value& last = reply.items.empty() ? reply : reply.items.back();
+    if (describe(last) != (command[0] == "RESET" ? "RESET" : std::to_string(number)))
+      caller_.reject(call, command, reply);
+  }
+  caller_.end(call, reply);
 }
 
 void Channels::subscribe(Suspend s, uint64_t arrival, RandomStream& random) {
-  const bool is_pattern = random.chance(1, 2);
+  const bool has_older_members = caller_.issuer.state().workload.has_older_members;
+  const bool wants_events = !has_older_members && random.chance(1, 3);
+  const bool is_pattern = wants_events || random.chance(1, 2);
   const size_t messages_max = random.chance(1, 4) ? random.between(1, 20) : SIZE_MAX;
   Subscription& subscription = caller_.transcript().subscriptions.emplace_back(
       caller_.begin(kPrefix, arrival, false), is_pattern ? "" : draw_channel(random));
-  subscription.may_skip = caller_.issuer.state().workload.has_older_members;
+  subscription.may_skip = has_older_members;
   // Also runs when the fiber is cancelled.
   const auto disconnect = [](Subscription* its) { its->is_connected = false; };
   const std::unique_ptr<Subscription, decltype(disconnect)> guard(&subscription);
-  const Command command{is_pattern ? "PSUBSCRIBE" : "SUBSCRIBE",
-                        is_pattern ? kAllChannels : subscription.channel};
+  Command command{is_pattern ? "PSUBSCRIBE" : "SUBSCRIBE",
+                  is_pattern ? kAllChannels : subscription.channel};
   Call& call = subscription.call;
+  if (wants_events) {
+    subscription.channel = kEvents;
+    command[1] = random.chance(1, 2) ? "__keyevent@*" : fmt::format("__keyspace@*:{}*", kEvents);
+    const std::array setting{command_of("CONFIG SET notify-keyspace-events KEgx")};
+    if (const Value reply = caller_.send(s, setting, random); reply.text != "OK") {
+      caller_.end(call, reply);
+      return;
+    }
+  }
   caller_.pool.open(random)->listen(s, command, [&](const Value& frame) {
     const std::vector<Value>& items = frame.items;
     if (frame.is_error()) return false;
@@ -122,7 +198,10 @@ void Channels::subscribe(Suspend s, uint64_t arrival, RandomStream& random) {
       caller_.reject(call, command, frame);
       return false;
     }
-    subscription.received.emplace_back(items[items.size() - 2].text, items.back().text);
+    if (wants_events)
+      add_notification(subscription, items[2].text, items[3].text);
+    else
+      subscription.received.emplace_back(items[items.size() - 2].text, items.back().text);
     return subscription.received.size() < messages_max;
   });
   if (!call.is_done()) caller_.end(call, Value::error("the subscription has failed"));
@@ -156,6 +235,8 @@ void Channels::settle(Suspend s, Issuer::Done done) {
   constexpr Duration kTimeout = Duration::seconds(20), kPause = Duration::millis(250);
   Transcript& transcript = caller_.transcript();
   Call call = caller_.begin(kPrefix, kNoArrival, false);
+  // A partition that stays unavailable sends no notifications.
+  const bool has_all_partitions = caller_.read_healed(s, {"DBSIZE"}).has_value();
   const Clock& clock = s.fibers().clock();
   const Time deadline = clock.now() + kTimeout;
   const auto waits = [&](const Subscription& each) {
@@ -163,7 +244,8 @@ void Channels::settle(Suspend s, Issuer::Done done) {
   };
   while (clock.now() < deadline && std::ranges::any_of(transcript.subscriptions, waits))
     s.sleep_until(clock.now() + kPause);
-  for (Subscription& each : transcript.subscriptions) each.has_settled = each.is_connected;
+  for (Subscription& each : transcript.subscriptions)
+    each.has_settled = each.is_connected && (has_all_partitions || each.channel != kEvents);
   caller_.end(call, Value::nil(), std::move(done));
 }
 

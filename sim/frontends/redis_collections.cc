@@ -20,7 +20,9 @@ class CollectionEdit {
       return Value::list(reply_of(all_, false).items, Value::Form::kUnordered);
     if (name_ == "ZCOUNT") return Value::integer(std::ssize(by_score()));
     const bool with_scores = words_.back() == "WITHSCORES";
-    if (name_ == "ZRANGEBYSCORE") return reply_of(by_score(), with_scores);
+    if (name_.ends_with("BYSCORE")) return reply_of(limited_by_score(), with_scores);
+    if (name_ == "LPOS") return position();
+    if (name_ == "ZREVRANGE") std::ranges::reverse(all_);
     if (name_.ends_with("RANGE")) return reply_of(by_rank(), with_scores);
     if (name_ == "LINDEX") return at_index() ? Value::bulk(at_index()->first) : Value::nil();
     const auto found = find(words_[2]);
@@ -30,7 +32,7 @@ class CollectionEdit {
   }
 
   Value write() {
-    if (name_.ends_with("PUSH")) return push();
+    if (name_.contains("PUSH")) return name_.ends_with('X') && all_.empty() ? size() : push();
     if (name_.contains("POP")) return pop();
     if (name_ == "LSET") return set();
     if (name_ == "LINSERT") return insert();
@@ -47,9 +49,17 @@ class CollectionEdit {
   }
 
  private:
+  Value position() {
+    int64_t left = std::abs(number(4));
+    for (int64_t i = 0; i < size().number; ++i) {
+      const int64_t place = number(4) < 0 ? size().number - 1 - i : i;
+      if (all_[place].first == words_[2] && --left == 0) return Value::integer(place);
+    }
+    return Value::nil();
+  }
   Value push() {
     for (const std::string& word : std::span(words_).subspan(2))
-      all_.emplace(name_ == "LPUSH" ? all_.begin() : all_.end(), word, "");
+      all_.emplace(name_[0] == 'L' ? all_.begin() : all_.end(), word, "");
     return size();
   }
   Value pop() {
@@ -103,9 +113,12 @@ class CollectionEdit {
   }
   Value add_scores() {
     const int64_t before = std::ssize(all_);
-    for (size_t i = words_[2].ends_with('X') ? 3 : 2; i < words_.size(); i += 2)
-      if (words_[2] != (find(words_[i + 1]) == all_.end() ? "XX" : "NX"))
-        set_score(words_[i + 1], number(i));
+    for (size_t i = 2 + words_.size() % 2; i < words_.size(); i += 2) {
+      const auto found = find(words_[i + 1]);
+      if (found != all_.end() && words_[2] == (number(i) < score_of(*found) ? "GT" : "LT"))
+        continue;
+      if (words_[2] != (found == all_.end() ? "XX" : "NX")) set_score(words_[i + 1], number(i));
+    }
     return Value::integer(std::ssize(all_) - before);
   }
   Value increment() {
@@ -155,9 +168,17 @@ class CollectionEdit {
     const int64_t first = std::clamp<int64_t>(index(2), 0, size().number);
     return {all_.begin() + first, all_.begin() + std::clamp(index(3) + 1, first, size().number)};
   }
-  std::span<Element> by_score() {
-    const auto first = std::ranges::lower_bound(all_, number(2), {}, score_of);
-    return {first, std::ranges::upper_bound(first, all_.end(), number(3), {}, score_of)};
+  std::span<Element> by_score(size_t low = 2, size_t high = 3) {
+    const auto first = std::ranges::lower_bound(all_, number(low), {}, score_of);
+    return {first, std::ranges::upper_bound(first, all_.end(), number(high), {}, score_of)};
+  }
+  std::span<Element> limited_by_score() {
+    const bool is_reversed = name_.contains("REV");
+    std::span<Element> range = is_reversed ? by_score(3, 2) : by_score();
+    if (is_reversed) std::ranges::reverse(range);
+    if (words_.size() < 7) return range;
+    range = range.subspan(std::min<size_t>(number(5), range.size()));
+    return range.first(std::min<size_t>(number(6), range.size()));
   }
 
   const Command& words_;

@@ -58,7 +58,33 @@ constexpr std::string_view kSortedSetPatterns[] = {
 constexpr std::string_view kWholeKeyPatterns[] = {
     "RENAME|RENAMENX $C $C", "RENAME $7 $6", "COPY $6 $7 _|REPLACE", "COPY $C $C REPLACE",
     "RENAME|RENAMENX|COPY $S $S", "DEL|UNLINK $C", "PEXPIRE $C 1|30|300", "SET $C $V PX 200"};
+// A cluster with older members gets none of the following patterns. $b is a key of bits, $o an offset,
+// $d the spare database and $D that of the session.
+constexpr std::string_view kBitPatterns[] = {
+    "SETRANGE $b $s $V", "SETBIT $b $o $B", "SETBIT $b $o 1", "GETBIT $b $o", "BITCOUNT $b",
+    "BITOP AND|OR|XOR $b $8 $9", "BITFIELD $b INCRBY u8 $o $I", "SET $b $V $X", "PSETEX $b $P $V"};
+constexpr std::string_view kTransferPatterns[] = {
+    "MOVE $C|$S $d", "COPY $C $C DB $d _|REPLACE", "EVAL $e 1 $C $d MOVE $C $D",
+    "EVAL $u 2 $C $C 0|$P", "EVAL $u 2 $S $S 0|$P", "MSETEX 2 $S $V $S $V _|NX|XX $X",
+    "PEXPIRE $C $P"};
+// By Kind, from kHash on.
+constexpr std::string_view kFurtherPatterns[][6] = {
+    {"HGETDEL $C FIELDS 2 $n $n", "HGETDEL $H FIELDS 2 $F $F", "HMGET $C $f", "HVALS $C",
+     "HSET $7 $h", "RENAME $6 $7"},
+    {"LMOVE $C $C LEFT|RIGHT LEFT|RIGHT", "LMOVE $7 $6 LEFT|RIGHT LEFT|RIGHT", "LPUSHX|RPUSHX $C $m",
+     "LPOS $C $m RANK 1|2|-1", "SORT $C ALPHA ASC|DESC LIMIT 0|2 3|50",
+     "SORT $C ALPHA ASC|DESC LIMIT 0|2 3|50 STORE $6|$7"},
+    {"SUNION|SINTER|SDIFF $C $7", "SUNIONSTORE|SINTERSTORE|SDIFFSTORE $6|$7 $C $7",
+     "SUNIONSTORE|SDIFFSTORE $C $7 $6", "SINTERCARD 2 $C $7 LIMIT 2|500", "SMOVE $C $7 $m",
+     "SMOVE $7 $C $m"},
+    {"ZUNIONSTORE|ZINTERSTORE $6|$7 2 $C $7 WEIGHTS 1 1|2 AGGREGATE SUM|MIN|MAX",
+     "ZUNIONSTORE|ZDIFFSTORE $C 2 $7 $6", "ZADD $C GT|LT $z", "ZREVRANGE $C $i $i _|WITHSCORES",
+     "ZRANGEBYSCORE $C 3 $s LIMIT 0|2 1|9", "ZREVRANGEBYSCORE $C $s 3 LIMIT 0|2 1|9"}};
 // clang-format on
+
+// By Kind, from kHash on: the command that adds elements, and the pattern of their run.
+constexpr std::pair<const char*, const char*> kAdditions[] = {
+    {"HSET", "$h"}, {"RPUSH", "$r"}, {"SADD", "$r"}, {"ZADD", "$z"}};
 
 class Drawer {
  public:
@@ -66,6 +92,7 @@ class Drawer {
       : random_(random),
         session_(options.session),
         kind_(options.kind),
+        database_(options.database),
         wall_ms_(options.wall_ms),
         has_older_members_(options.has_older_members) {}
 
@@ -85,7 +112,7 @@ class Drawer {
     const bool watches = random_.chance(1, 2);
     if (watches) {
       // The node refuses a reserved key.
-      add(random_.chance(1, 8) ? "WATCH $K __kahuna:reserved" : "WATCH $K _|$K _|$K");
+      add(random_.chance(1, 4) ? "WATCH $K __kahuna:reserved" : "WATCH $K _|$K _|$K");
       add_commands(0, 2);
       if (random_.chance(1, 8)) add("UNWATCH");
     }
@@ -104,10 +131,13 @@ class Drawer {
     if (key >= private_key(session_, kFirstLargeKey)) commands.push_back(read_of_all(kind_, key));
   }
 
+  void add_collection_command() { commands.push_back(collection_command()); }
+
   std::vector<Command> commands;
 
  private:
-  static constexpr uint64_t kShares = 160, kCounterKey = 2, kHashKey = 3, kFirstLockKey = 4;
+  static constexpr uint64_t kShares = 184, kOlderShares = 160, kCounterKey = 2, kHashKey = 3,
+                            kFirstLockKey = 4;
 
   template <class Items>
   auto one_of(const Items& items) {
@@ -115,7 +145,7 @@ class Drawer {
   }
 
   void add_command(uint64_t share, bool is_queued) {
-    if (is_queued && has_older_members_) share %= 86;
+    if (has_older_members_) share %= is_queued ? 86 : kOlderShares;
     if (share < 25) return add(one_of(kStringPatterns));
     if (share < 37) return add(one_of(kNumberPatterns));
     if (share < 52) return add(one_of(kHashPatterns));
@@ -124,12 +154,20 @@ class Drawer {
     if (share < 83) return add(one_of(kLockPatterns));
     if (share < 86) return add(one_of(kOddPatterns));
     if (share < 100) return add_lock_script(is_queued);
-    if (share < 144) return commands.push_back(collection_command());
+    if (share < 144) return add_collection_command();
     if (share < 152) return add(one_of(kWholeKeyPatterns));
-    add_collection_script();
+    if (share < kOlderShares) return add_collection_script();
+    if (share < 168) {
+      add(one_of(kBitPatterns));
+      return add(random_.chance(1, 2) ? "MGET $8 $9" : "PTTL $b");
+    }
+    add(share < 177 ? one_of(kTransferPatterns) : one_of(kFurtherPatterns[size_t(kind_) - 1]));
+    add("PTTL $6|$7");
   }
 
   Command collection_command() {
+    if (!has_older_members_ && random_.chance(1, 5))
+      return fill(one_of(kFurtherPatterns[size_t(kind_) - 1]));
     if (kind_ == Kind::kHash) return fill(one_of(kLargeHashPatterns));
     if (kind_ == Kind::kList) return fill(one_of(kListPatterns));
     return fill(kind_ == Kind::kSet ? one_of(kSetPatterns) : one_of(kSortedSetPatterns));
@@ -217,6 +255,12 @@ class Drawer {
       case 'C':
         if (random_.chance(1, 32)) return key_for(kHashKey);
         return private_key(session_, kFirstLargeKey + (random_.chance(1, 5) ? 1 : 0));
+      case 'b': return private_key(session_, kPrivateKeys + (random_.chance(1, 4) ? 1 : 0));
+      case 'o': return std::to_string(random_.below(70));
+      case 'd': return std::to_string(kSpareDatabase);
+      case 'D': return std::to_string(database_);
+      case 'e': return kSpareDatabaseScript;
+      case 'u': return kRestoreScript;
       case 'm': return element(element_number());
       case 'n': return fmt::format("f{}", element_number());
       case 'i': return one_of(std::array{"0", "0", "1", "2", "9", "40", "-1", "-1", "-2", "-20"});
@@ -247,6 +291,7 @@ class Drawer {
   RandomStream& random_;
   const size_t session_;
   const Kind kind_;
+  const int database_;
   const std::optional<int64_t> wall_ms_;
   const bool has_older_members_;
   const uint64_t favourite_ = random_.below(kShares);
@@ -290,6 +335,37 @@ std::vector<Command> draw_pipeline(RandomStream& random, const DrawOptions& opti
     drawer.add_commands(1, share < 55 ? 1 : 8);
     drawer.add_inspection();
   }
+  return std::move(drawer.commands);
+}
+
+std::vector<Command> draw_filling(RandomStream& random, const DrawOptions& options) {
+  Drawer drawer(random, options);
+  const auto [name, run] = kAdditions[size_t(options.kind) - 1];
+  for (const char* key : {"$6", "$7"}) drawer.add(fmt::format("{0} {1} {2} {2}", name, key, run));
+  if (random.chance(1, 2)) drawer.add("EXPIRE $6|$7 5000");
+  return std::move(drawer.commands);
+}
+
+Command batch_of_pages(const DrawOptions& options, uint64_t batch) {
+  constexpr size_t kElementBytes = 520;                              // a page holds one
+  const uint64_t count = options.kind == Kind::kSortedSet ? 8 : 16;  // a sorted set has two trees
+  Command command{kAdditions[size_t(options.kind) - 1].first,
+                  private_key(options.session, kFirstLargeKey)};
+  for (uint64_t number = batch * count; number < (batch + 1) * count; ++number) {
+    if (options.kind == Kind::kHash) command.push_back(fmt::format("f{}", number));
+    if (options.kind == Kind::kSortedSet) command.push_back(std::to_string(number % 40));
+    command.push_back(long_word(fmt::format("p{}", number), kElementBytes));
+  }
+  return command;
+}
+
+std::vector<Command> draw_removal(RandomStream& random, const DrawOptions& options) {
+  Drawer drawer(random, options);
+  if (options.kind == Kind::kList) drawer.add("LTRIM $6 1|200 -2|-90");
+  for (int i = 0; i < 2; ++i) drawer.add_collection_command();
+  drawer.commands.push_back(
+      read_of_all(options.kind, private_key(options.session, kFirstLargeKey)));
+  drawer.add(std::array{"DEL $6 _|$0", "PEXPIRE $6 1", "SET $6 a PX 50"}[random.below(3)]);
   return std::move(drawer.commands);
 }
 

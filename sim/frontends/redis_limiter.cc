@@ -15,6 +15,11 @@ constexpr const char *kHotKey = "redis-limit", *kUndeclaredKey = "redis-limit-se
 constexpr const char* kLimiterScript =
     "local counts = {redis.call('incr', KEYS[1])} "
     "if ARGV[1] then counts[2] = redis.call('incr', ARGV[1]) end return counts";
+constexpr const char* kSlowScript =
+    "local count = redis.call('incr', KEYS[1]) for i = 1, 450000 do end return count";
+constexpr const char* kPaddedScript =
+    "local count = redis.call('incr', KEYS[1]) redis.call('select', ARGV[1]) for i = 1, 2 do "
+    "redis.call('set', 'redis-pad/' .. i .. count % 4, string.rep('x', 8200)) end return count";
 
 // `counts` are those of one counter, in the order in which they began.
 std::optional<std::string> check_counter(const std::vector<const Count*>& counts) {
@@ -47,12 +52,15 @@ std::optional<std::string> check_counter(const std::vector<const Count*>& counts
 }  // namespace
 
 void Limiter::burst(Suspend s, uint64_t arrival, RandomStream& random) {
+  constexpr size_t kPaddedCountsMax = 30;  // bounds the bytes of a run
+  const bool is_padded = caller_.transcript().counts.size() < kPaddedCountsMax &&
+                         !caller_.issuer.state().workload.has_older_members && random.chance(1, 6);
   for (uint64_t left = random.between(2, 6); left > 0; --left)
-    s.fibers().spawn("redis limiter",
-                     [this, arrival, its = random.split("limiter", left)](Suspend w) mutable {
-                       for (uint64_t calls = its.between(1, 2); calls > 0; --calls)
-                         if (!caller_.pool.is_stopped()) increment(w, arrival, its);
-                     });
+    s.fibers().spawn("redis limiter", [this, arrival, is_padded,
+                                       its = random.split("limiter", left)](Suspend w) mutable {
+      for (uint64_t calls = its.between(1, 2); calls > 0; --calls)
+        if (!caller_.pool.is_stopped()) increment(w, arrival, is_padded, its);
+    });
   // Beside older members a script stays on its node.
   if (caller_.transcript().has_limiter_script || caller_.issuer.state().workload.has_older_members)
     return;
@@ -62,7 +70,7 @@ void Limiter::burst(Suspend s, uint64_t arrival, RandomStream& random) {
     caller_.transcript().has_limiter_script = true;
 }
 
-void Limiter::increment(Suspend s, uint64_t arrival, RandomStream& random) {
+void Limiter::increment(Suspend s, uint64_t arrival, bool is_padded, RandomStream& random) {
   Transcript& transcript = caller_.transcript();
   Command command{"EVAL", kLimiterScript, "1", kHotKey};
   if (transcript.has_limiter_script && random.chance(1, 2))
@@ -71,6 +79,9 @@ void Limiter::increment(Suspend s, uint64_t arrival, RandomStream& random) {
   const bool has_second = kind < 2;
   if (has_second) command.emplace_back(kUndeclaredKey);
   if (kind == 2) command = {"INCR", kHotKey};
+  if (kind == 3 && random.chance(1, 2)) command = {"EVAL", kSlowScript, "1", kHotKey};
+  if (kind > 3 && is_padded)
+    command = {"EVAL", kPaddedScript, "1", kHotKey, std::to_string(kSpareDatabase)};
   Call call = caller_.begin(has_second ? kUndeclaredKey : kHotKey, arrival);
   std::vector counts{&transcript.counts.emplace_back(call, kHotKey)};
   if (has_second) counts.push_back(&transcript.counts.emplace_back(call, kUndeclaredKey));

@@ -1,5 +1,6 @@
 // The part of the workload `redis` on one hot key. Connections to all nodes increment it at once, as
 // the clients of a rate limiter do. Some scripts also increment a second key that they do not declare.
+// Others are too slow for a batch, or write so much that their batch is too large for one commit.
 #pragma once
 
 #include "sim/frontends/redis_caller.h"
@@ -17,7 +18,7 @@ class Limiter {
   void read(std::string_view key, Issuer::Done done);
 
  private:
-  void increment(Suspend s, uint64_t arrival, RandomStream& random);
+  void increment(Suspend s, uint64_t arrival, bool is_padded, RandomStream& random);
 
   Caller& caller_;
 };

@@ -7,6 +7,7 @@
 #include <cmath>
 #include <cstdlib>
 
+#include "sim/frontends/redis_algebra.h"
 #include "sim/frontends/redis_collections.h"
 #include "sim/frontends/redis_scripts.h"
 
@@ -104,12 +105,56 @@ class Execution {
     mset();
     return Value::integer(1);
   }
+  Value msetex() {
+    const int64_t found = run({"EXISTS", arguments_[2], arguments_[4]}).number;
+    if ((has("NX", 6) && found > 0) || (has("XX", 6) && found < 2)) return Value::integer(0);
+    for (const size_t i : {2, 4})
+      run({"SET", arguments_[i], arguments_[i + 1], arguments_[*ttl_option(6)], arguments_.back()});
+    return Value::integer(1);
+  }
   Value append() { return Value::integer(std::ssize(store_.write(key_).text += arguments_[2])); }
   Value delex() {
     if (arguments_.size() == 2 || !entry_) return del_one();
     if (holds_collection()) return Value::error(kNoString);
     return (entry_->text == arguments_[3]) == (arguments_[2] == "IFEQ") ? del_one()
                                                                         : Value::integer(0);
+  }
+
+  // --- bits ---
+
+  Value setrange() {
+    if (arguments_[3].empty()) return strlen();
+    const size_t offset = std::stoul(arguments_[2]), size = arguments_[3].size();
+    return Value::integer(std::ssize(padded(offset + size).replace(offset, size, arguments_[3])));
+  }
+  Value getbit() { return Value::integer(bit(std::stoul(arguments_[2]))); }
+  Value setbit() {
+    Value before = getbit();
+    set_bit(std::stoul(arguments_[2]), std::stoi(arguments_[3]));
+    return before;
+  }
+  Value bitcount() {
+    int64_t count = 0;
+    for (int64_t i = 0; i < 8 * strlen().number; ++i) count += bit(i);
+    return Value::integer(count);
+  }
+  // INCRBY u8
+  Value bitfield() {
+    const size_t offset = std::stoul(arguments_[4]);
+    int sum = std::stoi(arguments_[5]);
+    for (size_t i = 0; i < 8; ++i) sum += bit(offset + i) << (7 - i);
+    for (size_t i = 0; i < 8; ++i) set_bit(offset + i, sum >> (7 - i) & 1);
+    return Value::list({Value::integer(sum & 0xff)});
+  }
+  Value bitop() {
+    std::string left = run({"GET", arguments_[3]}).text, right = run({"GET", arguments_[4]}).text;
+    left.resize(std::max(left.size(), right.size()));
+    right.resize(left.size());
+    std::ranges::transform(left, right, left.begin(), [&](char a, char b) {
+      return char(arguments_[1] == "AND" ? a & b : arguments_[1] == "OR" ? a | b : a ^ b);
+    });
+    run(left.empty() ? Command{"DEL", arguments_[2]} : Command{"SET", arguments_[2], left});
+    return Value::integer(std::ssize(left));
   }
 
   // --- numbers ---
@@ -162,10 +207,12 @@ class Execution {
     }
     return name_ == "RENAME" ? Value::status("OK") : Value::integer(moves);
   }
+  Value move() { return entry_ ? run({"RENAMENX", key_, spare_key(key_)}) : Value::integer(0); }
   Value copy() {
-    if (key_ == arguments_[2]) return Value::error(kSameKey);
-    if (!entry_ || (store_.find(arguments_[2]) && !has("REPLACE", 3))) return Value::integer(0);
-    store_.write(arguments_[2]) = *entry_;
+    const std::string to = has("DB", 3) ? spare_key(arguments_[2]) : arguments_[2];
+    if (key_ == to) return Value::error(kSameKey);
+    if (!entry_ || (store_.find(to) && !has("REPLACE", 3))) return Value::integer(0);
+    store_.write(to) = *entry_;
     return Value::integer(1);
   }
   Value keys() {
@@ -179,7 +226,7 @@ class Execution {
     return Value::list(std::move(found), Value::Form::kUnordered);
   }
   // Other sessions and workloads have keys, too.
-  Value dbsize() { return Value::integer(std::ssize(store_.keys), INT32_MAX); }
+  Value dbsize() { return Value::integer(std::ssize(run({"KEYS", "[^~]*"}).items), INT32_MAX); }
 
   // --- expiry ---
 
@@ -253,9 +300,20 @@ class Execution {
     if (entry_ && entry_->fields.empty()) store_.erase(key_);
     return Value::integer(count);
   }
+  Value hgetdel() {
+    Value values = Value::list({});
+    for (const std::string& name : rest(4)) {
+      values.items.push_back(run({"HGET", key_, name}));
+      run({"HDEL", key_, name});
+    }
+    return values;
+  }
 
   // --- others ---
 
+  Value combine() { return combine_collections(store_, arguments_); }
+  Value transfer() { return move_element(store_, arguments_); }
+  Value sort() { return sort_collection(store_, arguments_); }
   Value collection() { return apply_to_collection(store_, arguments_); }
   Value eval() { return run_script(store_, arguments_, moment_); }
   Value script_load() { return Value::bulk(sha_of(arguments_[2])); }
@@ -282,6 +340,19 @@ class Execution {
   Value run(const Command& command) { return apply(store_, command, moment_); }
   Value run(const Command& command, Value (Execution::*body)()) {
     return (Execution(store_, command, moment_).*body)();
+  }
+  std::string& padded(size_t size) {
+    std::string& text = store_.write(key_).text;
+    text.resize(std::max(text.size(), size));
+    return text;
+  }
+  int bit(size_t offset) const {
+    if (!entry_ || offset / 8 >= entry_->text.size()) return 0;
+    return uint8_t(entry_->text[offset / 8]) >> (7 - offset % 8) & 1;
+  }
+  void set_bit(size_t offset, int value) {
+    char& byte = padded(offset / 8 + 1)[offset / 8];
+    byte = char((byte & ~(0x80 >> offset % 8)) | value << (7 - offset % 8));
   }
   Value del_one() { return Value::integer(store_.erase(key_)); }
   Value field(const std::string& name) const {
@@ -345,6 +416,13 @@ const Definition* definition_of(const std::string& name) {
       {" GETEX ", 2, kString, true, &E::getex},
       {" MSET ", 3, kAnyType, true, &E::mset},
       {" MSETNX ", 3, kAnyType, true, &E::msetnx},
+      {" MSETEX ", 8, kAnyType, true, &E::msetex},
+      {" SETRANGE ", 4, kString, true, &E::setrange},
+      {" GETBIT ", 3, kString, false, &E::getbit},
+      {" SETBIT ", 4, kString, true, &E::setbit},
+      {" BITCOUNT ", 2, kString, false, &E::bitcount},
+      {" BITFIELD ", 6, kString, true, &E::bitfield},
+      {" BITOP ", 5, kAnyType, true, &E::bitop},
       {" APPEND ", 3, kString, true, &E::append},
       {" DELEX ", 2, kAnyType, true, &E::delex},
       {" INCR DECR INCRBY DECRBY ", 2, kAnyType, true, &E::incr},
@@ -353,6 +431,7 @@ const Definition* definition_of(const std::string& name) {
       {" EXISTS ", 2, kAnyType, false, &E::exists},
       {" TYPE ", 2, kAnyType, false, &E::type},
       {" RENAME RENAMENX ", 3, kAnyType, true, &E::rename},
+      {" MOVE ", 3, kAnyType, true, &E::move},
       {" COPY ", 3, kAnyType, true, &E::copy},
       {" KEYS SCAN ", 2, kAnyType, false, &E::keys},
       {" DBSIZE ", 1, kAnyType, false, &E::dbsize},
@@ -368,13 +447,22 @@ const Definition* definition_of(const std::string& name) {
       {" HSETNX ", 4, kHash, true, &E::hsetnx},
       {" HINCRBY ", 4, kHash, true, &E::hincrby},
       {" HDEL ", 3, kHash, true, &E::hdel},
+      {" HGETDEL ", 5, kHash, true, &E::hgetdel},
+      {" LPUSHX RPUSHX ", 3, kList, true, &E::collection},
       {" LPUSH RPUSH LPOP RPOP LSET LINSERT LREM LTRIM ", 2, kList, true, &E::collection},
-      {" LLEN LINDEX LRANGE ", 2, kList, false, &E::collection},
+      {" LLEN LPOS LINDEX LRANGE ", 2, kList, false, &E::collection},
       {" SADD SREM ", 3, kSet, true, &E::collection},
       {" SCARD SISMEMBER SMEMBERS ", 2, kSet, false, &E::collection},
       {" ZADD ZINCRBY ZREM ZPOPMIN ZPOPMAX ", 2, kSortedSet, true, &E::collection},
       {" ZREMRANGEBYRANK ZREMRANGEBYSCORE ", 4, kSortedSet, true, &E::collection},
       {" ZCARD ZSCORE ZRANK ZCOUNT ZRANGE ZRANGEBYSCORE ", 2, kSortedSet, false, &E::collection},
+      {" ZREVRANGE ZREVRANGEBYSCORE ", 4, kSortedSet, false, &E::collection},
+      {" SUNION SINTER SDIFF SINTERCARD ", 3, kAnyType, false, &E::combine},
+      {" SUNIONSTORE SINTERSTORE SDIFFSTORE ", 4, kAnyType, true, &E::combine},
+      {" ZUNIONSTORE ZINTERSTORE ZDIFFSTORE ", 5, kAnyType, true, &E::combine},
+      {" LMOVE ", 5, kList, true, &E::transfer},
+      {" SMOVE ", 4, kSet, true, &E::transfer},
+      {" SORT ", 7, kAnyType, true, &E::sort},
       {" EVAL EVALSHA ", 3, kAnyType, true, &E::eval},
       {" SCRIPT ", 3, kAnyType, false, &E::script_load},
       {" PING ", 1, kAnyType, false, &E::ping},
@@ -445,6 +533,7 @@ bool is_command_error(const Value& reply) {
                             kNoString,
                             kHalfway,
                             "ERR index out of range",
+                            "ERR the value of this key is not a valid",
                             "ERR invalid cursor",
                             "ERR Protocol error: expected",
                             "ERR Unsupported option",

@@ -48,6 +48,11 @@ struct Store {
   auto operator<=>(const Store&) const = default;
 };
 
+// The name in a Store of a key of kSpareDatabase.
+inline std::string spare_key(const std::string& key) {
+  return "~" + key;
+}
+
 // The bounds of the time at which a command runs.
 struct Moment {
   Duration earliest, latest;  // by World::fastest_clock()

@@ -30,6 +30,12 @@ std::string queue_key(uint64_t era, bool is_second) {
   return fmt::format("{}{}{}{}", Queues::kPrefix, era, era % 2 == 0 ? '-' : '/', int(is_second));
 }
 
+uint64_t era_of(const std::string& key) {
+  uint64_t era = 0;
+  std::from_chars(key.data() + Queues::kPrefix.size(), key.data() + key.size(), era);
+  return era;
+}
+
 // It stays empty, so that clients wait on it while the queues are full.
 std::string idle_key(uint64_t era) {
   return queue_key(era, false) + "-idle";
@@ -62,7 +68,7 @@ Command draw_pop(Pop& pop, uint64_t era, uint64_t count, RandomStream& random) {
   const bool is_second = random.chance(1, 5);
   const std::string key = queue_key(era, is_second);
   pop.keys = {key};
-  pop.blocks = random.chance(count == 1 ? 3 : 1, 4);
+  pop.blocks = count == 0 || random.chance(count == 1 ? 3 : 1, 4);
   if (!pop.blocks) {
     pop.count = count;
     Command command{style.pop, key};
@@ -71,15 +77,15 @@ Command draw_pop(Pop& pop, uint64_t era, uint64_t count, RandomStream& random) {
   }
   const char* timeout =
       std::array{"0.001", "0.02", "0.05", "0.1", "0.3", "0.3", "2"}[random.below(7)];
-  if (!style.is_sorted() && random.chance(1, 4)) {
+  if (count > 0 && !style.is_sorted() && random.chance(1, 4)) {
     pop.destination = destination_of(key);
     return {"BLMOVE", key, pop.destination, std::string(style.head), "RIGHT", timeout};
   }
-  if (random.chance(1, 3)) return {style.blocking_pop, key, timeout};
+  if (count > 0 && random.chance(1, 3)) return {style.blocking_pop, key, timeout};
   pop.keys.push_back(queue_key(era, !is_second));
   if (random.chance(1, 2)) std::swap(pop.keys[0], pop.keys[1]);
   std::string keys = pop.keys[0] + " " + pop.keys[1];
-  const bool has_idle_key = random.chance(2, 3);
+  const bool has_idle_key = count == 0 || random.chance(2, 3);
   if (has_idle_key) keys.insert(0, idle_key(era) + " ");
   if (random.chance(2, 3))
     return command_of(fmt::format("{} {} {}", style.blocking_pop, keys, timeout));
@@ -94,14 +100,35 @@ void Queues::round(Suspend s, uint64_t arrival, RandomStream& random) {
   const uint64_t number = caller_.transcript().queue_rounds++;
   const uint64_t era = number / kRoundsPerEra, third = number % kRoundsPerEra * 3 / kRoundsPerEra;
   const bool grows = third == 1, shrinks = third == 2;
+  if (number % 5 == 0) return pop_from_full_queues(s, arrival, era, random);
   for (uint64_t i = 0, calls = random.between(3, 4); i < calls; ++i)
     s.fibers().spawn("redis queue", [=, this, its = random.split("queue", i)](Suspend w) mutable {
       w.sleep_until(w.fibers().clock().now() + Duration::millis(int64_t(its.below(60))));
       if (caller_.pool.is_stopped()) return;
-      if (i < (grows ? 2 : 1)) return push(w, arrival, era, its.between(1, grows ? 24 : 2), its);
+      const std::string key = queue_key(era, its.chance(1, 5));
+      if (i < (grows ? 2 : 1)) return push(w, arrival, key, its.between(1, grows ? 24 : 2), its);
       pop(w, arrival, era, shrinks ? its.between(1, 30) : 1, its);
     });
-  if (random.chance(1, 3)) return;
+  if (random.chance(2, 3)) wait_in_vain(s, arrival, era, random);
+}
+
+void Queues::pop_from_full_queues(Suspend s, uint64_t arrival, uint64_t era, RandomStream& random) {
+  constexpr uint64_t kElements = 4;
+  for (const bool is_second : {false, true})
+    push(s, arrival, queue_key(era, is_second), kElements, random);
+  for (uint64_t i = 0; i < 2 * kElements; ++i) {
+    if (i % 2 == 0)
+      s.fibers().spawn("redis queue", [=, this, its = random.split("idle", i)](Suspend w) mutable {
+        wait_in_vain(w, arrival, era, its);
+      });
+    s.sleep_until(s.fibers().clock().now() + Duration::millis(40));
+    if (caller_.pool.is_stopped()) return;
+    pop(s, arrival, era, 0, random);
+  }
+}
+
+void Queues::wait_in_vain(Suspend s, uint64_t arrival, uint64_t era, RandomStream& random) {
+  if (caller_.pool.is_stopped()) return;
   const Command wait{style_of(era).blocking_pop, idle_key(era), "0.2"};
   Call call = caller_.begin(queue_key(era, false), arrival, false);
   const Value reply = caller_.send(s, std::array{wait}, random);
@@ -109,9 +136,10 @@ void Queues::round(Suspend s, uint64_t arrival, RandomStream& random) {
     caller_.reject(call, wait, reply);
 }
 
-void Queues::push(Suspend s, uint64_t arrival, uint64_t era, uint64_t count, RandomStream& random) {
-  const QueueStyle& style = style_of(era);
-  const std::string key = queue_key(era, random.chance(1, 5));
+void Queues::push(Suspend s, uint64_t arrival, const std::string& key, uint64_t count,
+                  RandomStream& random) {
+  if (caller_.pool.is_stopped()) return;
+  const QueueStyle& style = style_of(era_of(key));
   Push& push = caller_.transcript().pushes.emplace_back(caller_.begin(key, arrival), key);
   const uint64_t form = random.below(4);
   const bool is_multi = form == 0, is_script = form == 1;
@@ -152,9 +180,7 @@ void Queues::pop(Suspend s, uint64_t arrival, uint64_t era, uint64_t count, Rand
 }
 
 void Queues::read(Suspend s, const std::string& key, Issuer::Done done) {
-  uint64_t era = 0;
-  std::from_chars(key.data() + kPrefix.size(), key.data() + key.size(), era);
-  const QueueStyle& style = style_of(era);
+  const QueueStyle& style = style_of(era_of(key));
   Transcript& transcript = caller_.transcript();
   Call call = caller_.begin(key, kNoArrival, false);
   const std::optional<Value> left =

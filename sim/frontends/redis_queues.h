@@ -22,7 +22,12 @@ class Queues {
   void read(Suspend s, const std::string& key, Issuer::Done done);
 
  private:
-  void push(Suspend s, uint64_t arrival, uint64_t era, uint64_t count, RandomStream& random);
+  // Waiters on the idle key make each pop ask both queues for a turn.
+  void pop_from_full_queues(Suspend s, uint64_t arrival, uint64_t era, RandomStream& random);
+  void wait_in_vain(Suspend s, uint64_t arrival, uint64_t era, RandomStream& random);
+  void push(Suspend s, uint64_t arrival, const std::string& key, uint64_t count,
+            RandomStream& random);
+  // A count of 0 stands for a blocking pop on the idle key and both queues.
   void pop(Suspend s, uint64_t arrival, uint64_t era, uint64_t count, RandomStream& random);
 
   Caller& caller_;

@@ -100,6 +100,16 @@ class ScriptRun {
     Value reply = call({args.begin(), args.end()});
     return reply.is_error() ? reply : Value::error(kHalfway);
   }
+  Value move_back() {
+    const std::string key = spare_key(args[2]);
+    return exists(key) ? call({"RENAMENX", key, args[2]}) : Value::integer(0);
+  }
+  Value restore() {
+    if (!exists(keys[0])) return Value::nil();
+    store_.write(keys[1]) = Entry(*store_.find(keys[0]));
+    call(args[0] == "0" ? Command{"PERSIST", keys[1]} : Command{"PEXPIRE", keys[1], args[0]});
+    return Value::status("OK");
+  }
 
   const std::span<const std::string> keys, args;
 
@@ -192,6 +202,8 @@ Value run_script(Store& store, const Command& command, Moment& moment) {
   ScriptRun run(store, command, moment);
   if (command[1] == kTwoCommandsScript) return run.two_commands();
   if (command[1] == kFailingScript) return run.fail_halfway();
+  if (command[1] == kSpareDatabaseScript) return run.move_back();
+  if (command[1] == kRestoreScript) return run.restore();
   for (const Script& each : scripts())
     if (command[1] == (command[0] == "EVAL" ? each.text : sha_of(each.text))) return each.body(run);
   UNREACHABLE("the workload sends only its own scripts");

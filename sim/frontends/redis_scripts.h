@@ -24,10 +24,17 @@ inline constexpr const char* kTwoCommandsScript =
 // Arguments: one command. Then it fails with kHalfway.
 inline constexpr const char* kFailingScript = "redis.call(unpack(ARGV)) error('halfway')";
 inline constexpr const char* kHalfway = "ERR user_script:1: halfway";
+// Arguments: kSpareDatabase, and a MOVE from there into the session's database.
+inline constexpr const char* kSpareDatabaseScript =
+    "redis.call('select', ARGV[1]) return redis.call(unpack(ARGV, 2))";
+// Copies its first key to the second. Argument: the time to live of RESTORE.
+inline constexpr const char* kRestoreScript =
+    "local dump = redis.call('dump', KEYS[1]) "
+    "return dump and redis.call('restore', KEYS[2], ARGV[1], dump, 'REPLACE')";
 
 // The name of a script in EVALSHA.
 std::string sha_of(std::string_view text);
-// `command` is an EVAL or EVALSHA of one of scripts(), or an EVAL of one of the other two.
+// `command` is an EVAL or EVALSHA of one of scripts(), or an EVAL of one of the others.
 Value run_script(Store& store, const Command& command, Moment& moment);
 
 }  // namespace kahuna::sim::redis

@@ -6,8 +6,10 @@
 #include <array>
 
 #include "sim/frontends/redis_checker.h"
+#include "sim/frontends/redis_databases.h"
 #include "sim/frontends/redis_draws.h"
 #include "sim/frontends/redis_model.h"
+#include "sim/frontends/redis_pages.h"
 #include "sim/frontends/redis_workload.h"
 #include "sim/workloads/workload.h"
 
@@ -29,6 +31,10 @@ Value scan_all(Suspend s, Connection& connection, Command command, int database)
   return {Value::Type::kMalformed, "a page is malformed, or the scan does not end"};
 }
 
+bool has_failed(const Value& reply) {
+  return reply.is_unknown() || (reply.is_error() && !is_command_error(reply));
+}
+
 // New keys take over before a report grows long or the checker has to leave the session.
 bool is_used_up(const Session& session) {
   constexpr size_t kPipelinesMax = 40;
@@ -36,6 +42,10 @@ bool is_used_up(const Session& session) {
   for (const Pipeline& pipeline : session.pipelines)
     unknown += std::ranges::count_if(pipeline.replies, &Value::is_unknown);
   return session.pipelines.size() >= kPipelinesMax || unknown >= kUnknownWritesMax;
+}
+
+std::string stored_name(int database, const std::string& key) {
+  return database == 0 ? key : fmt::format("__kahuna:~db{}:{}", database, key);
 }
 
 }  // namespace
@@ -56,25 +66,61 @@ DrawOptions Sessions::take_session(RandomStream& random) {
     idle_.push_back(transcript().sessions.size());
     Session& fresh = transcript().sessions.emplace_back();
     fresh.kind = Kind(random.between(uint64_t(Kind::kHash), uint64_t(Kind::kSortedSet)));
-    if (!has_older_members && random.chance(1, 3)) fresh.database = int(random.between(1, 15));
+    if (awaits_first_flush(caller_) || (!has_older_members && random.chance(1, 3)))
+      fresh.database = int(random.between(kSpareDatabase + 1, 15));
   }
   const size_t session = idle_.back();
   idle_.pop_back();
   return {session, transcript().sessions[session].kind,
           transcript().has_right_clocks ? std::optional(wall_ms()) : std::nullopt,
-          has_older_members};
+          has_older_members, transcript().sessions[session].database};
 }
 
-void Sessions::send_pipeline(Suspend s, uint64_t arrival, RandomStream& random) {
-  const DrawOptions options = take_session(random);
-  std::vector<Command> commands = draw_pipeline(random, options);
-  run(s, options.session, arrival, std::move(commands), pool_.take(random));
+void Sessions::send_pipelines(Suspend s, uint64_t arrival, RandomStream& random) {
+  for (uint64_t left = random.between(1, 4); left > 0 && !pool_.is_stopped(); --left) {
+    const DrawOptions options = take_session(random);
+    const Session& session = transcript().sessions[options.session];
+    if (session.pipelines.size() < 2 && !options.has_older_members && random.chance(1, 2)) {
+      fill(s, options, arrival, random);
+    } else {
+      std::vector<Command> commands = draw_pipeline(random, options);
+      run(s, options.session, arrival, std::move(commands), pool_.take(random));
+    }
+    release(options.session);
+    if (!session.pipelines.empty() && has_failed(session.pipelines.back().replies.back())) return;
+  }
+}
+
+void Sessions::fill(Suspend s, const DrawOptions& options, uint64_t arrival, RandomStream& random) {
+  // So many batches make more than the 256 pages that one entry removes, and a tree of height 2.
+  constexpr uint64_t kManyBatches = 18;
+  Session& session = transcript().sessions[options.session];
+  const auto send = [&](std::vector<Command> commands) {
+    if (pool_.is_stopped() || is_used_up(session)) return false;
+    run(s, options.session, arrival, std::move(commands), pool_.take(random));
+    return !has_failed(session.pipelines.back().replies.back());
+  };
+  if (!send(draw_filling(random, options))) return;
+  const bool is_huge = random.chance(1, 5) && std::exchange(transcript().affords_many_pages, false);
+  for (uint64_t batch = 0; is_huge && batch < kManyBatches; ++batch)
+    send({batch_of_pages(options, batch)});
+  if (pool_.is_stopped()) return;
+  const std::string key =
+      stored_name(session.database, private_key(options.session, kFirstLargeKey));
+  const PageTree tree = read_tree(s, issuer_, key).value_or(PageTree());
+  if (tree.pages > session.first_tree.pages) session.first_tree = tree;
+  if (is_huge) send(draw_removal(random, options));
+}
+
+void Sessions::release(size_t session) {
+  if (!is_used_up(transcript().sessions[session])) idle_.push_back(session);
 }
 
 void Sessions::send_transaction(Suspend s, const std::string& host, RandomStream& random) {
   const DrawOptions options = take_session(random);
   std::vector<Command> commands = draw_transaction(random, options);
   run(s, options.session, kNoArrival, std::move(commands), pool_.open(host, random));
+  release(options.session);
 }
 
 void Sessions::run(Suspend s, size_t session, uint64_t arrival, std::vector<Command> commands,
@@ -82,9 +128,9 @@ void Sessions::run(Suspend s, size_t session, uint64_t arrival, std::vector<Comm
   std::deque<Pipeline>& pipelines = transcript().sessions[session].pipelines;
   const bool writes = std::ranges::any_of(commands, is_write);
   // The keys of the operations are read after healing, and splits aim at them.
-  std::string key = private_key(session, (kFirstLargeKey + pipelines.size()) % kPrivateKeys);
   const int database = transcript().sessions[session].database;
-  if (database != 0) key = fmt::format("__kahuna:~db{}:{}", database, key);
+  const std::string key = stored_name(
+      database, private_key(session, (kFirstLargeKey + pipelines.size()) % kPrivateKeys));
   const OperationNumber number =
       issuer_.begin({.family = family(),
                      .writes = writes,
@@ -99,13 +145,9 @@ void Sessions::run(Suspend s, size_t session, uint64_t arrival, std::vector<Comm
   pipeline.answered = now();
   end(pipeline);
   pool_.give_back(std::move(connection));
-  if (!is_used_up(transcript().sessions[session])) idle_.push_back(session);
 }
 
 void Sessions::end(const Pipeline& pipeline) {
-  const auto has_failed = [](const Value& reply) {
-    return reply.is_unknown() || (reply.is_error() && !is_command_error(reply));
-  };
   if (std::ranges::none_of(pipeline.replies, has_failed))
     return issuer_.end(pipeline.operation, Reply{.done = true});
   const bool did_nothing = std::ranges::all_of(
@@ -124,6 +166,8 @@ void Sessions::read(Suspend s, const std::string& stored_key, Issuer::Done done)
     if (const std::optional<Value> all = caller_.read_healed(s, command, session.database))
       session.final_reads.push_back({number, {command}, {*all}, sent, now()});
   }
+  if (key == private_key(*session_of(key), kFirstLargeKey) && session.first_tree.id != 0)
+    check_dropped_pages(s, caller_, stored_key, std::exchange(session.first_tree, {}));
   auto on_found = [this, number, key, &session, sent = now(),
                    done = std::move(done)](Result<std::optional<client::Value>> found) mutable {
     if (!found) return issuer_.fail(number, found.error(), done);

@@ -1,4 +1,4 @@
-// The part of the workload `redis` on private keys. A session owns eight keys and sends one pipeline at
+// The part of the workload `redis` on private keys. A session owns ten keys and sends one pipeline at
 // a time, each through any node. redis_checker.h compares the replies with a model.
 #pragma once
 
@@ -11,7 +11,8 @@ class Sessions {
  public:
   explicit Sessions(Caller& caller) : caller_(caller), issuer_(caller.issuer), pool_(caller.pool) {}
 
-  void send_pipeline(Suspend s, uint64_t arrival, RandomStream& random);
+  // A few in succession.
+  void send_pipelines(Suspend s, uint64_t arrival, RandomStream& random);
   // Sends a transaction at once on a new connection to that host.
   void send_transaction(Suspend s, const std::string& host, RandomStream& random);
   // Reads a private key through the native protocol, and before that all elements of a large
@@ -23,6 +24,9 @@ class Sessions {
   DrawOptions take_session(RandomStream& random);
   void run(Suspend s, size_t session, uint64_t arrival, std::vector<Command> commands,
            std::unique_ptr<Connection> connection);
+  // Fills the first large key of a new session, and notes its tree.
+  void fill(Suspend s, const DrawOptions& options, uint64_t arrival, RandomStream& random);
+  void release(size_t session);
   void end(const Pipeline& pipeline);
   Duration now() const;
   int64_t wall_ms() const;

@@ -4,6 +4,7 @@
 
 #include <deque>
 #include <map>
+#include <set>
 
 #include "runtime/time.h"
 #include "sim/frontends/redis_protocol.h"
@@ -22,12 +23,21 @@ struct Pipeline {
 
 enum class Kind : uint8_t { kString, kHash, kList, kSet, kSortedSet };
 
+// Rounds of redis_databases.h own the databases from 1 up to this one. Sessions use 0 and those above.
+inline constexpr int kSpareDatabase = 9;
+
+struct PageTree {
+  uint64_t id = 0;
+  uint64_t pages = 0;  // the end of their numbers
+};
+
 // The pipelines on one set of keys. Each begins after the one before it has ended.
 struct Session {
   std::deque<Pipeline> pipelines;
   std::deque<Pipeline> final_reads;  // after healing; they may overlap each other
   int database = 0;
   Kind kind = Kind::kHash;  // of its large collections
+  PageTree first_tree;      // of its first large key
 };
 
 // One command or transaction on shared keys. Its moments count Transcript::events.
@@ -99,8 +109,11 @@ struct Transcript {
   std::vector<std::string> wrong_replies;  // on shared keys: no state explains their form
   // Counters that all client hosts share.
   int64_t appends = 0, list_pipelines = 0;
-  uint64_t events = 0, elements = 0, queue_rounds = 0, publishers = 0;
+  uint64_t events = 0, elements = 0, queue_rounds = 0, private_rounds = 0, publishers = 0;
   bool has_limiter_script = false;  // a SCRIPT LOAD of it was acknowledged
+  bool flushes_first = false;       // see awaits_first_flush()
+  bool affords_many_keys = false, affords_many_pages = false;  // each once in a run
+  std::set<int> taken_databases;
 };
 
 inline constexpr int64_t kWallErrorMs = 300'000;

@@ -5,6 +5,7 @@
 #include "sim/faults/fault_plan.h"
 #include "sim/frontends/redis_channels.h"
 #include "sim/frontends/redis_checker.h"
+#include "sim/frontends/redis_databases.h"
 #include "sim/frontends/redis_draws.h"
 #include "sim/frontends/redis_limiter.h"
 #include "sim/frontends/redis_lists.h"
@@ -25,12 +26,18 @@ class RedisGenerator final : public Generator {
   void issue(uint64_t arrival) override {
     fibers_.spawn("redis", [this, arrival, random = issuer_.draws()](Suspend s) mutable {
       const uint64_t percent = random.below(100);
-      if (percent < 52) return sessions_.send_pipeline(s, arrival, random);
-      if (percent < 61) return lists_.send_pipeline(s, arrival, random);
-      if (percent < 67) return lists_.check_and_set(s, arrival, random);
-      if (percent < 73) return lists_.race(s, arrival, random);
-      if (percent < 79) return limiter_.burst(s, arrival, random);
-      if (percent < 92) return queues_.round(s, arrival, random);
+      if (awaits_first_flush(caller_)) run_first_flush(s, caller_, arrival, random);
+      if (pool_.is_stopped()) return;
+      if ((percent < 42 || awaits_first_flush(caller_)) && skips_private_round(random)) return;
+      if (percent < 6 && !issuer_.state().workload.has_older_members)
+        return run_database_round(s, caller_, arrival, random);
+      if (percent < 42 || awaits_first_flush(caller_))
+        return sessions_.send_pipelines(s, arrival, random);
+      if (percent < 51) return lists_.send_pipeline(s, arrival, random);
+      if (percent < 57) return lists_.check_and_set(s, arrival, random);
+      if (percent < 63) return lists_.race(s, arrival, random);
+      if (percent < 70) return limiter_.burst(s, arrival, random);
+      if (percent < 88) return queues_.round(s, arrival, random);
       channels_.round(s, arrival, random);
     });
   }
@@ -43,6 +50,7 @@ class RedisGenerator final : public Generator {
   }
 
   void read(std::string_view key, Issuer::Done done) override {
+    if (key == kDatabaseRoundKey) return Generator::read(key, std::move(done));
     if (key.starts_with(Limiter::kPrefix)) return limiter_.read(key, std::move(done));
     fibers_.spawn("redis",
                   [this, key = std::string(key), done = std::move(done)](Suspend s) mutable {
@@ -61,6 +69,12 @@ class RedisGenerator final : public Generator {
   void stop() override { pool_.stop(); }
 
  private:
+  // These rounds grow the stores, and so the cost of all later events. They get rarer as a run goes on.
+  bool skips_private_round(RandomStream& random) const {
+    constexpr uint64_t kSureRounds = 12;
+    return random.below(++caller_.transcript().private_rounds) >= kSureRounds;
+  }
+
   Pool pool_{issuer_};
   Caller caller_{issuer_, pool_};
   Sessions sessions_{caller_};
@@ -106,7 +120,7 @@ const Family* family() {
 }
 
 void prepare(const Spec& spec, WorkloadState& state, const FaultSet& faults,
-             const WorldOptions& world) {
+             const WorldOptions& world, bool uses_rocks) {
   constexpr uint64_t kArrivalsMax = 10;     // each sends about ten commands
   constexpr uint64_t kValueBytes = 16'000;  // a transaction then holds some thirty pages
   if (!limit_arrivals(state.workload, family(), kArrivalsMax, spec)) return;
@@ -118,6 +132,9 @@ void prepare(const Spec& spec, WorkloadState& state, const FaultSet& faults,
   const auto transcript = std::make_shared<Transcript>(has_right_clocks);
   transcript->queue_rounds =
       spec.stream("redis-queues").below(Queues::kStyles) * Queues::kRoundsPerEra;
+  transcript->flushes_first = spec.stream("redis-flush").chance(2, 3);
+  // The small tables of a simulated RocksDB make a large store slow.
+  transcript->affords_many_keys = transcript->affords_many_pages = !uses_rocks;
   state.history.attach(transcript);
 }
 

@@ -14,6 +14,6 @@ namespace kahuna::sim::redis {
 const Family* family();
 // Adapts a run that has the workload, and attaches the transcript to its history.
 void prepare(const Spec& spec, WorkloadState& state, const FaultSet& faults,
-             const WorldOptions& world);
+             const WorldOptions& world, bool uses_rocks);
 
 }  // namespace kahuna::sim::redis

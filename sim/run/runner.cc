@@ -203,7 +203,8 @@ class Run {
         limits.clocks_unbounded ? 200'000'000 : cluster_options_.raft.clock_drift_ppm_max * 1000;
     cluster_options_.keep_images = faults_.has(FaultKind::kRollBack);
     world_options_ = draw_world(spec_, faults_, limits);
-    redis::prepare(spec_, state_, faults_, world_options_);
+    redis::prepare(spec_, state_, faults_, world_options_,
+                   cluster_options_.engine == EngineKind::kRocks);
     records::prepare(spec_, state_);
     fit_to_world(cluster_options_, state_.workload, world_options_);
     return {};

@@ -49,7 +49,7 @@ class BlockedCommand {
     while (!reply) {
       const std::optional<size_t> turn = await_turn();
       if (!turn) break;
-      const size_t place = yield_to_waiters(*turn);
+      const size_t place = MUTANT(redis_pop_passes_earlier_keys) ? *turn : yield_to_waiters(*turn);
       state_->polls.at(key_at(place)).has_turn = false;
       reply = try_once(with_keys_through(place), ticket_, key_at(place));
     }

@@ -17,6 +17,12 @@ constexpr size_t kSentBytesMax = size_t{2} << 20;
 constexpr Duration kPartsKept = Duration::seconds(5);
 constexpr size_t kUnitCopies = 3, kUnitBytes = 512;
 
+// The size of the next part of an outcome.
+size_t part_bytes(size_t whole) {
+  return std::min(kSentBytesMax,
+                  FAULT_POINT(redis_reply_parts_are_short) ? (whole / 3) + 1 : whole);
+}
+
 // The response has the first part. Its body names the node that has the whole, the key there, and its size.
 Result<> fetch_parts(Suspend s, ServerContext& context, node::Response& response) {
   Unpacker in(response.body);
@@ -96,7 +102,7 @@ Executor::Executor(ServerContext& context) : context_(context) {
   context.notices.on(Notice::kPart, [&context](Unpacker& in, Packer& out) {
     const auto whole = context.port->parts.find(in.number());
     if (const uint64_t from = in.number(); whole && from < whole->size())
-      out.bytes = whole->substr(from, kSentBytesMax);
+      out.bytes = whole->substr(from, part_bytes(whole->size()));
   });
 }
 
@@ -199,14 +205,14 @@ void Executor::finish(Pending& pending) {
                                result && result->replies && !is_nil(result->replies->front()));
   if (!result) return pending.call.done({.error = std::move(result.error())});
   node::Response response{.answer = node::Answer::kDone, .value = pack(*result)};
-  if (response.value.size() > kSentBytesMax) {
+  if (const size_t sent = part_bytes(response.value.size()); sent < response.value.size()) {
     SOMETIMES(redis_reply_goes_in_parts);
     const OperationId operation = context_.cluster.next_operation();
     const uint64_t id = operation.client ^ operation.sequence;
     const size_t size = response.value.size();
     response.body =
         Packer().number(context_.cluster.service.self().value()).number(id).number(size).bytes;
-    std::string first = response.value.substr(0, kSentBytesMax);
+    std::string first = response.value.substr(0, sent);
     context_.port->parts.add(id, std::exchange(response.value, std::move(first)));
     pending.charge.set(size);
     context_.cluster.host.clock->call_at(

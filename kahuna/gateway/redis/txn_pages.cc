@@ -69,7 +69,8 @@ Result<std::string_view> TxnDatabase::read_page(std::string_view key, collection
     return std::string_view();
   ASSIGN_OR_RETURN(std::string bytes, fetch_page(key, slot.found->state.revision,
                                                  partition::page_key(key, id.tree, id.page)));
-  if (page_bytes_ > kReadPagesBytesMax) forget_read_pages();
+  if (page_bytes_ > kReadPagesBytesMax || FAULT_POINT(redis_read_pages_are_forgotten))
+    forget_read_pages();
   page_bytes_ += bytes.size();
   return slot.pages[id].stored.emplace(std::move(bytes));
 }
