@@ -6,6 +6,7 @@
 #include "kahuna/engine/memory_engine.h"
 #include "kahuna/partition/map.h"
 #include "kahuna/partition/position.h"
+#include "kahuna/partition/redis_keys.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 #include "tests/node/manual_host.h"
@@ -213,6 +214,17 @@ TEST_F(GroupsTest, APartitionSharesNoQuestionThatIsAnswered) {
   }
   turns_.settle();
   EXPECT_EQ(answered_, 2u);
+}
+
+TEST_F(GroupsTest, ACommandOfALaterLevelIsNotProposedAndMayBeRetried) {
+  write(1);
+  partition::Command later = command(2);
+  later.key = partition::database_key(1, std::string(partition::kKeyBytesMax, 'k'));
+  const Result<> early = groups_->proposer().propose(PartitionId(1), later, 2);
+  ASSERT_FALSE(early);
+  EXPECT_EQ(early.error().code, ErrorCode::kUnavailable);
+  groups_->proposer().set_level(partition::kRedisLevel);
+  EXPECT_TRUE(groups_->proposer().propose(PartitionId(1), later, 2));
 }
 
 TEST_F(GroupsTest, AFlushAskedForWhileABatchIsTakenEnds) {
