@@ -9,6 +9,7 @@
 #include "kahuna/partition/transactions.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
+#include "sim/cluster/carried_state.h"
 #include "sim/cluster/retry_checker.h"
 #include "sim/etcd/workload.h"
 
@@ -71,6 +72,7 @@ class Cluster::Watcher final : public node::Observer {
     cluster_.deadlines_.applied(group, entry.index, state);
     follow_lineage(group, entry, state);
     if (auto wrong = retries_.on_apply(entry, state)) cluster_.report("lineage", *wrong);
+    report_carried(group, carried_.on_apply(entry, const_cast<partition::StateMachine&>(state)));
     const Slot& slot = cluster_.slots_[node_];
     if (auto wrong = cluster_.indexes_.on_apply(const_cast<partition::StateMachine&>(state),
                                                 slot.engine->kept().horizon))
@@ -80,6 +82,7 @@ class Cluster::Watcher final : public node::Observer {
   void on_state(NodeId, PartitionId group, const partition::StateMachine& state) override {
     judge(cluster_.lineage_.holds(node_, {state.applied().index, state.descriptor(), state.is_frozen()}));
     if (!state.applied().index || cluster_.violation_) return;
+    report_carried(group, carried_.on_load(const_cast<partition::StateMachine&>(state)));
     if (state.applied().index == cluster_.lineage_.life(group).base()) {
       if (const auto digest = const_cast<partition::StateMachine&>(state).digest())
         judge(cluster_.lineage_.begins_with(node_, group, digest->low()));
@@ -108,6 +111,10 @@ class Cluster::Watcher final : public node::Observer {
  private:
   void judge(const Lineage::Wrong& wrong) {
     if (wrong) cluster_.report("lineage", *wrong);
+  }
+
+  void report_carried(PartitionId group, const CarriedState::Violation& violation) {
+    if (violation) cluster_.report("lineage", fmt::format("partition {}: {}", group.value(), *violation));
   }
 
   void check_deadlines(const raft::Replica& replica) {
@@ -151,6 +158,7 @@ class Cluster::Watcher final : public node::Observer {
   Cluster& cluster_;
   const size_t node_;
   std::vector<bool> seen_;  // by partition
+  CarriedState carried_;
   RetryChecker retries_{cluster_.options_.operation_records_max,
                         2 * cluster_.options_.value_bytes_max};
 };

@@ -1,6 +1,7 @@
 // What kind of cluster a run has: drawn, and fitted to its world; and what each node is started
 // with.
 #include <algorithm>
+#include <array>
 
 #include "kahuna/engine/memory_engine.h"
 #include "kahuna/engine/rocks_engine.h"
@@ -302,7 +303,8 @@ node::Options Cluster::node_options(size_t node) {
       return open(its, fibers, service);
     };
   if (workload_.authority) o.security = workload_.authority->of_node(slots_[node].name, slots_[node].address.host);
-  for (node::OpenFrontend& front : o.fronts) front = node::with_tls(front, "front", o.security.tls);
+  for (size_t i = 0; i < o.fronts.size(); ++i)
+    o.fronts[i] = node::with_tls(o.fronts[i], std::array{"front1", "front2", "front3"}.at(i), o.security.tls);
   o.name = slots_[node].name;
   o.listen = slots_[node].address;
   o.joins = slots_[node].joins && slots_[node].coming != Coming::kAsFounder;

@@ -302,8 +302,7 @@ void expect_metrics(Comparison& test, uint16_t port) {
   std::set<std::string_view> series;
   for (const auto part : std::views::split(response.body, '\n')) {
     const std::string_view line(part);
-    // The frontends of a simulated node share one name.
-    if (line.empty() || line.starts_with('#') || line.contains(R"(port="front")")) continue;
+    if (line.empty() || line.starts_with('#')) continue;
     const size_t blank = line.rfind(' ');
     if (!series.insert(line.substr(0, blank)).second || !parse_json(line.substr(blank + 1)))
       test.expect(false, fmt::format("this is a new series with a number: {}", line));

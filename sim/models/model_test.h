@@ -173,6 +173,7 @@ void test_order(ModelTest& test);
 void test_queue(ModelTest& test);
 void test_scripts(ModelTest& test);
 void test_sequences(ModelTest& test);
+void test_skew(ModelTest& test);
 void test_transactions(ModelTest& test);
 void test_watches(ModelTest& test);
 // Watches a register from the version of the run's first write.

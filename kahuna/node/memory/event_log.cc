@@ -17,8 +17,9 @@ struct EventLog::Found {
   std::vector<watch::Position> needs;
   std::vector<watch::Missing> missing;
   bool may_wait = true;
+  size_t events_max = kEventsAtOnce;
 
-  bool is_full() const { return events.size() >= kEventsAtOnce || bytes >= kBytesAtOnce; }
+  bool is_full() const { return events.size() >= events_max || bytes >= kBytesAtOnce; }
 };
 
 EventLog::~EventLog() {
@@ -198,6 +199,7 @@ bool EventLog::matches(const WatchQuery& query, const Source& source) {
 
 EventLog::Found EventLog::collect(WatchQuery& query) const {
   Found found;
+  if (FAULT_POINT(event_batch_is_short)) found.events_max = 1;
   for (const auto& [partition, part] : query.parts) {
     const Index before = query.positions[partition];
     const auto known = logs_.find(partition);

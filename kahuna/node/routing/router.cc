@@ -97,6 +97,12 @@ void Router::attempt(uint64_t number) {
 
 void Router::on_response(uint64_t number, Response&& response) {
   Pending& pending = pending_.at(number);
+  if (pending.request.command.operation.client != 0 && FAULT_POINT(routed_reply_is_lost)) {
+    // The second loss stands for a last attempt that no leader takes.
+    if (pending.in_doubt) pending.deadline = host_.clock->now();
+    response = {.error = {pending.in_doubt ? ErrorCode::kUnavailable : ErrorCode::kUnknown,
+                          "a fault point"}};
+  }
   // A leader checks locks before it looks for an earlier attempt, which may have been applied.
   if (pending.in_doubt && !pending.request.regroups && ending_of(response) == Ending::kConflict &&
       response.ok() && !MUTANT(lock_denies_an_earlier_attempt))

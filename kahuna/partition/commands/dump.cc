@@ -144,7 +144,8 @@ Result<DumpPage> dump_page(StateMachine& machine, const DumpRequest& ask, Timest
   auto& state = *machine.state_;
   DumpPage page{.from = ask.from,
                 .next = state.descriptor.end,
-                .is_whole = !ask.since || state.purged > ask.since,
+                .is_whole = !ask.since || state.purged > ask.since ||
+                            (!ask.history && FAULT_POINT(backup_page_is_whole)),
                 .log_time = state.log_time,
                 .first_token = state.first_token,
                 .ephemeral_begins = state.ephemeral_begins,
