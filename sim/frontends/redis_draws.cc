@@ -330,6 +330,9 @@ std::vector<Command> draw_pipeline(RandomStream& random, const DrawOptions& opti
     drawer.add(random.chance(1, 8) ? "DBSIZE" : "KEYS $*");
   } else if (share < 35) {
     drawer.add_transaction();
+  } else if (share >= 95) {
+    // A node adds up the increments of one key that follow each other.
+    for (int i = 0; i < 6; ++i) drawer.add(random.chance(1, 2) ? "INCR $N" : "INCRBY $N $I");
   } else {
     // A command that is alone takes another path through the node than one of a pipeline.
     drawer.add_commands(1, share < 55 ? 1 : 8);

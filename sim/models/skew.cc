@@ -78,9 +78,9 @@ class SkewModel {
       return;
     }
     const uint64_t from = random.below(number + 1), end = random.below(3);
-    const txn::ScanOptions options{.from = from > 0 ? key(from) : "",
-                                   .to = end == 0 ? key(number + 1) : "",
-                                   .limit = end == 1 ? number + 1 - from : 0};
+    const client::Transaction::ScanOptions options{.from = from > 0 ? key(from) : "",
+                                                   .to = end == 0 ? key(number + 1) : "",
+                                                   .limit = end == 1 ? number + 1 - from : 0};
     const auto items = test_.call<std::vector<client::Item>>(
         fmt::format("txn: scan from={} to={} limit={}", options.from, options.to, options.limit),
         [&](auto done) { txn.scan(test_.name(), options, std::move(done)); });
