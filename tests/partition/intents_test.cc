@@ -53,7 +53,8 @@ TEST_F(TransactionsTest, ReadsMindIntentsThatMayBeCommittedByTheirTime) {
 TEST_F(TransactionsTest, UsageAwaitsTheIntentsThatItFindsAndNoLaterOnes) {
   hear(10);
   const OperationId found = prepared({"a"});
-  const Answer first = ask({.kind = kUsage, .body = encode(UsageQuery{.from = user_positions()})});
+  const Answer first =
+      ask({.kind = kUsage, .body = encode(UsageQuery{.from = std::string(user_positions())})});
   ASSERT_TRUE(first.obstacle);
   EXPECT_TRUE(ask(first.obstacle->query).obstacle);
   settle(found, time(20), {"a"});
