@@ -41,8 +41,8 @@ Result<std::string> canonical_duration(const std::string& text, Duration unit,
   const std::optional<Duration> duration = parse_duration(text, unit);
   if (duration && duration->millis() % unit.millis() == 0)
     return std::to_string(duration->millis() / unit.millis());
-  return bad_argument("'" + text + "' is not a whole number of " + units + text::number_flaw(text) +
-                      "; write one, or a time such as 30s, 10m or 2h");
+  return bad_argument("'" + text + "' is not a whole number of " + units +
+                      text::duration_flaw(text) + "; write one, or a time such as 30s, 10m or 2h");
 }
 
 Result<std::string> flag_with_value(const std::string& name, const std::string& value) {

@@ -82,7 +82,7 @@ Result<Duration> read_duration(std::string_view name, std::string_view text) {
   return fail(ErrorCode::kInvalid,
               fmt::format("{}: '{}' is not a length of time{}; write 500ms, 30s, 10m, 2h or 7d "
                           "(1ms to 100 years)",
-                          name, text, text::number_flaw(text)));
+                          name, text, text::duration_flaw(text)));
 }
 
 Result<Moment> read_moment(std::string_view name, std::string_view text) {

@@ -6,6 +6,7 @@
 #include <limits>
 
 #include "kahuna/text/encoding.h"
+#include "runtime/duration_text.h"
 
 namespace kahuna::text {
 namespace {
@@ -32,6 +33,14 @@ Result<Number> read_whole(std::string_view typed, Number least, Number most) {
     range = "from " + std::to_string(least) + " to " + std::to_string(most);
   return refuse_typed(
       text, "is not a whole number " + range + (has_digits_only ? "" : "; write digits only"));
+}
+
+std::string number_flaw(std::string_view typed) {
+  const std::string_view text = trimmed(typed);
+  if (text.contains(',')) return " (it has a comma, but numbers look like 1.5 or 1500)";
+  if (text.starts_with('-')) return " (it is negative)";
+  const auto is_ascii = [](char c) { return static_cast<uint8_t>(c) < 0x80; };
+  return std::ranges::all_of(text, is_ascii) ? "" : " (it has a character outside ASCII)";
 }
 
 }  // namespace
@@ -76,12 +85,19 @@ Result<uint64_t> read_size(std::string_view typed) {
                                 ": write 1 to 10^18 bytes, as digits or like 512MiB or 10GB");
 }
 
-std::string number_flaw(std::string_view typed) {
-  const std::string_view text = trimmed(typed);
-  if (text.contains(',')) return " (it has a comma, but numbers look like 1.5 or 1500)";
-  if (text.starts_with('-')) return " (it is negative)";
-  const auto is_ascii = [](char c) { return static_cast<uint8_t>(c) < 0x80; };
-  return std::ranges::all_of(text, is_ascii) ? "" : " (it has a character outside ASCII)";
+std::string duration_flaw(std::string_view typed) {
+  constexpr std::string_view kNumerals = " .0123456789";
+  const std::string text(trimmed(typed));
+  if (text.find_first_of("0123456789") == std::string::npos || parse_duration(text)) return "";
+  if (std::string flaw = number_flaw(text); !flaw.empty()) return flaw;
+  for (size_t at = 0; (at = text.find_first_not_of(kNumerals, at)) != std::string::npos;) {
+    const std::string unit = text.substr(at, text.find_first_of(kNumerals, at) - at);
+    if (!parse_duration("1" + unit)) return " (the units are ms, s, m, h, d and w)";
+    at += unit.size();
+  }
+  if (text.find_first_not_of(kNumerals) == std::string::npos) return "";
+  return kNumerals.contains(text.back()) ? " (its last number lacks a unit)"
+                                         : " (it is too short or too long)";
 }
 
 Result<std::string_view> read_token(std::string_view typed) {

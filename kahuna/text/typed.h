@@ -19,8 +19,8 @@ Result<int64_t> read_integer(std::string_view typed, int64_t least = INT64_MIN,
 Result<uint64_t> read_count(std::string_view typed);
 // Bytes, from "1048576", "512KiB", "1.5 GB" or "10Gi". A letter alone counts in powers of 1,024.
 Result<uint64_t> read_size(std::string_view typed);
-// The likely cause for refusing a size or duration, as " (it has …)"; empty if none is known.
-std::string number_flaw(std::string_view typed);
+// The likely cause for refusing a duration, as " (it has …)"; empty if none is known.
+std::string duration_flaw(std::string_view typed);
 
 // The error does not show the token.
 Result<std::string_view> read_token(std::string_view typed);

@@ -120,6 +120,12 @@ TEST(Arguments, NoCountIsRoundedOrWrapped) {
   expect_refusal({"server", "--data", "d", "--heartbeat-ms", "9223372036854775809"}, "heartbeat");
 }
 
+TEST(Arguments, ARefusedDurationNamesItsCause) {
+  expect_refusal({"put", "k", "v", "--ttl", "1y"}, "the units are");
+  expect_refusal({"put", "k", "v", "--ttl", "1h30"}, "lacks a unit");
+  expect_refusal({"put", "k", "v", "--ttl", "0.1ms"}, "too short");
+}
+
 TEST(Arguments, SizesAreReadAsPeopleWriteThem) {
   for (const char* typed : {"1536", "01536 B\r", "1536.0", "1.5KiB", "1.5\u00a0k"})
     EXPECT_EQ(text::read_size(typed), 1536U) << typed;

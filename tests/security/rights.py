@@ -337,6 +337,7 @@ class Rights(Secured):
         self.assertIn("a line end", self.kahuna(None, "get", "k", KAHUNA_USER="paster", KAHUNA_PASSWORD="word \r").stderr)
         client = self.redis()
         self.assertEqual([client.record("AUTH", read("pasted")), client.record("AUTH", "paster", "word ")], ["+OK", "+OK"])
+        self.assertIn("has quotes", client.record("AUTH", f'"{token}"'))
         self.assertIn("a blank", client.record("AUTH", "paster", " word"))
         self.assertEqual(client.record("PING"), "+PONG")
 

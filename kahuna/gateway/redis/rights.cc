@@ -28,6 +28,13 @@ std::optional<access::Credentials> credentials_in(const Command& command, Args a
   return std::nullopt;
 }
 
+// The likely cause if these credentials are wrong; empty if none is known.
+std::string flaw_of(const access::Credentials& credentials) {
+  if (!credentials.user.empty()) return kahuna::text::password_flaw(credentials.secret);
+  const Result<std::string_view> token = kahuna::text::read_token(credentials.secret);
+  return token ? "" : token.error().text;
+}
+
 }  // namespace
 
 Result<> check_permission(node::Caller& caller, const Command& command, Args args) {
@@ -72,8 +79,7 @@ bool Connection::signs_in(const CountedPtr<Entry>& entry) {
     entry->reply(Reply::error("ERR AUTH inside MULTI is not allowed"));
     return true;
   }
-  const std::string flaw =
-      credentials->user.empty() ? "" : kahuna::text::password_flaw(credentials->secret);
+  const std::string flaw = flaw_of(*credentials);
   const std::shared_ptr<node::Caller> caller = make_caller(*std::move(credentials));
   if (!caller_) {
     presented_ = caller;

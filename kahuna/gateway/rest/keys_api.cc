@@ -101,9 +101,9 @@ void put(Suspend s, compat::Operations& operations, const KeysRequest& request) 
   if (const auto ttl = request.query.find("ttl"); ttl != request.query.end()) {
     const Duration time = parse_duration(text::trimmed(ttl->second)).value_or(Duration());
     if (time == Duration() || time > Duration::seconds(int64_t{36'500} * 86'400))
-      return refuse(
-          *request.response, 400,
-          "'ttl' must be a time such as 30s, 500ms, 5m, 2h or 7d" + text::number_flaw(ttl->second));
+      return refuse(*request.response, 400,
+                    "'ttl' must be a time such as 30s, 500ms, 5m, 2h or 7d" +
+                        text::duration_flaw(ttl->second));
     set.expires_ms = time.millis();
   }
   write_if(s, operations, request, [&](const Conditions& simple) {

@@ -26,7 +26,7 @@ def to_text(data: bytes) -> str:
 
 def seconds(name: str, value: float, least: float = 0.001, most: float = SECONDS_MAX) -> float:
     if isinstance(value, bool) or not isinstance(value, (int, float)) or not least <= value <= most:
-        raise InvalidRequest(f"{name} is {value!r}; pass {least} to {most} seconds")
+        raise InvalidRequest(f"{name} is {value!r}; pass {least} to {most} seconds, as a number")
     return value
 
 
