@@ -30,7 +30,8 @@ std::optional<access::Credentials> credentials_in(const Command& command, Args a
 
 // The likely cause if these credentials are wrong; empty if none is known.
 std::string flaw_of(const access::Credentials& credentials) {
-  if (!credentials.user.empty()) return kahuna::text::password_flaw(credentials.secret);
+  if (!credentials.secret.contains(access::kTokenPrefix))
+    return kahuna::text::password_flaw(credentials.secret);
   const Result<std::string_view> token = kahuna::text::read_token(credentials.secret);
   return token ? "" : token.error().text;
 }
