@@ -9,6 +9,7 @@
 #include "kahuna/partition/map.h"
 #include "kahuna/partition/position.h"
 #include "net/codec/frame.h"
+#include "kahuna/txn/timeline.h"
 #include "tests/node/manual_host.h"
 
 namespace kahuna::node {
@@ -117,7 +118,8 @@ TEST_F(ServiceTest, ABirthFromNowhereMovesNothing) {
 
 // A version from nowhere would hide all that is written until the clocks get there.
 TEST_F(ServiceTest, AClientsVersionCountsOnceTheClusterHasConfirmedIt) {
-  const Timestamp later(kTimelineBegins.value() + 100);
+  // A lower version lies below every future timestamp, and needs no confirmation.
+  const Timestamp later = txn::last_version_after(kTimelineBegins).next();
   const auto ask_above = [&] {
     Request above = request(CommandKind::kSet);
     above.command.heard = later;
