@@ -62,14 +62,14 @@ enum class Permission : uint8_t {
 // A read of applied state, as a value.
 struct Query {
   CommandKind kind = CommandKind::kGet;
-  std::string key, cursor;      // kScan: the bucket
-  uint32_t limit = 0;           // 0: the default
-  Timestamp at = kLatest;       // reads at that timestamp
-  LogTime now;                  // the leader's, when it reads
-  std::string body;             // only the kind's own code reads it
-  uint32_t waiting = 0;         // kLockShow: requests that wait for it
-  Timestamp age;                // of the transaction that reads; 0: there is none
-  bool shows_versions = false;  // to a client (node/memory/shown_versions.h)
+  std::string key, cursor;          // kScan: the bucket
+  uint32_t limit = 0;               // 0: the default
+  Timestamp at = kLatest;           // reads at that timestamp
+  LogTime now;                      // the leader's, when it reads
+  std::string body;                 // only the kind's own code reads it
+  uint32_t waiting = 0;             // kLockShow: requests that wait for it
+  Timestamp age;                    // of the transaction that reads; 0: there is none
+  bool shows_versions = false;      // to a client (node/memory/shown_versions.h)
   Timestamp last_intent = kLatest;  // kUsage: the newest intent when the query first had to wait
 };
 

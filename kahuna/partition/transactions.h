@@ -46,8 +46,8 @@ enum class Verdict : uint8_t {
 enum class Keeps : uint8_t {
   kNothing = 0,
   kExpiry = 1,  // its lease, and its deadline unless the write has a time to live
-  kValue = 2,  // only the expiry changes; an absent key stays absent
-  kEnds = 3,   // of a page: the value is a patch (pages.h). An intent has the whole value
+  kValue = 2,   // only the expiry changes; an absent key stays absent
+  kEnds = 3,    // of a page: the value is a patch (pages.h). An intent has the whole value
   // From kKeptFieldsLevel on:
   kDeadline = 4,
   kLease = 5

@@ -79,7 +79,7 @@ class Workspace final : public Commands {
     What what = What::kPut;
     bool ephemeral = false;
     std::string key, value;
-    int64_t ttl_ms = 0;  // 0: it does not expire
+    int64_t ttl_ms = 0;        // 0: it does not expire
     bool keeps_lease = false;  // a kPut that stands for `add` and `extend`
   };
   // By key.
