@@ -197,6 +197,9 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
   for (size_t i = 0; i < workload.shares.size(); ++i)
     if (workload.shares[i] > 0 && families()[i] == models_family())
       options.requests_max = std::max(options.requests_max, kRequestsOfModels);
+  // Each loop with an etcd watcher keeps one request waiting at the keyspace's leader.
+  if (workload.etcd)
+    options.requests_max = std::max(options.requests_max, 8 + options.nodes * options.loops);
   // However slowly a partition's state is sent, it arrives well before the judge gives up.
   constexpr uint64_t kRecordsExpected = 15'000, kSecondsExpected = 60, kRecordBytes = 64,
                      kSendingSeconds = 20;
