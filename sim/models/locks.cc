@@ -227,7 +227,7 @@ class LockModel {
       if (ran.can_succeed) return test_.abandon();
       return test_.expect_equal(ran.ok(), is_held, "whether a script's fence passes");
     }
-    // Faults may abort a commit that writes. One that only checks has no other reason to fail.
+    // Faults may abort a commit that writes. A read-only commit fails only for a conflict.
     const bool writes = random.chance(1, 2);
     client::Transaction txn(test_.client(), {});
     if (writes) txn.put(key, "1");
