@@ -130,6 +130,9 @@ void Shard::on_read(Token token, Result<> granted) {
     });
   request.query.now = groups_->proposer().now(request.partition);
   partition::StateMachine& state = *groups_->state(request.partition);
+  // J3 of partition/lease.h. The reply to the lease's last attachment may not have passed here yet.
+  if (request.query.kind == partition::kLeaseShow)
+    high_water_.observe({.stamp = state.last_stamp()});
   Result<ReadAnswer> answer;
   const auto read = [&] {
     answer = request.script ? plan_in_turn(*request.script, state, host_, request.query.now)
