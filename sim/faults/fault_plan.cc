@@ -248,6 +248,19 @@ FaultPoints::Site& FaultPoints::find(const FaultSite& point) {
   return found->second;
 }
 
+// Whether the running node has peers, and all its links to them are blocked.
+static bool is_cut_off(World& world) {
+  const uint32_t node = world.running_node();
+  bool has_peers = false;
+  for (uint32_t other = 0; other < world.nodes(); ++other) {
+    if (other == node || world.is_client({other})) continue;
+    if (!world.network().blocked(other, node) || !world.network().blocked(node, other))
+      return false;
+    has_peers = true;
+  }
+  return has_peers;
+}
+
 bool FaultPoints::fires(const FaultSite& point) {
   if (!enabled_) return false;
   if (!passes_.empty()) {
@@ -261,10 +274,10 @@ bool FaultPoints::fires(const FaultSite& point) {
   if (!held_.empty() && held_.contains({point.name, world_->running_node()})) return true;
   Site& site = find(point);
   if (!site.active || !fires(site)) return false;
-  // The fibers of clients measure the servers.
+  // The fibers of clients measure the servers, and how soon a node that is cut off ends its watches.
   if (point.name == std::string_view("fiber_resumes_late") &&
       (!world_ || world_->running_node() == UINT32_MAX ||
-       world_->is_client({world_->running_node()})))
+       world_->is_client({world_->running_node()}) || is_cut_off(const_cast<World&>(*world_))))
     return false;
   ++fired_[point.name];
   return true;

@@ -98,8 +98,9 @@ void Router::attempt(uint64_t number) {
 void Router::on_response(uint64_t number, Response&& response) {
   Pending& pending = pending_.at(number);
   if (pending.request.command.operation.client != 0 && FAULT_POINT(routed_reply_is_lost)) {
-    // The second loss stands for a last attempt that no leader takes.
-    if (pending.in_doubt) pending.deadline = host_.clock->now();
+    // The second loss stands for a last attempt that no leader takes. An ephemeral write behind a
+    // commit may fail only at its real deadline.
+    if (pending.in_doubt && !pending.request.ephemeral) pending.deadline = host_.clock->now();
     response = {.error = {pending.in_doubt ? ErrorCode::kUnavailable : ErrorCode::kUnknown,
                           "a fault point"}};
   }
