@@ -208,7 +208,15 @@ End Session::try_commit(Suspend s, const std::string& anchor) {
   // Another node may ask the anchor about it (orphans.h), also if it writes nothing.
   txn::CommitAs how{.records_outcome = !anchor.empty()};
   if (!is_ephemeral) how.anchor = anchor_;
-  const auto committed = attempt.commit(s, how);
+  auto committed = attempt.commit(s, how);
+  // The relay would resolve an unknown outcome too (orphans.h), but it lacks the ephemeral writes.
+  if (!committed && committed.error().code == ErrorCode::kUnknown && !is_ephemeral &&
+      writes_ephemeral && !anchor_.empty()) {
+    txn::Attempt fence(durable_client_, {.one_partition = true});
+    auto resolved = fence.commit(
+        s, {.anchor = anchor_, .note = std::string(kGivenUp), .records_outcome = true});
+    if (resolved) committed = std::move(resolved);
+  }
   if (!committed) {
     // The router says kTooOld only of a commit that has never run, such as after a merge.
     const ErrorCode code = committed.error().code;
