@@ -57,7 +57,7 @@ using SemanticLevel = Id<struct SemanticLevelTag>;
 // Of the first release: whoever is a member of any cluster knows it.
 inline constexpr SemanticLevel kFirstSemanticLevel{2};
 // The highest that this program knows.
-inline constexpr SemanticLevel kCurrentSemanticLevel{9};
+inline constexpr SemanticLevel kCurrentSemanticLevel{10};
 
 // Revision of one key: -1 = never written, 0 = first write; a delete consumes one.
 class Revision {

@@ -69,6 +69,7 @@ class Change {
   // The checksum of the keys in the range (add_to_sum()). Counts `rows` as above.
   virtual Result<uint64_t> sum_of(const PositionRange& range, size_t& rows,
                                   bool has_identities) = 0;
+  virtual StateMachine::Seen seen(std::string_view position, const Head& head) const = 0;
   // An upper bound of the versions of purged tombstones.
   virtual Timestamp purged() const = 0;
   // Schedules the key's expiry again, since expiry may have skipped it while it had an intent.

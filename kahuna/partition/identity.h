@@ -18,10 +18,10 @@ constexpr uint64_t identity_of_absent(Revision last) {
   return static_cast<uint64_t>(last.value()) + 2;
 }
 
-// The lease and the type of a key change only with its revision.
-constexpr uint64_t identity_of(Timestamp version, LogTime deadline = {}) {
+// The lease and the type of a key change only with its revision. deadline_shifts.h has the shift.
+constexpr uint64_t identity_of(Timestamp version, LogTime deadline = {}, uint64_t shift_ms = 0) {
   constexpr uint64_t kOdd = 0x9e3779b97f4a7c15;
-  return version.value() + (deadline.value() * kOdd);
+  return version.value() + (deadline ? (deadline.value() - shift_ms) * kOdd : 0);
 }
 
 // The checksum of a range (add_to_sum() of position.h).

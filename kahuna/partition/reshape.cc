@@ -66,7 +66,13 @@ std::string encode_merges(const Merges& merges) {
   return make_body([&](auto& builder) {
     std::vector<flatbuffers::Offset<reshape::Range>> absorbed;
     for (const Descriptor& each : merges.absorbed) absorbed.push_back(range_in(builder, each));
-    return reshape::CreateMerges(builder, merges.frozen_for, builder.CreateVector(absorbed));
+    const auto ranges = builder.CreateVector(absorbed);
+    std::vector<flatbuffers::Offset<reshape::Shift>> shifts;
+    shifts.reserve(merges.shifts.by_start.size());
+    for (const auto& [start, by_ms] : merges.shifts.by_start)
+      shifts.push_back(reshape::CreateShift(builder, bytes_in(builder, start), by_ms));
+    return reshape::CreateMerges(builder, merges.frozen_for, ranges,
+                                 shifts.empty() ? 0 : builder.CreateVector(shifts));
   });
 }
 
@@ -76,6 +82,8 @@ std::optional<Merges> decode_merges(std::string_view bytes) {
   Merges merges{.frozen_for = (*body)->frozen_for()};
   for (const reshape::Range* each : all((*body)->absorbed()))
     merges.absorbed.push_back(descriptor_of(*each));
+  for (const reshape::Shift* each : all((*body)->shifts()))
+    merges.shifts.by_start[text_of(each->start())] = each->by_ms();
   return merges;
 }
 

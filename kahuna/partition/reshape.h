@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "kahuna/partition/command.h"
+#include "kahuna/partition/deadline_shifts.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/state_machine.h"
 
@@ -53,7 +54,8 @@ Command unfreeze_command(uint64_t left_generation);
 struct Merges {
   uint64_t frozen_for = 0;  // the generation of the left neighbour; 0: the partition is not frozen
   std::vector<Descriptor> absorbed;  // ids and starts (S5)
-  bool empty() const { return frozen_for == 0 && absorbed.empty(); }
+  DeadlineShifts shifts;
+  bool empty() const { return frozen_for == 0 && absorbed.empty() && shifts.by_start.empty(); }
 };
 std::string encode_merges(const Merges& merges);
 std::optional<Merges> decode_merges(std::string_view bytes);

@@ -98,6 +98,7 @@ struct StateMachine::State {
                          const RecordVisitor& visit);
   Result<bool> is_unchanged(const PositionRange& range, Timestamp since, Timestamp now,
                             size_t& rows, std::string& next, bool counts_all = false);
+  Seen seen(std::string_view position, const Head& head) const;
   Result<uint64_t> sum_of(const PositionRange& range, size_t& rows, Timestamp at = kLatest,
                           RangeSum sum = {}, bool counts_all = false);
   // The reply to a command that has a record, or whose record may be evicted. nullopt: it may run.

@@ -51,6 +51,7 @@ class StateMachine::Applying final : public Change {
   }
   Term term() const override { return entry_.term; }
   SemanticLevel level() const override { return state_.level; }
+  Seen seen(std::string_view at, const Head& head) const override { return state_.seen(at, head); }
   Revision put(std::string_view at, const Head& found, std::string_view value,
                const Fields& fields) override {
     return write(at, found,

@@ -361,8 +361,9 @@ class StateMachine {
     Revision revision;
     Timestamp version;
     bool alive = false;
-    LogTime deadline;
+    uint64_t identity = 0;
   };
+  uint64_t identity(std::string_view key, const Record& record) const;
   Result<Seen> seen(const std::string& position, Timestamp at);
   // Whether all that there was at `now` is as old as `since`, or older. Looks at `rows` positions at most,
   // counts them down, and says in `next` where it would go on.

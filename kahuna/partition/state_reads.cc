@@ -80,9 +80,8 @@ Result<bool> StateMachine::State::is_unchanged(const PositionRange& range, Times
 Result<uint64_t> StateMachine::State::sum_of(const PositionRange& range, size_t& rows, Timestamp at,
                                              RangeSum sum, bool counts_all) {
   const auto add = [&](std::string_view position, const Head& head) {
-    sum.value =
-        add_to_sum(sum.value, key_of(position), head.revision.value(),
-                   sum.has_identities ? identity_of(head.version, head.fields.deadline) : 0);
+    sum.value = add_to_sum(sum.value, key_of(position), head.revision.value(),
+                           sum.has_identities ? seen(position, head).identity : 0);
   };
   RETURN_IF_ERROR(
       visit_counted(range, at, at, counts_all, [&](std::string_view position, const Head& head) {
@@ -121,7 +120,20 @@ Result<std::optional<std::string_view>> StateMachine::page(std::string_view name
 
 Result<StateMachine::Seen> StateMachine::seen(const std::string& position, Timestamp at) {
   ASSIGN_OR_RETURN(const Head head, state_->head_at(position, at));
-  return Seen{head.revision, head.version, head.alive, head.fields.deadline};
+  return state_->seen(position, head);
+}
+
+StateMachine::Seen StateMachine::State::seen(std::string_view position, const Head& head) const {
+  return {head.revision, head.version, head.alive,
+          head.alive ? identity_of(head.version, head.fields.deadline, merges.shifts.at(position))
+                     : identity_of_absent(head.revision)};
+}
+
+uint64_t StateMachine::identity(std::string_view key, const Record& record) const {
+  const DeadlineShifts& shifts = state_->merges.shifts;
+  const bool is_shifted = record.fields.deadline && !shifts.by_start.empty();
+  return identity_of(record.version, record.fields.deadline,
+                     is_shifted ? shifts.at(position_of(key)) : 0);
 }
 
 Result<uint64_t> StateMachine::sum_of(const PositionRange& range, size_t& rows, Timestamp at,

@@ -53,6 +53,7 @@ Result<> StateMachine::State::split(const Descriptor& child, Index index) {
       MUTANT(operations_left_behind) ? std::make_shared<OperationTable>() : operations.share();
   write_child(child, index, shared);
   std::erase_if(merges.absorbed, [&](const Descriptor& each) { return each.start > child.start; });
+  merges.shifts.end_at(child.start);
   reshaped = {.is_split = true, .right = child, .index = index, .operations = shared};
   if (ephemeral_left && ephemeral_whole) reshaped->ephemeral = ephemeral_parts;
   return {};
@@ -84,6 +85,7 @@ void StateMachine::State::write_child(const Descriptor& child, Index index,
   if (horizon) split_rows.put(make_horizon_row(child.id), make_number_value(horizon.value()));
   Merges its = merges;
   std::erase_if(its.absorbed, [&](const Descriptor& each) { return each.start <= child.start; });
+  its.shifts.start_at(child.start);
   if (!its.empty()) split_rows.put(make_merges_row(child.id), encode_merges(its));
   split_rows.set_applied({child.id, {index, raft::kFoundingBase.term}});
 }
@@ -94,6 +96,9 @@ void StateMachine::inherit_ephemeral(std::vector<std::string> parts) {
 }
 
 // --- merge ---
+
+// A converted deadline gains a millisecond, since both clocks round down.
+constexpr uint64_t kRoundingMs = 1;
 
 Result<bool> StateMachine::is_smaller_than(size_t bytes) {
   size_t found = state_->unsaved_bytes;
@@ -167,6 +172,9 @@ void StateMachine::State::absorb(const reshape::Content& content, const Descript
   const Merges earlier = *decode_merges(view_of(content.merges()));
   merges.absorbed.push_back({.id = right.id, .start = right.start});
   merges.absorbed.insert(merges.absorbed.end(), earlier.absorbed.begin(), earlier.absorbed.end());
+  if (level >= kDeadlineShiftLevel && !MUTANT(merge_changes_identities))
+    merges.shifts.append(right.start, earlier.shifts,
+                         log_time.value() + kRoundingMs - theirs.log_time.value());
   reshaped = {.right = right, .index = Index(content.index())};
 }
 
@@ -191,8 +199,7 @@ void StateMachine::State::absorb_records(std::string_view rows, LogTime their_ti
   gaps.clear();
   const auto convert = [&](LogTime deadline) {
     if (deadline <= kLeaseEnded || MUTANT(deadlines_copied_as_they_are)) return deadline;
-    // A millisecond more, since both clocks round down.
-    const uint64_t moved = deadline.value() + log_time.value() + 1;
+    const uint64_t moved = deadline.value() + log_time.value() + kRoundingMs;
     return std::max(LogTime(moved - std::min(moved, their_time.value())), kLeaseEnded.next());
   };
   std::vector<engine::WriteBatch::Operation> newest_first;

@@ -109,6 +109,37 @@ TEST_F(Reshapes, MergeBringsHistoryAndTheTimeThatIsLeft) {
   EXPECT_EQ(reopened(1).digest().value(), left().digest().value());
 }
 
+TEST_F(Reshapes, IdentityOfAnExpiringKeyOutlastsSplitsAndMerges) {
+  // The row of this merge has the format of level 4.
+  StateMachine old = split_at("b/x", 9);
+  merge(old, freeze(old));
+  level_ = kDeadlineShiftLevel;
+  const auto identity = [](StateMachine&& state) {
+    return state.seen(position_of("b/m"), kLatest).value().identity;
+  };
+  const auto expire_in = [&](uint64_t ms) {
+    Command extend = set_command("b/m", "", ms);
+    extend.operation.birth = left().floor();
+    extend.kind = kind_of(RequestKind::Extend);
+    extend.body = make_body([&](auto& builder) { return keys::CreateExtend(builder, ms); });
+    EXPECT_EQ(run(left(), extend).outcome, Outcome::kDone);
+  };
+  Command set = set_command("b/m", "v", 1);
+  set.operation.birth = left().floor();
+  run(left(), set);
+  expire_in(90'000);
+  const uint64_t first = identity(reopened(1));
+  uint64_t child = 1;
+  for (const char* boundary : {"b/f", "b/m", "b/c"}) {
+    StateMachine right = split_at(boundary, ++child);
+    EXPECT_EQ(identity(reopened(child)), first);
+    merge(right, freeze(right), child * 1000);
+    EXPECT_EQ(identity(reopened(1)), first);
+  }
+  expire_in(80'000);
+  EXPECT_NE(identity(reopened(1)), first);
+}
+
 TEST_F(Reshapes, ChainsOfSplitsAndMergesKeepAllReplies) {
   level_ = kMergedOperationsLevel;
   std::vector<std::pair<Command, Reply>> done;

@@ -66,7 +66,7 @@ class TurnStore final : public script::Store {
     if (records_reads_)
       readings_.push_back({.from = std::move(position),
                            .revision = record ? record->revision.value() : -1,
-                           .identity = record ? identity_of(*record)
+                           .identity = record ? state_.identity(key, *record)
                                               : partition::identity_of_absent(Revision(revision))});
     return record ? seen(*record) : Seen{.revision = revision};
   }
@@ -86,7 +86,7 @@ class TurnStore final : public script::Store {
       for (partition::ScanItem& item : page.items) {
         taken += item.key.size() + item.record.value.size();
         sum = partition::add_to_sum(sum, item.key, item.record.revision.value(),
-                                    has_identities ? identity_of(item.record) : 0);
+                                    has_identities ? state_.identity(item.key, item.record) : 0);
         found.push_back({std::move(item.key), seen(item.record)});
       }
       // A script in a fiber may read more.
@@ -127,9 +127,6 @@ class TurnStore final : public script::Store {
   std::unexpected<Error> too_long() {
     too_long_ = true;
     return fail(ErrorCode::kOverloaded, "too long for one turn");
-  }
-  static uint64_t identity_of(const partition::Record& record) {
-    return partition::identity_of(record.version, record.fields.deadline);
   }
   Seen seen(const partition::Record& record) const {
     const LogTime deadline = record.fields.deadline;

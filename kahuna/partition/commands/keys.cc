@@ -62,14 +62,15 @@ Result<Reply> put(const CommandView& command, Change& change, const keys::Put* o
 }
 
 // The details of a key in a Get's reply, beyond its fields; "" if there are none.
-std::string details_of(const Record& record, LogTime now) {
+std::string details_of(const Record& record, const StateMachine& state, const Query& query) {
   const Fields& fields = record.fields;
   // Writes of one moment share a version.
   if (fields == Fields() && record.created == Origin{record.version, record.revision}) return {};
   return make_body([&](auto& builder) {
-    return keys::CreateDetails(builder, time_left(fields.deadline, now), fields.lease, fields.type,
-                               record.created.version.value(), record.created.revision.value(),
-                               fields.deadline ? identity_of(record.version, fields.deadline) : 0);
+    return keys::CreateDetails(builder, time_left(fields.deadline, query.now), fields.lease,
+                               fields.type, record.created.version.value(),
+                               record.created.revision.value(),
+                               fields.deadline ? state.identity(query.key, record) : 0);
   });
 }
 
@@ -148,7 +149,7 @@ Result<Reply> apply_redis_delete(const CommandView& command, Change& change) {
 Result<Answer> read_key(StateMachine& state, const Query& query) {
   Answer answer;
   ASSIGN_OR_RETURN(answer.record, state.get(query.key, query.at));
-  if (answer.record) answer.body = details_of(*answer.record, query.now);
+  if (answer.record) answer.body = details_of(*answer.record, state, query);
   return answer;
 }
 

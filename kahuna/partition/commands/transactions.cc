@@ -165,16 +165,15 @@ bool is_same_record(const StateMachine::Seen& record, const auto& read, Semantic
     return false;
   if (read.identity() == 0 || level < kIdentityLevel || MUTANT(validation_ignores_fields))
     return true;
-  return read.identity() == (record.alive ? identity_of(record.version, record.deadline)
-                                          : identity_of_absent(record.revision));
+  return read.identity() == record.identity;
 }
 
 // Whether the newest record is the one that was read, and existed at the read's time.
-bool is_as_read(const Head& newest, const auto& read, const Change& change) {
+bool is_as_read(std::string_view position, const Head& newest, const auto& read,
+                const Change& change) {
   const uint64_t at = MUTANT(ties_counted_as_older) ? read.at() | 1 : read.at();
   return newest.version.value() <= at &&
-         is_same_record({newest.revision, newest.version, newest.alive, newest.fields.deadline},
-                        read, change.level());
+         is_same_record(change.seen(position, newest), read, change.level());
 }
 
 // --- writing ---
@@ -266,14 +265,17 @@ Result<std::optional<Reply>> check_conflicts(const txn::Transaction& transaction
       if (!fence_holds(*read, lock->value, change.log_time())) return aborted();
     } else if (!read->to()) {
       ASSIGN_OR_RETURN(const Head* found, change.newest(std::string(view_of(read->from()))));
-      if (!is_as_read(*found, *read, change) && !MUTANT(reads_not_validated)) return aborted();
+      if (!is_as_read(view_of(read->from()), *found, *read, change) && !MUTANT(reads_not_validated))
+        return aborted();
     }
   }
   for (const txn::Write* write : all(transaction.writes())) {
     if (write->at() == 0) continue;  // it has read nothing
     if (Timestamp(write->at()) < change.purged()) return aborted();
-    ASSIGN_OR_RETURN(const Head* found, change.newest(position_of(view_of(write->key()))));
-    if (!is_as_read(*found, *write, change) && !MUTANT(writes_without_at)) return aborted();
+    const std::string position = position_of(view_of(write->key()));
+    ASSIGN_OR_RETURN(const Head* found, change.newest(position));
+    if (!is_as_read(position, *found, *write, change) && !MUTANT(writes_without_at))
+      return aborted();
   }
   return std::nullopt;
 }
@@ -547,7 +549,7 @@ Result<Reply> apply_prepare(const CommandView& command, Change& change) {
   for (const auto& [position, write] : missing) {
     ASSIGN_OR_RETURN(const Head* found, change.newest(position));
     const bool purged = Timestamp(write->at()) < change.purged();
-    if ((purged || !is_as_read(*found, *write, change)) && !MUTANT(prepares_without_at))
+    if ((purged || !is_as_read(position, *found, *write, change)) && !MUTANT(prepares_without_at))
       return verdict(Outcome::kNotSet, Verdict::kConflict);
   }
   for (auto& [position, write] : missing) {
@@ -757,9 +759,9 @@ Result<Answer> read_single_partition(StateMachine& state, const Query& query) {
     answer.revision = seen.revision;
   } else if (const Fields& fields = answer.record->fields; fields.deadline || fields.type != 0) {
     answer.body = make_body([&](auto& builder) {
-      return txn::CreateChecked(
-          builder, true, time_left(fields.deadline, query.now), 0, fields.type == kRedisType,
-          fields.deadline ? identity_of(answer.record->version, fields.deadline) : 0);
+      return txn::CreateChecked(builder, true, time_left(fields.deadline, query.now), 0,
+                                fields.type == kRedisType,
+                                fields.deadline ? state.identity(query.key, *answer.record) : 0);
     });
   }
   return answer;

@@ -81,8 +81,7 @@ Result<Answer> read_range(StateMachine& state, const Query& query) {
   const bool has_identities = (*body)->in_transaction() && state.level() >= kIdentityLevel;
   for (ScanItem& item : answer.page.items) {
     item.ttl_ms = time_left(item.record.fields.deadline, query.now);
-    if (has_identities)
-      item.identity = identity_of(item.record.version, item.record.fields.deadline);
+    if (has_identities) item.identity = state.identity(item.key, item.record);
   }
   answer.body =
       make_body([&](auto& builder) { return keys::CreateCounted(builder, answer.page.count); });
