@@ -56,21 +56,29 @@ Result<> commit_intent(Replica& replica, const std::string& position,
   using partition::Keeps;
   ASSIGN_OR_RETURN(const auto seen, replica.state.seen(position, kLatest));
   ASSIGN_OR_RETURN(const auto found, replica.state.record_at(position));
-  if (!found && (intent.deletes || intent.keeps == Keeps::kValue)) return {};
-  partition::RecordRow record{.tombstone = intent.deletes,
-                              .revision = seen.revision.next(),
-                              .version = commit,
-                              .value = intent.value};
-  record.created = found ? found->created : partition::Origin{commit, record.revision};
-  if (found) record.fields = kept_fields(found->fields, intent.keeps);
-  if (intent.keeps == Keeps::kValue) {
-    record.revision = seen.revision;
+  std::vector<partition::LaterWrite> writes{
+      {intent.value, intent.deletes, intent.ttl_ms, intent.keeps}};
+  writes.insert(writes.end(), intent.later.begin(), intent.later.end());
+  partition::RecordRow record{.tombstone = !found, .revision = seen.revision};
+  if (found) {
+    record.fields = found->fields;
+    record.created = found->created;
     record.value = found->value;
-  } else {
-    record.fields.type = intent.from_redis && !intent.deletes ? partition::kRedisType : 0;
   }
-  const uint64_t ttl_ms = intent.deletes ? partition::Limits().forget_after_ms : intent.ttl_ms;
-  if (ttl_ms > 0) record.fields.deadline = LogTime(replica.state.log_time().value() + ttl_ms);
+  for (const partition::LaterWrite& write : writes) {
+    if (record.tombstone && (write.deletes || write.keeps == Keeps::kValue)) continue;
+    record.version = commit;
+    record.fields = kept_fields(record.fields, record.tombstone ? Keeps::kNothing : write.keeps);
+    if (write.keeps != Keeps::kValue) {
+      record.revision = record.revision.next();
+      record.value = write.value;
+      record.fields.type = intent.from_redis && !write.deletes ? partition::kRedisType : 0;
+    }
+    if (std::exchange(record.tombstone, write.deletes)) record.created = {commit, record.revision};
+    const uint64_t ttl_ms = write.deletes ? partition::Limits().forget_after_ms : write.ttl_ms;
+    if (ttl_ms > 0) record.fields.deadline = LogTime(replica.state.log_time().value() + ttl_ms);
+  }
+  if (!record.version) return {};
   engine::WriteBatch batch;
   put_record(batch, position, record, replica.state.applied().index.next());
   return replica.store->write(batch);

@@ -61,6 +61,8 @@ class Change {
   virtual void remember(Reply reply) = 0;
   // Records the reply of another operation.
   virtual void remember(const OperationId& id, Reply reply) = 0;
+  // The next write of a key leaves this entry's earlier one in the key's history.
+  virtual void keep_earlier_writes() = 0;
   // Sets the version of all later writes.
   virtual void write_at(Timestamp version) = 0;
   // Whether no record in the range is newer than `at`. Reads at most `rows` positions, and

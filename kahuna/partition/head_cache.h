@@ -65,8 +65,9 @@ class HeadCache {
            at = saving_replaced_[at].older, ++newer) {
         const Head& head = saving_replaced_[at].head;
         forgotten = head.revision.value() < 0;
-        // Two writes of one entry would share a row, which belongs to the later one.
-        const bool has_row = newer < revisions && head.index != next->index;
+        // Two writes of one entry and ordinal would share a row, which belongs to the later one.
+        const bool has_row =
+            newer < revisions && (head.index != next->index || head.ordinal != next->ordinal);
         if (forgotten || has_row || head.version != next->version) visit(position, head);
         next = &head;
       }

@@ -17,7 +17,8 @@
 namespace kahuna::partition {
 
 struct Head {
-  bool alive = false;  // false: never written (revision -1), deleted or expired
+  bool alive = false;    // false: never written (revision -1), deleted or expired
+  uint32_t ordinal = 0;  // among the kept writes of one entry; of unsaved heads only
   Revision revision;
   Timestamp version;
   Fields fields;  // alive only, as is `created`

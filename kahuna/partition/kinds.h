@@ -50,6 +50,7 @@ enum class Permission : uint8_t {
   kTxnRead,
   kTxnConfirm,
   kTxnLock,
+  kTxnClaim,
   kList,
   kWatch,
   kHold,
@@ -122,32 +123,25 @@ struct Kind {
 };
 
 // The kinds that the node's own code names.
-inline constexpr CommandKind kPut = kind_of(RequestKind::Put),
-                             kExpire = kind_of(RequestKind::Expire),
-                             kRange = kind_of(RequestKind::Range),
-                             kListPart = kind_of(RequestKind::ListPart),
-                             kLeaseShow = kind_of(RequestKind::LeaseShow),
-                             kLeaseDrop = kind_of(RequestKind::LeaseDrop),
-                             kLeaseForget = kind_of(RequestKind::LeaseForget),
-                             kLock = kind_of(RequestKind::Lock),
-                             kUnlock = kind_of(RequestKind::Unlock),
-                             kLockShow = kind_of(RequestKind::LockShow),
-                             kSequenceNext = kind_of(RequestKind::SequenceNext),
-                             kSequenceGet = kind_of(RequestKind::SequenceGet),
-                             kEphemeralBegin = kind_of(RequestKind::EphemeralBegin),
-                             kEphemeralPart = kind_of(RequestKind::EphemeralPart),
-                             kCommit = kind_of(RequestKind::Commit),
-                             kPrepare = kind_of(RequestKind::Prepare),
-                             kDecide = kind_of(RequestKind::Decide),
-                             kSettle = kind_of(RequestKind::Settle),
-                             kTxnForget = kind_of(RequestKind::TxnForget),
-                             kTxnShow = kind_of(RequestKind::TxnShow),
-                             kTxnCheck = kind_of(RequestKind::TxnCheck),
-                             kTxnLock = kind_of(RequestKind::TxnLock),
-                             kTxnUnlock = kind_of(RequestKind::TxnUnlock),
-                             kTxnRead = kind_of(RequestKind::TxnRead),
-                             kTxnConfirm = kind_of(RequestKind::TxnConfirm),
-                             kTxnBarrier = kind_of(RequestKind::TxnBarrier);
+inline constexpr CommandKind
+    kPut = kind_of(RequestKind::Put),
+    kExpire = kind_of(RequestKind::Expire), kRange = kind_of(RequestKind::Range),
+    kListPart = kind_of(RequestKind::ListPart), kLeaseShow = kind_of(RequestKind::LeaseShow),
+    kLeaseDrop = kind_of(RequestKind::LeaseDrop), kLeaseForget = kind_of(RequestKind::LeaseForget),
+    kLock = kind_of(RequestKind::Lock), kUnlock = kind_of(RequestKind::Unlock),
+    kLockShow = kind_of(RequestKind::LockShow), kSequenceNext = kind_of(RequestKind::SequenceNext),
+    kSequenceGet = kind_of(RequestKind::SequenceGet),
+    kEphemeralBegin = kind_of(RequestKind::EphemeralBegin),
+    kEphemeralPart = kind_of(RequestKind::EphemeralPart), kCommit = kind_of(RequestKind::Commit),
+    kPrepare = kind_of(RequestKind::Prepare), kDecide = kind_of(RequestKind::Decide),
+    kSettle = kind_of(RequestKind::Settle), kTxnForget = kind_of(RequestKind::TxnForget),
+    kTxnShow = kind_of(RequestKind::TxnShow), kTxnCheck = kind_of(RequestKind::TxnCheck),
+    kTxnLock = kind_of(RequestKind::TxnLock), kTxnUnlock = kind_of(RequestKind::TxnUnlock),
+    kTxnRead = kind_of(RequestKind::TxnRead), kTxnConfirm = kind_of(RequestKind::TxnConfirm),
+    kTxnBarrier = kind_of(RequestKind::TxnBarrier), kTxnClaim = kind_of(RequestKind::TxnClaim),
+    kTxnAcquire = kind_of(RequestKind::TxnAcquire);
+// From this level on transactions take automatic locks, and a commit may write a key repeatedly.
+inline constexpr SemanticLevel kQueueLevel{10};
 // From this level on leaders mark uncertain reads.
 inline constexpr SemanticLevel kConfirmLevel{6};
 

@@ -298,6 +298,10 @@ Index index_in_record_row(std::string_view row) {
   return Index(~read_big<uint64_t>(row, row.size() - engine::kVersionSuffixBytes + 8));
 }
 
+uint32_t ordinal_in_record_row(std::string_view row) {
+  return ~read_big<uint32_t>(row, row.size() - sizeof(uint32_t));
+}
+
 std::optional<RecordRow> read_record_row(std::string_view row, std::string_view value) {
   if (position_in_record_row(row).empty() || value.size() < kRecordValueHeader) return std::nullopt;
   const char format = value[0], flags = value[1];

@@ -49,7 +49,7 @@
 // those of a snapshot, of which `parts` parts, up to `last row`, are there. A vacant one says that the replica has left
 // this node: its descriptor row stays, and names a range that other replicas may use.
 //
-// A record's ordinal counts the writes of one log entry; 0 today. An operation's record names no
+// A record's ordinal orders the writes of one log entry. An operation's record names no
 // key: its id belongs to one key for good, so whoever divides a partition may give both sides all
 // records.
 #pragma once
@@ -165,6 +165,7 @@ bool is_newer_state_value(std::string_view value, SemanticLevel known = kCurrent
 std::optional<RecordRow> read_record_row(std::string_view row, std::string_view value);
 Timestamp version_in_record_row(std::string_view row);
 Index index_in_record_row(std::string_view row);
+uint32_t ordinal_in_record_row(std::string_view row);
 // The position inside a record row; empty when it is too short.
 std::string_view position_in_record_row(std::string_view row);
 std::optional<uint64_t> read_number_value(std::string_view value);

@@ -51,6 +51,7 @@ class StateMachine::Applying final : public Change {
   }
   Term term() const override { return entry_.term; }
   SemanticLevel level() const override { return state_.level; }
+  void keep_earlier_writes() override { ++ordinal_; }
   Seen seen(std::string_view at, const Head& head) const override { return state_.seen(at, head); }
   Revision put(std::string_view at, const Head& found, std::string_view value,
                const Fields& fields) override {
@@ -192,6 +193,7 @@ class StateMachine::Applying final : public Change {
     const Revision revision = head.revision;
     if (revision.value() >= 0) head.version = version();  // else it is as if never written
     head.index = entry_.index;
+    head.ordinal = ordinal_;
     // Records of the first release do not say when their key was created.
     const bool goes_on = found.alive && state_.level > kFirstSemanticLevel;
     if (head.alive) head.created = goes_on ? found.created : Origin{head.version, revision};
@@ -223,6 +225,7 @@ class StateMachine::Applying final : public Change {
 
   State& state_;
   const raft::Entry& entry_;
+  uint32_t ordinal_ = 0;
   const OperationId id_;
   std::vector<std::pair<OperationId, Reply>> remembered_;
   std::vector<std::pair<std::string, uint64_t>> dropped_;  // positions of keys, and their trees
@@ -523,7 +526,7 @@ void StateMachine::collect(WriteBatch& batch) {
   std::set<std::string> forgotten;
   state.heads.collect(state.limits.revisions, [&](std::string_view position, const Head& head) {
     if (head.revision.value() < 0) return forgotten.emplace(position), void();
-    make_record_row(position, head.version, head.index, /*ordinal=*/0, state.row);
+    make_record_row(position, head.version, head.index, head.ordinal, state.row);
     make_record_value({.tombstone = !head.alive,
                        .revision = head.revision,
                        .version = head.version,

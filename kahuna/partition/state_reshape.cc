@@ -209,6 +209,7 @@ void StateMachine::State::absorb_records(std::string_view rows, LogTime their_ti
     Head head = head_of(*read_record_row(each.row, each.value));
     if (!head.alive && MUTANT(merge_drops_deleted_records)) continue;
     head.index = index_in_record_row(each.row);
+    head.ordinal = ordinal_in_record_row(each.row);
     head.fields.deadline = convert(head.fields.deadline);
     if (head.alive && is_lock(position))
       head.holder = Payload(std::string_view(with_deadlines(head.value, convert)));

@@ -27,10 +27,16 @@ std::string encode(const Intent& intent, std::string_view key) {
   return make_body([&](auto& builder) {
     const auto anchor = bytes_in(builder, intent.anchor), its_key = bytes_in(builder, key),
                value = bytes_in(builder, intent.value);
+    std::vector<flatbuffers::Offset<txn::Write>> later;
+    later.reserve(intent.later.size());
+    for (const LaterWrite& each : intent.later)
+      later.push_back(txn::CreateWrite(builder, 0, bytes_in(builder, each.value), each.deletes,
+                                       each.ttl_ms, 0, -2, static_cast<uint8_t>(each.keeps)));
     const txn::Id id = id_of(intent.id);
     return txn::CreateIntent(builder, &id, anchor, intent.age.value(), its_key,
                              intent.since.value(), intent.version.value(), value, intent.deletes,
-                             intent.ttl_ms, static_cast<uint8_t>(intent.keeps), intent.from_redis);
+                             intent.ttl_ms, static_cast<uint8_t>(intent.keeps), intent.from_redis,
+                             later.empty() ? 0 : builder.CreateVector(later));
   });
 }
 
@@ -59,6 +65,11 @@ std::unexpected<Error> damaged() {
 
 }  // namespace
 
+std::string first_key_at(std::string_view from) {
+  std::string key = key_of(from);
+  return key.empty() ? key_of(std::string(from) + std::string("\0\1", 2)) : key;
+}
+
 Result<> Transactions::load(engine::Engine& engine, const Descriptor& descriptor) {
   const auto range = [&](RowKind kind) {
     return engine::RowRange{rows_from(kind, descriptor.start),
@@ -73,6 +84,10 @@ Result<> Transactions::load(engine::Engine& engine, const Descriptor& descriptor
     malformed = !found;
     if (malformed) return false;
     const txn::Intent& intent = **found;
+    std::vector<LaterWrite> later;
+    for (const txn::Write* each : all(intent.later()))
+      later.push_back(
+          {text_of(each->value()), each->deletes(), each->ttl_ms(), Keeps{each->keeps()}});
     intents_.emplace(row.substr(1), Intent{.id = id_of(intent.id()),
                                            .anchor = text_of(intent.anchor()),
                                            .age = Timestamp(intent.age()),
@@ -82,7 +97,8 @@ Result<> Transactions::load(engine::Engine& engine, const Descriptor& descriptor
                                            .ttl_ms = intent.ttl_ms(),
                                            .keeps = Keeps(intent.keeps()),
                                            .value = text_of(intent.value()),
-                                           .from_redis = intent.from_redis()});
+                                           .from_redis = intent.from_redis(),
+                                           .later = std::move(later)});
     return true;
   }));
   const auto [first, last] = range(RowKind::kTransaction);

@@ -31,13 +31,13 @@ struct Command;
 struct Query;
 struct Descriptor;
 
-// The only byte of a reply's body, and of rows.
+// The first byte of a reply's body, and of rows.
 enum class Verdict : uint8_t {
   kUndecided = 0,  // also for a transaction unknown to the anchor
   kCommitted = 1,
   kAborted = 2,
   kPrepared = 3,
-  kConflict = 4,  // of a Prepare: the key was written since
+  kConflict = 4,  // a key was written since; the rest of the body names it
   kTooMuch = 5,   // of a Commit: it depends on too many rows for one entry
   kBlocked = 6,   // an intent blocks; the rest of the body names its owner
 };
@@ -57,6 +57,15 @@ inline constexpr SemanticLevel kKeptFieldsLevel{9};
 // The fields of a live key after such a write, before its type and its time to live are set.
 Fields kept_fields(Fields found, Keeps keeps);
 
+// A further write of an intent's key, by a later unit of a shared commit.
+struct LaterWrite {
+  std::string value;
+  bool deletes = false;
+  uint64_t ttl_ms = 0;
+  Keeps keeps = Keeps::kNothing;
+  friend bool operator==(const LaterWrite&, const LaterWrite&) = default;
+};
+
 struct Intent {
   OperationId id;
   std::string anchor;  // a key
@@ -68,6 +77,7 @@ struct Intent {
   Keeps keeps = Keeps::kNothing;
   std::string value;
   bool from_redis = false;
+  std::vector<LaterWrite> later;
 };
 
 struct TransactionRecord {
@@ -110,6 +120,10 @@ class Transactions {
   const TransactionRecord* record(const TransactionName& name) const;
 
   void lay(const std::string& position, Intent intent);
+  // Only in the entry that has laid the intent.
+  void add_write(const std::string& position, LaterWrite write) {
+    intents_.at(position).later.push_back(std::move(write));
+  }
   Intent take(const std::string& position);  // it must exist
   void put(TransactionRecord record);
   void forget(const TransactionName& name);
@@ -130,6 +144,17 @@ class Transactions {
 // Names the owner of an intent, for the body of a reply that the intent blocked.
 std::string encode_intent_owner(std::string_view position, const Intent& intent);
 
+// The body of a reply that names the key of a conflict. Only the first reply has it.
+inline std::string conflict_body(std::string_view key) {
+  return static_cast<char>(Verdict::kConflict) + std::string(key);
+}
+// Empty: the body names none.
+inline std::string_view conflict_in(std::string_view body) {
+  return body.starts_with(static_cast<char>(Verdict::kConflict)) ? body.substr(1) : "";
+}
+// The key at a position, or the first possible key of a range that begins there.
+std::string first_key_at(std::string_view from);
+
 // Whether all keys of a `commit` lie in that partition.
 bool lies_in(const Descriptor& partition, std::string_view body);
 // Whether the earlier reads that a `txn-read` names lie in that partition.
@@ -138,8 +163,7 @@ bool earlier_reads_lie_in(const Descriptor& partition, std::string_view body);
 bool only_reads(std::string_view body);
 // The start of the first attempt of the transaction of a `commit` or `prepare`; 0: another command.
 Timestamp age_of(const Command& command);
-// For such a command: the session whose locks it releases, and the positions that it writes.
-std::pair<uint64_t, uint64_t> session_of(const Command& command);  // client, session
+// For such a command: the positions that it may write.
 std::vector<std::string> positions_written(const Command& command);
 // The keys of a `txn-check`; nullopt: it also checks ranges.
 std::optional<std::vector<std::string>> keys_checked(const Query& query);

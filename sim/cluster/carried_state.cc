@@ -22,9 +22,10 @@ class UnusedScheduler final : public Scheduler {
 };
 
 auto fields_of(const partition::Intent& intent) {
-  const auto& [id, anchor, age, version, since, deletes, ttl_ms, keeps, value, from_redis] = intent;
+  const auto& [id, anchor, age, version, since, deletes, ttl_ms, keeps, value, from_redis, later] =
+      intent;
   return std::tie(id.client, id.sequence, id.birth, anchor, age, version, since, deletes, ttl_ms,
-                  keeps, value, from_redis);
+                  keeps, value, from_redis, later);
 }
 
 // CS4.

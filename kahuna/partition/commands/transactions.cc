@@ -62,6 +62,7 @@ std::unexpected<Error> too_wide() {
 Result<> validate_writes(const List<txn::Write>* writes, SemanticLevel level) {
   size_t counted = 0;
   std::unordered_set<std::string_view> keys;
+  std::string_view previous;
   for (const txn::Write* write : all(writes)) {
     const bool is_page = !owner_of_page(view_of(write->key())).empty();
     if (!is_page && ++counted > kKeysMax) return too_many("writes");
@@ -73,6 +74,8 @@ Result<> validate_writes(const List<txn::Write>* writes, SemanticLevel level) {
     if (keeps > (level >= kKeptFieldsLevel ? Keeps::kLease : Keeps::kEnds) ||
         (keeps == Keeps::kEnds && !is_page))
       return malformed();
+    const bool repeats = std::exchange(previous, view_of(write->key())) == view_of(write->key());
+    if (repeats && write->follows() && !is_page && level >= kQueueLevel) continue;
     if (size_of(writes) > 1 && !keys.insert(view_of(write->key())).second)
       return fail(ErrorCode::kInvalid, "a transaction writes each key once");
   }
@@ -129,6 +132,9 @@ Reply committed(Timestamp at) {
 }
 Reply aborted() {
   return {.outcome = Outcome::kNotSet};
+}
+Reply conflict_at(std::string_view from) {
+  return {.outcome = Outcome::kNotSet, .body = conflict_body(first_key_at(from))};
 }
 Reply too_old() {
   return {.outcome = Outcome::kTooOld};
@@ -254,11 +260,11 @@ Result<std::optional<Reply>> check_conflicts(const txn::Transaction& transaction
       const bool has_identities = read->identity() != 0 && change.level() >= kIdentityLevel;
       ASSIGN_OR_RETURN(const uint64_t sum, change.sum_of(range_of(*read), rows, has_identities));
       if (rows == 0) return blocked_by_itself();
-      if (sum != read->sum()) return aborted();
+      if (sum != read->sum()) return conflict_at(view_of(read->from()));
     } else if (read->to() && !MUTANT(ranges_not_validated)) {
       ASSIGN_OR_RETURN(const bool unchanged,
                        change.is_unchanged(range_of(*read), Timestamp(read->at()), rows));
-      if (!unchanged) return aborted();
+      if (!unchanged) return conflict_at(view_of(read->from()));
       if (rows == 0) return blocked_by_itself();
     } else if (change.level() >= kFenceLevel && is_fence(*read)) {
       ASSIGN_OR_RETURN(const Head* lock, change.newest(view_of(read->from())));
@@ -266,7 +272,7 @@ Result<std::optional<Reply>> check_conflicts(const txn::Transaction& transaction
     } else if (!read->to()) {
       ASSIGN_OR_RETURN(const Head* found, change.newest(std::string(view_of(read->from()))));
       if (!is_as_read(view_of(read->from()), *found, *read, change) && !MUTANT(reads_not_validated))
-        return aborted();
+        return conflict_at(view_of(read->from()));
     }
   }
   for (const txn::Write* write : all(transaction.writes())) {
@@ -275,7 +281,7 @@ Result<std::optional<Reply>> check_conflicts(const txn::Transaction& transaction
     const std::string position = position_of(view_of(write->key()));
     ASSIGN_OR_RETURN(const Head* found, change.newest(position));
     if (!is_as_read(position, *found, *write, change) && !MUTANT(writes_without_at))
-      return aborted();
+      return conflict_at(position);
   }
   return std::nullopt;
 }
@@ -310,6 +316,19 @@ void remember_all(const std::vector<const txn::StoredReceipt*>& receipts, Timest
                     {.outcome = Outcome::kDone, .version = at, .body = text_of(receipt->note())});
 }
 
+Result<> write_intent(Change& change, const std::string& position, const Intent& intent) {
+  RETURN_IF_ERROR(write(change, position, intent.value, intent.deletes, intent.ttl_ms, intent.keeps,
+                        intent.from_redis));
+  for (const LaterWrite& each : intent.later) {
+    SOMETIMES(intent_has_several_writes);
+    if (MUTANT(intent_loses_later_writes)) break;
+    change.keep_earlier_writes();
+    RETURN_IF_ERROR(write(change, position, each.value, each.deletes, each.ttl_ms, each.keeps,
+                          intent.from_redis));
+  }
+  return {};
+}
+
 // Applies or discards the intent of `id` at that position.
 Result<> settle(Change& change, const std::string& position, const OperationId& id,
                 Timestamp commit) {
@@ -322,9 +341,7 @@ Result<> settle(Change& change, const std::string& position, const OperationId& 
     change.write_at(commit);
     ASSIGN_OR_RETURN(const Head* found, change.newest(position));
     // The key was not written since Prepare, unless a coordinator names invalid timestamps.
-    if (found->version <= commit)
-      RETURN_IF_ERROR(
-          write(change, position, its.value, its.deletes, its.ttl_ms, its.keeps, its.from_redis));
+    if (found->version <= commit) RETURN_IF_ERROR(write_intent(change, position, its));
     if (MUTANT(expiry_lost_under_intent)) return {};
   } else {
     SOMETIMES(intent_is_dropped);
@@ -378,16 +395,6 @@ Timestamp age_of(const Command& command) {
       return Timestamp((*body)->age());
   if (command.kind == kPrepare)
     if (const auto body = Body<txn::Prepare>::read(command.body)) return Timestamp((*body)->age());
-  return {};
-}
-
-std::pair<uint64_t, uint64_t> session_of(const Command& command) {
-  if (command.kind == kCommit)
-    if (const auto body = Body<txn::Transaction>::read(command.body))
-      return {command.operation.client, (*body)->session()};
-  if (command.kind == kPrepare)
-    if (const auto body = Body<txn::Prepare>::read(command.body))
-      return {(*body)->client(), (*body)->session()};
   return {};
 }
 
@@ -478,7 +485,7 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
   const auto receipts = receipts_in(transaction.receipts(), command.level);
   if (!refused && !are_new(receipts, change)) refused = aborted();
   if (refused) {
-    if (refused->outcome != Outcome::kBlocked) change.remember(*refused);
+    if (refused->outcome != Outcome::kBlocked) change.remember(aborted());
     return *std::move(refused);
   }
   bool held = true;
@@ -493,9 +500,11 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
     change.remember(reply);
     return reply;
   }
-  for (const txn::Write* its : all(transaction.writes()))
+  for (const txn::Write* its : all(transaction.writes())) {
+    if (its->follows() && command.level >= kQueueLevel) change.keep_earlier_writes();
     RETURN_IF_ERROR(write(change, position_of(view_of(its->key())), view_of(its->value()),
                           its->deletes(), its->ttl_ms(), Keeps(its->keeps()), its->from_redis()));
+  }
   remember_all(receipts, change.version(), change);
   ASSIGN_OR_RETURN(const std::vector<StepResult> results, carry_out(steps, change));
   Reply reply = committed(change.version());
@@ -550,9 +559,14 @@ Result<Reply> apply_prepare(const CommandView& command, Change& change) {
     ASSIGN_OR_RETURN(const Head* found, change.newest(position));
     const bool purged = Timestamp(write->at()) < change.purged();
     if ((purged || !is_as_read(position, *found, *write, change)) && !MUTANT(prepares_without_at))
-      return verdict(Outcome::kNotSet, Verdict::kConflict);
+      return conflict_at(position);
   }
   for (auto& [position, write] : missing) {
+    if (transactions.find(position)) {
+      transactions.add_write(position, {text_of(write->value()), write->deletes(), write->ttl_ms(),
+                                        Keeps{write->keeps()}});
+      continue;
+    }
     const bool is_patch = Keeps(write->keeps()) == Keeps::kEnds;
     ASSIGN_OR_RETURN(const Head* found, change.newest(position));
     transactions.lay(position, {.id = id,
@@ -749,7 +763,10 @@ Result<Answer> read_single_partition(StateMachine& state, const Query& query) {
       if (read->revision() > kAnyRevision && is_same_record(seen, *read, state.level())) continue;
     }
     SOMETIMES(near_transaction_is_overtaken);
-    answer.body = make_body([](auto& builder) { return txn::CreateChecked(builder, false); });
+    answer.body = make_body([&](auto& builder) {
+      return txn::CreateChecked(builder, false, 0, 0, false, 0, 0,
+                                bytes_in(builder, first_key_at(from)));
+    });
     return answer;
   }
   if ((*body)->checks_only()) return answer;
@@ -789,6 +806,8 @@ Result<Answer> read_check(StateMachine& state, const Query& query) {
   bool holds = true;
   size_t rows = kCheckedRowsMax;
   uint64_t sum = 0;
+  Timestamp newest;
+  std::string conflict;
   for (const txn::Read* read : all((*body)->reads())) {
     const std::string from(view_of(read->from()));
     PositionRange range = range_of(*read);
@@ -811,6 +830,8 @@ Result<Answer> read_check(StateMachine& state, const Query& query) {
       ASSIGN_OR_RETURN(sum,
                        state.sum_of(range, rows, query.at, {read->sum(), read->identity() != 0}));
       if (rows == 0) return too_wide();
+    } else if (read->to() && query.at == kLatest) {
+      newest = state.last_version();
     } else if (read->to()) {
       std::string next;
       ASSIGN_OR_RETURN(const bool unchanged,
@@ -823,13 +844,18 @@ Result<Answer> read_check(StateMachine& state, const Query& query) {
       holds = holds && lock && fence_holds(*read, lock->value, query.now);
     } else {
       ASSIGN_OR_RETURN(const auto seen, state.seen(from, query.at));
+      newest = std::max(newest, seen.version);
       holds =
           holds && seen.version.value() <= read->at() && is_same_record(seen, *read, state.level());
     }
-    if (!holds) break;
+    if (holds) continue;
+    if (!is_fence(*read)) conflict = first_key_at(from);
+    break;
   }
-  answer.body =
-      make_body([&](auto& builder) { return txn::CreateChecked(builder, holds, 0, sum); });
+  answer.body = make_body([&](auto& builder) {
+    return txn::CreateChecked(builder, holds, 0, sum, false, 0, newest.value(),
+                              bytes_in(builder, conflict));
+  });
   return answer;
 }
 
