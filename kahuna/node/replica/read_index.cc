@@ -19,6 +19,15 @@ namespace {
 constexpr Duration kRoundTimeout = Duration::millis(2), kAwaitTimeout = Duration::seconds(2);
 constexpr size_t kReadsWaitingMax = 65'536;  // of one group, for its state machine
 
+// Every later entry, of any leader, draws a version above the snapshot. So the applied state has all
+// its versions and intents, and leadership needs no confirmation.
+bool is_closed(const Group& group, const partition::Query& query) {
+  const bool reads_versions = query.kind == partition::kind_of(partition::RequestKind::Read) ||
+                              query.kind == partition::kRange || query.kind == partition::kTxnCheck;
+  return reads_versions && query.at != kLatest &&
+         (query.at < group.state.last_version() || MUTANT(every_snapshot_is_closed));
+}
+
 }  // namespace
 
 Result<> ReadIndex::read(PartitionId id, Token token, Timestamp at, const partition::Query* query,
@@ -52,7 +61,17 @@ Result<> ReadIndex::read(PartitionId id, Token token, Timestamp at, const partit
     groups_.touch(*group);
     return {};
   }
+  // The new holder of a lock waits only for the writes that went before it.
+  if (query && query->kind == partition::kTxnCheck && at == kLatest) {
+    repeat_after(id, token, group->last_writes.before(*query, group->replica.status().last.index));
+    groups_.touch(*group);
+    return {};
+  }
   if (at != kLatest) RETURN_IF_ERROR(begin_snapshot(*group, token, at, query));
+  if (query && is_closed(*group, *query)) {
+    SOMETIMES(snapshot_is_closed);
+    return read_locally(id, token);
+  }
   auto index = group->replica.lease_read(host_.clock->now());
   // A snapshot's timestamp may be younger than the confirmation.
   if (!index && confirmation.follower && at == kLatest) {
