@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "kahuna/access/users.h"
 #include "kahuna/client/client.h"
 #include "runtime/backoff.h"
 
@@ -28,11 +29,12 @@ class ConflictRetries {
     if (at >= deadline_) return std::nullopt;
     return at;
   }
-  Error over() const {
-    return {
-        ErrorCode::kTimeout,
-        "others changed what the transaction reads or writes in each of its attempts; it was not "
-        "committed"};
+  // `key`: of the last conflict, or empty.
+  static Error over(std::string_view key = {}) {
+    return {ErrorCode::kTimeout, "others changed or locked " +
+                                     (key.empty() ? "what the transaction reads or writes"
+                                                  : "the key '" + access::shown(key) + "'") +
+                                     " in each of its attempts; it was not committed"};
   }
 
  private:

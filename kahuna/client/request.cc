@@ -68,7 +68,9 @@ Reply reply(const wire::Response& response) {
                .version = Timestamp(response.version()),
                .page = page(response),
                .at = Timestamp(response.at()),
-               .uncertain = response.uncertain()};
+               .uncertain = response.uncertain(),
+               .queued = txn::Queued{response.queued()},
+               .age = Timestamp(response.age())};
 }
 
 }  // namespace

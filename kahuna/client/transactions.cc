@@ -25,78 +25,138 @@ uint64_t ttl_millis(std::optional<Duration> ttl) {
 
 namespace {
 
+// The attempts of one transaction. Its owner runs the body after each begin().
+class Attempts : public std::enable_shared_from_this<Attempts> {
+ public:
+  using Ready = Callback<void(Result<>)>;
+  using Outcome = Result<std::optional<Committed>>;
+
+  Attempts(Host& host, Client& client, TransactionOptions options)
+      : host_(host),
+        client_(client),
+        options_(std::move(options)),
+        retries_(host, client, options_.timeout) {
+    options_.restarts = options_.queues = true;
+  }
+
+  Transaction& current() { return *attempt_; }
+
+  // Makes the next attempt. After a conflict it waits for the locks of its keys.
+  void begin(Ready ready) {
+    if (!attempt_) {
+      replace();
+      return ready({});
+    }
+    if (retries_.left() <= Duration()) return time_out(std::move(ready));
+    // Locks do not help against a condition that never holds.
+    constexpr int kImmediateRetriesMax = 8;
+    if (++retries_made_ <= kImmediateRetriesMax && !attempt_->restart().claims.empty())
+      return claim(std::move(ready));
+    pause(std::move(ready), /*claims=*/true);
+  }
+
+  // `ended` is the result of the body. nullopt: a conflict.
+  void end(Result<> ended, Callback<void(Outcome)> done) {
+    if (attempt_->is_overtaken()) {
+      attempt_->unlock();
+      return done(std::nullopt);
+    }
+    auto finish = [self = shared_from_this(), done = std::move(done)](Outcome outcome) mutable {
+      if (!outcome) self->attempt_->give_up();
+      done(std::move(outcome));
+    };
+    ended ? attempt_->commit(std::move(finish)) : finish(fail(std::move(ended.error())));
+  }
+
+ private:
+  void replace() {
+    options_.timeout = std::max(retries_.left(), Duration::millis(1));
+    if (attempt_) earlier_.push_back(std::move(attempt_));
+    attempt_ = earlier_.empty()
+                   ? std::make_unique<Transaction>(client_, options_)
+                   : std::make_unique<Transaction>(client_, options_, earlier_.back()->age(),
+                                                   earlier_.back()->restart());
+    std::erase_if(earlier_, [](const auto& each) { return !each->has_open_requests(); });
+  }
+
+  void claim(Ready ready) {
+    replace();
+    attempt_->claim([self = shared_from_this(), ready = std::move(ready)](
+                        const Result<Transaction::ContendedKeys>& claimed) mutable {
+      if (claimed) return ready({});
+      if (self->attempt_->is_overtaken()) return self->begin(std::move(ready));
+      // Such as on a cluster that has no automatic locks yet.
+      self->pause(std::move(ready), /*claims=*/false);
+    });
+  }
+
+  void pause(Ready ready, bool claims) {
+    const std::optional<Time> next = retries_.next();
+    if (!next) return time_out(std::move(ready));
+    attempt_->give_up();
+    host_.clock->call_at(*next, [self = shared_from_this(), alive = client_.alive(), claims,
+                                 ready = std::move(ready)]() mutable {
+      if (!alive.expired()) claims ? self->claim(std::move(ready)) : ready({});
+    });
+  }
+
+  void time_out(Ready ready) {
+    attempt_->give_up();
+    ready(fail(ConflictRetries::over(attempt_->restart().conflict)));
+  }
+
+  Host& host_;
+  Client& client_;
+  TransactionOptions options_;
+  ConflictRetries retries_;
+  std::unique_ptr<Transaction> attempt_;
+  // The callbacks of their reads may still refer to them.
+  std::vector<std::unique_ptr<Transaction>> earlier_;
+  int retries_made_ = 0;
+};
+
 struct Run : std::enable_shared_from_this<Run> {
-  Host& host;
-  Client& client;
-  TransactionOptions options;
+  std::shared_ptr<Attempts> attempts;
   TransactionBody body;
   Callback<void(Result<Committed>)> done;
-  ConflictRetries retries;
-  std::optional<Transaction> attempt;
 
-  Run(Host& h, Client& c, TransactionOptions o, TransactionBody b,
-      Callback<void(Result<Committed>)> d)
-      : host(h),
-        client(c),
-        options(std::move(o)),
-        body(std::move(b)),
-        done(std::move(d)),
-        retries(h, c, options.timeout) {}
-
-  void begin(Timestamp age, txn::Restart restart) {
-    options.timeout = std::max(retries.left(), Duration::millis(1));
-    attempt.emplace(client, options, age, std::move(restart));
-    body(*attempt, [self = shared_from_this()](Result<> ended) {
-      if (!ended) self->attempt->give_up();
-      if (!ended && self->attempt->is_overtaken()) return self->again();
-      if (!ended) return self->finish(fail(std::move(ended.error())));
-      self->attempt->commit([self](Result<std::optional<Committed>> committed) {
-        if (!committed) return self->finish(fail(std::move(committed.error())));
-        if (*committed) return self->finish(**committed);
-        self->again();
-      });
+  void begin() {
+    attempts->begin([self = shared_from_this()](Result<> ready) {
+      if (!ready) return self->finish(fail(std::move(ready.error())));
+      self->body(self->attempts->current(),
+                 [self](Result<> ended) { self->end(std::move(ended)); });
     });
   }
-  void again() {
-    const auto next = retries.next();
-    if (!next) return finish(fail(retries.over()));
-    host.clock->call_at(*next, [self = shared_from_this(), alive = client.alive()] {
-      if (!alive.expired()) self->begin(self->attempt->age(), self->attempt->restart());
+  void end(Result<> ended) {
+    attempts->end(std::move(ended), [self = shared_from_this()](Attempts::Outcome outcome) {
+      if (!outcome) return self->finish(fail(std::move(outcome.error())));
+      *outcome ? self->finish(**outcome) : self->begin();
     });
   }
-  void finish(Result<Committed> result) {
-    auto last = std::move(done);
-    last(std::move(result));
-  }
+  void finish(Result<Committed> result) { std::exchange(done, {})(std::move(result)); }
 };
 
 }  // namespace
 
 void run(Host& host, Client& client, TransactionOptions options, TransactionBody body,
          Callback<void(Result<Committed>)> done) {
-  std::make_shared<Run>(host, client, std::move(options), std::move(body), std::move(done))
-      ->begin({}, {});
+  const auto its = std::make_shared<Run>();
+  its->attempts = std::make_shared<Attempts>(host, client, std::move(options));
+  its->body = std::move(body);
+  its->done = std::move(done);
+  its->begin();
 }
 
 Result<Committed> run(Suspend s, Host& host, Client& client, TransactionOptions options,
                       const std::function<Result<>(Suspend s, Transaction&)>& body) {
-  ConflictRetries retries(host, client, options.timeout);
-  txn::Restart restart;
-  for (Timestamp age;;) {
-    options.timeout = std::max(retries.left(), Duration::millis(1));
-    Transaction attempt(client, options, age, std::move(restart));
-    Result<> ended = body(s, attempt);
-    if (!ended) attempt.give_up();
-    if (!ended && !attempt.is_overtaken()) return fail(std::move(ended.error()));
-    if (ended) {
-      ASSIGN_OR_RETURN(std::optional<Committed> committed, attempt.commit(s));
-      if (committed) return *committed;
-    }
-    const auto again = retries.next();
-    if (!again) return fail(retries.over());
-    age = attempt.age();
-    restart = attempt.restart();
-    s.sleep_until(*again);
+  const auto attempts = std::make_shared<Attempts>(host, client, std::move(options));
+  for (;;) {
+    RETURN_IF_ERROR(await<Result<>>(s, [&](auto done) { attempts->begin(std::move(done)); }));
+    Result<> ended = body(s, attempts->current());
+    ASSIGN_OR_RETURN(std::optional<Committed> committed,
+                     await<Attempts::Outcome>(
+                         s, [&](auto done) { attempts->end(std::move(ended), std::move(done)); }));
+    if (committed) return *committed;
   }
 }
 
@@ -180,7 +240,7 @@ struct Planned : std::enable_shared_from_this<Planned> {
       if (!reply) return self->done(fail(std::move(reply.error())));
       if (reply->done) return self->done(plan_reply(*reply));
       const auto again = self->retries.next();
-      if (!again) return self->done(fail(self->retries.over()));
+      if (!again) return self->done(fail(ConflictRetries::over()));
       self->host.clock->call_at(*again, [self, alive = self->client.alive()] {
         if (!alive.expired()) self->begin();
       });

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/txn/queued.h"
 #include "runtime/callback.h"
 #include "runtime/error.h"
 #include "runtime/ids.h"
@@ -83,6 +84,8 @@ struct Reply {
   Timestamp at;  // the timestamp of a snapshot read
   // The read may show a write that was applied after `at` was issued.
   bool uncertain = false;
+  Queued queued = Queued::kNo;
+  Timestamp age;  // of a transaction that has queued
 };
 
 class Asks {

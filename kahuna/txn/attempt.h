@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -40,6 +41,9 @@ struct TransactionOptions {
   // No attempt follows at once, so a failed commit requests no timestamp for its Restart.
   bool runs_once = false;
   bool from_redis = false;  // its writes mark their keys (partition/redis_keys.h)
+  // A loop of attempts sets these two. It calls claim() after a conflict, and give_up() at the end.
+  bool restarts = false;
+  bool queues = false;  // reads take the automatic locks of contended keys
 };
 
 struct Committed {
@@ -60,11 +64,20 @@ struct CommitAs {
   std::vector<Receipt> receipts = {};  // needs an anchor, and a write or records_outcome
 };
 
-// The state that an unconfirmed read-only attempt passes to the next one (kahuna/node/transactions/read_confirmation.h).
+// Automatic locks (kahuna/node/transactions/README.md), by positions. A single key has no end.
+struct ClaimState {
+  bool exclusive = false, held = false;
+};
+using ClaimSet = std::map<std::pair<std::string, std::string>, ClaimState>;
+
+// The state that an attempt passes to the next one. The first three fields are for a read-only attempt that was not
+// confirmed (kahuna/node/transactions/read_confirmation.h).
 struct Restart {
   uint32_t failures = 0;
   Timestamp at;  // 0: the next attempt requests such a timestamp before its first read
   std::set<std::pair<std::string, std::string>> certain;  // reads that need no confirmation at `at`
+  ClaimSet claims;
+  std::string conflict;  // the key of the last conflict, if it is known
 };
 
 // The reads of an attempt without locks or a bucket. With them another Attempt continues it, such as on another node.
@@ -74,6 +87,8 @@ struct ReadSet {
   std::string first_key;
   std::set<std::pair<std::string, std::string>> ranges,
       certain;  // positions; `certain` as in Restart
+  ClaimSet claims;
+  bool has_claimed = false;
 };
 
 // One attempt at a transaction: its reads and its buffered writes.
@@ -84,12 +99,18 @@ class Attempt {
   ~Attempt();
   Attempt(Attempt&&) noexcept;
 
+  // Before any read: takes the locks of Restart::claims, and returns the keys where it has met other
+  // transactions. After an error it holds none. It may still run then, unless is_overtaken().
+  using ContendedKeys = std::vector<std::string>;
+  void claim(Callback<void(Result<ContendedKeys>)> done);
+
   // The stored state of a key, ignoring this attempt's writes.
   struct Seen {
     bool exists = false;
     Value value;        // a deleted key has a revision too
     Duration ttl = {};  // remaining; zero: it does not expire
     bool from_redis = false;
+    std::string details;  // keys::Details, from a snapshot
   };
   void look(std::string_view key, Callback<void(Result<Seen>)> done);
   // For a key that this attempt has written, `done` runs inside the call.
@@ -130,10 +151,13 @@ class Attempt {
   // Changes a page of a collection (partition/pages.h).
   void patch(std::string_view page, std::string patch);
 
+  // The writes so far keep revisions of their own if their keys are written again. Needs level 10.
+  void keep_writes();
+
   ReadSet read_set() const;
   // The time of its reads; 0: it has none.
   Timestamp snapshot() const;
-  // Takes over the reads of another attempt. Only writes, expect(), require() and commit() may follow.
+  // Takes over the reads and automatic locks of another attempt.
   void adopt(const ReadSet& reads);
 
   // The commit succeeds only if the key or lock `name` still has that revision.
@@ -151,11 +175,16 @@ class Attempt {
   void commit(CommitAs how, Callback<void(Result<std::optional<Committed>>)> done);
   // Releases its locks, which otherwise expire after 15 seconds. Optional without locks.
   void give_up();
+  // The same, but leaves its automatic locks to the claim() of the next attempt.
+  void unlock();
   Timestamp age() const;
-  // For the next attempt. With it, writers cannot starve a transaction that only reads.
+  // For the next attempt. With it, other transactions cannot starve this one.
   const Restart& restart() const;
   // A read has shown that it cannot be committed any more.
   bool is_overtaken() const;
+  // A lock has refused its commit, which did not wait.
+  bool has_met_a_lock() const;
+  bool has_open_requests() const { return state_.use_count() > 1; }
 
   // --- in a fiber ---
   Result<std::optional<Value>> get(Suspend s, std::string_view key);

@@ -66,7 +66,18 @@ class LockWaits {
   Time next_expiry_ = Time::max();
 };
 
+// Totals since the start. Each event counts once in the cluster, at a leader.
+struct Contention {
+  uint64_t attempts = 0;   // at transactions: commits, and reads that have ended their attempt
+  uint64_t conflicts = 0;  // a partition has refused an attempt because of another's write or lock
+  uint64_t waits = 0, wait_nanos = 0;  // of requests, for a lock of a transaction
+  uint64_t timeouts = 0;               // of these waits
+  uint64_t shared = 0;                 // units that have shared a commit with others
+};
+
 struct Activity {
+  Contention contention;
+  Sampler contended;  // keys; `writes` marks a conflict, and the others are waits
   Sampler keys, users;
   LockWaits waits;
 };

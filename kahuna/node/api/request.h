@@ -118,6 +118,8 @@ struct Response {
   bool replayed = false;
   bool provisional = false;  // does not count once the request was sent again
   bool uncertain = false;    // of a read at a time (certain_versions.h)
+  txn::Queued queued = txn::Queued::kNo;
+  Timestamp age;  // of a transaction that has queued
   std::string value;
   std::optional<partition::ScanPage> page;
   std::string body;

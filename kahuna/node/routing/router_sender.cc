@@ -17,7 +17,9 @@ Result<txn::Reply> reply_of(Response&& response) {
                    .body = std::move(response.body),
                    .version = response.version,
                    .at = response.at,
-                   .uncertain = response.uncertain};
+                   .uncertain = response.uncertain,
+                   .queued = response.queued,
+                   .age = response.age};
   if (!response.page) return reply;
   reply.page.cursor = std::move(response.page->cursor);
   for (partition::ScanItem& item : response.page->items)

@@ -116,6 +116,8 @@ Response to_response(const wire::Response& r) {
   response.replayed = r.replayed();
   response.provisional = r.provisional();
   response.uncertain = r.uncertain();
+  response.queued = txn::Queued{r.queued()};
+  response.age = Timestamp(r.age());
   response.value = view_of(r.value());
   response.body = view_of(r.body());
   if (const wire::Route* route = r.route(); route && route->start())
@@ -167,7 +169,8 @@ ByteView encode(const Response& r, uint64_t id, Watermark watermark,
   b.Finish(wire::CreateResponse(
       b, id, static_cast<uint8_t>(r.error.code), text, static_cast<wire::Outcome>(r.answer),
       r.revision.value(), value, r.stamp.value(), watermark.value(), r.replayed, route, items,
-      cursor, status, body, r.version.value(), r.at.value(), r.provisional, r.uncertain));
+      cursor, status, body, r.version.value(), r.at.value(), r.provisional, r.uncertain,
+      r.age.value(), static_cast<uint8_t>(r.queued)));
   if (b.GetSize() <= codec::kFrameBytesMax || !r.ok()) return bytes_of(b);
   return encode(
       Response{.error = {ErrorCode::kTooLarge, "the reply exceeds the size limit; request less"}},
