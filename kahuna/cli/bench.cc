@@ -214,10 +214,20 @@ class Bench {
     });
   }
 
-  void transact(Client& client, size_t slot, Time since) {
-    const std::string name = key(mix_.draw_key());
+  TxnKeys draw_txn_keys() {
+    const uint64_t first = mix_.draw_key();
+    const std::string name = key(first);
+    if (is_transfer(options_.workload)) {
+      uint64_t second = mix_.draw_key();
+      if (second == first) second = (first + random_.between(1, options_.keys - 1)) % options_.keys;
+      return {name + "/balance", key(second) + "/balance"};
+    }
     const bool spread = options_.workload == Workload::kTxnSpread;
-    const TxnKeys keys{name + "/a", spread ? key(mix_.draw_key()) : name + "/b"};
+    return {name + "/a", spread ? key(mix_.draw_key()) : name + "/b"};
+  }
+
+  void transact(Client& client, size_t slot, Time since) {
+    const TxnKeys keys = draw_txn_keys();
     run_txn(world_.host(), client, options_.workload, keys, value_, [this, slot, since](auto done) {
       ended(slot, since, tally_.puts, done ? nullptr : &done.error());
     });

@@ -1,5 +1,6 @@
 #include "kahuna/cli/bench_txn.h"
 
+#include <charconv>
 #include <utility>
 
 #include "kahuna/client/scripts.h"
@@ -28,11 +29,21 @@ void run_in_one_request(Host& host, client::Client& client, const TxnKeys& keys,
                     });
 }
 
-void run_a_script(Host& host, client::Client& client, bool ephemeral, const TxnKeys& keys,
-                  const std::string& value, Callback<void(Result<>)> done) {
-  client::Script script{.text = ephemeral ? "let a = eget @a eset @a @value eset @b @value"
-                                          : "let a = get @a set @a @value set @b @value",
-                        .parameters = {{"@a", keys.first}, {"@b", keys.second}, {"@value", value}}};
+client::Script script_of(Workload workload, const TxnKeys& keys, const std::string& value) {
+  if (workload == Workload::kTransferScript)
+    return {.text =
+                "let a = get @a let b = get @b "
+                "if a = null then let a = 0 end if b = null then let b = 0 end "
+                "set @a to_int(a) - 1 set @b to_int(b) + 1",
+            .parameters = {{"@a", keys.first}, {"@b", keys.second}}};
+  return {.text = workload == Workload::kScriptTurn
+                      ? "let a = eget @a eset @a @value eset @b @value"
+                      : "let a = get @a set @a @value set @b @value",
+          .parameters = {{"@a", keys.first}, {"@b", keys.second}, {"@value", value}}};
+}
+
+void run_a_script(Host& host, client::Client& client, client::Script script,
+                  Callback<void(Result<>)> done) {
   client::run_script(host, client, std::move(script),
                      [done = std::move(done)](Result<client::ScriptOutcome> outcome) mutable {
                        if (!outcome) return done(fail(std::move(outcome.error())));
@@ -56,6 +67,36 @@ void run_step_by_step(Host& host, client::Client& client, const TxnKeys& keys,
               });
 }
 
+void add_to_balance(Transaction& txn, const std::string& key, int64_t amount,
+                    Callback<void(Result<>)> done) {
+  txn.get(key, [&txn, key, amount, done = std::move(done)](Read found) mutable {
+    if (!found) return done(fail(std::move(found.error())));
+    const std::string_view text = *found ? std::string_view((*found)->value) : "0";
+    int64_t balance = 0;
+    const auto [end, error] = std::from_chars(text.begin(), text.end(), balance);
+    if (error != std::errc() || end != text.end() ||
+        __builtin_add_overflow(balance, amount, &balance))
+      return done(fail(ErrorCode::kInvalid,
+                       "the key '" + key + "' holds no balance; choose another --prefix"));
+    txn.put(key, std::to_string(balance));
+    done({});
+  });
+}
+
+void run_transfer(Host& host, client::Client& client, const TxnKeys& keys,
+                  Callback<void(Result<>)> done) {
+  const auto body = [keys](Transaction& txn, Callback<void(Result<>)> end) {
+    add_to_balance(txn, keys.first, -1,
+                   [&txn, to = keys.second, end = std::move(end)](Result<> taken) mutable {
+                     taken ? add_to_balance(txn, to, 1, std::move(end)) : end(std::move(taken));
+                   });
+  };
+  client::run(host, client, {}, body,
+              [done = std::move(done)](Result<client::Committed> committed) mutable {
+                committed ? done({}) : done(fail(std::move(committed.error())));
+              });
+}
+
 }  // namespace
 
 void run_txn(Host& host, client::Client& client, Workload workload, const TxnKeys& keys,
@@ -64,9 +105,10 @@ void run_txn(Host& host, client::Client& client, Workload workload, const TxnKey
     return run_in_one_request(host, client, keys, value, std::move(done));
   if (workload == Workload::kScriptTxn)
     return run_step_by_step(host, client, keys, value, std::move(done));
-  if (workload == Workload::kScript || workload == Workload::kScriptTurn)
-    return run_a_script(host, client, workload == Workload::kScriptTurn, keys, value,
-                        std::move(done));
+  if (workload == Workload::kTransfer) return run_transfer(host, client, keys, std::move(done));
+  if (workload == Workload::kScript || workload == Workload::kScriptTurn ||
+      workload == Workload::kTransferScript)
+    return run_a_script(host, client, script_of(workload, keys, value), std::move(done));
   const auto body = [keys, &value](Transaction& txn, Callback<void(Result<>)> end) {
     auto ended = std::make_shared<Callback<void(Result<>)>>(std::move(end));
     txn.get(keys.first, [keys, &value, &txn, ended](Read first) {

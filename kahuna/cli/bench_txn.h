@@ -17,6 +17,7 @@ struct TxnKeys {
 // condition that neither key has changed.
 // kScript reads the first key and writes both; kScriptTxn does the same step by step, and kScriptTurn with
 // ephemeral keys.
+// kTransfer and kTransferScript move 1 from the first balance to the second. A missing key counts as 0.
 void run_txn(Host& host, client::Client& client, Workload workload, const TxnKeys& keys,
              const std::string& value, Callback<void(Result<>)> done);
 

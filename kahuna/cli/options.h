@@ -89,20 +89,23 @@ struct MoveLeaderOptions {
 // kTtl puts keys that expire, kLease puts keys under a lease, kAsOf reads at one time, kList reads the
 // names of 100 keys.
 // From kYcsbA to kYcsbF: bench_keys.h.
-// From kTxn to kScriptTurn: bench_txn.h.
+// From kTxn to kTransferScript: bench_txn.h.
 // kLock takes and puts down locks that nobody else wants, kHandOver one that all want; kSeq takes numbers of
 // a sequence.
 enum class Workload : uint8_t {
   kPut, kGet, kMixed, kTtl, kLease, kAsOf, kList,
   kYcsbA, kYcsbB, kYcsbC, kYcsbD, kYcsbE, kYcsbF,
   kLock, kHandOver, kSeq, kTxn,
-  kTxnSpread, kTxnOnce, kScript, kScriptTxn, kScriptTurn, kWatch
+  kTxnSpread, kTxnOnce, kScript, kScriptTxn, kScriptTurn, kTransfer, kTransferScript, kWatch
 };
-inline constexpr std::array<std::string_view, 23> kWorkloadNames{
+inline constexpr std::array<std::string_view, 25> kWorkloadNames{
     "put",  "get",       "mixed", "ttl", "lease",      "as-of",    "list",
     "ycsb-a", "ycsb-b", "ycsb-c", "ycsb-d", "ycsb-e", "ycsb-f",
     "lock", "hand-over", "seq",   "txn", "txn-spread", "txn-once",
-    "script", "script-txn", "script-turn", "watch"};
+    "script", "script-txn", "script-turn", "transfer", "transfer-script", "watch"};
+inline bool is_transfer(Workload workload) {
+  return workload == Workload::kTransfer || workload == Workload::kTransferScript;
+}
 // kZipf scatters the popular keys over all numbers. kLatest prefers the newest keys.
 enum class Distribution : uint8_t { kUniform, kZipf, kLatest };
 inline constexpr std::array<std::string_view, 3> kDistributionNames{"uniform", "zipf", "latest"};

@@ -397,6 +397,8 @@ Result<> check_bench_keys(const RawBench& raw, BenchOptions& options) {
   ASSIGN_OR_RETURN(options.fill, read_choice<Fill>("--fill", raw.fill, kFillNames));
   if (workload >= Workload::kLock && (options.fill == Fill::kAlways || options.fill == Fill::kOnly))
     return fail(ErrorCode::kInvalid, "--workload " + raw.workload + " uses no filled keys");
+  if (is_transfer(workload) && options.keys < 2)
+    return fail(ErrorCode::kInvalid, "a transfer needs two accounts; pass --keys 2 or more");
   if (raw.distribution.empty()) {
     if (raw.workload.starts_with("ycsb-"))
       options.distribution = workload == Workload::kYcsbD ? Distribution::kLatest : Distribution::kZipf;
@@ -695,7 +697,8 @@ class Parser {
                     "txn-spread (any two) | txn-once (two conditions and two writes in one "
                     "request) | script (three statements about two keys of a partition) | script-txn (the "
                     "same as a transaction of the client) | script-turn (the same with ephemeral "
-                    "keys) | watch (as many watches as connections)")
+                    "keys) | transfer (between two of --keys accounts, in random order) | "
+                    "transfer-script (the same as a script) | watch (as many watches as connections)")
         ->capture_default_str();
     app->add_option("--protocol", bench_.protocol,
                     "native | http | grpc | v1 | redis. All but native are for put, get, mixed and "
