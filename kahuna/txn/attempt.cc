@@ -167,7 +167,8 @@ void Attempt::adopt(const ReadSet& reads) {
   state_->first_read = reads.first_key;
   state_->claims = reads.claims;
   state_->has_claimed = reads.has_claimed;
-  for (const State::Range& range : reads.ranges) state_->reads[range] = {.at = reads.at};
+  for (const State::Range& range : reads.ranges)
+    state_->reads[range] = {.at = reads.at, .is_adopted = true};
 }
 
 void Attempt::expect(std::string_view name, Revision revision) {

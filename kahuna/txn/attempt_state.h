@@ -57,7 +57,8 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     // Of a transaction in one bucket: the key's revision, -1 if there was none; or the sum of a range.
     int64_t revision = kAnyRevision;
     std::optional<uint64_t> sum;
-    uint64_t identity = 0;  // as in txn::Read
+    uint64_t identity = 0;    // as in txn::Read
+    bool is_adopted = false;  // its version is not known
   };
   struct Write {
     std::optional<std::string> value;  // none: deleted
@@ -183,6 +184,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     const bool is_same =
         !options.checks_at_commit || (first.revision == read.revision && first.sum == read.sum &&
                                       first.identity == read.identity);
+    if (first.is_adopted && first.at == read.at) return {};
     if (is_new || (first.version == read.version && is_same)) return {};
     has_conflict = true;
     return conflict_error();

@@ -95,6 +95,7 @@ class V1Transaction {
       retry_.emplace_back("read_only", 1);
       request.emplace_back("retry", retry_);
     }
+    if (chains_states_ && arrival_.random.chance(3, 4)) request.emplace_back("queue", 1);
     Result<Message> reply = call_v1(arrival_, kV1Read, request);
     if (!reply) return fail(ErrorCode::kUnavailable, "the read has failed");
     if (chains_states_) states_.clear();

@@ -94,9 +94,11 @@ void NodeClient::ask(client::Request request, Done<client::Reply> done) {
   auto on_response = [this, is_alive = alive(),
                       done = std::move(done)](node::Response&& response) mutable {
     if (is_alive.expired()) return;
+    if (--open_requests_ == 0 && on_idle_) std::exchange(on_idle_, {})();
     Result<client::Reply> reply = node::reply_of(std::move(response));
     is_asking_ ? complete_later(std::move(done), std::move(reply)) : done(std::move(reply));
   };
+  ++open_requests_;
   is_asking_ = true;
   backend_.router.send(std::move(asked), deadline, std::move(on_response), settings.charge);
   is_asking_ = false;
@@ -108,6 +110,13 @@ void NodeClient::complete_later(Done<client::Reply> done, Result<client::Reply> 
       [is_alive = alive(), done = std::move(done), reply = std::move(reply)]() mutable {
         if (!is_alive.expired()) done(std::move(reply));
       });
+}
+
+void NodeClient::await_replies(Suspend s) {
+  while (open_requests_ > 0) {
+    on_idle_ = s.waker();
+    s.park();
+  }
 }
 
 void NodeClient::withdraw() {

@@ -13,6 +13,7 @@
 #include "kahuna/gateway/v1/message.h"
 #include "kahuna/node/api/operation_ids.h"
 #include "kahuna/node/routing/router.h"
+#include "runtime/fiber.h"
 
 namespace kahuna::gateway::v1 {
 
@@ -58,6 +59,8 @@ class NodeClient final : public client::Client {
   void hear(Timestamp time) { heard_ = std::max(heard_, time); }
   // Takes the latest request for a lock out of the lock's queue, and sends nothing more.
   void withdraw();
+  // Waits until every request has its reply. By NC3, a call that ends earlier may lose requests.
+  void await_replies(Suspend s);
 
   void set(std::string_view key, std::string_view value, client::SetOptions options,
            Callback<void(Result<client::WriteReply>)> done) override;
@@ -88,6 +91,8 @@ class NodeClient final : public client::Client {
   Backend& backend_;
   Timestamp heard_;
   uint64_t draws_ = 0;
+  size_t open_requests_ = 0;
+  Callback<void()> on_idle_;
   bool is_asking_ = false;
   std::unique_ptr<node::Request> withdrawal_;
 };

@@ -12,8 +12,9 @@ namespace {
 // Field numbers. Nodes of two versions may read each other's states, so none changes its meaning.
 constexpr grpc::Number kChecksum = 1, kContent = 2;
 constexpr grpc::Number kAt = 1, kAge = 2, kFailures = 3, kIsUncertain = 4, kFirstKey = 5,
-                       kRanges = 6, kCertain = 7;
-constexpr grpc::Number kFrom = 1, kTo = 2;
+                       kRanges = 6, kCertain = 7, kClaims = 8, kHasClaimed = 9, kConflicts = 10,
+                       kRestarts = 11, kConflictKey = 12, kMayHoldLocks = 13;
+constexpr grpc::Number kFrom = 1, kTo = 2, kIsExclusive = 3, kIsHeld = 4;
 
 using Ranges = decltype(txn::ReadSet::ranges);
 
@@ -29,6 +30,24 @@ void read_ranges(const grpc::Fields& fields, grpc::Number number, Ranges& ranges
   }
 }
 
+void write_claims(grpc::Writer& writer, const txn::ClaimSet& claims) {
+  for (const auto& [range, claim] : claims) {
+    grpc::Writer item;
+    item.text(kFrom, range.first).text(kTo, range.second);
+    item.number(kIsExclusive, claim.exclusive ? 1 : 0).number(kIsHeld, claim.held ? 1 : 0);
+    writer.message(kClaims, item.take());
+  }
+}
+
+void read_claims(const grpc::Fields& fields, txn::ClaimSet& claims) {
+  for (const std::string_view bytes : fields.all(kClaims)) {
+    const grpc::Fields item(bytes);
+    txn::ClaimState& claim = claims[{item.text(kFrom), item.text(kTo)}];
+    claim.exclusive |= item.flag(kIsExclusive);
+    claim.held |= item.flag(kIsHeld);
+  }
+}
+
 }  // namespace
 
 std::string encode(const TransactionState& state) {
@@ -37,7 +56,13 @@ std::string encode(const TransactionState& state) {
       .number(kAge, int64_t(state.age.value()))
       .number(kFailures, state.failures)
       .number(kIsUncertain, state.reads.is_uncertain ? 1 : 0)
-      .text(kFirstKey, state.reads.first_key);
+      .text(kFirstKey, state.reads.first_key)
+      .number(kHasClaimed, state.reads.has_claimed ? 1 : 0)
+      .number(kConflicts, state.conflicts)
+      .number(kRestarts, state.restarts ? 1 : 0)
+      .number(kMayHoldLocks, state.may_hold_locks ? 1 : 0)
+      .text(kConflictKey, state.conflict);
+  write_claims(writer, state.reads.claims);
   write_ranges(writer, kRanges, state.reads.ranges);
   write_ranges(writer, kCertain, state.reads.certain);
   const std::string content = writer.take();
@@ -57,9 +82,9 @@ Result<TransactionState> decode_states(std::span<const std::string_view> states)
       return fail(ErrorCode::kInvalid, "a state is not as Transactions/Read returned it");
     const Timestamp at(state.number(kAt)), age(state.number(kAge));
     if (all.reads.at && (all.reads.at != at || all.age != age))
-      return fail(
-          ErrorCode::kInvalid,
-          "the states are of several transactions; pass a state to each read but the first");
+      return fail(ErrorCode::kInvalid,
+                  "the states are of several transactions; pass a state to each read but the "
+                  "first, and drop the states from before a read with the field queue");
     all.reads.at = at;
     all.age = age;
     all.failures = uint32_t(state.number(kFailures));
@@ -67,6 +92,12 @@ Result<TransactionState> decode_states(std::span<const std::string_view> states)
     if (all.reads.first_key.empty()) all.reads.first_key = state.text(kFirstKey);
     read_ranges(state, kRanges, all.reads.ranges);
     read_ranges(state, kCertain, all.reads.certain);
+    read_claims(state, all.reads.claims);
+    all.reads.has_claimed |= state.flag(kHasClaimed);
+    all.conflicts = uint32_t(state.number(kConflicts));
+    all.restarts |= state.flag(kRestarts);
+    all.may_hold_locks |= state.flag(kMayHoldLocks);
+    if (all.conflict.empty()) all.conflict = state.text(kConflictKey);
   }
   return all;
 }

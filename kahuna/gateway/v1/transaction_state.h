@@ -16,6 +16,11 @@ struct TransactionState {
   Timestamp age;
   uint32_t failures = 0;  // of earlier attempts that only read
   txn::ReadSet reads;
+  uint32_t conflicts = 0;  // of earlier attempts that wrote
+  bool restarts = false;   // as in txn::TransactionOptions
+  bool may_hold_locks = false;
+  // A read has met a conflict over this key. The attempt reads on without locks, and cannot write.
+  std::string conflict;
 };
 
 // The checksum makes a state that was cut or changed by accident invalid. It would lose reads.

@@ -4,7 +4,9 @@
 #include <algorithm>
 #include <array>
 
+#include "kahuna/access/users.h"
 #include "kahuna/gateway/v1/call.h"
+#include "kahuna/gateway/v1/transaction_locks.h"
 #include "kahuna/gateway/v1/transaction_state.h"
 #include "kahuna/partition/fence.h"
 #include "kahuna/txn/fence.h"
@@ -106,7 +108,8 @@ Outcome run_plan(Call& call) {
 // --- interactive ---
 
 // The state from which a read continues.
-Result<TransactionState> state_in(const Input& in) {
+Result<TransactionState> state_in(Call& call) {
+  const Input& in = call.in;
   const std::string_view state = in.bytes("state");
   if (!state.empty() && in.has("retry"))
     return fail(ErrorCode::kInvalid, "only the first read of an attempt has the field retry");
@@ -114,7 +117,7 @@ Result<TransactionState> state_in(const Input& in) {
   if (!in.has("retry")) return TransactionState();
   const Input retry = in.message("retry");
   ASSIGN_OR_RETURN(TransactionState aborted, decode_states(retry.all("states")));
-  if (!retry.flag("read_only")) return TransactionState{.age = aborted.age};
+  if (!retry.flag("read_only")) return claim_for_retry(call, std::move(aborted));
   return TransactionState{
       aborted.age, aborted.failures + 1, {.certain = std::move(aborted.reads.ranges)}};
 }
@@ -153,19 +156,48 @@ Result<> read_range(Call& call, txn::Attempt& attempt, const Input& range) {
   return {};
 }
 
+// Adds the entries to the response, and the reads to `state`.
+Result<> read_entries(Call& call, TransactionState& state, bool queues) {
+  txn::TransactionOptions options{
+      .timeout = NodeClient::kTimeout, .restarts = state.restarts, .queues = queues};
+  options.keys_max += state.reads.ranges.size();  // the commit limits the total
+  txn::Attempt attempt(call.client, std::move(options), state.age,
+                       {.failures = state.failures, .certain = state.reads.certain});
+  attempt.adopt(state.reads);
+  Result<> read = read_keys(call, attempt, call.in.all("keys"));
+  if (read && call.in.has("range")) read = read_range(call, attempt, call.in.message("range"));
+  state.age = attempt.age();
+  if (read) {
+    state.reads = attempt.read_set();
+    return {};
+  }
+  release_locks(call, attempt);
+  if (!queues || !attempt.is_overtaken()) return read;
+  // The earlier snapshot is still readable, so only the commit has to report the conflict.
+  txn::ReadSet released = attempt.read_set();
+  state.conflict = attempt.restart().conflict;
+  if (state.conflict.empty()) state.conflict = released.first_key;
+  state.reads.claims = std::move(released.claims);
+  state.may_hold_locks = false;
+  (void)call.out.take();
+  return read_entries(call, state, /*queues=*/false);
+}
+
 Outcome read_in_transaction(Call& call) {
-  const std::vector<std::string_view> keys = call.in.all("keys");
-  if (keys.empty() && !call.in.has("range"))
+  if (call.in.all("keys").empty() && !call.in.has("range"))
     return refuse(Code::kInvalidArgument, "the read names no keys and no range");
-  ASSIGN_OR_RETURN(TransactionState state, state_in(call.in));
-  txn::Attempt attempt(call.client, {.timeout = NodeClient::kTimeout}, state.age,
-                       {state.failures, state.reads.at, std::move(state.reads.certain)});
-  RETURN_IF_ERROR(read_keys(call, attempt, keys));
-  if (call.in.has("range")) RETURN_IF_ERROR(read_range(call, attempt, call.in.message("range")));
-  txn::ReadSet reads = attempt.read_set();
-  reads.is_uncertain |= state.reads.is_uncertain;
-  reads.ranges.merge(state.reads.ranges);
-  call.out.text("state", encode({attempt.age(), state.failures, std::move(reads)}));
+  ASSIGN_OR_RETURN(TransactionState state, state_in(call));
+  const bool queues =
+      call.in.flag("queue") && call.backend.service.level() >= partition::kQueueLevel;
+  state.restarts |= queues;
+  RETURN_IF_ERROR(read_entries(call, state, queues && state.conflict.empty()));
+  state.may_hold_locks |=
+      std::ranges::any_of(state.reads.claims, [](const auto& each) { return each.second.held; });
+  // A commit may get thousands of these states, and each would repeat all claims.
+  if (!queues && !call.in.bytes("state").empty()) state.reads.claims.clear();
+  call.out.text("state", encode(state))
+      .flag("queues", queues)
+      .flag("holds_locks", state.may_hold_locks);
   return {};
 }
 
@@ -186,7 +218,7 @@ Result<> require_fences(Call& call, txn::Attempt& attempt) {
 }
 
 // The commit itself checks the fences, so that a retry finds an earlier success.
-Outcome explain_conflict(Call& call) {
+Outcome explain_conflict(Call& call, std::string_view key) {
   for (const Input& fence : call.in.messages("fences")) {
     const std::string lock = fence.text("lock");
     const auto hold = txn::find_hold(call.s, call.client, lock, Revision(fence.number("token")));
@@ -196,7 +228,26 @@ Outcome explain_conflict(Call& call) {
       return refuse(Code::kFailedPrecondition,
                     "the lock '" + lock + "' is not held with that token any more");
   }
-  return refuse(Code::kAborted, "another transaction has changed these keys; begin this one again");
+  const std::string what = key.empty() ? "these keys" : "the key '" + access::shown(key) + "'";
+  return refuse(Code::kAborted,
+                "another transaction has changed or locked " + what + "; begin this one again");
+}
+
+// `conflict` is that of TransactionState.
+Outcome commit_attempt(Call& call, txn::Attempt& attempt, std::string_view conflict) {
+  ASSIGN_OR_RETURN(const std::vector<Step> writes, steps_in(call.in, "writes"));
+  for (const Step& step : writes) {
+    if (step.what == Step::What::kGet)
+      return refuse(Code::kInvalidArgument, "a commit takes no get; use Transactions/Read");
+    step.what == Step::What::kPut ? attempt.put(step.key, step.value, step.ttl)
+                                  : attempt.remove(step.key);
+  }
+  RETURN_IF_ERROR(require_fences(call, attempt));
+  if (!conflict.empty() && !writes.empty()) return explain_conflict(call, conflict);
+  ASSIGN_OR_RETURN(const auto committed, attempt.commit(call.s));
+  if (!committed) return explain_conflict(call, attempt.restart().conflict);
+  call.out.number("version", int64_t(committed->version.value()));
+  return {};
 }
 
 Outcome commit(Call& call) {
@@ -205,33 +256,28 @@ Outcome commit(Call& call) {
   if (in.has("states") || !in.has("fences")) {
     ASSIGN_OR_RETURN(state, decode_states(in.all("states")));
   }
-  ASSIGN_OR_RETURN(const std::vector<Step> writes, steps_in(in, "writes"));
   call.client.hear(state.reads.at);
-  txn::Attempt attempt(call.client,
-                       {.isolation = txn::Isolation(in.number("isolation")),
-                        .timeout = NodeClient::kTimeout,
-                        .runs_once = true},
-                       state.age, {.failures = state.failures});
-  attempt.adopt(state.reads);
-  for (const Step& step : writes) {
-    if (step.what == Step::What::kGet)
-      return refuse(Code::kInvalidArgument, "a commit takes no get; use Transactions/Read");
-    step.what == Step::What::kPut ? attempt.put(step.key, step.value, step.ttl)
-                                  : attempt.remove(step.key);
-  }
-  RETURN_IF_ERROR(require_fences(call, attempt));
-  ASSIGN_OR_RETURN(const auto committed, attempt.commit(call.s));
-  if (!committed) return explain_conflict(call);
-  call.out.number("version", int64_t(committed->version.value()));
+  const std::string conflict = state.conflict;
+  txn::Attempt attempt =
+      resume_to_end(call, std::move(state), txn::Isolation(in.number("isolation")));
+  Outcome outcome = commit_attempt(call, attempt, conflict);
+  release_locks(call, attempt);
+  return outcome;
+}
+
+Outcome roll_back(Call& call) {
+  ASSIGN_OR_RETURN(TransactionState state, decode_states(call.in.all("states")));
+  txn::Attempt attempt = resume_to_end(call, std::move(state));
+  release_locks(call, attempt);
   return {};
 }
 
 }  // namespace
 
 std::span<const Method> transaction_methods() {
-  static constexpr std::array kMethods{Method{"Transactions/Run", run_plan},
-                                       Method{"Transactions/Read", read_in_transaction},
-                                       Method{"Transactions/Commit", commit}};
+  static constexpr std::array kMethods{
+      Method{"Transactions/Run", run_plan}, Method{"Transactions/Read", read_in_transaction},
+      Method{"Transactions/Commit", commit}, Method{"Transactions/Rollback", roll_back}};
   return kMethods;
 }
 
