@@ -29,7 +29,7 @@ class Top final : public Verb {
  public:
   std::string_view name() const override { return "top"; }
   std::string_view help() const override {
-    return "show the busiest keys, prefixes and users, and the longest waits for locks";
+    return "show the busiest keys, prefixes and users, contended keys, and waits for locks";
   }
   bool is_about_keys() const override { return false; }
   std::vector<Argument> arguments() override {
@@ -77,6 +77,11 @@ class Top final : public Verb {
                         name_in_report(row)});
       if (rows.size() > 1) text += "\n" + table(rows);
     }
+    Table contended{{"CONFLICTS/S", "WAITS/S", "CONTENDED KEY"}};
+    for (const Json& row : report["contended_keys"].items)
+      contended.push_back({rate_text(row["conflicts_per_second"]),
+                           rate_text(row["waits_per_second"]), name_in_report(row)});
+    if (contended.size() > 1) text += "\n" + table(contended);
     Table waits{{"WAIT", "STATE", "WAITER", "LOCK"}};
     for (const Json& row : report["lock_waits"].items) {
       const std::string name = name_in_report(row);

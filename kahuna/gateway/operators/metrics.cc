@@ -21,6 +21,33 @@ void add_requests(Exposition& out, const node::NodeStatus& status) {
                                           {"outcome", node::kEndings[i]}});
 }
 
+void add_contention(Exposition& out, const node::NodeStatus& status) {
+  using node::Contention;
+  const auto total = [&status](uint64_t Contention::* counter) {
+    uint64_t sum = 0;
+    for (const node::LoopStatus& part : status.parts) sum += part.contention.*counter;
+    return sum;
+  };
+  out.family("kahuna_transaction_attempts_total", Kind::kCounter,
+             "Attempts at transactions that have reached their commit or a conflict.");
+  out.sample(total(&Contention::attempts));
+  out.family("kahuna_transaction_conflicts_total", Kind::kCounter,
+             "Refusals of an attempt because of another request's write or lock.");
+  out.sample(total(&Contention::conflicts));
+  out.family("kahuna_transaction_waits_total", Kind::kCounter,
+             "Waits of requests for a key that a transaction has locked.");
+  out.sample(total(&Contention::waits));
+  out.family("kahuna_transaction_wait_seconds_total", Kind::kCounter,
+             "The time of the waits for locked keys.");
+  out.sample(static_cast<double>(total(&Contention::wait_nanos)) / 1e9);
+  out.family("kahuna_transaction_wait_timeouts_total", Kind::kCounter,
+             "Waits for a locked key that have timed out.");
+  out.sample(total(&Contention::timeouts));
+  out.family("kahuna_transactions_batched_total", Kind::kCounter,
+             "Scripts and Redis commands that have shared a commit with others.");
+  out.sample(total(&Contention::shared));
+}
+
 void add_certificates(Exposition& out, const node::NodeStatus& status) {
   out.family("kahuna_certificate_expiry_timestamp_seconds", Kind::kGauge,
              "When the certificate of a port expires (own), or the first of its issuers (issuer).");
@@ -189,6 +216,7 @@ std::string metrics_of(const node::NodeStatus& status, const MemoryBudget& budge
   add_certificates(out, status);
   add_partitions(out, status);
   add_writes(out, status);
+  add_contention(out, status);
   add_requests(out, status);
   return out.text();
 }

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "kahuna/journal/journal.h"
+#include "kahuna/node/api/activity.h"
 #include "kahuna/node/api/meter.h"
 #include "kahuna/node/replica/groups.h"
 #include "runtime/callback.h"
@@ -59,6 +60,7 @@ struct LoopStatus {
   size_t in_flight = 0, sessions = 0;
   std::vector<Meter::Operation> operations;
   FineLatencies writes_sent;  // Stage::kSent
+  Contention contention;
 };
 
 struct ToShard {

@@ -199,7 +199,7 @@ Result<std::string> Reports::top(Suspend s, const text::Reader& parameters, bool
   all->pending.wait(s);
 
   ActivityReport& report = all->report;
-  for (ActivityReport::Rates* rates : {&report.keys, &report.prefixes})
+  for (ActivityReport::Rates* rates : {&report.keys, &report.prefixes, &report.contended})
     std::erase_if(*rates, [hides_keyspaces](const auto& each) {
       const auto [space, key] = keyspace::split_grant(each.first);
       return hides_keyspaces && !space.empty() && !key.empty();
@@ -214,6 +214,13 @@ Result<std::string> Reports::top(Suspend s, const text::Reader& parameters, bool
       rows.push_back(with_rate(named(name), rate).take());
     out.list(field, std::move(rows));
   }
+  std::vector<std::string> contended;
+  for (const auto& [name, rate] : ActivityReport::first(report.contended, count))
+    contended.push_back(named(name)
+                            .fixed("conflicts_per_second", rate.writes, 1)
+                            .fixed("waits_per_second", rate.reads, 1)
+                            .take());
+  out.list("contended_keys", std::move(contended));
   std::vector<std::string> waits;
   for (const LockWait& wait : report.longest_waits(count))
     waits.push_back(named(wait.lock)

@@ -39,6 +39,9 @@ ActivityReport report_of_loop(Activity& activity, const LockQueues& locks, std::
     if (const size_t group = partition::group_bytes(key, prefix.size()); group > 0)
       count(activity.keys, sample, report.prefixes[sample.name.substr(0, scope + group)]);
   }
+  for (const Sampler::Sample& sample : activity.contended.recent(now))
+    if (std::string_view(sample.name).substr(scope_bytes(sample.name)).starts_with(prefix))
+      count(activity.contended, sample, report.contended[sample.name]);
   for (const Sampler::Sample& sample : activity.users.recent(now))
     count(activity.users, sample, report.users[sample.name]);
   report.waits = locks.first_waiters();
@@ -80,8 +83,10 @@ std::vector<LockWait> ActivityReport::longest_waits(size_t count) const {
 
 std::string ActivityReport::encode() const {
   text::Object out = rate_json(all);
-  for (const auto& [field, rates] :
-       {std::pair("keys", &keys), {"prefixes", &prefixes}, {"users", &users}}) {
+  for (const auto& [field, rates] : {std::pair("keys", &keys),
+                                     {"prefixes", &prefixes},
+                                     {"users", &users},
+                                     {"contended", &contended}}) {
     std::vector<std::string> rows;
     for (const auto& [name, rate] : first(*rates, kRowsMax))
       rows.push_back(rate_json(rate).bytes("name", name).take());
@@ -106,8 +111,10 @@ void ActivityReport::add(std::string_view lines) {
       return in->objects(field).value_or(std::vector<text::Reader>());
     };
     add_rate(all, *in);
-    for (const auto& [field, rates] :
-         {std::pair("keys", &keys), {"prefixes", &prefixes}, {"users", &users}})
+    for (const auto& [field, rates] : {std::pair("keys", &keys),
+                                       {"prefixes", &prefixes},
+                                       {"users", &users},
+                                       {"contended", &contended}})
       for (const text::Reader& row : rows(field))
         add_rate((*rates)[row.bytes("name").value_or("")], row);
     for (const text::Reader& row : rows("waits"))

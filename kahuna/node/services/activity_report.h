@@ -22,6 +22,7 @@ struct ActivityReport {
 
   Rate all;
   Rates keys, prefixes, users;
+  Rates contended;              // keys; `writes` are conflicts, and `reads` are waits
   std::vector<LockWait> waits;  // each begins at the time 0
 
   // Adds an encoded report, or several with a line break after each.

@@ -57,6 +57,7 @@ Shard::Links Serving::links(Forwarder& peers, const Arrivals& arrivals) {
             status.sessions = arrivals.size();
             status.operations.assign(meter.operations().begin(), meter.operations().end());
             status.writes_sent = meter.writes_sent();
+            status.contention = service.activity().contention;
           }};
 }
 

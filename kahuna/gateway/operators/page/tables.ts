@@ -13,6 +13,7 @@ interface Top {
   keys: Rate[];
   prefixes: Rate[];
   users: Rate[];
+  contended_keys?: (Named & { conflicts_per_second: number; waits_per_second: number })[];
   lock_waits: (Named & { owner: string; waited_ms: number; state: string })[];
 }
 interface Size extends Named {
@@ -76,6 +77,8 @@ export async function showLoad(): Promise<void> {
   const kinds = [["keys", "Key", "No request has come."], ["prefixes", "Prefix", "No key with a prefix is in use."], ["users", "User", "No user is at work."]] as const;
   await Promise.all(kinds.map(([kind, title, empty]) => fill(`hot-${kind}`, async () => figures([title, "Reads a second", "Writes a second"],
     (await top)[kind].map((each) => [described(each), count(each.reads_per_second), count(each.writes_per_second)]), empty))));
+  await fill("contended-keys", async () => figures(["Key", "Conflicts a second", "Waits a second"], ((await top).contended_keys ?? []).map((each) =>
+    [described(each), count(each.conflicts_per_second), count(each.waits_per_second)]), "No transactions compete for a key."));
 }
 
 export async function showSizes(): Promise<void> {
