@@ -1,5 +1,6 @@
 #include <vector>
 
+#include "sim/contention/workload.h"
 #include "sim/etcd/workload.h"
 #include "sim/frontends/http_workload.h"
 #include "sim/frontends/redis_workload.h"
@@ -24,6 +25,7 @@ std::span<const Family* const> families() {
     each.push_back(redis::family());
     each.push_back(usage_family());
     each.push_back(records::family());
+    each.push_back(contention::family());
     return each;
   }();
   return all;

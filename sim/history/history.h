@@ -92,6 +92,9 @@ struct Step {
 inline constexpr uint32_t kNoTransaction = UINT32_MAX;
 
 class FamilyDescription;
+namespace contention {
+struct Transcript;
+}
 namespace etcd {
 struct Transcript;
 }
@@ -196,6 +199,9 @@ class History {
   // Likewise of the workload `records`.
   records::Transcript* records_transcript() const { return records_transcript_.get(); }
   void attach(std::shared_ptr<records::Transcript> its) { records_transcript_ = std::move(its); }
+  // Likewise of the workload `contention`.
+  contention::Transcript* contention_transcript() const { return contention_.get(); }
+  void attach(std::shared_ptr<contention::Transcript> its) { contention_ = std::move(its); }
 
   struct Counts {
     uint64_t invoked = 0, ok = 0, fail = 0, info = 0, writes_done = 0;
@@ -218,6 +224,7 @@ class History {
   std::shared_ptr<etcd::Transcript> transcript_;
   std::shared_ptr<redis::Transcript> redis_transcript_;
   std::shared_ptr<records::Transcript> records_transcript_;
+  std::shared_ptr<contention::Transcript> contention_;
   std::map<OperationNumber, std::string> notes_;
   EventNumber events_ = 0;
   uint32_t processes_ = 0;

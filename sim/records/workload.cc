@@ -89,16 +89,13 @@ const Family* family() {
   return &family;
 }
 
-uint32_t& share_in(Workload& workload) {
-  return workload.shares[std::ranges::find(families(), family()) - families().begin()];
-}
-
 void prepare(const Spec& spec, WorkloadState& state) {
   constexpr uint64_t kBurstsMax = 2;        // a second; each has about 25 calls
   constexpr uint64_t kValueBytes = 16'000;  // a transaction may copy several lists
   Workload& workload = state.workload;
   // A run that has drawn no arrivals stays idle, unless this is its only workload.
-  if (workload.rate == 0 && workload.total() > share_in(workload)) share_in(workload) = 0;
+  if (workload.rate == 0 && workload.total() > workload.share_of(family()))
+    workload.share_of(family()) = 0;
   if (!limit_arrivals(workload, family(), kBurstsMax, spec)) return;
   workload.request_bytes_min = std::max(workload.request_bytes_min, kValueBytes);
   workload.opens_all_ports = true;

@@ -7,8 +7,6 @@
 namespace kahuna::sim::records {
 
 const Family* family();
-// The family's entry of Workload::shares.
-uint32_t& share_in(Workload& workload);
 // If the run has this workload: bounds its arrivals, opens the ports, and attaches a transcript.
 void prepare(const Spec& spec, WorkloadState& state);
 

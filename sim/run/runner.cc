@@ -19,6 +19,7 @@
 #include "sim/cluster/cluster.h"
 #include "sim/cluster/leaderless_time.h"
 #include "sim/cluster/restore.h"
+#include "sim/contention/workload.h"
 #include "sim/etcd/workload.h"
 #include "sim/faults/fault_plan.h"
 #include "sim/faults/spec.h"
@@ -159,7 +160,9 @@ class Run {
     if (!options_.workload.empty())
       RETURN_IF_ERROR(restrict_workload(state_.workload, options_.workload));
     if (options_.workload.empty() && !scenario_) drop_workloads_beyond_rate(state_.workload, spec_);
-    if (options_.workload.empty() && scenario_) records::share_in(state_.workload) = 0;
+    if (options_.workload.empty() && scenario_)
+      for (const Family* family : {records::family(), contention::family()})
+        state_.workload.share_of(family) = 0;
     etcd::prepare(spec_, state_);
     if (!scenario_) raise_small_shares(state_.workload);
     cluster_options_ = draw_cluster(spec_);
@@ -189,8 +192,9 @@ class Run {
       return fail(ErrorCode::kInvalid,
                   fmt::format("more than {} nodes need reshapes=on", raft::kVotersMax));
     if (is_large || state_.workload.etcd) cluster_options_.older_programs = 0;
+    make_room_for_contention();
     // The model of `records` describes the newest level alone.
-    uint32_t& records_share = records::share_in(state_.workload);
+    uint32_t& records_share = state_.workload.share_of(records::family());
     if (records_share > 0 && !options_.workload.empty()) cluster_options_.older_programs = 0;
     if (cluster_options_.older_programs > 0) records_share = 0;
     cluster_options_.upgrades = !scenario_ && cluster_options_.older_programs > 0 &&
@@ -206,8 +210,22 @@ class Run {
     redis::prepare(spec_, state_, faults_, world_options_,
                    cluster_options_.engine == EngineKind::kRocks);
     records::prepare(spec_, state_);
+    contention::prepare(spec_, state_,
+                        focus == Focus::kContention && faults == "off" && faults_.empty());
     fit_to_world(cluster_options_, state_.workload, world_options_);
     return {};
+  }
+
+  // The checker of `contention` describes the newest level, and its many clients would shut out other
+  // workloads under small limits. A run that names the workload gets another cluster.
+  void make_room_for_contention() {
+    uint32_t& share = state_.workload.share_of(contention::family());
+    ClusterOptions& cluster = cluster_options_;
+    if (share > 0 && !options_.workload.empty())
+      cluster.older_programs = cluster.sessions_spare = 0;
+    else if (cluster.older_programs > 0 || cluster.sessions_spare > 0 ||
+             cluster.requests_max < ClusterOptions().requests_max)
+      share = 0;
   }
 
   Result<> build() {

@@ -7,7 +7,7 @@
 namespace kahuna::sim {
 
 bool limit_arrivals(Workload& workload, const Family* family, uint64_t most, const Spec& spec) {
-  uint32_t& share = workload.shares[std::ranges::find(families(), family) - families().begin()];
+  uint32_t& share = workload.share_of(family);
   if (share == 0) return false;
   if (workload.rate == 0 && !spec.pinned("rate")) workload.rate = most;
   if (workload.rate <= most) return true;

@@ -27,6 +27,21 @@ constexpr std::array kFocusPins{
     FocusPins{Focus::kNoFaults, "no-faults",
               "heal-all=on,older-programs=0,vacancies=0,slow-disk-after-ms=0,reshapes=off,"
               "raft-pace-percent=100"},
+    // A fair queue of 32 clients fits the timeouts with these links and disks.
+    FocusPins{Focus::kContention, "contention",
+              "heal-all=on,older-programs=0,vacancies=0,slow-disk-after-ms=0,reshapes=off,"
+              "raft-pace-percent=100,timeouts-vary=off,campaign-pace-us=150,loops=3,"
+              "faults-while-founding=off,net.place=city,net.jitter_percent=30,net.ns_per_kib=800,"
+              "disk.kind=fast,disk.tail_per_million=0,engine=memory,flushes-take-time=off,"
+              "flush-bytes=4194304,save-entries=4096,save-bytes=16777216,follower-apply-ms=4,"
+              "log-bytes-max=1073741824,log-keep-bytes=67108864,log-keep-entries=1000000,"
+              "log-keep-total-bytes=1073741824,journal-pending-bytes=67108864,"
+              "journal-batch-bytes=4194304,loop-frame-bytes=33554432,retention=60s,"
+              "operation-records-max=65536,request-memory-bytes=536870912,requests-max=65536,"
+              "request-timeout-ms=10000,client-stall-ms=30000,http-idle-ms=180000,sessions-spare=0,"
+              "in-flight-max=65536,unsent-bytes-max=16777216,timeout=10s,attempt-timeout=2s,"
+              "replace-clients=off,judge-hurries=off,secure=off,lulls=off,bursts=off,rate=10,"
+              "value-bytes-max=40,contention=60"},
     FocusPins{Focus::kBackups, "backups", "rate=30,keys=5,value-bytes-max=40"}};
 
 // Their checkers allow revisions that begin again, or their clients delete nothing.
@@ -41,10 +56,10 @@ bool pins_a_fault(const Spec& spec) {
   return spec.pinned("faults.level") || spec.pinned("nodes");  // many nodes need splits and moves
 }
 
-bool pins_another_workload(const Spec& spec) {
+bool pins_another_workload(const Spec& spec, std::span<const std::string_view> allowed) {
   return std::ranges::any_of(families(), [&](const Family* family) {
     return spec.pinned(family->name()).value_or("0") != "0" &&
-           std::ranges::count(kWorkloadsThatMayForget, family->name()) == 0;
+           std::ranges::count(allowed, family->name()) == 0;
   });
 }
 
@@ -52,7 +67,8 @@ bool pins_another_workload(const Spec& spec) {
 
 Focus draw_focus(Spec& spec, bool names_workloads, std::string& faults) {
   if ((names_workloads || !faults.empty()) && !spec.pinned("focus")) spec.pin("focus", "none");
-  const std::string name = spec.choice("focus", {{"none", 77},
+  const std::string name = spec.choice("focus", {{"none", 73},
+                                                 {"contention", 4},
                                                  {"forgetting-splits", 7},
                                                  {"forgetting", 5},
                                                  {"single-replicas", 4},
@@ -70,10 +86,13 @@ Focus draw_focus(Spec& spec, bool names_workloads, std::string& faults) {
     else
       pins.emplace_back(parts[0], parts[1]);
   }
-  if (drawn->focus == Focus::kForgetting) is_contradicted |= pins_another_workload(spec);
-  if (drawn->focus == Focus::kNoFaults) is_contradicted |= pins_a_fault(spec);
+  if (drawn->focus == Focus::kForgetting)
+    is_contradicted |= pins_another_workload(spec, kWorkloadsThatMayForget);
+  if (drawn->focus == Focus::kContention) is_contradicted |= pins_another_workload(spec, {});
+  const bool has_no_faults = drawn->focus == Focus::kNoFaults || drawn->focus == Focus::kContention;
+  if (has_no_faults) is_contradicted |= pins_a_fault(spec);
   if (is_contradicted && !spec.pinned("focus")) return Focus::kNone;
-  if (drawn->focus == Focus::kNoFaults && faults.empty()) faults = "off";
+  if (has_no_faults && faults.empty()) faults = "off";
   for (auto& [key, value] : pins) spec.pin(std::move(key), std::move(value));
   return drawn->focus;
 }
@@ -110,6 +129,7 @@ void apply_focus(Focus focus, Workload& workload) {
     const std::string_view name = families()[i]->name();
     if (focus == Focus::kForgetting && std::ranges::count(kWorkloadsThatMayForget, name) == 0)
       workload.shares[i] = 0;
+    if (focus == Focus::kContention && name != "contention") workload.shares[i] = 0;
     if ((focus == Focus::kNoFaults && (name == "in-memory" || name == "turns")) ||
         (focus == Focus::kBackups && name == "backups"))
       workload.shares[i] = kFocusShare;

@@ -16,6 +16,7 @@ enum class Focus : uint8_t {
   kSplitRanges,     // transactions scan buckets that are split
   kNoFaults,        // no node is lost, so transactions over ephemeral keys can be checked
   kBackups,         // little data, so that chains of backups are cheap
+  kContention,      // no faults and no small limits, so every request on a hot key must succeed
 };
 
 // Draws `focus`, and pins its choices. Call it before all other draws. A run with named workloads,

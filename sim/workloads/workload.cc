@@ -45,6 +45,10 @@ ValueId value_of(std::string_view bytes) {
   return value_bytes(id, bytes.size()) == bytes ? id : kGarbage;
 }
 
+uint32_t& Workload::share_of(const Family* family) {
+  return shares[std::ranges::find(families(), family) - families().begin()];
+}
+
 bool Workload::uses_port(uint16_t port) const {
   if (opens_all_ports) return true;
   for (size_t i = 0; i < shares.size(); ++i)

@@ -81,6 +81,7 @@ struct Workload {
   bool opens_all_ports = false;    // for an application, and for the workload `records`
   bool secure = false;  // nodes have TLS and users, and the clients are root
   std::vector<uint32_t> shares;  // of families(), beside the mix
+  uint32_t& share_of(const Family* family);
   uint64_t total() const {
     return std::accumulate(shares.begin(), shares.end(), uint64_t{mix.total()});
   }

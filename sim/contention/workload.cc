@@ -1,0 +1,168 @@
+#include "sim/contention/workload.h"
+
+#include "kahuna/client/watch.h"
+#include "runtime/timer.h"
+#include "sim/contention/actor.h"
+#include "sim/contention/checker.h"
+#include "sim/workloads/arrivals.h"
+
+namespace kahuna::sim::contention {
+namespace {
+
+// Runs one round at a time.
+class ContentionGenerator final : public Generator {
+ public:
+  using Generator::Generator;
+
+  void issue(uint64_t arrival) override {
+    // A new cluster still elects and moves its leaders.
+    constexpr Duration kFounding = Duration::seconds(3);
+    Transcript& all = transcript();
+    const Duration elapsed = issuer_.state().now() - Time();
+    if (round_ || (all.is_healthy && elapsed < kFounding) ||
+        all.requests > all.requests_per_second * elapsed.millis() / 1000)
+      return;
+    RandomStream& random = issuer_.draws();
+    draw_round(random);
+    std::vector<const RequestKind*> mix;
+    for (const uint64_t count = random.between(1, 5); mix.size() < count;) {
+      const RequestKind& kind = request_kinds()[random.below(request_kinds().size())];
+      if (kind.takes_ephemeral_keys || !round_->is_ephemeral) mix.push_back(&kind);
+    }
+    for (running_ = 0; running_ < round_->clients; ++running_)
+      spawn(*mix[running_ % mix.size()], arrival, random.split("actor", running_));
+    if (!round_->is_ephemeral && random.chance(1, 2)) watch(random.below(round_->accounts));
+  }
+
+  void read(std::string_view key, Issuer::Done done) override {
+    for (Round& round : transcript().rounds)
+      for (size_t account = 0; account < round.accounts; ++account)
+        if (!round.is_ephemeral && round.key(account) == key)
+          return read_account(round, account, std::move(done));
+    Generator::read(key, std::move(done));
+  }
+
+  void release_client() override { end_round(); }
+  // Without faults the open requests must still succeed.
+  void stop() override {
+    requests_max_ = 0;
+    if (round_ && !round_->must_progress) end_round();
+  }
+
+ private:
+  Transcript& transcript() const { return *issuer_.state().history.contention_transcript(); }
+
+  void draw_round(RandomStream& random) {
+    Transcript& all = transcript();
+    round_ = &all.rounds.emplace_back("contended" + std::to_string(all.rounds.size()));
+    round_->must_progress = all.is_healthy;
+    round_->accounts = random.between(2, random.chance(2, 3) ? 3 : 10);
+    round_->clients = random.between(3, random.chance(1, all.is_healthy ? 2 : 8) ? 32 : 8);
+    round_->is_one_bucket = random.chance(1, 3);
+    // A fault may lose ephemeral keys.
+    round_->is_ephemeral = round_->is_one_bucket && all.is_healthy && random.chance(1, 3);
+    // Only a long round shows starvation.
+    requests_max_ = all.is_healthy ? 300 : 4 * round_->clients;
+    all.requests += requests_max_;
+    next_stall_ = random.below(3 * requests_max_);
+  }
+
+  void spawn(const RequestKind& kind, uint64_t arrival, RandomStream random) {
+    client::Options options = issuer_.client_options();
+    options.endpoints = issuer_.client().known_nodes();
+    options.entity = issuer_.state().clients++;
+    options.ephemeral = round_->is_ephemeral;
+    client::Client& native =
+        *clients_.emplace_back(client::Client::create(issuer_.host(), options));
+    fibers_.spawn("contention", [this, &kind, &native, arrival, random](Suspend s) mutable {
+      Actor actor{s, issuer_, *round_, native, redis_.open(random), arrival, random, kind.name};
+      // A client leaves after an error, so a round ends soon under faults.
+      for (bool is_ok = true; is_ok && round_->requests.size() < requests_max_;) {
+        actor.stalls = round_->requests.size() == next_stall_;
+        is_ok = kind.send(actor).has_value();
+      }
+      if (--running_ > 0) return;
+      client::Client& open = round_->is_ephemeral ? issuer_.ephemeral_client() : issuer_.client();
+      Actor auditor{s, issuer_, *round_, open, nullptr, arrival, random, "last audit"};
+      audit_round(auditor);
+      end_timer_.start_after({}, [this] { end_round(); });
+    });
+  }
+
+  void watch(size_t account) {
+    const auto note = [&rows = round_->revisions.emplace_back("a watch", account).rows](
+                          const std::vector<client::Event>& events, const std::string&) {
+      for (const client::Event& event : events)
+        rows.emplace_back(event.revision.value(), std::atoll(event.value.c_str()));
+    };
+    watch_.emplace(*clients_[0], round_->key(account), client::WatchOptions(), note,
+                   [](const Error&) {});
+  }
+
+  void read_account(Round& round, size_t account, Issuer::Done done) {
+    Request& request = begin_request(issuer_, round, kNoArrival, {"last get", {account}});
+    auto note = [this, &request, account, done = std::move(done)](const auto& found) mutable {
+      if (found) request.found[account] = number_in(*found);
+      end_request(issuer_, request, found ? Result<>() : fail(found.error()), std::move(done));
+    };
+    issuer_.client().get(round.key(account), {}, std::move(note));
+  }
+
+  void end_round() {
+    if (!round_) return;
+    end_timer_.cancel();
+    fibers_.cancel_all();
+    watch_.reset();
+    clients_.clear();
+    for (Request& request : std::exchange(round_, nullptr)->requests) {
+      if (request.completion != Completion::kOpen) continue;
+      request.stalls = true;
+      end_request(issuer_, request, fail(ErrorCode::kUnknown, "the client has gone"));
+    }
+  }
+
+  Round* round_ = nullptr;
+  size_t running_ = 0, requests_max_ = 0, next_stall_ = 0;
+  std::vector<std::unique_ptr<client::Client>> clients_;
+  std::optional<client::Watch> watch_;
+  redis::Pool redis_{issuer_};
+  Timer end_timer_{*issuer_.host().clock};
+  // Last, since its fibers use the other members.
+  Fibers fibers_{*issuer_.host().clock, *issuer_.host().scheduler};
+};
+
+Judgement check_rounds(const History& history, const Family*) {
+  Judgement all;
+  if (!history.contention_transcript()) return all;
+  for (const Round& round : history.contention_transcript()->rounds) {
+    Judgement judgement = check_round(round);
+    if (judgement.finding != Finding::kOk) return judgement;
+    all.checked += judgement.checked;
+  }
+  return all;
+}
+
+}  // namespace
+
+const Family* family() {
+  static const FamilyOf<ContentionGenerator> family(
+      {.name = "contention",
+       .functions = {{"contended-write", Function::kWrite, true},
+                     {"contended-read", Function::kWrite},
+                     {"contended-exists", Function::kRead}}},
+      {{0, 65}, {60, 35}}, check_rounds);
+  return &family;
+}
+
+void prepare(const Spec& spec, WorkloadState& state, bool is_healthy) {
+  constexpr uint64_t kArrivalsMax = 2, kValueBytes = 16'000;
+  Workload& workload = state.workload;
+  const bool is_alone = workload.total() == workload.share_of(family());
+  if (workload.rate == 0 && !is_alone) workload.share_of(family()) = 0;
+  if (!limit_arrivals(workload, family(), kArrivalsMax, spec)) return;
+  workload.request_bytes_min = std::max(workload.request_bytes_min, kValueBytes);
+  workload.opens_all_ports = true;
+  state.history.attach(std::make_shared<Transcript>(is_healthy, is_alone || is_healthy ? 40 : 5));
+}
+
+}  // namespace kahuna::sim::contention
