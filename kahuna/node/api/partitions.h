@@ -26,7 +26,7 @@ class Partitions {
   virtual NodeId leader_of(PartitionId partition) const = 0;
   // A request for the partition's leader will follow.
   virtual void wake(PartitionId partition) = 0;
-  // Of the replica on this loop, if there is one and it follows.
+  // Of this node's replica on any loop, if there is one and it follows.
   virtual raft::Confirmation confirmation(PartitionId partition) const = 0;
   // kUnknown: leadership was lost before the outcome was known.
   virtual Result<> propose(PartitionId partition, partition::Command command, Written done) = 0;

@@ -6,7 +6,9 @@
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <functional>
+#include <memory>
 #include <string>
 #include <variant>
 #include <vector>
@@ -15,9 +17,15 @@
 
 namespace kahuna::node {
 
+// The term in which a replica follows a leader; 0: it follows none. The replica's loop stores it before any message of a
+// later term leaves. So every loop may read it, and confirm a forwarded read with it.
+using FollowedTerm = std::atomic<uint64_t>;
+
 struct LeaderChanged {
   PartitionId partition;
   NodeId leader;  // none: no leader is known
+  ReplicaId self = {};
+  std::shared_ptr<const FollowedTerm> followed_term = {};
 };
 struct MetaServing {};  // this node has begun to lead meta, and may read and write it
 struct MetaApplied {};  // this node's replica of meta has applied entries, or a snapshot

@@ -85,6 +85,7 @@ struct Request {
   bool hides_versions = false;  // a read whose versions no client can use in a condition
   uint8_t crossings = 0;        // Service: how often it has gone from loop to loop
   raft::Confirmation confirmation = {};  // of a forwarded read
+  Timestamp confirmed_at = kLatest;      // `at`, when the follower gave that confirmation
   std::shared_ptr<Caller>
       caller;  // of a script or a kUsersRequest, on the loop that it entered; null: trusted
 

@@ -61,7 +61,7 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
   // Bit i: the batch has messages for loop i.
   uint64_t loops_of(const wire::PeerBatch& batch) const;
   // Of a partition of another loop.
-  void note_leader(const LeaderChanged& change) { leaders_[change.partition].node = change.leader; }
+  void note_leader(const LeaderChanged& change) { leaders_[change.partition].change = change; }
 
   // --- from the home loop ---
   void take(ToShard batch);
@@ -136,8 +136,8 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
     PeerBatchBuilder messages;
   };
   struct Leader {
-    NodeId node;
-    Time woken_until;  // no further wake-up is sent before
+    LeaderChanged change;  // the last one
+    Time woken_until;      // no further wake-up is sent before
   };
   bool is_here(PartitionId partition) const { return loop_of(partition) == loop_; }
   void finish_read(Token token, Result<ReadAnswer> answer);

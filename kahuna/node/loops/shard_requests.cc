@@ -12,7 +12,7 @@ namespace kahuna::node {
 NodeId Shard::leader_of(PartitionId partition) const {
   if (!is_here(partition)) {
     const auto found = leaders_.find(partition);
-    return found == leaders_.end() ? NodeId() : found->second.node;
+    return found == leaders_.end() ? NodeId() : found->second.change.leader;
   }
   const raft::Replica* replica = groups_ ? groups_->replica(partition) : nullptr;
   return replica ? replica->leader().node : NodeId();
@@ -29,8 +29,14 @@ void Shard::wake(PartitionId partition) {
 }
 
 raft::Confirmation Shard::confirmation(PartitionId partition) const {
-  const raft::Replica* replica =
-      groups_ && is_here(partition) ? groups_->replica(partition) : nullptr;
+  if (!is_here(partition)) {
+    const auto found = leaders_.find(partition);
+    if (found == leaders_.end() || !found->second.change.followed_term) return {};
+    const Term term(found->second.change.followed_term->load());
+    if (!term) return {};
+    return {found->second.change.self, partition, term};
+  }
+  const raft::Replica* replica = groups_ ? groups_->replica(partition) : nullptr;
   return replica ? replica->confirmation() : raft::Confirmation();
 }
 

@@ -258,10 +258,17 @@ void Groups::process() {
   saver_.consider_flush();
 }
 
+static void share_followed_term(Group& group) {
+  const uint64_t term = group.replica.confirmation().term.value();
+  if (*group.followed_term == term) return;
+  if (*group.followed_term == 0 || !MUTANT(other_loops_keep_a_term)) *group.followed_term = term;
+}
+
 void Groups::process_group(Group& group) {
   while (group.replica.has_ready()) {
     raft::Ready& ready = ready_;
     group.replica.take_ready(ready);
+    share_followed_term(group);
     for (const raft::Message& message : ready.messages) {
       if (observer_) observer_->on_send(group.replica, message);
       hooks_.send(message);
@@ -297,7 +304,9 @@ void Groups::process_group(Group& group) {
   }
   if (NodeId leader = group.replica.leader().node; leader != group.leader) {
     group.leader = leader;
-    hooks_.publish(LeaderChanged{group.id, leader});
+    share_followed_term(group);
+    hooks_.publish(
+        LeaderChanged{group.id, leader, group.replica.status().self, group.followed_term});
   }
   if (group.replica.quiet() && group.replica.role() == raft::Role::kFollower)
     timers_.arm_quiet_probe();

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/node/api/replica_events.h"
 #include "kahuna/node/api/waiting.h"
 #include "kahuna/node/memory/certain_versions.h"
 #include "kahuna/node/memory/ephemeral.h"
@@ -120,6 +121,7 @@ struct Group {
   bool serves = false;               // leads, with an entry of its own term committed
   Index trim, released;
   NodeId leader;  // as last told
+  std::shared_ptr<FollowedTerm> followed_term = std::make_shared<FollowedTerm>();
   // What the journal was told, and what of it was not refused: the last entry, term and vote.
   Index journaled;
   raft::HardState journaled_hard_state;

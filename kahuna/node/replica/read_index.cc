@@ -19,13 +19,16 @@ namespace {
 constexpr Duration kRoundTimeout = Duration::millis(2), kAwaitTimeout = Duration::seconds(2);
 constexpr size_t kReadsWaitingMax = 65'536;  // of one group, for its state machine
 
+bool reads_versions(const partition::Query* query) {
+  return query && query->at != kLatest &&
+         (query->kind == partition::kind_of(partition::RequestKind::Read) ||
+          query->kind == partition::kRange || query->kind == partition::kTxnCheck);
+}
+
 // Every later entry, of any leader, draws a version above the snapshot. So the applied state has all
 // its versions and intents, and leadership needs no confirmation.
-bool is_closed(const Group& group, const partition::Query& query) {
-  const bool reads_versions = query.kind == partition::kind_of(partition::RequestKind::Read) ||
-                              query.kind == partition::kRange || query.kind == partition::kTxnCheck;
-  return reads_versions && query.at != kLatest &&
-         (query.at < group.state.last_version() || MUTANT(every_snapshot_is_closed));
+bool is_closed(const Group& group, Timestamp at) {
+  return at < group.state.last_version() || MUTANT(every_snapshot_is_closed);
 }
 
 }  // namespace
@@ -68,13 +71,12 @@ Result<> ReadIndex::read(PartitionId id, Token token, Timestamp at, const partit
     return {};
   }
   if (at != kLatest) RETURN_IF_ERROR(begin_snapshot(*group, token, at, query));
-  if (query && is_closed(*group, *query)) {
+  if (reads_versions(query) && is_closed(*group, at)) {
     SOMETIMES(snapshot_is_closed);
     return read_locally(id, token);
   }
   auto index = group->replica.lease_read(host_.clock->now());
-  // A snapshot's timestamp may be younger than the confirmation.
-  if (!index && confirmation.follower && at == kLatest) {
+  if (!index && confirmation.follower && (at == kLatest || reads_versions(query))) {
     index = group->replica.confirmed_read(host_.clock->now(), confirmation);
     if (index) SOMETIMES(forwarder_confirms_a_read);
   }

@@ -393,7 +393,9 @@ void Service::serve(Request& request, PartitionId id, Origin origin) {
                                .shows_versions = !request.hides_versions}};
     read.ephemeral = request.ephemeral;
     read.is_local = request.is_local;
-    if (request.forwarded) read.confirmation = request.confirmation;
+    // A snapshot that this node has chosen may be younger than the confirmation.
+    if (request.forwarded && request.at == request.confirmed_at)
+      read.confirmation = request.confirmation;
     if (handler && handler->before_read) handler->before_read(read.query, read.ephemeral);
     return this->read(token, std::move(read));
   }

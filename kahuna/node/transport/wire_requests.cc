@@ -69,6 +69,7 @@ void read_request(const wire::Request& r, Request& request) {
   request.again = r.again();
   request.hides_versions = (r.flags() & kHidesVersions) != 0;
   request.confirmation = {};
+  request.confirmed_at = request.at;
   if (const wire::Confirmation* by = r.confirmation(); by && request.forwarded)
     request.confirmation = {
         {NodeId(by->node()), by->incarnation()}, PartitionId(by->partition()), Term(by->term())};
