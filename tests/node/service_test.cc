@@ -79,6 +79,9 @@ class ServiceTest : public testing::Test, protected Partitions, protected Forwar
   std::string address_of(NodeId) const override { return ""; }
   void send_frame(NodeId, ByteView) override {}
   void request(Callback<void(Timestamp)> done, Time) override { asks_time_ = std::move(done); }
+  void request_after_election(Callback<void(Timestamp)> done) override {
+    request(std::move(done), Time::max());
+  }
   bool is_fresh() const override { return true; }
   void freshen(Callback<void()>) override {}
   void on_proposed() override {}

@@ -18,6 +18,11 @@ struct HighWaterMarks {
   }
 };
 
+// No new leader of any partition has received its first timestamp in (after, until] (ORC4 of clock/oracle.h).
+struct ElectionFreeSpan {
+  Timestamp after, until;
+};
+
 // The marks of a node. All its loops share the object, so a response of one loop orders the later writes of all.
 class HighWater {
  public:
@@ -33,13 +38,23 @@ class HighWater {
   Watermark watermark() const { return Watermark(stamp_); }
   Timestamp version() const { return Timestamp(version_); }
 
+  // The order of the accesses makes a concurrent reader's span shorter, never longer.
+  void observe_span(ElectionFreeSpan span) {
+    raise(span_after_, span.after.value());
+    raise(span_until_, span.until.value());
+  }
+  ElectionFreeSpan span() const {
+    const Timestamp until(span_until_);
+    return {Timestamp(span_after_), until};
+  }
+
  private:
   static void raise(std::atomic<uint64_t>& mark, uint64_t value) {
     for (uint64_t seen = mark; seen < value && !mark.compare_exchange_weak(seen, value);) {
     }
   }
 
-  std::atomic<uint64_t> stamp_ = 0, version_ = 0;
+  std::atomic<uint64_t> stamp_ = 0, version_ = 0, span_after_ = 0, span_until_ = 0;
 };
 
 }  // namespace kahuna::node

@@ -39,6 +39,8 @@ class TimeSource {
   virtual ~TimeSource() = default;
   // `done` gets a timestamp that is issued after this call, in a later turn. It is dropped after `until`.
   virtual void request(Callback<void(Timestamp)> done, Time until) = 0;
+  // The same for the first timestamp of a new leader, without a deadline.
+  virtual void request_after_election(Callback<void(Timestamp)> done) = 0;
   // False: the node's last timestamp is old, and a write should wait until freshen() runs `done`.
   virtual bool is_fresh() const = 0;
   virtual void freshen(Callback<void()> done) = 0;

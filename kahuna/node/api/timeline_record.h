@@ -14,6 +14,9 @@ inline constexpr std::string_view kTimelineKey = "__kahuna:timeline";
 // A node that writes requests a timestamp so often.
 inline constexpr Duration kTimestampFreshness = Duration::millis(100);
 
+// The `limit` of a request for a new leader's first timestamp.
+inline constexpr uint32_t kAfterElection = 1;
+
 // Parses a decimal number. Returns 0 for other text.
 inline Timestamp read_timestamp(std::string_view text) {
   uint64_t number = 0;

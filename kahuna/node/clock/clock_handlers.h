@@ -18,12 +18,18 @@ inline void add_clock_handlers(Service& service, Oracle& oracle, Horizon& horizo
       return call.done({.error = {ErrorCode::kUnavailable,
                                   "this cluster has no timeline yet: it will once all of its "
                                   "members run a version that knows of it"}});
-    oracle.issue(service.heard().version, call.request.confirmation,
-                 [&horizon, done = std::move(call.done)](Result<Timestamp> issued) mutable {
-                   if (!issued) return done({.error = std::move(issued.error())});
-                   horizon.move(*issued);
-                   done({.answer = Answer::kDone, .version = *issued});
-                 });
+    // An older member does not mark its requests.
+    const bool after_election =
+        call.request.limit == kAfterElection || service.level() < partition::kQueueLevel;
+    oracle.issue(
+        service.heard().version, call.request.confirmation,
+        [&oracle, &horizon, after_election,
+         done = std::move(call.done)](Result<Timestamp> issued) mutable {
+          if (!issued) return done({.error = std::move(issued.error())});
+          if (after_election) oracle.note_election(*issued);
+          horizon.move(*issued);
+          done({.answer = Answer::kDone, .version = *issued, .at = oracle.last_election()});
+        });
   };
   auto hold = [&](Call&& call) { service.write_meta(call, horizon.hold_command(call.request)); };
   service.handlers().add(kTimestampRequest, {.name = "timestamp",

@@ -41,7 +41,10 @@ void Oracle::on_read(const Result<ReadAnswer>& found, std::vector<Waiter>& waite
     }
     if (revision > revision_ || !record) {
       SOMETIMES(timeline_has_another_leader);
-      timeline_.begin(record ? read_timestamp(record->value) : Timestamp(), host_.clock->now());
+      const Timestamp recorded = record ? read_timestamp(record->value) : Timestamp();
+      timeline_.begin(recorded, host_.clock->now());
+      // Any timestamp of an earlier oracle may have gone to a new leader.
+      if (!MUTANT(oracle_forgets_elections)) note_election(recorded);
       revision_ = revision;
     }
     return take_confirmed(waiters);

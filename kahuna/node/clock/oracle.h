@@ -5,11 +5,14 @@
 //   ORC2 that read shows the recorded end of the window. If another leader has written it, this node begins above
 //        that end, and writes its own window before it issues a timestamp;
 //   ORC3 before a leader transfer, the recorded end moves back to the last timestamp issued. During the transfer,
-//        a window covers only the waiting requests. So the successor does not begin ahead of the clock.
+//        a window covers only the waiting requests. So the successor does not begin ahead of the clock;
+//   ORC4 each response bounds the timestamps that new leaders of partitions have received so far. So an old leader
+//        can prove without a round that no successor writes below a snapshot (replica/read_index.h).
 //
 // Lives on the main loop.
 #pragma once
 
+#include <algorithm>
 #include <functional>
 #include <optional>
 #include <string_view>
@@ -43,6 +46,9 @@ class Oracle {
 
   // Issues a timestamp above `above`. Fails with kNotLeader, or with any error of a read or write of meta.
   void issue(Timestamp above, const raft::Confirmation& confirmation, Done done);
+  // ORC4. A new leader receives that timestamp. Call it inside the `done` of issue().
+  void note_election(Timestamp issued) { last_election_ = std::max(last_election_, issued); }
+  Timestamp last_election() const { return last_election_; }
   // ORC3. Returns the write that records the new end, if one is needed. The caller leads meta, has
   // applied all entries of earlier terms, and proposes the write at once or never.
   std::optional<partition::Command> close_window();
@@ -71,6 +77,7 @@ class Oracle {
   const std::function<bool()> is_handing_over_;
   txn::Timeline timeline_;
   Revision revision_;  // of the record that the timeline follows; -1: none
+  Timestamp last_election_ = kTimelineBegins;
   OperationIds ids_;
   std::vector<Waiter> waiting_;    // for the next read
   std::vector<Waiter> confirmed_;  // for the window

@@ -9,7 +9,15 @@
 namespace kahuna::node {
 
 void Timestamps::request(Done done, Time until) {
-  waiting_.push_back({std::move(done), until});
+  enqueue({std::move(done), until});
+}
+
+void Timestamps::request_after_election(Done done) {
+  enqueue({std::move(done), Time::max(), !MUTANT(election_not_reported)});
+}
+
+void Timestamps::enqueue(Asker asker) {
+  waiting_.push_back(std::move(asker));
   if (!timer_.is_pending() && in_flight_.size() < kInFlightMax) attempt();
 }
 
@@ -57,6 +65,8 @@ void Timestamps::attempt() {
   in_flight_[question].swap(waiting_);
   Request request;
   request.command.kind = kTimestampRequest;
+  if (std::ranges::any_of(in_flight_[question], &Asker::after_election))
+    request.limit = kAfterElection;
   // The way to meta's leader may take longer than the first timeout, such as through a relay.
   constexpr uint64_t kDoublingsMax = 3;
   request.timeout = kTimeout * (int64_t{1} << std::min<uint64_t>(failures_ / 2, kDoublingsMax));
@@ -80,6 +90,7 @@ void Timestamps::on_answer(uint64_t question, const Response& response) {
   failures_ = 0;
   backoff_.reset();
   service_.hear(HighWaterMarks{.version = response.version});
+  if (response.at) service_.observe_span({.after = response.at, .until = response.version});
   stale_at_ = host_.clock->now() + kStale;
   if (!waiting_.empty() && !timer_.is_pending()) attempt();
   for (Asker& asker : askers) asker.done(response.version);

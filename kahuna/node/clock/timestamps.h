@@ -51,6 +51,7 @@ class Timestamps final : public TimeSource {
   void request(Done done, Time until) override;
   // The same in a fiber. kTimeout: the deadline came first.
   Result<Timestamp> next(Suspend s, Time deadline);
+  void request_after_election(Done done) override;
   void on_proposed() override;
   bool is_fresh() const override { return host_.clock->now() < stale_at_ || !has_timeline_(); }
   void freshen(Callback<void()> done) override;
@@ -71,7 +72,9 @@ class Timestamps final : public TimeSource {
   struct Asker {
     Done done;
     Time until;
+    bool after_election = false;
   };
+  void enqueue(Asker asker);
   std::vector<Asker> waiting_;
   std::map<uint64_t, std::vector<Asker>> in_flight_;  // by request number
   uint64_t last_request_ = 0;                         // the last one

@@ -224,10 +224,12 @@ void Shard::publish(ReplicaEvent event) {
   if (!stays) home_.publish(std::move(event));
 }
 
-void Shard::request_timestamp(uint64_t request) {
-  links_.time->request(
-      [this, request](Timestamp issued) { groups_->proposer().on_timestamp(request, issued); },
-      Time::max());
+void Shard::request_timestamp(uint64_t request, bool after_election) {
+  const auto done = [this, request](Timestamp issued) {
+    groups_->proposer().on_timestamp(request, issued);
+  };
+  after_election ? links_.time->request_after_election(done)
+                 : links_.time->request(done, Time::max());
 }
 
 void Shard::send(const raft::Message& message) {

@@ -122,7 +122,8 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
   }
   void publish(ReplicaEvent event) override;
   HighWaterMarks high_water() const override { return high_water_.marks(); }
-  void request_timestamp(uint64_t request) override;
+  void request_timestamp(uint64_t request, bool after_election) override;
+  ElectionFreeSpan election_free_span() const override { return high_water_.span(); }
 
   // --- ShardEngine::Hooks ---
   void ask_write(std::shared_ptr<const engine::WriteBatch> batch) override {

@@ -31,7 +31,8 @@ class GroupHooks {
   virtual void publish(ReplicaEvent event) = 0;
   virtual HighWaterMarks high_water() const { return {}; }  // the node's
   // Ends in Proposer::on_timestamp(), never inside this call, with a timestamp that is issued after this call.
-  virtual void request_timestamp(uint64_t /*request*/) {}
+  virtual void request_timestamp(uint64_t /*request*/, bool /*after_election*/) {}
+  virtual ElectionFreeSpan election_free_span() const { return {}; }
 };
 
 // Gives the memory of a processed `list` to the next one.

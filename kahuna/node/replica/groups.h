@@ -7,7 +7,8 @@
 //
 //   G1 a reply to a write is given after its entry was applied, never before;
 //   G2 a read is released after leadership was confirmed, by a round started after it arrived, by the follower
-//      that forwarded it, or by a lease that held then, and after everything committed at its arrival was applied;
+//      that forwarded it, or by a lease that held then, and after everything committed at its arrival was applied.
+//      Most snapshots need no confirmation of their own (read_index.h);
 //   G3 at most one confirmation round at a time over all groups, unless one takes longer than
 //      kRoundTimeout: reads that arrive meanwhile share the next one;
 //   G4 every token handed in is answered exactly once, unless the object is destroyed;

@@ -117,7 +117,18 @@ struct Group {
   Index
       begins_outdated;  // begins up to here were proposed before the store was last logged or dropped
   LastWrites last_writes;            // ... in the terms that it led
-  std::map<Token, Index> snapshots;  // reads of snapshots, and what must be applied before
+  struct TermSnapshot {
+    Term term;
+    Timestamp at;
+    friend auto operator<=>(const TermSnapshot&, const TermSnapshot&) = default;
+  };
+  struct SnapshotRead {
+    Index needed;  // must be applied before
+    TermSnapshot snapshot = {};
+  };
+  std::map<Token, SnapshotRead> snapshots;
+  // The first timestamp of every leader of a later term is at least this one (ReadIndex).
+  TermSnapshot confirmed;
   bool serves = false;               // leads, with an entry of its own term committed
   Index trim, released;
   NodeId leader;  // as last told

@@ -198,7 +198,7 @@ void Proposer::begin_to_lead(Group& group) {
 void Proposer::request_timestamp(Group& group) {
   if (request_of_turn_ == 0) {
     request_of_turn_ = ++requests_;
-    hooks_.request_timestamp(request_of_turn_);
+    hooks_.request_timestamp(request_of_turn_, /*after_election=*/true);
     groups_.schedule();
   }
   group.timestamp_request = request_of_turn_;
@@ -227,7 +227,7 @@ void Proposer::on_timestamp(uint64_t request, Timestamp timestamp) {
   if (request == request_of_turn_) request_of_turn_ = 0;
   high_water_.version = std::max(high_water_.version, timestamp);
   if (request == versions_request_) return on_new_versions();
-  if (request == certify_request_) certify(timestamp);
+  if (request == certify_request_) return certify(timestamp);
   for (auto& group : groups_) {
     if (group->has_timestamp || group->timestamp_request == 0 || group->timestamp_request > request)
       continue;

@@ -54,7 +54,7 @@ void Proposer::request_certification() {
       if (group->replica.role() == raft::Role::kLeader && !group->install)
         group->certain.requested(group->state.last_version());
     }
-    hooks_.request_timestamp(certify_request_ = ++requests_);
+    hooks_.request_timestamp(certify_request_ = ++requests_, /*after_election=*/false);
   }));
 }
 

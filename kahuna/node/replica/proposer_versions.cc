@@ -40,7 +40,7 @@ std::optional<Timestamp> Proposer::version_after(Group& group, Timestamp last) {
   const bool is_left = next <= limit && (known > last || !FAULT_POINT(no_version_is_left));
   const bool few_are_left = !is_left || limit.value() - next.value() < txn::kSpacing / 2;
   if (few_are_left && versions_request_ == 0)
-    hooks_.request_timestamp(versions_request_ = ++requests_);
+    hooks_.request_timestamp(versions_request_ = ++requests_, /*after_election=*/false);
   if (is_left) return next;
   SOMETIMES(write_waits_for_a_new_version);
   if (std::ranges::count(out_of_versions_, &group) == 0) out_of_versions_.push_back(&group);

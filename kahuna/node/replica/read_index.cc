@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/node/api/meta.h"
 #include "kahuna/node/replica/group_timers.h"
 #include "kahuna/node/replica/maintenance.h"
 #include "kahuna/node/replica/proposer.h"
@@ -80,9 +81,13 @@ Result<> ReadIndex::read(PartitionId id, Token token, Timestamp at, const partit
     index = group->replica.confirmed_read(host_.clock->now(), confirmation);
     if (index) SOMETIMES(forwarder_confirms_a_read);
   }
+  if (!index && reads_versions(query) && is_covered(*group, at)) {
+    SOMETIMES(snapshot_is_covered);
+    index = group->replica.status().commit;
+  }
   if (index) {
     SOMETIMES(read_needs_no_round);
-    group->reads.push_back({needed_by(*group, token, *index), token});
+    grant(*group, token, *index);
     groups_.touch(*group);
     return {};
   }
@@ -99,7 +104,7 @@ Result<> ReadIndex::repeat(PartitionId id, Token token, const partition::Query& 
 
 void ReadIndex::repeat_after(PartitionId id, Token token, Index entry) {
   Group& group = *groups_.find(id);
-  group.snapshots[token] = entry;
+  group.snapshots[token] = {entry};
   group.reads.push_back({entry, token});
 }
 
@@ -189,16 +194,32 @@ Result<> ReadIndex::begin_snapshot(Group& group, Token token, Timestamp at,
   if (query && query->kind == partition::kTxnBarrier)
     RETURN_IF_ERROR(proposer_.serve_barrier(group, *query));
   const Index last = group.replica.status().last.index;
-  group.snapshots[token] = MUTANT(snapshot_waits_for_commits_only) ? Index()
-                           : query ? group.last_writes.before(*query, last)
-                                   : last;
-  if (group.snapshots[token] > group.applied) SOMETIMES(snapshot_waits_for_a_write);
+  const Index needed = MUTANT(snapshot_waits_for_commits_only) ? Index()
+                       : query ? group.last_writes.before(*query, last)
+                               : last;
+  if (needed > group.applied) SOMETIMES(snapshot_waits_for_a_write);
+  group.snapshots[token] = {needed};
+  if (reads_versions(query)) group.snapshots[token].snapshot = {group.replica.term(), at};
   return {};
 }
 
-Index ReadIndex::needed_by(const Group& group, Token token, Index index) {
-  const auto snapshot = group.snapshots.find(token);
-  return snapshot == group.snapshots.end() ? index : std::max(index, snapshot->second);
+bool ReadIndex::is_covered(Group& group, Timestamp at) const {
+  Group::TermSnapshot& confirmed = group.confirmed;
+  // A new leader of meta requests no timestamp.
+  if (confirmed.term != group.replica.term() || group.id == kMetaPartition ||
+      !group.replica.can_serve())
+    return false;
+  if (const ElectionFreeSpan span = hooks_.election_free_span(); span.after < confirmed.at)
+    confirmed.at = std::max(confirmed.at, span.until);
+  return at <= confirmed.at;
+}
+
+void ReadIndex::grant(Group& group, Token token, Index index) {
+  if (const auto read = group.snapshots.find(token); read != group.snapshots.end()) {
+    index = std::max(index, read->second.needed);
+    group.confirmed = std::max(group.confirmed, read->second.snapshot);
+  }
+  group.reads.push_back({index, token});
 }
 
 Result<> ReadIndex::has_versions(PartitionId id, Timestamp at) const {
@@ -258,8 +279,8 @@ void ReadIndex::release_awaited(Group& group) {
 }
 
 void ReadIndex::on_ready(Group& group, const raft::Ready& ready) {
-  for (const raft::ReadGrant& grant : ready.granted_reads) {
-    group.reads.push_back({needed_by(group, grant.token, grant.index), grant.token});
+  for (const raft::ReadGrant& granted : ready.granted_reads) {
+    grant(group, granted.token, granted.index);
     round_part_done();
   }
   for (const raft::ReadToken token : ready.refused_reads) {

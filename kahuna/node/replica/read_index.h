@@ -1,6 +1,10 @@
 // Grants linearizable reads at a leader, by Raft's ReadIndex, by the confirmation of the follower that has
 // forwarded the read, or by a lease (G2, G3 and G8 of groups.h).
 //
+// A snapshot needs only the proof that no successor writes at or below it. A successor writes above a timestamp that
+// it requests after its election (G7). So one confirmed snapshot covers all earlier ones for the rest of the term. It
+// also covers later ones, as long as the oracle reports no election since (ORC4 of ../clock/oracle.h).
+//
 // A read that waits for the next revision of a keyspace needs no confirmation, because applied events are true on
 // any replica. If its wait ends in another way, it becomes an ordinary read, which a deposed leader refuses.
 #pragma once
@@ -58,8 +62,10 @@ class ReadIndex : GroupsPart {
   void round_part_done();
   void end_read(Group& group, Token token, Result<> granted);
   Result<> begin_snapshot(Group& group, Token token, Timestamp at, const partition::Query* query);
-  // The index that must be applied before a read that Raft has granted at `index`.
-  static Index needed_by(const Group& group, Token token, Index index);
+  // Whether the leader may serve the snapshot without another confirmation.
+  bool is_covered(Group& group, Timestamp at) const;
+  // The read is confirmed, and waits at least until `index` is applied.
+  static void grant(Group& group, Token token, Index index);
   // False: the query is an ordinary read.
   bool await_revision(Group& group, Token token, const partition::Query& query);
   void release_awaited(Group& group);

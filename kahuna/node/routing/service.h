@@ -129,6 +129,7 @@ class Service {
   }
   void hear(Watermark watermark) { high_water_.observe({.stamp = watermark}); }
   void hear(HighWaterMarks heard) { high_water_.observe(heard); }
+  void observe_span(ElectionFreeSpan span) { high_water_.observe_span(span); }
   PartitionId partition_of(std::string_view key, bool ephemeral = false) const;
   // The node to ask: the leader as the replica here knows it, or else a guess. None: there is no leader at the moment.
   NodeId leader_of(PartitionId partition);
