@@ -147,6 +147,7 @@ struct ClusterOptions {
   Duration scrub_interval;
   // How long every snapshot can be read, and how many revisions of a key outlast that.
   Duration retention = Duration::seconds(600);
+  Duration keep_fresh = Duration::seconds(5);  // short, so that long pauses cost few events
   size_t event_bytes = size_t{64} << 20;
   uint64_t revisions = 16;
   Duration forget_after = Duration::seconds(86'400);  // what was deleted

@@ -54,6 +54,7 @@ ClusterOptions draw_cluster(Spec& spec) {
                     std::initializer_list<std::pair<uint64_t, uint32_t>> choices) {
     return Duration::millis(static_cast<int64_t>(spec.pick(name, choices)));
   };
+  o.keep_fresh = millis("keep-fresh-ms", {{0, 30}, {500, 40}, {5000, 30}});
   o.slow_disk.after = millis("slow-disk-after-ms", {{500, 50}, {50, 30}, {0, 20}});
   o.slow_disk.wait_min = millis("slow-disk-wait-ms", {{20, 60}, {2, 40}});
   o.slow_disk.pause = millis("slow-disk-pause-ms", {{10'000, 60}, {300, 40}});
@@ -365,6 +366,7 @@ node::Options Cluster::node_options(size_t node) {
   o.slow_disk = options_.slow_disk;
   o.scrub_interval = options_.scrub_interval;
   o.retention = options_.retention;
+  o.keep_fresh = options_.keep_fresh;
   o.event_bytes = options_.event_bytes;
   o.ephemeral_bytes = options_.ephemeral_bytes;
   o.save_bytes = options_.save_bytes;

@@ -60,6 +60,8 @@ struct Options {
   // Larger values are refused. A segment of the journal must hold a command with two of them.
   size_t value_bytes_max = partition::kValueBytesMax;
   Duration retention = Duration::seconds(600);  // so far back every snapshot can be read
+  // For so long after its last write a node keeps its timestamp fresh (clock/timestamps.h).
+  Duration keep_fresh = Duration::seconds(600);
   partition::Limits limits;  // of records: the same on every node, and never changed
   // The next three are those of each event loop. Ephemeral keys may also use what other loops leave free.
   size_t event_bytes = size_t{64} << 20;       // of key events, kept for watches

@@ -32,13 +32,34 @@ void Timestamps::on_proposed() {
   if (host_.clock->now() < fresh_until_ || !has_timeline_()) return;
   fresh_until_ = host_.clock->now() + kTimestampFreshness;
   request([](Timestamp) {}, Time::max());
+  freshness_->written_at = host_.clock->now();
+  if (!freshness_->is_kept.exchange(true)) keep_fresh();
+}
+
+void Timestamps::keep_fresh() {
+  refresh_timer_.start_after(kTimestampFreshness, [this] {
+    const Duration pause = host_.clock->now() - freshness_->written_at.load();
+    if (pause >= service_.options().keep_fresh || service_.is_closed() ||
+        MUTANT(timestamp_not_kept_fresh)) {
+      freshness_->is_kept = false;
+      return;
+    }
+    keep_fresh();
+    if (!std::exchange(is_refreshing_, true))
+      request([this](Timestamp) { is_refreshing_ = false; }, Time::max());
+  });
+}
+
+// A write does not pass those that wait.
+bool Timestamps::is_fresh() const {
+  return (writes_.empty() && host_.clock->now() < freshness_->stale_at.load()) || !has_timeline_();
 }
 
 void Timestamps::freshen(Callback<void()> done) {
   writes_.push_back(std::move(done));
   if (writes_timer_.is_pending()) return;
   writes_timer_.start_after(kWriteWaits, [this] {
-    stale_at_ = host_.clock->now() + kUnanswered;
+    freshness_->stale_at = host_.clock->now() + kUnanswered;
     let_writes_go();
   });
   request([this](Timestamp) { let_writes_go(); }, Time::max());
@@ -91,7 +112,7 @@ void Timestamps::on_answer(uint64_t question, const Response& response) {
   backoff_.reset();
   service_.hear(HighWaterMarks{.version = response.version});
   if (response.at) service_.observe_span({.after = response.at, .until = response.version});
-  stale_at_ = host_.clock->now() + kStale;
+  freshness_->stale_at = host_.clock->now() + kStale;
   if (!waiting_.empty() && !timer_.is_pending()) attempt();
   for (Asker& asker : askers) asker.done(response.version);
 }

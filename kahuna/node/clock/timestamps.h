@@ -5,16 +5,20 @@
 //   TSP2 a node that cannot reach the leader of meta sends through other nodes. Otherwise the partitions that it
 //        leads would stall;
 //   TSP3 a node that writes fetches a timestamp every kTimestampFreshness, so that versions follow the time of
-//        day that closely. The first write after a pause waits for one, but at most kWriteWaits: writes do not
-//        depend on meta's leader.
+//        day that closely. A write without a fresh one waits for it, but at most kWriteWaits: writes do not
+//        depend on meta's leader;
+//   TSP4 one loop goes on fetching them for Options::keep_fresh after the node's last write. So a write after a
+//        shorter pause does not wait, and an idle node still falls silent.
 //
 // Lives on one loop.
 #pragma once
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <vector>
 
+#include "kahuna/node/api/freshness.h"
 #include "kahuna/node/api/timeline_record.h"
 #include "kahuna/node/routing/service.h"
 #include "runtime/backoff.h"
@@ -53,13 +57,16 @@ class Timestamps final : public TimeSource {
   Result<Timestamp> next(Suspend s, Time deadline);
   void request_after_election(Done done) override;
   void on_proposed() override;
-  bool is_fresh() const override { return host_.clock->now() < stale_at_ || !has_timeline_(); }
+  bool is_fresh() const override;
   void freshen(Callback<void()> done) override;
+  // With the other loops of the node, before the first request.
+  void share(std::shared_ptr<Freshness> freshness) { freshness_ = std::move(freshness); }
   // Another node leads meta.
   void look_again();
   size_t waiters() const { return waiting_.size() + in_flight_.size() + writes_.size(); }
 
  private:
+  void keep_fresh();
   void let_writes_go();
   void attempt();
   void on_answer(uint64_t question, const Response& response);
@@ -80,7 +87,10 @@ class Timestamps final : public TimeSource {
   uint64_t last_request_ = 0;                         // the last one
   size_t failures_ = 0;                               // since the last answer
   Backoff backoff_{kPauseMin, kPauseMax};
-  Time fresh_until_, stale_at_;
+  std::shared_ptr<Freshness> freshness_ = std::make_shared<Freshness>();
+  Time fresh_until_;            // writes request no timestamp before
+  bool is_refreshing_ = false;  // a request of keep_fresh() is open
+  Timer refresh_timer_{*host_.clock};
   std::vector<Callback<void()>> writes_;  // that wait
   Timer writes_timer_{*host_.clock};
   Timer timer_{*host_.clock};  // of the next attempt

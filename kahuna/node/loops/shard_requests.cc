@@ -41,7 +41,8 @@ raft::Confirmation Shard::confirmation(PartitionId partition) const {
 }
 
 Result<> Shard::propose(PartitionId partition, partition::Command command, Written done) {
-  links_.time->on_proposed();
+  // Timestamps cause writes to meta, which must not cause further timestamps.
+  if (partition != kMetaPartition) links_.time->on_proposed();
   const Token token = writes_.add(std::move(done));
   auto accepted = groups_->proposer().propose(partition, command, token);
   if (!accepted) writes_.take(token);

@@ -36,6 +36,7 @@ Serving::Serving(World its_world)
   service.links().quotas = world.shared.quotas;
   serve_activity(world.host, service, lock_queues_);
   service.budget()->share(world.shared.memory);
+  timestamps.share(world.shared.freshness);
   world.shared.entries[service.loop()]->accept = [this](size_t place, uint16_t port, auto stream,
                                                         size_t full) {
     if (frontends_[place].ports) frontends_[place].ports->accept(port, std::move(stream), full);

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "kahuna/node/api/freshness.h"
 #include "kahuna/node/api/high_water.h"
 #include "kahuna/node/api/quotas.h"
 #include "kahuna/node/api/request.h"
@@ -79,6 +80,7 @@ struct SharedParts {
   }
 
   HighWater high_water;
+  std::shared_ptr<Freshness> freshness = std::make_shared<Freshness>();
   std::shared_ptr<MemoryBudget::Totals> memory = std::make_shared<MemoryBudget::Totals>();
   std::shared_ptr<ProgramCache> programs = std::make_shared<ProgramCache>();
   std::shared_ptr<SharedQuotas> quotas = std::make_shared<SharedQuotas>();
