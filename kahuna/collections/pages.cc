@@ -13,21 +13,21 @@ constexpr size_t kPerPageBytes = 140;
 
 }  // namespace
 
-Result<std::string_view> Pages::read(uint64_t number) {
+Result<std::string_view> Pages::read(uint64_t number, const Siblings& siblings) {
   std::string_view bytes;
   if (const auto found = dirty_.find(number); found != dirty_.end()) {
     bytes = found->second;
   } else if (tree_) {
-    ASSIGN_OR_RETURN(bytes, storage_->read_page(key_, {*tree_, number}));
+    ASSIGN_OR_RETURN(bytes, storage_->read_child(key_, {*tree_, number}, siblings));
   }
   if (bytes.empty()) return damaged();
   return bytes;
 }
 
-Result<Pages::Page> Pages::take(uint64_t number) {
+Result<Pages::Page> Pages::take(uint64_t number, const Siblings& siblings) {
   if (const auto found = dirty_.find(number); found != dirty_.end() && !found->second.empty())
     return Page{number, std::exchange(found->second, {}), /*is_dirty=*/true};
-  ASSIGN_OR_RETURN(const std::string_view bytes, read(number));
+  ASSIGN_OR_RETURN(const std::string_view bytes, read(number, siblings));
   constexpr size_t kRoom = 64;  // spares most insertions a second allocation
   Page page{.number = number};
   page.bytes.reserve(bytes.size() + kRoom);

@@ -32,9 +32,9 @@ class Pages {
       : storage_(&storage), key_(key), tree_(tree), next_(next), first_new_(next) {}
 
   // The view is valid until the next call, here or to Storage. A missing page is damage.
-  Result<std::string_view> read(uint64_t number);
+  Result<std::string_view> read(uint64_t number, const Siblings& siblings = {});
   // The caller owns the page until it calls put() or remove().
-  Result<Page> take(uint64_t number);
+  Result<Page> take(uint64_t number, const Siblings& siblings = {});
   void put(Page page);
   void remove(uint64_t number);
   Result<uint64_t> allocate();

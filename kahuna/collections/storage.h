@@ -8,8 +8,10 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "runtime/error.h"
 
@@ -21,6 +23,10 @@ struct PageId {
   friend auto operator<=>(const PageId&, const PageId&) = default;
 };
 
+// Lists the other children of a page's parent, the likeliest next read first. Valid until Storage
+// invalidates a view.
+using Siblings = std::function<std::vector<uint64_t>()>;
+
 class Storage {
  public:
   virtual ~Storage() = default;
@@ -28,6 +34,11 @@ class Storage {
   // Sees earlier writes. Empty: there is no such page. The view is valid until the next call.
   // Errors end the transaction. May suspend the fiber.
   virtual Result<std::string_view> read_page(std::string_view key, PageId id) = 0;
+  // As read_page(). A remote storage may fetch siblings in the same round trip.
+  virtual Result<std::string_view> read_child(std::string_view key, PageId id,
+                                              const Siblings& /*siblings*/) {
+    return read_page(key, id);
+  }
   // `bytes` is not empty, and has at most partition::kValueBytesMax.
   virtual void write_page(std::string_view key, PageId id, std::string bytes) = 0;
   virtual void remove_page(std::string_view key, PageId id) = 0;

@@ -68,6 +68,17 @@ bool take_child(std::string_view& in, Child& child) {
   return take_entry(in, entry) && read_child(entry, child);
 }
 
+// The children after `page` in that direction, and then those before it.
+std::vector<uint64_t> siblings_of(std::string_view node, uint64_t page,
+                                  Direction direction = Direction::kForward) {
+  std::vector<uint64_t> pages;
+  for (Child child; !node.empty() && take_child(node, child);) pages.push_back(child.page);
+  if (direction == Direction::kBackward) std::ranges::reverse(pages);
+  std::ranges::rotate(pages, std::ranges::find(pages, page));
+  std::erase(pages, page);
+  return pages;
+}
+
 // Replaces the bound of an inner node's first entry.
 Result<> set_first_bound(std::string& node, std::string_view bound) {
   std::string_view rest = node;
@@ -182,7 +193,8 @@ Result<Tree::Found> Tree::find(std::string_view key) {
       if (spot.begin < spot.end && spot.entry.key == key) found.payload = spot.entry.payload;
       return found;
     }
-    ASSIGN_OR_RETURN(node, pages_.read(spot.child.page));
+    const auto siblings = [&] { return siblings_of(node, spot.child.page); };
+    ASSIGN_OR_RETURN(node, pages_.read(spot.child.page, siblings));
   }
 }
 
@@ -200,7 +212,8 @@ Result<bool> Tree::walk_node(std::string_view node, uint64_t height, Position fr
     Child child;
     if (!read_child(entry, child)) return damaged();
     if (++walk.pages > kUncheckedPagesMax && !walk.seen.insert(child.page).second) return damaged();
-    ASSIGN_OR_RETURN(const std::string_view bytes, pages_.read(child.page));
+    const auto siblings = [&] { return siblings_of(node, child.page, walk.direction); };
+    ASSIGN_OR_RETURN(const std::string_view bytes, pages_.read(child.page, std::cref(siblings)));
     const Position start = std::exchange(from, {.rank = is_forward ? 0 : kLastRank});
     return walk_node(std::string(bytes), height - 1, start, walk);
   };
@@ -275,12 +288,13 @@ Result<bool> Tree::edit_node(std::string& node, uint64_t height, Edit& edit) {
   };
   if (!edit.position.key && edit.inserted.empty() && edit.position.rank == 0 &&
       spot.child.count <= edit.erases) {
-    RETURN_IF_ERROR(drop(spot.child.page, height - 1));
+    RETURN_IF_ERROR(drop(node, spot.child.page, height - 1));
     edit.erased = spot.child.count;
     edit.shrinks = true;
     return unlink();
   }
-  ASSIGN_OR_RETURN(Pages::Page page, pages_.take(spot.child.page));
+  const auto siblings = [&] { return siblings_of(node, spot.child.page); };
+  ASSIGN_OR_RETURN(Pages::Page page, pages_.take(spot.child.page, siblings));
   ASSIGN_OR_RETURN(const bool is_changed, edit_node(page.bytes, height - 1, edit));
   const size_t size = page.bytes.size();
   if (size == 0) {
@@ -406,15 +420,16 @@ Result<> Tree::fit_root(const Edit& edit) {
   return {};
 }
 
-Result<> Tree::drop(uint64_t number, uint64_t height) {
-  ASSIGN_OR_RETURN(const std::string_view bytes, pages_.read(number));
+Result<> Tree::drop(std::string_view parent, uint64_t number, uint64_t height) {
+  const auto siblings = [&] { return siblings_of(parent, number); };
+  ASSIGN_OR_RETURN(const std::string_view bytes, pages_.read(number, siblings));
   if (height == 0) root_.leaf_bytes -= bytes.size();
   const std::string children(height == 0 ? std::string_view() : bytes);
   pages_.remove(number);
   for (std::string_view rest = children; !rest.empty();) {
     Child child;
     if (!take_child(rest, child)) return damaged();
-    RETURN_IF_ERROR(drop(child.page, height - 1));
+    RETURN_IF_ERROR(drop(children, child.page, height - 1));
   }
   return {};
 }
@@ -424,10 +439,11 @@ Result<> Tree::copy_pages(Pages& to, size_t& budget) {
 }
 
 Result<> Tree::copy_below(std::string_view node, uint64_t height, Pages& to, size_t& budget) {
-  while (height > 0 && !node.empty()) {
+  for (std::string_view rest = node; height > 0 && !rest.empty();) {
     Child child;
-    if (!take_child(node, child)) return damaged();
-    ASSIGN_OR_RETURN(Pages::Page page, pages_.take(child.page));
+    if (!take_child(rest, child)) return damaged();
+    const auto siblings = [&] { return siblings_of(node, child.page); };
+    ASSIGN_OR_RETURN(Pages::Page page, pages_.take(child.page, siblings));
     if (page.bytes.size() > budget)
       return fail(ErrorCode::kTooLarge, "the collection is too large to copy or rename");
     budget -= page.bytes.size();

@@ -87,7 +87,7 @@ class Tree {
                      const Edit& edit);
   Result<> merge(std::string& parent, size_t left_at, uint64_t height);
   Result<> fit_root(const Edit& edit);
-  Result<> drop(uint64_t number, uint64_t height);
+  Result<> drop(std::string_view parent, uint64_t number, uint64_t height);
   Result<> copy_below(std::string_view node, uint64_t height, Pages& to, size_t& budget);
 
   Pages& pages_;

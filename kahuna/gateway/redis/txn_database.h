@@ -61,7 +61,11 @@ class TxnDatabase final : public Database {
   void expire(std::string_view key, std::optional<int64_t> ttl_ms) override;
   void remove(std::string_view key) override;
 
-  Result<std::string_view> read_page(std::string_view key, collections::PageId id) override;
+  Result<std::string_view> read_page(std::string_view key, collections::PageId id) override {
+    return read_child(key, id, {});
+  }
+  Result<std::string_view> read_child(std::string_view key, collections::PageId id,
+                                      const collections::Siblings& siblings) override;
   void write_page(std::string_view key, collections::PageId id, std::string bytes) override;
   void remove_page(std::string_view key, collections::PageId id) override;
   bool has_collections() const override;
@@ -82,6 +86,7 @@ class TxnDatabase final : public Database {
   };
   struct Page {
     std::optional<std::string> stored, written;  // empty: there is no such page
+    bool is_unused = false;                      // read ahead, and not needed so far
   };
   struct Slot {
     std::optional<Found> found;        // the key as the cluster has it
@@ -89,6 +94,8 @@ class TxnDatabase final : public Database {
     std::optional<int64_t> ttl_ms;     // likewise, if sets_expiry
     bool sets_expiry = false, removes = false, leaves_lease = false;
     std::map<collections::PageId, Page> pages;
+    size_t pages_unused = 0, pages_used = 0;  // of those that were read ahead
+    size_t largest_page = 1;                  // bytes
 
     bool is_whole() const { return removes || (value && sets_expiry); }
     bool is_written() const { return removes || value || sets_expiry; }
@@ -99,7 +106,13 @@ class TxnDatabase final : public Database {
   Slot& slot_to_write(std::string_view key);
   void write_value(std::string_view key, const Slot& slot);
   void set_value(Slot& slot, std::string_view value);
-  Result<std::string> fetch_page(std::string_view key, Revision revision, const std::string& name);
+  // The page, and the siblings that are worth the same round trip.
+  std::vector<collections::PageId> pages_to_fetch(std::string_view key, collections::PageId id,
+                                                  const collections::Siblings& siblings);
+  // Returns the first one, and keeps the others for later reads.
+  Result<std::string_view> fetch_pages(std::string_view key,
+                                       const std::vector<collections::PageId>& ids);
+  std::string_view keep_page(Slot& slot, collections::PageId id, std::string bytes);
   Result<> admit_by_quotas() const;
   void forget_read_pages();
   // Returns the bytes that they add to the commit.
@@ -145,6 +158,10 @@ class NumberedDatabase final : public Database {
   void remove(std::string_view key) override { all_.remove(name(key)); }
   Result<std::string_view> read_page(std::string_view key, collections::PageId id) override {
     return all_.read_page(name(key), id);
+  }
+  Result<std::string_view> read_child(std::string_view key, collections::PageId id,
+                                      const collections::Siblings& siblings) override {
+    return all_.read_child(name(key), id, siblings);
   }
   void write_page(std::string_view key, collections::PageId id, std::string bytes) override {
     all_.write_page(name(key), id, std::move(bytes));
