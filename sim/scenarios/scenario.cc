@@ -288,6 +288,20 @@ void Stage::cut(size_t from, size_t to) {
   block(cluster_.handle(from), cluster_.handle(to));
 }
 
+void Stage::set_latency(Duration one_way, size_t beside_client) {
+  SimNetwork& network = world_.network();
+  network.profile().jitter_percent = 0;
+  const uint32_t client = cluster_.judge_handle().index;
+  for (size_t node = 0; node < nodes(); ++node) {
+    const uint32_t from = cluster_.handle(node).index;
+    for (size_t other : others(node))
+      network.set_latency(from, cluster_.handle(other).index, one_way);
+    const Duration to_client = node == beside_client ? Duration::micros(10) : one_way;
+    network.set_latency(from, client, to_client);
+    network.set_latency(client, from, to_client);
+  }
+}
+
 void Stage::isolate(size_t node, bool from_clients) {
   tell("isolate " + world_.name(cluster_.handle(node)));
   for (size_t other : others(node)) {
@@ -446,7 +460,8 @@ std::vector<Scenario> scenarios() {
                      addresses_scenarios(), learners_scenarios(), slow_scenarios(),
                      journal_scenarios(), upgrade_scenarios(), transaction_scenarios()})
     all.insert(all.end(), part.begin(), part.end());
-  for (auto part : {link_scenarios(), redis_scenarios(), order_scenarios(), operator_scenarios()})
+  for (auto part : {link_scenarios(), redis_scenarios(), order_scenarios(), operator_scenarios(),
+                    round_trip_scenarios()})
     all.insert(all.end(), part.begin(), part.end());
   // H-R2 before H-R10.
   std::sort(all.begin(), all.end(), [](const Scenario& a, const Scenario& b) {

@@ -149,6 +149,8 @@ class Stage final : private ClusterListener {
   void hold(std::string_view point, size_t node, bool on = true);
   // Both ways between two nodes.
   void mend(size_t one, size_t other);
+  // Bytes between machines take so long from now on. Only as_client() and that node are close.
+  void set_latency(Duration one_way, size_t beside_client);
   void reset_connection(size_t node, bool half_open);
   // The thread of one of its event loops hangs, until resume().
   void pause_loop(size_t node, size_t loop);
@@ -343,6 +345,7 @@ std::span<const Scenario> access_scenarios();
 std::span<const Scenario> election_scenarios();
 std::span<const Scenario> log_scenarios();
 std::span<const Scenario> read_scenarios();
+std::span<const Scenario> round_trip_scenarios();
 std::span<const Scenario> order_scenarios();
 std::span<const Scenario> disk_scenarios();
 std::span<const Scenario> damage_scenarios();

@@ -122,6 +122,8 @@ class SimNetwork {
   void set_slowness(uint32_t from, uint32_t to, uint32_t factor) {
     links_[from][to].slowness = factor;
   }
+  // Replaces the drawn base latency.
+  void set_latency(uint32_t from, uint32_t to, Duration base) { links_[from][to].base = base; }
 
   NetworkProfile& profile() { return profile_; }
   const NetworkCounters& counters() const { return counters_; }

@@ -33,7 +33,7 @@ raft::Confirmation Shard::confirmation(PartitionId partition) const {
     const auto found = leaders_.find(partition);
     if (found == leaders_.end() || !found->second.change.followed_term) return {};
     const Term term(found->second.change.followed_term->load());
-    if (!term) return {};
+    if (!term || MUTANT(other_loops_confirm_nothing)) return {};
     return {found->second.change.self, partition, term};
   }
   const raft::Replica* replica = groups_ ? groups_->replica(partition) : nullptr;
@@ -42,7 +42,7 @@ raft::Confirmation Shard::confirmation(PartitionId partition) const {
 
 Result<> Shard::propose(PartitionId partition, partition::Command command, Written done) {
   // Timestamps cause writes to meta, which must not cause further timestamps.
-  if (partition != kMetaPartition) links_.time->on_proposed();
+  if (partition != kMetaPartition || MUTANT(meta_keeps_itself_awake)) links_.time->on_proposed();
   const Token token = writes_.add(std::move(done));
   auto accepted = groups_->proposer().propose(partition, command, token);
   if (!accepted) writes_.take(token);

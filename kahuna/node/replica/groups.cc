@@ -260,8 +260,7 @@ void Groups::process() {
 
 static void share_followed_term(Group& group) {
   const uint64_t term = group.replica.confirmation().term.value();
-  if (*group.followed_term == term) return;
-  if (*group.followed_term == 0 || !MUTANT(other_loops_keep_a_term)) *group.followed_term = term;
+  if (*group.followed_term != term) *group.followed_term = term;
 }
 
 void Groups::process_group(Group& group) {

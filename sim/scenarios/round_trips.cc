@@ -1,0 +1,231 @@
+// How many round trips between nodes an operation takes, and that the saved ones were not needed.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <array>
+
+#include "kahuna/client/transactions.h"
+#include "sim/scenarios/own_clients.h"
+#include "sim/scenarios/redis_connection.h"
+
+namespace kahuna::sim {
+namespace {
+
+// Disks and timers take a small part of it.
+constexpr Duration kCountedTrip = Duration::millis(40);
+constexpr uint64_t kTripGroups = 6;
+
+enum class TripColumn : uint8_t {
+  kLeader,     // the client's node leads every partition, and meta
+  kNear,       // it leads the first key; a second node leads the second key, and a third one meta
+  kNoReplica,  // the same leaders; the client's node has no replica of any key
+};
+
+// Reads each key and appends to it. Returns the last value read.
+auto transaction_over(std::vector<std::string> keys, bool writes) {
+  return [=](Suspend s, Host& host, client::Client& client) -> Result<std::string> {
+    std::string value;
+    const auto body = [&](Suspend in, client::Transaction& txn) -> Result<> {
+      for (const std::string& key : keys) {
+        ASSIGN_OR_RETURN(const auto found, txn.get(in, key));
+        value = found ? found->value : "";
+        if (writes) txn.put(key, value + "+");
+      }
+      return {};
+    };
+    RETURN_IF_ERROR(client::run(s, host, client, {}, body));
+    return value;
+  };
+}
+
+auto plan_of_puts(const std::vector<std::string>& keys) {
+  client::Plan plan;
+  for (const std::string& key : keys)
+    plan.then.push_back({.what = client::Step::What::kPut, .key = key, .value = "put"});
+  return [plan](Suspend s, Host& host, client::Client& client) -> Result<std::string> {
+    RETURN_IF_ERROR(await<Result<client::PlanReply>>(
+        s, [&](auto done) { client::carry_out(host, client, plan, {}, std::move(done)); }));
+    return "";
+  };
+}
+
+// Stage::lead() needs a replica on every node.
+void lead_among_replicas(Stage& s, size_t node, uint64_t group) {
+  const auto leads = [&] { return s.leader(group) == node; };
+  for (int tries = 0; tries < 10 && s.going() && !leads(); ++tries) {
+    s.hand_over(group, node);
+    s.happens(leads, Duration::seconds(2));
+  }
+  s.prove(fmt::format("n{} leads partition {}", node + 1, group), leads());
+}
+
+// One column of the table. A native client sends to the leaders itself, a Redis client to its node.
+class TripTable {
+ public:
+  TripTable(Stage& s, TripColumn column, size_t node)
+      : s_(s), column_(column), node_(node), redis_(s, node), native_(s, {node}) {}
+
+  void check() {
+    for (uint64_t group = 0; group <= kTripGroups; ++group)
+      lead_among_replicas(s_, leader_for(group), group);
+    for (const std::string& bucket : {a_, b_}) {
+      std::string add = "SADD " + bucket + "set";
+      for (int i = 0; i < 500; ++i) add += fmt::format(" member-{:032}", i);
+      s_.prove("a set is filled", s_.going() && redis({add})());
+    }
+    s_.set_latency(kCountedTrip / 2, node_);
+    check_rows();
+    s_.set_latency(Duration::micros(100), node_);
+  }
+
+ private:
+  using Operation = std::function<bool()>;  // true: it has succeeded
+
+  void check_rows() {
+    const Operation put = redis({"SET " + a_ + "n 1"});
+    row("put after 0.3 s", {1, 1, 2}, put);
+    row("put after 4 s", {1, 1, 2}, put, Duration::seconds(4));
+    row("get of the second key", {1, 1, 2}, redis({"GET " + b_ + "n"}));
+    row("txn: put 2, two partitions", {4, 5, 6}, native(plan_of_puts({a_ + "1", b_ + "1"})));
+    row("txn: get 2, put 2, two partitions", {5, 7, 9},
+        native(transaction_over({a_ + "1", b_ + "1"}, /*writes=*/true)));
+    row("txn: get 2, put 2, one partition", {3, 4, 5},
+        native(transaction_over({a_ + "1", a_ + "2"}, /*writes=*/true)));
+    row("MULTI: 2 INCR, two partitions", {5, 6, 7},
+        redis({"MULTI", "INCR " + a_ + "n", "INCR " + b_ + "n", "EXEC"}));
+    row("SINTER, two sets of 500", {2, 6, 7}, redis({"SINTER " + a_ + "set " + b_ + "set"}));
+    std::vector<std::string> scripts;
+    for (int i = 0; i < 20; ++i)
+      scripts.push_back(fmt::format("EVAL \"redis.call('incr',KEYS[1])\" 1 key{}", i));
+    row("pipeline: 20 EVAL, 20 keys", {8, 10, 11}, redis(scripts));
+    s_.must("no row exceeds its limit:" + exceeded_, exceeded_.empty());
+  }
+
+  // Counts the median of three runs, since the first one also finds the leaders.
+  void row(std::string_view name, std::array<int64_t, 3> limits, const Operation& operation,
+           Duration pause = Duration::millis(300)) {
+    constexpr std::array kColumns{"leader", "near", "no replica"};
+    std::array<int64_t, 3> trips{};
+    for (int64_t& each : trips) {
+      s_.run(pause);
+      if (!s_.going()) return;
+      const TrueTime began = s_.now();
+      s_.must(fmt::format("{} succeeds", name), operation());
+      each = (s_.now() - began + kCountedTrip / 2).nanos() / kCountedTrip.nanos();
+    }
+    std::ranges::sort(trips);
+    const auto column = static_cast<size_t>(column_);
+    const std::string line = fmt::format("{}; {}: {} round trips, at most {}", name,
+                                         kColumns[column], trips[1], limits[column]);
+    s_.measured(line);
+    if (trips[1] > limits[column]) exceeded_ += "\n  " + line;
+  }
+
+  Operation redis(const std::vector<std::string>& commands) {
+    return [this, commands] {
+      const RedisConnection::Replies replies = redis_.call(commands);
+      return !replies.empty() &&
+             std::ranges::none_of(replies, [](const auto& each) { return each.starts_with('-'); });
+    };
+  }
+  Operation native(auto task) {
+    return [this, task] { return native_.succeeds(native_.start(0, task)); };
+  }
+
+  size_t leader_for(uint64_t group) const {
+    if (column_ == TripColumn::kLeader) return 0;
+    if (group == kMeta) return 2;
+    return group == s_.owner(b_) ? 1 : 0;
+  }
+  std::string bucket_in(uint64_t group) const {
+    for (int i = 0;; ++i)
+      if (std::string bucket = fmt::format("trips{}/", i); s_.owner(bucket) == group) return bucket;
+  }
+
+  Stage& s_;
+  const TripColumn column_;
+  const size_t node_;
+  // With three loops, meta and these two have a loop each.
+  const std::string a_ = bucket_in(1), b_ = bucket_in(2);
+  RedisConnection redis_;
+  OwnClients native_;
+  std::string exceeded_;
+};
+
+void trips_at_replicas(Stage& s) {
+  s.settle();
+  for (const TripColumn column : {TripColumn::kLeader, TripColumn::kNear})
+    if (s.going()) TripTable(s, column, 0).check();
+}
+
+void trips_without_a_replica(Stage& s) {
+  constexpr size_t kEmptyNode = 3;
+  s.settle(kMeta);
+  for (uint64_t group = 1; group <= kTripGroups; ++group) {
+    s.place(group, {0, 1, 2});
+    s.until("n4 has no replica", [&] { return !s.hosts(kEmptyNode, group); });
+  }
+  if (s.going()) TripTable(s, TripColumn::kNoReplica, kEmptyNode).check();
+}
+
+// The old leader still gets timestamps, and only they show that it has a successor.
+void snapshot_at_a_deposed_leader(Stage& s, bool moves_meta) {
+  s.lead(0, 1);
+  s.lead(1, kMeta);
+  OwnClients clients(s, {0, 1});
+  const auto read = transaction_over({"trips/key"}, /*writes=*/false);
+  s.repeat_until_hit("snapshot_is_covered", 10, [&] { clients.succeeds(clients.start(0, read)); });
+  s.until("the leader is quiet", [&] { return s.status(0).quiet; });
+  s.deafen(0);
+  s.until("another node leads", [&] { return s.leader_but(0).has_value(); });
+  s.run(Duration::millis(100));
+  s.prove("the key is written", clients.succeeds(clients.start(1, plan_of_puts({"trips/key"}))));
+  if (moves_meta) lead_among_replicas(s, 2, kMeta);
+  s.prove("the old leader has not stepped down", s.leads(0));
+  const OwnClients::Outcome seen = clients.start(0, read);
+  s.run(Duration::seconds(1));
+  s.deafen(0, false);
+  s.must("a transaction reads that write", clients.succeeds(seen) && ***seen == "put");
+}
+
+void meta_falls_silent(Stage& s) {
+  s.settle();
+  s.write({"trips/key"});
+  s.must("meta falls silent", [&] { return s.status(0, kMeta).quiet; });
+  const uint64_t last = s.last(0, kMeta);
+  s.run(Duration::seconds(10));
+  s.must("meta records no further window", s.last(0, kMeta) == last);
+}
+
+#define KAHUNA_TRIPS                                                                           \
+  "groups=6,door=redis,rate=0,sessions-spare=0,disk.kind=fast,disk.tail_per_million=0,"        \
+  "engine=memory,reads=quorum,keep-fresh-ms=5000,slow-disk-after-ms=0,value-bytes-max=100000," \
+  "net.ns_per_kib=800,net.window_bytes=4194304,append-bytes-max=262144,"                       \
+  "inflight-bytes-max=4194304,retention=100s,loops-vary=off,"
+constexpr std::string_view kDeposedInSilence =
+    "rate=0,sessions-spare=0,disk.kind=fast,reads=quorum,quiesce=soon,sign-of-life-timeouts=2,"
+    "quiet-probe-timeouts=5";
+
+constexpr std::array kRoundTripScenarios{
+    Scenario{"X-trips", "the round trips of writes, transactions and Redis commands",
+             KAHUNA_TRIPS "loops=1", "", trips_at_replicas},
+    Scenario{"X-trips-loops", "... with three loops", KAHUNA_TRIPS "loops=3", "",
+             trips_at_replicas},
+    Scenario{"X-trips-remote", "... and at a node without a replica",
+             KAHUNA_TRIPS "loops=3,nodes=4,reshapes=on,replicas=3", "", trips_without_a_replica},
+    Scenario{"X-idle", "a node stops refreshing its timestamp some time after its last write",
+             "rate=0,quiesce=late,keep-fresh-ms=5000,engine=memory", "", meta_falls_silent},
+    Scenario{"X-deposed", "a transaction reads at a deposed leader that still gets timestamps",
+             kDeposedInSilence, "", [](Stage& s) { snapshot_at_a_deposed_leader(s, false); }},
+    Scenario{"X-deposed-meta", "... from a leader of meta that has not seen the election",
+             kDeposedInSilence, "", [](Stage& s) { snapshot_at_a_deposed_leader(s, true); }},
+};
+#undef KAHUNA_TRIPS
+
+}  // namespace
+
+std::span<const Scenario> round_trip_scenarios() {
+  return kRoundTripScenarios;
+}
+
+}  // namespace kahuna::sim
