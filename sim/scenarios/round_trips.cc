@@ -201,7 +201,8 @@ void meta_falls_silent(Stage& s) {
   "groups=6,door=redis,rate=0,sessions-spare=0,disk.kind=fast,disk.tail_per_million=0,"        \
   "engine=memory,reads=quorum,keep-fresh-ms=5000,slow-disk-after-ms=0,value-bytes-max=100000," \
   "net.ns_per_kib=800,net.window_bytes=4194304,append-bytes-max=262144,"                       \
-  "inflight-bytes-max=4194304,retention=100s,loops-vary=off,"
+  "inflight-bytes-max=4194304,retention=100s,loops-vary=off,loop-frame-bytes=33554432,"        \
+  "journal-pending-bytes=67108864,log-bytes-max=1073741824,save-entries=4096,heads-max=65536,"
 constexpr std::string_view kDeposedInSilence =
     "rate=0,sessions-spare=0,disk.kind=fast,reads=quorum,quiesce=soon,sign-of-life-timeouts=2,"
     "quiet-probe-timeouts=5";

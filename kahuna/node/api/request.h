@@ -10,6 +10,7 @@
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/state_machine.h"
 #include "kahuna/raft/types.h"
+#include "kahuna/txn/queued.h"
 
 namespace kahuna::node {
 
