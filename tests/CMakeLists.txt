@@ -140,5 +140,7 @@ kahuna_sim_test(sim_etcd_twins sim --workload etcd --twin --seeds 1..4 --jobs 1 
 kahuna_sim_test(sim_redis sim --workload redis --seeds 1..40 --jobs 1 ${redis} sim/frontends)
 kahuna_sim_test(sim_redis_twins sim --workload redis --twin --seeds 1..4 --jobs 1 COVERS sim/frontends)
 kahuna_sim_test(sim_records sim --workload records --twin --seeds 1..12 --time 8s --jobs 1 COVERS kahuna/txn sim/records)
+kahuna_sim_test(sim_contention sim --workload contention --twin --seeds 1..4 --time 8s --jobs 1 COVERS kahuna/txn sim/contention)
+kahuna_sim_test(sim_contention_progress sim --spec focus=contention --seeds 1..8 --time 30s --jobs 1 COVERS kahuna/txn sim/contention)
 kahuna_sim_test(security_twins security --twin --scenario A-2 --seeds 1..2 COVERS kahuna/access kahuna/node/auth)
 kahuna_sim_test(backup_sim backup --seeds 1..10 --workload register,backups --groups 4 --rate 100 --spec reshapes=on COVERS kahuna/backup)

@@ -9,6 +9,7 @@ With --keys, it only measures how soon `top` names one hot key among N, and how 
 import base64
 import json
 import pathlib
+import re
 import subprocess
 import sys
 import time
@@ -70,6 +71,25 @@ class Reports(WithClients):
             until("bob has the lock", lambda: self.first("lock_waits").get("state") == "granted")
         self.founders[2].kill()
         until("it names the silent node", lambda: "did not answer: 1" in self.kahuna("top").stdout)
+
+    def test_top_and_the_metrics_show_contention(self) -> None:
+        def total(name: str) -> float:
+            lines = [line for node in self.founders for line in fetch(node.ports["http"], "/metrics")[1].splitlines()]
+            return sum(float(line.split()[1]) for line in lines if line.startswith(f"kahuna_{name}_total "))
+
+        self.start_cluster()
+        self.assertEqual(self.json("top")["contended_keys"], [])
+        self.assertEqual(total("transaction_conflicts"), 0)
+        with self.load("bank/", 2, "--workload=transfer"):
+            until("an account is first", lambda: self.first("contended_keys")["name"].startswith("bank/"))
+            until("it has conflicts", lambda: self.first("contended_keys").get("conflicts_per_second", 0) > 0)
+            until("it has waits", lambda: self.first("contended_keys").get("waits_per_second", 0) > 0)
+            until("the text has the table", lambda: re.search(r"CONFLICTS/S +WAITS/S +CONTENDED KEY\n.* bank/", self.done("top")))
+            self.assertEqual(self.json("top", "other/")["contended_keys"], [])
+        for name in "attempts", "conflicts", "waits", "wait_seconds":
+            self.assertGreater(total(f"transaction_{name}"), 0, name)
+        with self.load("scripts/", 1, "--workload=script"):
+            until("scripts share commits", lambda: total("transactions_batched") > 0)
 
     def test_top_names_users_and_needs_rights(self) -> None:
         password = self.place / "password"

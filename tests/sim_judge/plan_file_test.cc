@@ -110,7 +110,7 @@ TEST(PlanFile, LeavingOperationsOutShiftsNoOther) {
   options.pins = {
       {"time", "3s"}, {"engine", "memory"}, {"rate", "30"}, {"clients", "1"}, {"processes", "40"}};
   // An arrival of these workloads has several operations, which follow each other's replies.
-  for (const char* workload : {"rest", "grpc", "redis", "etcd", "models", "records"})
+  for (const char* workload : {"rest", "grpc", "redis", "etcd", "models", "records", "contention"})
     options.pins.emplace_back(workload, "0");
   options.pins.emplace_back("overtime", "off");
   auto all = run_seed(options);
