@@ -10,6 +10,8 @@
 #include "kahuna/partition/position.h"
 #include "net/codec/frame.h"
 #include "kahuna/txn/timeline.h"
+#include "schemas/body.h"
+#include "schemas/keys_generated.h"
 #include "tests/node/manual_host.h"
 
 namespace kahuna::node {
@@ -63,7 +65,8 @@ class ServiceTest : public testing::Test, protected Partitions, protected Forwar
     written_ = std::move(done);
     return {};
   }
-  Result<> read(ReadRequest, Reader reader) override {
+  Result<> read(ReadRequest request, Reader reader) override {
+    read_term_ = request.confirmation.term;
     reads_.push_back(std::move(reader));
     return {};
   }
@@ -100,7 +103,7 @@ class ServiceTest : public testing::Test, protected Partitions, protected Forwar
   std::vector<Reader> reads_;
   std::vector<Token> forwarded_;
   Timestamp forwarded_heard_;
-  Term forwarded_term_;
+  Term forwarded_term_, read_term_;
   Callback<void(Timestamp)> asks_time_;
   NodeId leader_{1};
   ErrorCode error_ = ErrorCode::kOk;
@@ -222,6 +225,23 @@ TEST_F(ServiceTest, OnlyAForwardedReadCarriesTheFollowersTerm) {
   EXPECT_EQ(forwarded_term_, Term(4));
   set(0, 0);
   EXPECT_EQ(forwarded_term_, Term());
+}
+
+TEST_F(ServiceTest, AConfirmationCoversOnlyASnapshotThatTheFollowerHasNamed) {
+  const auto read_at = [&](Timestamp at) {
+    Request read = request(partition::kind_of(partition::RequestKind::Read));
+    read.command.body = make_body([](auto& builder) { return keys::CreateRead(builder); });
+    read.forwarded = true;
+    read.confirmation = confirmation(PartitionId(1));
+    read.at = read.confirmed_at = at;
+    service_.ask(std::move(read), make_counted<Client>(*this), 1);
+  };
+  read_at(kIssued);
+  EXPECT_EQ(read_term_, Term(4));
+  read_at(kFresh);
+  asks_time_(kIssued);
+  EXPECT_EQ(reads_.size(), 2u);
+  EXPECT_EQ(read_term_, Term());
 }
 
 // A client that pushes on and on: true when those go on who know what it brought about.

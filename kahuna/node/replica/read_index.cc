@@ -57,7 +57,8 @@ Result<> ReadIndex::read(PartitionId id, Token token, Timestamp at, const partit
   if (query && query->kind != partition::kReplicas && query->kind != partition::kListPart &&
       query->kind != partition::kUsage) {
     group->load.note(query->key);
-    maintenance_.pace.on_request(host_.clock->now());
+    // Nodes request timestamps without a client, too.
+    if (id != kMetaPartition) maintenance_.pace.on_request(host_.clock->now());
   }
   // A read of a transaction that is validated again at its commit need not be confirmed now.
   if (query && query->kind == partition::kTxnRead && query->limit == 0) {
