@@ -1,7 +1,6 @@
 #include "kahuna/txn/lock_table.h"
 
 #include <algorithm>
-#include <tuple>
 #include <utility>
 
 #include "runtime/probe.h"
@@ -9,117 +8,328 @@
 namespace kahuna::txn {
 namespace {
 
-// Without an age: the youngest of all.
-uint64_t rank(Timestamp age) {
-  return age.value() - 1;
+bool is_explicit(LockKind kind) {
+  return kind == LockKind::kFirm || kind == LockKind::kExplicit;
+}
+
+std::pair<uint64_t, uint64_t> place_of(const LockTerms& terms, uint64_t number) {
+  if (MUTANT(locks_go_to_the_youngest)) return {~terms.age.value(), number};
+  return {MUTANT(locks_in_order_of_arrival) ? 0 : terms.age.value(), number};
+}
+
+bool is_eager(const LockTerms& terms) {
+  if (terms.kind == LockKind::kWrite)
+    return terms.is_prepare || (terms.validates && !terms.restarts);
+  return terms.kind == LockKind::kRead ? terms.depth > 0
+                                       : terms.has_locks || is_explicit(terms.kind);
 }
 
 }  // namespace
 
-void LockTable::expire(Time now) {
-  if (MUTANT(locks_never_end)) return;
-  std::erase_if(held_, [now](const Held& held) { return held.until <= now; });
+template <class Visit>
+void LockTable::for_overlapping(const std::string& from, const std::string& to, Visit visit) const {
+  const auto reaches = [&](const std::string& start) {
+    return to.empty() ? start <= from : start < to;
+  };
+  const std::string no_end;
+  for (auto it = keys_.lower_bound(from); it != keys_.end() && reaches(it->first); ++it)
+    visit(std::tie(it->first, no_end), it->second);
+  for (auto it = ranges_.begin(); it != ranges_.end() && reaches(it->first.first); ++it)
+    if (from < it->first.second) visit(std::tie(it->first.first, it->first.second), it->second);
 }
 
-bool LockTable::take(const LockRequest& request) {
-  const auto blocks = [&](const Held& held) {
-    return held.request.owner != request.owner && held.request.range.overlaps(request.range) &&
-           (held.request.exclusive || request.exclusive);
-  };
-  const auto stays = [&](const Held& held) {
-    const bool older = MUTANT(younger_take_from_older)
-                           ? rank(held.request.age) > rank(request.age)
-                           : rank(held.request.age) <= rank(request.age);
-    return blocks(held) && (held.request.firm || request.firm || older);
-  };
-  if (std::any_of(held_.begin(), held_.end(), stays)) return false;
-  if (std::erase_if(held_, blocks) > 0) SOMETIMES(lock_is_taken_from_a_younger_one);
-  return true;
+LockTable::Queue& LockTable::queue_at(const Name& name) {
+  return name.second.empty() ? keys_[name.first] : ranges_[name];
 }
 
-bool LockTable::lock(const LockRequest& request, Time now) {
-  expire(now);
-  if (!take(request)) return false;
-  const Time until = now + request.lasts;
-  const auto same = std::find_if(held_.begin(), held_.end(), [&](const Held& held) {
-    return held.request.owner == request.owner && held.request.range.from == request.range.from &&
-           held.request.range.to == request.range.to;
+bool LockTable::covers(const std::string& position) const {
+  bool found = false;
+  for_overlapping(position, {}, [&](auto, const Queue&) { found = true; });
+  return found;
+}
+
+bool LockTable::has_waiters(const std::string& position) const {
+  const auto queue = keys_.find(position);
+  return queue != keys_.end() && !queue->second.waiting.empty();
+}
+
+std::vector<std::pair<LockRange, LockKind>> LockTable::locks_of(const LockOwner& owner) const {
+  std::vector<std::pair<LockRange, LockKind>> locks;
+  if (const auto names = owned_.find(owner); names != owned_.end())
+    for (const Name& name : names->second)
+      for (const Held& held : (name.second.empty() ? keys_.at(name.first) : ranges_.at(name)).held)
+        if (held.terms.owner == owner)
+          locks.emplace_back(LockRange{name.first, name.second, held.exclusive}, held.terms.kind);
+  return locks;
+}
+
+std::vector<uint64_t> LockTable::reads_at(const std::string& position) const {
+  std::vector<uint64_t> numbers;
+  if (const auto queue = keys_.find(position); queue != keys_.end())
+    for (const auto& [place, exclusive] : queue->second.waiting)
+      if (waiters_.at(place.second).request.terms.kind == LockKind::kRead)
+        numbers.push_back(place.second);
+  return numbers;
+}
+
+// --- deciding ---
+
+LockTable::Decision LockTable::check(const LockRequest& request, Time now) const {
+  return check(request, place_of(request.terms, UINT64_MAX), now);
+}
+
+LockTable::Decision LockTable::check(const LockRequest& request, Place place, Time now) const {
+  Decision decision;
+  const auto meet = [&](const LockRange& range, const Held& held) {
+    if ((!range.exclusive && !held.exclusive) || is_own_lock(request.terms, held.terms)) return;
+    const bool is_old = now >= held.since + kShortLock || held.terms.kind == LockKind::kFirm;
+    const LockVerdict verdict = meet_lock(request.terms, range.exclusive, held.terms, is_old);
+    if (verdict == LockVerdict::kWait && is_explicit(held.terms.kind)) {
+      decision.is_explicit = true;
+      decision.is_stalled |= is_old;
+    }
+    if (verdict <= decision.verdict) return;
+    decision.verdict = verdict;
+    decision.position = range.from;
+    decision.holder = held.terms.owner;
+  };
+  for (const LockRange& range : request.ranges)
+    for_overlapping(range.from, range.to, [&](auto, const Queue& queue) {
+      for (const Held& held : queue.held) meet(range, held);
+    });
+  const LockVerdict behind = meet_waiter(request.terms);
+  if (!decision.is_granted() || waiters_.empty() || behind == LockVerdict::kPass) return decision;
+  std::set<uint64_t> passed;
+  for (const LockRange& range : request.ranges)
+    if (!holds(request.terms, range) && is_reserved(request.terms, range, place, passed))
+      return {.verdict = behind, .position = range.from};
+  return decision;
+}
+
+bool LockTable::holds(const LockTerms& terms, const LockRange& range) const {
+  bool found = false;
+  for_overlapping(range.from, range.to, [&](auto, const Queue& queue) {
+    for (const Held& held : queue.held) found = found || is_own_lock(terms, held.terms);
   });
-  if (same == held_.end()) {
-    held_.push_back({request, until});
-    return true;
+  return found;
+}
+
+// TL2. A request passes the waiters that wait for its own transaction.
+bool LockTable::is_reserved(const LockTerms& terms, const LockRange& range, Place place,
+                            std::set<uint64_t>& passed) const {
+  const auto is_held = [&](const LockRange& each) { return holds(terms, each); };
+  bool found = false;
+  for_overlapping(range.from, range.to, [&](auto, const Queue& queue) {
+    for (const auto& [its, exclusive] : queue.waiting) {
+      if (found || its >= place) break;
+      if ((!exclusive && !range.exclusive) || !passed.insert(its.second).second) continue;
+      const Waiter& waiter = waiters_.at(its.second);
+      // An explicit lock takes its turn by preemption.
+      found = !waiter.blocked.is_stalled && !is_explicit(waiter.request.terms.kind) &&
+              std::ranges::none_of(waiter.request.ranges, is_held);
+    }
+  });
+  return found;
+}
+
+// --- holders ---
+
+LockTable::Decision LockTable::lock(const LockRequest& request, Time now) {
+  Decision decision = check(request, now);
+  if (decision.is_granted()) grant(request, decision.verdict, now);
+  return decision;
+}
+
+void LockTable::grant(const LockRequest& request, LockVerdict verdict, Time now) {
+  const LockTerms& terms = request.terms;
+  for (const LockRange& range : request.ranges) {
+    if (verdict != LockVerdict::kPreempt) break;
+    SOMETIMES(lock_is_taken_from_a_younger_one);
+    std::vector<Name> names;
+    for_overlapping(range.from, range.to, [&](auto name, const Queue&) {
+      names.push_back(std::make_from_tuple<Name>(name));
+    });
+    for (const Name& name : names)
+      remove(name, [&](const Held& held) {
+        return (range.exclusive || held.exclusive) && !is_own_lock(terms, held.terms) &&
+               meet_lock(terms, range.exclusive, held.terms, now >= held.since + kShortLock) ==
+                   LockVerdict::kPreempt;
+      });
   }
-  same->until = std::max(same->until, until);
-  same->request.exclusive |= request.exclusive;
-  return true;
+  if (terms.kind == LockKind::kWrite) {
+    const LockOwner automatic = automatic_owner(terms.age);
+    for (const auto& [range, kind] : locks_of(automatic)) hold(request, range, now);
+    release(automatic);
+    if (terms.session.session != 0) release(terms.session);
+    if (!terms.is_prepare) return;
+  }
+  for (const LockRange& range : request.ranges) hold(request, range, now);
 }
 
-LockOwner LockTable::blocker_of(const LockRequest& request) const {
-  for (const Held& held : held_)
-    if (held.request.owner != request.owner && held.request.range.overlaps(request.range) &&
-        (held.request.exclusive || request.exclusive))
-      return held.request.owner;
-  return {};
+void LockTable::hold(const LockRequest& request, const LockRange& range, Time now) {
+  const LockTerms& terms = request.terms;
+  if (terms.lasts == Duration()) return;
+  const Name name{range.from, range.to};
+  Queue& queue = queue_at(name);
+  const Time until = now + terms.lasts;
+  expire_at(until);
+  if (!waiters_.empty() && is_explicit(terms.kind)) expire_at(now + kShortLock);
+  if (owned_[terms.owner].insert(name).second) {
+    ++(is_explicit(terms.kind) ? explicit_locks_ : other_locks_);
+    queue.held.push_back({terms, range.exclusive, request.piece, now, until});
+    return changed(name);
+  }
+  for (Held& held : queue.held) {
+    if (held.terms.owner != terms.owner) continue;
+    held.until = std::max(held.until, until);
+    held.exclusive |= range.exclusive;
+  }
 }
 
-bool LockTable::may_write(const LockRequest& request, Time now) {
-  expire(now);
-  return take(request);
-}
-
-void LockTable::wait(uint64_t number, LockRequest request, bool holds) {
-  const auto order = [](const Waiting& waiting) {
-    const uint64_t age = MUTANT(locks_in_order_of_arrival) ? 0 : rank(waiting.request.age);
-    return std::tuple(age, waiting.number);
-  };
-  Waiting waiting{number, std::move(request), holds};
-  const auto place =
-      std::upper_bound(waiting_.begin(), waiting_.end(), waiting,
-                       [&](const Waiting& a, const Waiting& b) { return order(a) < order(b); });
-  waiting_.insert(place, std::move(waiting));
-}
-
-void LockTable::drop(uint64_t number) {
-  std::erase_if(waiting_, [number](const Waiting& waiting) { return waiting.number == number; });
-}
-
-std::vector<uint64_t> LockTable::resolve(Time now) {
-  expire(now);
-  std::vector<uint64_t> granted;
-  for (const Waiting& waiting : waiting_)
-    if (waiting.holds ? lock(waiting.request, now) : take(waiting.request))
-      granted.push_back(waiting.number);
-  std::erase_if(waiting_, [&](const Waiting& waiting) {
-    return std::find(granted.begin(), granted.end(), waiting.number) != granted.end();
+void LockTable::remove(const Name& name, const std::function<bool(const Held&)>& matches) {
+  std::erase_if(queue_at(name).held, [&](const Held& held) {
+    if (!matches(held)) return false;
+    --(is_explicit(held.terms.kind) ? explicit_locks_ : other_locks_);
+    if (const auto names = owned_.find(held.terms.owner); names != owned_.end()) {
+      names->second.erase(name);
+      if (names->second.empty()) owned_.erase(names);
+    }
+    return true;
   });
-  return granted;
+  changed(name);
+}
+
+void LockTable::changed(const Name& name) {
+  if (!waiters_.empty())
+    for_overlapping(name.first, name.second, [&](auto each, const Queue& queue) {
+      if (!queue.waiting.empty()) changed_.insert(std::make_from_tuple<Name>(each));
+    });
+  if (const Queue& queue = queue_at(name); queue.held.empty() && queue.waiting.empty())
+    name.second.empty() ? keys_.erase(name.first) : ranges_.erase(name);
 }
 
 void LockTable::release(const LockOwner& owner) {
-  std::erase_if(held_, [&](const Held& held) { return held.request.owner == owner; });
+  if (const auto names = owned_.extract(owner))
+    for (const Name& name : names.mapped())
+      remove(name, [&](const Held& held) { return held.terms.owner == owner; });
 }
 
 void LockTable::release(const LockOwner& owner, const LockRange& range) {
-  std::erase_if(held_, [&](const Held& held) {
-    return held.request.owner == owner && held.request.range.from == range.from &&
-           held.request.range.to == range.to;
-  });
+  remove({range.from, range.to}, [&](const Held& held) { return held.terms.owner == owner; });
 }
 
-void LockTable::release_if(const std::function<bool(const LockRequest&)>& is_gone) {
-  std::erase_if(held_, [&](const Held& held) { return is_gone(held.request); });
+void LockTable::release_if(const std::function<bool(const std::string&)>& is_gone) {
+  std::set<Name> all;
+  for (const auto& [owner, names] : owned_) all.insert(names.begin(), names.end());
+  for (const Name& name : all)
+    remove(name,
+           [&](const Held& held) { return is_gone(held.piece.empty() ? name.first : held.piece); });
 }
 
 void LockTable::renew(const LockOwner& owner, Time now) {
-  for (Held& held : held_)
-    if (held.request.owner == owner && !held.request.firm)
-      held.until = std::max(held.until, now + held.request.lasts);
+  if (const auto names = owned_.find(owner); names != owned_.end())
+    for (const Name& name : names->second)
+      for (Held& held : queue_at(name).held)
+        if (held.terms.owner == owner && held.terms.kind != LockKind::kFirm)
+          held.until = std::max(held.until, now + held.terms.lasts);
 }
 
-Time LockTable::next_end() const {
-  Time next = Time::max();
-  for (const Held& held : held_) next = std::min(next, held.until);
-  return next;
+std::vector<std::string> LockTable::expire(Time now) {
+  if (now < next_expiry_) return {};
+  next_expiry_ = Time::max();
+  const auto is_over = [&](const Held& held) {
+    return held.until <= now && !MUTANT(locks_never_end);
+  };
+  std::vector<Name> names;
+  std::vector<std::string> abandoned;
+  for_overlapping({}, "\xff", [&](auto name, const Queue& queue) {
+    if (!queue.waiting.empty() || std::ranges::any_of(queue.held, is_over))
+      names.push_back(std::make_from_tuple<Name>(name));
+    for (const Held& held : queue.held) {
+      if (is_over(held) && is_automatic(held.terms.kind)) abandoned.push_back(std::get<0>(name));
+      if (held.until > now) expire_at(held.until);
+      if (!waiters_.empty() && held.since + kShortLock > now) expire_at(held.since + kShortLock);
+    }
+  });
+  for (const Name& name : names) remove(name, is_over);
+  for (const auto& [number, waiter] : waiters_) {
+    if (waiter.request.until > now)
+      expire_at(waiter.request.until);
+    else
+      due_.insert(place_of(waiter.request.terms, number));
+  }
+  return abandoned;
+}
+
+// --- waiters ---
+
+void LockTable::wait(uint64_t number, LockRequest request, Decision blocked, Time now) {
+  const Place place = place_of(request.terms, number);
+  for (const LockRange& range : request.ranges) {
+    Queue& queue = queue_at({range.from, range.to});
+    queue.waiting[place] |= range.exclusive;
+    if (is_eager(request.terms)) queue.eager.insert(place);
+  }
+  expire_at(std::min(request.until, now + kShortLock));
+  if (request.terms.kind == LockKind::kWrite) release(automatic_owner(request.terms.age));  // LR3
+  waiters_.emplace(number, Waiter{std::move(request), std::move(blocked)});
+}
+
+void LockTable::drop(uint64_t number) {
+  const auto waiter = waiters_.extract(number);
+  if (!waiter) return;
+  const LockRequest& request = waiter.mapped().request;
+  const Place place = place_of(request.terms, number);
+  for (const LockRange& range : request.ranges) {
+    const Name name{range.from, range.to};
+    Queue& queue = queue_at(name);
+    queue.waiting.erase(place);
+    queue.eager.erase(place);
+    changed(name);
+  }
+}
+
+bool LockTable::try_waiter(Place place, Time now, Ended& ended) {
+  const auto found = waiters_.find(place.second);
+  if (found == waiters_.end()) return true;
+  Waiter& waiter = found->second;
+  Decision decision = check(waiter.request, place, now);
+  if (decision.verdict == LockVerdict::kWait && now < waiter.request.until) {
+    if (decision.is_stalled && !waiter.blocked.is_stalled)
+      for (const LockRange& range : waiter.request.ranges) changed({range.from, range.to});
+    waiter.blocked = std::move(decision);
+    return false;
+  }
+  if (decision.is_granted()) grant(waiter.request, decision.verdict, now);
+  drop(place.second);
+  ended.emplace_back(place.second, std::move(decision));
+  return true;
+}
+
+void LockTable::resolve(const Name& name, Time now, Ended& ended) {
+  const auto stops_all = [](const Held& held) {
+    return held.exclusive && !is_explicit(held.terms.kind);
+  };
+  // A grant may remove the queue, so each step finds it again.
+  for (Place after;;) {
+    const Queue& queue = queue_at(name);
+    const auto next = queue.waiting.upper_bound(after);
+    if (next == queue.waiting.end()) break;
+    after = next->first;
+    if (try_waiter(after, now, ended) || std::ranges::none_of(queue.held, stops_all)) continue;
+    for (const Place& place : std::vector(queue.eager.upper_bound(after), queue.eager.end()))
+      try_waiter(place, now, ended);
+    break;
+  }
+  if (const Queue& queue = queue_at(name); queue.held.empty() && queue.waiting.empty())
+    changed(name);
+}
+
+LockTable::Ended LockTable::resolve(Time now) {
+  Ended ended;
+  for (const Place& place : std::exchange(due_, {})) try_waiter(place, now, ended);
+  while (!changed_.empty()) resolve(changed_.extract(changed_.begin()).value(), now, ended);
+  return ended;
 }
 
 }  // namespace kahuna::txn

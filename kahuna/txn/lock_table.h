@@ -1,90 +1,114 @@
-// Transactions' locks on a partition's positions, in its leader's memory. They make transactions
-// wait that would otherwise restart. Correctness rests on validation at commit alone.
+// The locks on a partition's positions and their queues, in its leader's memory (lock_rules.h).
 //
-//   TL1 an older transaction silently takes a lock from younger holders, and waits for older ones
-//      (wound-wait), so no deadlock arises;
-//   TL2 each change reevaluates all waiters, the oldest first. The order of arrival could deadlock;
-//   TL3 a firm lock is never preempted: it expires or is released. Its session never waits;
-//   TL4 a lock lasts as long as its holder stays active.
+//   TL1 a request gets all its ranges at once, or none;
+//   TL2 waiters are served by age, and a free key is kept for an older waiter. So none is overtaken
+//       without bound. A waiter behind a long explicit lock keeps no keys;
+//   TL3 a change looks only at the queues of its own positions.
+//
+// A value without a clock. After any change the caller calls resolve().
 #pragma once
 
-#include <cstdint>
 #include <functional>
+#include <map>
+#include <set>
 #include <string>
-#include <string_view>
 #include <vector>
 
-#include "runtime/ids.h"
-#include "runtime/time.h"
+#include "kahuna/txn/lock_rules.h"
 
 namespace kahuna::txn {
 
-struct LockOwner {
-  uint64_t client = 0, session = 0;
-  friend auto operator<=>(const LockOwner&, const LockOwner&) = default;
-};
-
-struct LockRange {
-  std::string from, to;  // positions, [from, to)
-  bool overlaps(const LockRange& other) const { return from < other.to && other.from < to; }
-};
-
-struct LockRequest {
-  LockRange range;
-  bool exclusive = true;
-  bool firm = false;
-  LockOwner owner;  // none: a plain write
-  Timestamp age;    // of the first attempt; 0: none, which is younger than all
-  Duration lasts = Duration::seconds(15);
-  std::string piece = {};  // the position that routed the lock to this partition
-};
-
 class LockTable {
  public:
-  // Locks and waiters; beyond it the caller refuses.
-  static constexpr size_t kMax = 10'000;
+  struct Decision {
+    LockVerdict verdict = LockVerdict::kPass;
+    std::string position;  // where it was blocked
+    LockOwner holder;
+    bool is_explicit = false;  // an explicit or firm lock blocks it
+    bool is_stalled = false;   // ... a long one
 
-  bool empty() const { return held_.empty() && waiting_.empty(); }
-  size_t size() const { return held_.size() + waiting_.size(); }
+    bool is_granted() const { return verdict < LockVerdict::kWait; }
+  };
+  // A wait that has ended. kWait: its time is over.
+  using Ended = std::vector<std::pair<uint64_t, Decision>>;
 
-  // Whether the lock is granted now. Removes the conflicting locks that it may preempt.
-  bool lock(const LockRequest& request, Time now);
-  // Another owner of a conflicting lock; an empty owner if there is none.
-  LockOwner blocker_of(const LockRequest& request) const;
-  // Whether a write there may proceed. Takes no lock.
-  bool may_write(const LockRequest& request, Time now);
-  // The request waits under that number, until resolve() grants it or drop() ends it. `holds`: it
-  // is for a lock, not for a write.
-  void wait(uint64_t number, LockRequest request, bool holds);
+  bool empty() const { return keys_.empty() && ranges_.empty(); }
+  size_t explicit_locks() const { return explicit_locks_; }
+  size_t other_locks() const { return other_locks_; }
+  size_t waiters() const { return waiters_.size(); }
+  // Whether a lock or a waiter covers the position.
+  bool covers(const std::string& position) const;
+  bool has_waiters(const std::string& position) const;
+  // The owner's locks, and the kind of each.
+  std::vector<std::pair<LockRange, LockKind>> locks_of(const LockOwner& owner) const;
+
+  Decision check(const LockRequest& request, Time now) const;
+  // Grants it if check() does. A write takes over its transaction's automatic locks, and ends the explicit ones.
+  Decision lock(const LockRequest& request, Time now);
+  // For a request that lock() has told to wait. Numbers ascend.
+  void wait(uint64_t number, LockRequest request, Decision blocked, Time now);
   void drop(uint64_t number);
-  // Waiters that are granted by now, in order.
-  std::vector<uint64_t> resolve(Time now);
+  // Ends the waits that can end, in order.
+  Ended resolve(Time now);
+  // The waiting reads of a key.
+  std::vector<uint64_t> reads_at(const std::string& position) const;
 
-  // Releases all locks of the owner, as after its write under them.
   void release(const LockOwner& owner);
   // Releases one lock, named as it was requested.
   void release(const LockOwner& owner, const LockRange& range);
-  void release_if(const std::function<bool(const LockRequest&)>& is_gone);
+  void release_if(const std::function<bool(const std::string& piece)>& is_gone);
   void renew(const LockOwner& owner, Time now);
-  // When the next lock expires; max: never.
-  Time next_end() const;
+
+  // Call expire() at that time; max: never.
+  Time next_expiry() const { return next_expiry_; }
+  // Removes the expired locks, and returns the positions of the automatic ones.
+  std::vector<std::string> expire(Time now);
 
  private:
+  using Name = std::pair<std::string, std::string>;  // a LockRange
+  using Place = std::pair<uint64_t, uint64_t>;       // age, number
   struct Held {
-    LockRequest request;
-    Time until;
+    LockTerms terms;
+    bool exclusive = false;
+    std::string piece;
+    Time since, until;
   };
-  struct Waiting {
-    uint64_t number;
-    LockRequest request;
-    bool holds;
+  struct Queue {
+    std::vector<Held> held;
+    std::map<Place, bool> waiting;  // whether exclusive
+    std::set<Place> eager;          // waiters that may not simply wait for a new holder
   };
-  void expire(Time now);
-  // Whether all conflicting locks may be preempted. If so, removes them.
-  bool take(const LockRequest& request);
+  struct Waiter {
+    LockRequest request;
+    Decision blocked;
+  };
 
-  std::vector<Held> held_;
-  std::vector<Waiting> waiting_;  // the oldest first, then by number
+  // Calls visit(name, queue) for the queues that overlap the range.
+  template <class Visit>
+  void for_overlapping(const std::string& from, const std::string& to, Visit visit) const;
+  Queue& queue_at(const Name& name);
+  Decision check(const LockRequest& request, Place place, Time now) const;
+  bool is_reserved(const LockTerms& terms, const LockRange& range, Place place,
+                   std::set<uint64_t>& passed) const;
+  bool holds(const LockTerms& terms, const LockRange& range) const;
+  void grant(const LockRequest& request, LockVerdict verdict, Time now);
+  void hold(const LockRequest& request, const LockRange& range, Time now);
+  void remove(const Name& name, const std::function<bool(const Held&)>& matches);
+  // Marks the waiters around it for resolve(), and removes an empty queue.
+  void changed(const Name& name);
+  // False: it goes on waiting.
+  bool try_waiter(Place place, Time now, Ended& ended);
+  void resolve(const Name& name, Time now, Ended& ended);
+  void expire_at(Time time) { next_expiry_ = std::min(next_expiry_, time); }
+
+  std::map<std::string, Queue> keys_;
+  std::map<Name, Queue> ranges_;
+  std::map<LockOwner, std::set<Name>> owned_;
+  std::map<uint64_t, Waiter> waiters_;
+  std::set<Name> changed_;
+  std::set<Place> due_;  // waiters whose time is over
+  size_t explicit_locks_ = 0, other_locks_ = 0;
+  Time next_expiry_ = Time::max();
 };
 
 }  // namespace kahuna::txn

@@ -1,0 +1,85 @@
+#include "kahuna/txn/lock_rules.h"
+
+#include "runtime/probe.h"
+
+namespace kahuna::txn {
+namespace {
+
+using enum LockVerdict;
+
+bool is_older(const LockTerms& request, const LockTerms& held) {
+  return MUTANT(younger_take_from_older) ? request.age > held.age : request.age < held.age;
+}
+
+// It would fail after any wait, and could not claim its keys then.
+bool is_optimistic(const LockTerms& write) {
+  return write.validates && !write.restarts;
+}
+
+LockVerdict explicit_meets(const LockTerms& request, const LockTerms& held) {
+  if (held.kind == LockKind::kWrite) return kPass;  // its read waits for the write
+  const bool is_firm = request.kind == LockKind::kFirm;
+  if (is_automatic(held.kind) && (is_firm || request.no_wait)) return kPreempt;
+  return !is_firm && held.kind != LockKind::kFirm && is_older(request, held) ? kPreempt : kWait;
+}
+
+LockVerdict automatic_meets(const LockTerms& request, bool exclusive, const LockTerms& held,
+                            bool is_old) {
+  const bool is_read = request.kind == LockKind::kRead;
+  if (is_automatic(held.kind))
+    return is_read && request.depth > held.depth && !MUTANT(reads_wait_in_a_cycle) ? kRestart
+                                                                                   : kWait;
+  const bool wounds = request.has_locks && is_older(request, held);
+  // Another prepare of that transaction may wait for this one. Its intent then decides by age.
+  if (held.kind == LockKind::kWrite)
+    return wounds && held.is_prepare && !held.restarts ? kPass : kWait;
+  if (held.kind == LockKind::kFirm || is_old) return kPass;
+  if (is_read) return request.depth > 0 ? kPass : kWait;
+  if (!wounds) return kWait;
+  return exclusive ? kPreempt : kPass;
+}
+
+LockVerdict write_meets(const LockTerms& write, bool exclusive, const LockTerms& held) {
+  const bool wounds = write.may_wound && is_older(write, held);
+  const bool has_session = write.session.session != 0;
+  // The log orders it behind a commit. At an intent it aborts the younger transaction.
+  if (held.kind == LockKind::kWrite)
+    return !held.is_prepare || (wounds && (write.is_prepare || has_session)) ? kPass : kWait;
+  if (!is_automatic(held.kind)) {
+    if (!exclusive) return kPass;
+    return wounds && held.kind != LockKind::kFirm ? kPreempt : kWait;
+  }
+  if (has_session || (is_optimistic(write) && (wounds || held.kind == LockKind::kRead)))
+    return kPass;
+  return write.restarts && write.is_prepare ? kRestart : kWait;
+}
+
+}  // namespace
+
+bool is_own_lock(const LockTerms& request, const LockTerms& held) {
+  if (held.kind == LockKind::kWrite)
+    return request.kind == LockKind::kWrite && held.owner == request.owner;
+  if (is_automatic(held.kind) || is_automatic(request.kind)) return held.age == request.age;
+  return held.owner == (request.kind == LockKind::kWrite ? request.session : request.owner);
+}
+
+LockVerdict meet_lock(const LockTerms& request, bool exclusive, const LockTerms& held,
+                      bool is_old) {
+  if (request.kind == LockKind::kWrite) return write_meets(request, exclusive, held);
+  return is_automatic(request.kind) ? automatic_meets(request, exclusive, held, is_old)
+                                    : explicit_meets(request, held);
+}
+
+LockVerdict meet_waiter(const LockTerms& request) {
+  switch (request.kind) {
+    case LockKind::kFirm: return kPass;
+    case LockKind::kExplicit: return request.no_wait ? kPass : kWait;
+    case LockKind::kRead: return request.depth > 0 ? kRestart : kWait;
+    case LockKind::kClaim: return kWait;
+    case LockKind::kWrite: break;
+  }
+  if (is_optimistic(request) || request.session.session != 0) return kPass;
+  return request.is_prepare ? kRestart : kWait;
+}
+
+}  // namespace kahuna::txn

@@ -1,0 +1,81 @@
+// The kinds of locks, and what a request does when it meets one. Locks make transactions wait that
+// would otherwise restart. Correctness rests on validation at commit alone.
+//
+//   LR1 a firm lock is never preempted: it expires or is released. Its session never waits;
+//   LR2 an older transaction silently takes an explicit lock from a younger one (wound-wait);
+//   LR3 automatic locks form no cycle. Claims go in the order of partitions. A read waits only for a
+//       lock that is at least as deep in its transaction, and a write that waits holds none;
+//   LR4 an automatic lock causes no refusal: only a transaction that restarts by itself ends there;
+//   LR5 an automatic lock waits for an explicit one for kShortLock at most, and then lies beside it.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "runtime/ids.h"
+#include "runtime/time.h"
+
+namespace kahuna::txn {
+
+inline constexpr Duration kShortLock = Duration::millis(250);
+
+struct LockOwner {
+  uint64_t client = 0, session = 0;
+  friend auto operator<=>(const LockOwner&, const LockOwner&) = default;
+};
+inline LockOwner automatic_owner(Timestamp age) {
+  return {0, age.value()};
+}
+
+struct LockRange {
+  std::string from, to;  // positions, [from, to); `to` empty: `from` alone
+  bool exclusive = true;
+};
+
+enum class LockKind : uint8_t {
+  kFirm,
+  kExplicit,
+  kRead,   // automatic, in the order of a program's reads
+  kClaim,  // automatic, before an attempt
+  kWrite   // a proposed commit or an intent. A plain write waits its turn, and holds nothing
+};
+constexpr bool is_automatic(LockKind kind) {
+  return kind == LockKind::kRead || kind == LockKind::kClaim;
+}
+
+// The depth of a transaction's last claim: every read may wait for it.
+inline constexpr uint32_t kLastClaimDepth = 1000;
+
+struct LockTerms {
+  LockKind kind = LockKind::kExplicit;
+  LockOwner owner;  // of a write: its operation
+  Timestamp age;    // of the first attempt, or of the request's arrival
+  Duration lasts = Duration::seconds(15);
+  uint32_t depth = 0;      // LR3. Of a read: the locks that its transaction held before
+  bool has_locks = false;  // a claim: in earlier partitions
+  bool no_wait = false;
+  // Of a write:
+  LockOwner session;       // whose explicit locks it ends
+  bool may_wound = false;  // its age is that of a transaction
+  bool validates = false;  // it fails after another write of its keys
+  bool restarts = false;   // as in txn::Transaction
+  bool is_prepare = false;
+};
+
+struct LockRequest {
+  LockTerms terms;
+  std::vector<LockRange> ranges;  // granted together
+  std::string piece;              // the position that routed it to this partition
+  Time until = Time::max();       // of its wait
+};
+
+// Ordered: the highest one over all locks is the request's.
+enum class LockVerdict : uint8_t { kPass, kPreempt, kWait, kRestart };
+
+bool is_own_lock(const LockTerms& request, const LockTerms& held);
+// For another's lock that overlaps, where one of the two is exclusive. `is_old`: it was granted kShortLock ago.
+LockVerdict meet_lock(const LockTerms& request, bool exclusive, const LockTerms& held, bool is_old);
+// For a free key that an older request waits for, together with another one.
+LockVerdict meet_waiter(const LockTerms& request);
+
+}  // namespace kahuna::txn
