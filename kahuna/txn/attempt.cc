@@ -1,6 +1,7 @@
 #include "kahuna/txn/attempt.h"
 
 #include "kahuna/txn/attempt_state.h"
+#include "runtime/sync.h"
 
 namespace kahuna::txn {
 
@@ -150,6 +151,10 @@ void Attempt::keep_writes() {
   if (!MUTANT(shared_commit_merges_writes)) ++state_->unit;
 }
 
+bool Attempt::writes(std::string_view key) const {
+  return state_->writes.contains(key);
+}
+
 ReadSet Attempt::read_set() const {
   ReadSet set{state_->at,     state_->is_uncertain, state_->first_read, {}, state_->restart.certain,
               state_->claims, state_->has_claimed};
@@ -279,6 +284,28 @@ Result<> Attempt::lock_bucket(Suspend s, std::string_view bucket, std::string_vi
 Result<Attempt::Seen> Attempt::look(Suspend s, std::string_view key) {
   return await<Result<Seen>>(s, [&](auto done) { look(key, std::move(done)); });
 }
+Result<std::vector<Attempt::Seen>> Attempt::look_all(Suspend s,
+                                                     const std::vector<std::string_view>& keys) {
+  // It outlives a fiber that is cancelled.
+  struct Reads {
+    Result<std::vector<Seen>> seen;
+    WaitGroup pending;
+  };
+  const auto reads = std::make_shared<Reads>();
+  reads->seen->resize(keys.size());
+  reads->pending.add(keys.size());
+  for (size_t i = 0; i < keys.size(); ++i)
+    look(keys[i], [reads, i](Result<Seen> seen) {
+      if (reads->seen && seen)
+        (*reads->seen)[i] = *std::move(seen);
+      else if (reads->seen)
+        reads->seen = fail(std::move(seen.error()));
+      reads->pending.done();
+    });
+  reads->pending.wait(s);
+  return std::move(reads->seen);
+}
+
 Result<std::optional<Committed>> Attempt::commit(Suspend s, CommitAs how) {
   return await<Result<std::optional<Committed>>>(
       s, [&](auto done) { commit(std::move(how), std::move(done)); });

@@ -153,6 +153,7 @@ class Attempt {
 
   // The writes so far keep revisions of their own if their keys are written again. Needs level 10.
   void keep_writes();
+  bool writes(std::string_view key) const;
 
   ReadSet read_set() const;
   // The time of its reads; 0: it has none.
@@ -194,6 +195,8 @@ class Attempt {
   Result<> lock_bucket(Suspend s, std::string_view bucket, std::string_view from,
                        std::string_view to, LockMode how = LockMode::kExclusive);
   Result<Seen> look(Suspend s, std::string_view key);
+  // Reads them at once.
+  Result<std::vector<Seen>> look_all(Suspend s, const std::vector<std::string_view>& keys);
   Result<std::optional<Committed>> commit(Suspend s, CommitAs how);
   Result<std::optional<Committed>> commit(Suspend s) { return commit(s, {}); }
 

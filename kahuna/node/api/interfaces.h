@@ -52,12 +52,26 @@ class TimeSource {
 class WriteBarrier {
  public:
   virtual ~WriteBarrier() = default;
-  // False: a transaction has locked a key that the command writes.
-  virtual bool passes(PartitionId partition, const partition::Command& command, bool ephemeral) = 0;
-  // In these two, `retry` runs when the request may pass. False: too many requests wait already.
-  virtual bool await_lock(PartitionId partition, const partition::Command& command,
-                          Callback<void()> retry) = 0;
-  // `age` is that of the waiting transaction, if any. `bytes` stay in memory meanwhile.
+  struct Write {
+    PartitionId partition;
+    bool ephemeral = false;
+    partition::Command command;
+    Timestamp age;  // its place in the queues; admit() assigns one
+    Time until;     // of its wait
+    // Set by admit(), and called with the partition's reply. It may be empty.
+    Callback<void(const Result<partition::Reply>&)> on_reply;
+  };
+  // Whether an explicit lock of a transaction blocks the command.
+  virtual bool is_locked(PartitionId partition, const partition::Command& command,
+                         bool ephemeral) = 0;
+  // False: the command needs no admit().
+  virtual bool concerns(PartitionId partition, const partition::Command& command,
+                        bool ephemeral) const = 0;
+  // `then` runs when it is the write's turn, perhaps inside this call, or with the write's refusal.
+  // `write` lives until then.
+  virtual void admit(Write& write, Callback<void(std::optional<Response>)> then) = 0;
+  // `retry` runs when the request may pass. False: too many requests wait already. `age` is that of
+  // the waiting transaction, if any. `bytes` stay in memory meanwhile.
   virtual bool await_intent(std::string_view intent, Timestamp age, size_t bytes,
                             Callback<void()> retry) = 0;
 };

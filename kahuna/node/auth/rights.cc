@@ -91,11 +91,27 @@ Result<> on_commit(Caller& caller, const Request& request) {
   return caller.may_somewhere(Right::kRead);
 }
 
+Result<> on_read(Caller& caller, const Request& request) {
+  if (!request.command.value.empty())
+    if (const auto queue = Body<txn::Queue>::read(request.command.value))
+      for (const txn::Read* read : all((*queue)->earlier()))
+        RETURN_IF_ERROR(on_positions(caller, Right::kRead, *read));
+  return caller.may(Right::kRead, request.command.key);
+}
+
 Result<> on_near_read(Caller& caller, const Request& request) {
   ASSIGN_OR_RETURN(const auto near, body_of<txn::Near>(request));
   for (const txn::Read* read : all(near->earlier()))
     RETURN_IF_ERROR(on_positions(caller, Right::kRead, *read));
-  return caller.may(Right::kRead, request.command.key);
+  return on_read(caller, request);
+}
+
+// Like a read, a claim may lock a key that it will not write.
+Result<> on_claim(Caller& caller, const Request& request) {
+  ASSIGN_OR_RETURN(const auto claims, body_of<txn::Claims>(request));
+  for (const txn::Claim* claim : all(claims->claims()))
+    RETURN_IF_ERROR(on_positions(caller, Right::kRead, *claim));
+  return caller.may_somewhere(Right::kRead);
 }
 
 Result<> on_confirm(Caller& caller, const Request& request) {
@@ -151,7 +167,7 @@ Result<> authorize(Caller& caller, const Handlers& handlers, const Request& requ
   const std::string& key = request.command.key;
   switch (handlers.permission_of(request.kind())) {
     case kSignedIn: return caller.may_enter();
-    case kReadKey: return caller.may(Right::kRead, key);
+    case kReadKey: return rights::on_read(caller, request);
     case kWriteKey: return caller.may(Right::kWrite, key);
     case kAdminKey: return caller.may(Right::kAdmin, key);
     case kReadBucket: return caller.may_all(Right::kRead, key + "/");
@@ -166,6 +182,7 @@ Result<> authorize(Caller& caller, const Handlers& handlers, const Request& requ
     case kTxnRead: return rights::on_near_read(caller, request);
     case kTxnConfirm: return rights::on_confirm(caller, request);
     case kTxnLock: return rights::on_transaction_lock(caller, request);
+    case kTxnClaim: return rights::on_claim(caller, request);
     case kList: return rights::on_listing(caller, request);
     case kWatch: return rights::on_watch(caller, request);
     case kHold: return rights::on_hold(caller, request);

@@ -8,6 +8,7 @@
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/transactions.h"
 #include "kahuna/script/workspace.h"
+#include "kahuna/txn/receipts.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
@@ -151,7 +152,8 @@ class TurnStore final : public script::Store {
 
 std::string commit_of(const std::vector<TurnStore::Reading>& readings,
                       const std::vector<Write>& writes, const std::string& note,
-                      bool records_outcome, SemanticLevel level = {}) {
+                      bool records_outcome, SemanticLevel level = {},
+                      const OperationId* receipt = nullptr) {
   return make_body([&](auto& builder) {
     std::vector<flatbuffers::Offset<txn::Read>> reads;
     for (const TurnStore::Reading& each : readings) {
@@ -173,9 +175,11 @@ std::string commit_of(const std::vector<TurnStore::Reading>& readings,
     }
     const auto all_reads = reads.empty() ? 0 : builder.CreateVector(reads);
     const auto all_writes = builder.CreateVector(list);
-    const auto its_note = bytes_in(builder, note);
+    const auto its_note = receipt ? 0 : bytes_in(builder, note);
+    const auto receipts =
+        receipt ? txn::put_receipts(builder, std::array{txn::Receipt{*receipt, note}}) : 0;
     return txn::CreateTransaction(builder, 0, all_reads, all_writes, 0, 0, 0, 0, its_note,
-                                  records_outcome);
+                                  records_outcome, receipts, /*restarts=*/receipt != nullptr);
   });
 }
 
@@ -270,7 +274,8 @@ Result<partition::Answer> plan_in_turn(const ScriptTurn& turn, partition::StateM
   if (records_outcome) answer.reply->outcome = partition::Outcome::kDone;
   answer.body = commit_of(store.readings(), ended->writes,
                           records_outcome ? note_of({.outcome = ended->outcome}) : std::string(),
-                          records_outcome, state.level());
+                          records_outcome, state.level(),
+                          records_outcome && turn.has_receipt ? &turn.operation : nullptr);
   return answer;
 }
 

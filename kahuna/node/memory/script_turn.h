@@ -25,6 +25,7 @@ struct ScriptTurn {
   OperationId operation;
   Timestamp heard;
   bool again = false;
+  bool has_receipt = false;  // its commit has another id, so that the node can run it again
 };
 
 // Of ephemeral keys. The reply's body is scripts::Ran. Its outcome is kNotSet if that is provisional, and kWaits if

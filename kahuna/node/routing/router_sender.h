@@ -32,6 +32,7 @@ class RouterSender final : public txn::Asks {
   uint64_t draw() override { return random_.next(); }
   // Later writes are ordered after that timestamp.
   void hear(Timestamp time) { heard_ = std::max(heard_, time); }
+  void extend_deadline(Time until) { deadline_ = std::max(deadline_, until); }
   // From now on a write that meets a lock is refused, and does not wait (request.h, kNoWait).
   void refuse_to_wait() { is_impatient_ = true; }
   // From now on each write is an operation of its own.
@@ -45,7 +46,7 @@ class RouterSender final : public txn::Asks {
   const OperationId operation_;
   const std::function<OperationId()> own_;
   Timestamp heard_;
-  const Time deadline_;
+  Time deadline_;
   const bool ephemeral_;
   bool is_impatient_ = false, has_own_ids_ = false;
 };

@@ -399,14 +399,14 @@ void Service::serve(Request& request, PartitionId id, Origin origin) {
     if (handler && handler->before_read) handler->before_read(read.query, read.ephemeral);
     return this->read(token, std::move(read));
   }
-  if (request.age == kNoWait && !links_.barrier->passes(id, command, request.ephemeral))
+  if (request.age == kNoWait && links_.barrier->is_locked(id, command, request.ephemeral))
     return origin.answer({.answer = Answer::kNotSet, .body = "locked"});
   const Token token = add(request, id, std::move(origin));
-  if (request.ephemeral) return apply_ephemeral(token, id, command);
-  if (links_.time->is_fresh()) return propose(token, id, command);
+  if (request.ephemeral || links_.time->is_fresh())
+    return write(token, id, command, request.ephemeral);
   SOMETIMES(write_waits_for_the_time);
   links_.time->freshen([this, token, id, waiting = std::move(command)]() mutable {
-    if (pending_.find(token)) propose(token, id, waiting);
+    if (pending_.find(token)) write(token, id, waiting, /*ephemeral=*/false);
   });
 }
 
@@ -431,40 +431,56 @@ void Service::read_at_new_time(Request& request, PartitionId id, Origin origin) 
   links_.time->request(std::move(go_on), until);
 }
 
-void Service::propose(Token token, PartitionId id, partition::Command& command) {
-  Pending& write = *pending_.find(token);
-  write.is_proposed = true;
-  command.received = write.received;
-  if (!links_.barrier->passes(id, command, /*ephemeral=*/false)) {
-    auto waiting = std::make_shared<partition::Command>(std::move(command));
-    const bool waits = links_.barrier->await_lock(id, *waiting, [this, token, id, waiting] {
-      if (pending_.find(token)) propose(token, id, *waiting);
-    });
-    if (!waits) finish(token, {.error = blocked()});
-    return;
-  }
+template <class Done>
+void Service::propose(PartitionId id, partition::Command& command, Done done) {
   command.watermark = watermark();
   command.heard = std::max(command.heard, high_water_.version());
   const Proposed proposed(handlers_.find(command.kind), command);
-  auto accepted = partitions_.propose(
-      id, std::move(command), [this, token](auto reply) { on_write(token, std::move(reply)); });
-  if (!accepted) return on_write(token, fail(std::move(accepted.error())));
+  auto accepted = partitions_.propose(id, std::move(command), done);
+  if (!accepted) return done(fail(std::move(accepted.error())));
   proposed.notify(/*ephemeral=*/false);
 }
 
 // Served like a read, and changes nothing but the leader's memory.
-void Service::apply_ephemeral(Token token, PartitionId id, partition::Command& command) {
+template <class Done>
+void Service::apply_ephemeral(PartitionId id, partition::Command& command, Done done) {
   command.watermark = watermark();
   command.heard = std::max(command.heard, high_water_.version());
   const Proposed proposed(handlers_.find(command.kind), command);
   ReadRequest request{.partition = id, .ephemeral = true, .command = std::move(command)};
-  auto accepted =
-      partitions_.read(std::move(request), {.done = [this, token](Result<ReadAnswer> answer) {
-                         if (!answer) return on_write(token, fail(std::move(answer.error())));
-                         on_write(token, *std::move(answer->reply));
-                       }});
-  if (!accepted) return on_write(token, fail(std::move(accepted.error())));
+  auto accepted = partitions_.read(std::move(request), {.done = [done](Result<ReadAnswer> answer) {
+                                     if (!answer) return done(fail(std::move(answer.error())));
+                                     done(*std::move(answer->reply));
+                                   }});
+  if (!accepted) return done(fail(std::move(accepted.error())));
   proposed.notify(/*ephemeral=*/true);
+}
+
+void Service::write(Token token, PartitionId id, partition::Command& command, bool ephemeral) {
+  Pending& pending = *pending_.find(token);
+  pending.is_proposed = !ephemeral;
+  command.received = pending.received;
+  if (!links_.barrier->concerns(id, command, ephemeral)) {
+    const auto done = [this, token](Result<partition::Reply>&& reply) {
+      on_write(token, std::move(reply));
+    };
+    return ephemeral ? apply_ephemeral(id, command, done) : propose(id, command, done);
+  }
+  // The wait ends early enough for a response that says that the write had no effect.
+  const auto its = std::make_shared<WriteBarrier::Write>(
+      id, ephemeral, std::move(command), pending.age, pending.received + pending.timeout * 9 / 10);
+  links_.barrier->admit(*its, [this, token, its](std::optional<Response> refusal) {
+    const auto done = [this, token, its](Result<partition::Reply>&& reply) {
+      if (its->on_reply) its->on_reply(reply);
+      on_write(token, std::move(reply));
+    };
+    Pending* admitted = pending_.find(token);
+    if (!admitted) return done(fail(ErrorCode::kTimeout, "nobody waits for the answer any more"));
+    if (refusal) return finish(token, *std::move(refusal));
+    admitted->age = its->age;
+    its->ephemeral ? apply_ephemeral(its->partition, its->command, done)
+                   : propose(its->partition, its->command, done);
+  });
 }
 
 void Service::forward(Request& request, PartitionId id, NodeId leader, Origin origin) {
@@ -550,7 +566,7 @@ void Service::on_refused(Token token, const partition::Reply& reply) {
   const bool waits = links_.barrier->await_intent(
       refused->intent, age, reply.body.size(),
       [this, token, partition, command = std::move(refused->command)]() mutable {
-        if (pending_.find(token)) propose(token, partition, command);
+        if (pending_.find(token)) write(token, partition, command, /*ephemeral=*/false);
       });
   if (!waits) finish(token, {.error = blocked()});
 }
@@ -651,9 +667,11 @@ Token Service::add(const Request& request, PartitionId partition, Origin origin)
                                     .handler = handlers_.find(request.kind()),
                                     .partition = partition,
                                     .writes = handlers_.writes(request.kind())});
-  pending_.find(token)->received = host_.clock->now();
+  Pending& added = *pending_.find(token);
+  added.received = host_.clock->now();
   const Duration timeout = request.timeout > Duration() ? std::min(request.timeout, kTimeoutMax)
                                                         : options_.request_timeout;
+  added.timeout = timeout;
   const int64_t grain = kDeadlineGrain.nanos();
   const Time deadline =
       Time::from_nanos(((host_.clock->now() + timeout).nanos() / grain + 1) * grain);

@@ -43,6 +43,7 @@
 namespace kahuna::node {
 
 struct NodeStatus;  // status.h
+class Runner;       // transactions/runner.h
 class Gate;         // auth/gate.h
 
 class Service {
@@ -58,6 +59,7 @@ class Service {
     std::shared_ptr<SharedQuotas> quotas = std::make_shared<SharedQuotas>();
     // For frontends.
     Gate* gate = nullptr;
+    Runner* runner = nullptr;
     std::function<std::vector<NodeId>()> members;
     std::function<void(Callback<void(const NodeStatus&)>)> collect_status;
   };
@@ -154,6 +156,7 @@ class Service {
   Activity& activity() { return activity_; }
   const SharedQuotas& quotas() const { return *links_.quotas; }
   const Options& options() const { return options_; }
+  Runner& runner() { return *links_.runner; }
   Gate& gate() { return *links_.gate; }
   // Answers and counts a request that the gate has refused.
   void turn_away(const Request& request, const CountedPtr<Asker>& asker, uint64_t id, Error error) {
@@ -185,6 +188,8 @@ class Service {
     bool writes = false;
     Timestamp at;  // of a read; 0: the latest
     Time received;
+    Duration timeout;
+    Timestamp age;  // of a write that has queued
     bool is_proposed = false;
   };
 
@@ -216,8 +221,12 @@ class Service {
   Token add(const Request& request, PartitionId partition, Origin origin);
   void sample(const Request& request);
   void serve(Request& request, PartitionId partition, Origin origin);
-  void propose(Token token, PartitionId partition, partition::Command& command);
-  void apply_ephemeral(Token token, PartitionId partition, partition::Command& command);
+  // Waits for the write's turn at its keys, and then calls one of the next two.
+  void write(Token token, PartitionId partition, partition::Command& command, bool ephemeral);
+  template <class Done>
+  void propose(PartitionId partition, partition::Command& command, Done done);
+  template <class Done>
+  void apply_ephemeral(PartitionId partition, partition::Command& command, Done done);
   void forward(Request& request, PartitionId partition, NodeId leader, Origin origin);
   // A request whose kind has only a handler.
   void dispatch(const Handler& handler, Request& request, Origin origin);

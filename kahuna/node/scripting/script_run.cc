@@ -21,6 +21,22 @@ Outcome aborted(std::string reason) {
   return {.kind = script::Kind::kAborted, .reason = std::move(reason)};
 }
 
+// One command on one key runs as a plain request.
+bool is_plain(const script::Program& program) {
+  using What = script::Command::What;
+  return program.is_single && program.commands[0].what != What::kBucket &&
+         program.commands[0].what != What::kPrefix;
+}
+
+Result<> authorize_after_sleep(Suspend s, const ScriptCall& call,
+                               const std::vector<Write>& writes) {
+  if (!call.caller || !call.program.sleeps || MUTANT(sleeping_script_keeps_its_rights)) return {};
+  call.caller->prepare(s);
+  for (const Write& write : writes)
+    RETURN_IF_ERROR(call.caller->may(access::Right::kWrite, write.key));
+  return authorize(*call.caller, call.program, call.parameters);
+}
+
 class Run {
  public:
   Run(Suspend s, const ScriptRunner& runner, const ScriptCall& call, txn::Restart restart)
@@ -44,48 +60,11 @@ class Run {
   }
 
   Response run() {
-    ScriptStore store(s_, {.host = runner_.host,
-                           .durable = runner_.durable,
-                           .ephemeral = runner_.ephemeral,
-                           .attempt = attempt_,
-                           .attempt_is_ephemeral = call_.is_ephemeral,
-                           .is_plain = call_.program.is_single && has_one_key(),
-                           .at = call_.at,
-                           .deadline = runner_.deadline,
-                           .take_turns = runner_.take_turns,
-                           .heard = runner_.heard,
-                           .caller = call_.caller});
-    if (call_.program.is_single && has_one_key()) return run_directly(store);
-    script::Workspace workspace(store, memory_, call_.settings.snapshot_ms);
-    script::Machine machine(call_.program, call_.parameters, workspace, memory_);
-    Result<Outcome> ended = machine.run();
-    if (!ended) return failed(std::move(ended.error()));
-    std::vector<Write> writes;
-    if (!script::is_failure(ended->kind)) {
-      const bool commits =
-          machine.end() == script::End::kCommitted ||
-          (call_.settings.auto_commit && machine.end() != script::End::kRolledBack);
-      if (!commits) {
-        *ended = aborted(machine.end() == script::End::kRolledBack
-                             ? "Transaction aborted: the script ended with ROLLBACK"
-                             : "Transaction aborted: the script did not reach COMMIT");
-      } else {
-        if (auto complete = workspace.complete(*ended); !complete)
-          return failed(std::move(complete.error()));
-        writes = workspace.writes();
-      }
-    }
-    if (call_.settings.only_durable)
-      for (const Write& write : writes)
-        if (write.ephemeral) {
-          writes.clear();
-          *ended = aborted(
-              "Transaction aborted: with decisionDurability=durable no ephemeral key is written");
-          break;
-        }
-    if (auto allowed = authorize_after_sleep(writes); !allowed)
-      return failed(std::move(allowed.error()));
-    return finish(*std::move(ended), std::move(writes));
+    ScriptStore store(s_, store_of(runner_, call_, attempt_));
+    if (is_plain(call_.program)) return run_directly(store);
+    Result<ScriptEffects> effects = evaluate_script(s_, runner_, call_, store);
+    if (!effects) return failed(std::move(effects.error()));
+    return finish(std::move(effects->outcome), std::move(effects->writes));
   }
 
   const txn::Restart& restart() const { return attempt_.restart(); }
@@ -107,21 +86,6 @@ class Run {
     }
     if (time_->now) runner_.durable.hear(*time_->now);
     return time_->now.has_value();
-  }
-
-  Result<> authorize_after_sleep(const std::vector<Write>& writes) {
-    if (!call_.caller || !call_.program.sleeps || MUTANT(sleeping_script_keeps_its_rights))
-      return {};
-    call_.caller->prepare(s_);
-    for (const Write& write : writes)
-      RETURN_IF_ERROR(call_.caller->may(access::Right::kWrite, write.key));
-    return authorize(*call_.caller, call_.program, call_.parameters);
-  }
-
-  bool has_one_key() const {
-    using What = script::Command::What;
-    const What what = call_.program.commands[0].what;
-    return what != What::kBucket && what != What::kPrefix;
   }
 
   Response run_directly(ScriptStore& store) {
@@ -190,7 +154,7 @@ class Run {
         behind.push_back(std::move(write));
         continue;
       }
-      put(attempt_, write);
+      put_write(attempt_, write, runner_.level);
       ++written;
     }
     const std::string note = may_write_ ? note_of({.outcome = outcome}) : std::string();
@@ -217,7 +181,7 @@ class Run {
       txn::Attempt first(runner_.ephemeral, {.one_partition = true});
       std::erase_if(behind, [&](const Write& write) {
         const bool is_there = partition::space_of(write.key) == partition::space_of(call_.anchor);
-        if (is_there) put(first, write);
+        if (is_there) put_write(first, write, runner_.level);
         return is_there;
       });
       const auto result =
@@ -225,47 +189,11 @@ class Run {
       if (!result) return {.error = result.error()};
       if (*result && (*result)->replayed) return replayed_response(**result);
     }
-    put_behind(behind);
+    put_behind(s_, runner_, behind);
     Response response =
         script_answer(ran_of({.outcome = std::move(outcome)}), (*committed)->version);
     response.provisional = may_write_ && written == 0 && !records_outcome;
     return response;
-  }
-
-  void put(txn::Attempt& attempt, const Write& write) const {
-    const std::optional<Duration> ttl =
-        write.ttl_ms > 0 ? std::optional(Duration::millis(write.ttl_ms)) : std::nullopt;
-    if (write.keeps_lease && runner_.level >= partition::kKeptFieldsLevel)
-      return attempt.put_keeping_lease(write.key, write.value, ttl);
-    switch (write.what) {
-      case Write::What::kPut: attempt.put(write.key, write.value, ttl); break;
-      case Write::What::kReplace: attempt.replace(write.key, write.value); break;
-      case Write::What::kExtend: attempt.extend(write.key, ttl); break;
-      case Write::What::kDelete: attempt.remove(write.key); break;
-    }
-  }
-
-  // Commits each bucket atomically, since no split divides it. Reads there are not validated, and a crash of this
-  // node loses the remaining writes.
-  void put_behind(const std::vector<Write>& writes) {
-    if (writes.empty()) return;
-    runner_.ephemeral.use_own_ids();  // several buckets may share a partition
-    std::map<std::string_view, txn::Attempt> buckets;
-    const txn::TransactionOptions options{.one_partition = true};
-    for (const Write& write : writes)
-      put(buckets.try_emplace(partition::space_of(write.key), runner_.ephemeral, options)
-              .first->second,
-          write);
-    struct Commits {
-      size_t left;
-      Callback<void()> wake;
-    };
-    auto commits = std::make_shared<Commits>(Commits{buckets.size(), s_.waker()});
-    for (auto& [bucket, attempt] : buckets)
-      attempt.commit([commits](const Result<std::optional<txn::Committed>>&) {
-        if (--commits->left == 0) commits->wake();
-      });
-    while (commits->left > 0) s_.park();
   }
 
   Suspend s_;
@@ -278,6 +206,89 @@ class Run {
 };
 
 }  // namespace
+
+ScriptStore::World store_of(const ScriptRunner& runner, const ScriptCall& call,
+                            txn::Attempt& attempt) {
+  return {.host = runner.host,
+          .durable = runner.durable,
+          .ephemeral = runner.ephemeral,
+          .attempt = attempt,
+          .attempt_is_ephemeral = call.is_ephemeral,
+          .is_plain = is_plain(call.program),
+          .at = call.at,
+          .deadline = runner.deadline,
+          .take_turns = runner.take_turns,
+          .heard = runner.heard,
+          .caller = call.caller};
+}
+
+Result<ScriptEffects> evaluate_script(Suspend s, const ScriptRunner& runner, const ScriptCall& call,
+                                      ScriptStore& store) {
+  script::Memory memory(runner.memory.bytes_max(), &runner.memory);
+  script::Workspace workspace(store, memory, call.settings.snapshot_ms);
+  script::Machine machine(call.program, call.parameters, workspace, memory);
+  Result<Outcome> ended = machine.run();
+  if (!ended) return fail(std::move(ended.error()));
+  std::vector<Write> writes;
+  if (!script::is_failure(ended->kind)) {
+    const bool commits = machine.end() == script::End::kCommitted ||
+                         (call.settings.auto_commit && machine.end() != script::End::kRolledBack);
+    if (!commits) {
+      *ended = aborted(machine.end() == script::End::kRolledBack
+                           ? "Transaction aborted: the script ended with ROLLBACK"
+                           : "Transaction aborted: the script did not reach COMMIT");
+    } else {
+      if (auto complete = workspace.complete(*ended); !complete)
+        return fail(std::move(complete.error()));
+      writes = workspace.writes();
+    }
+  }
+  if (call.settings.only_durable)
+    for (const Write& write : writes)
+      if (write.ephemeral) {
+        writes.clear();
+        *ended = aborted(
+            "Transaction aborted: with decisionDurability=durable no ephemeral key is written");
+        break;
+      }
+  if (auto allowed = authorize_after_sleep(s, call, writes); !allowed)
+    return fail(std::move(allowed.error()));
+  return ScriptEffects{*std::move(ended), std::move(writes)};
+}
+
+void put_write(txn::Attempt& attempt, const Write& write, SemanticLevel level) {
+  const std::optional<Duration> ttl =
+      write.ttl_ms > 0 ? std::optional(Duration::millis(write.ttl_ms)) : std::nullopt;
+  if (write.keeps_lease && level >= partition::kKeptFieldsLevel)
+    return attempt.put_keeping_lease(write.key, write.value, ttl);
+  switch (write.what) {
+    case Write::What::kPut: attempt.put(write.key, write.value, ttl); break;
+    case Write::What::kReplace: attempt.replace(write.key, write.value); break;
+    case Write::What::kExtend: attempt.extend(write.key, ttl); break;
+    case Write::What::kDelete: attempt.remove(write.key); break;
+  }
+}
+
+void put_behind(Suspend s, const ScriptRunner& runner, const std::vector<Write>& writes) {
+  if (writes.empty()) return;
+  runner.ephemeral.use_own_ids();  // several buckets may share a partition
+  std::map<std::string_view, txn::Attempt> buckets;
+  const txn::TransactionOptions options{.one_partition = true};
+  for (const Write& write : writes)
+    put_write(buckets.try_emplace(partition::space_of(write.key), runner.ephemeral, options)
+                  .first->second,
+              write, runner.level);
+  struct Commits {
+    size_t left;
+    Callback<void()> wake;
+  };
+  auto commits = std::make_shared<Commits>(Commits{buckets.size(), s.waker()});
+  for (auto& [bucket, attempt] : buckets)
+    attempt.commit([commits](const Result<std::optional<txn::Committed>>&) {
+      if (--commits->left == 0) commits->wake();
+    });
+  while (commits->left > 0) s.park();
+}
 
 Response run_script(Suspend s, const ScriptRunner& runner, const ScriptCall& call) {
   // A run that has only read and was not confirmed has had no effect, and its client expects no conflict.

@@ -33,6 +33,23 @@ struct ScriptRunner {
   SemanticLevel level;  // the cluster's
 };
 
+// --- the steps of a run ---
+
+struct ScriptEffects {
+  script::Outcome outcome;
+  std::vector<script::Workspace::Write> writes;
+};
+ScriptStore::World store_of(const ScriptRunner& runner, const ScriptCall& call,
+                            txn::Attempt& attempt);
+Result<ScriptEffects> evaluate_script(Suspend s, const ScriptRunner& runner, const ScriptCall& call,
+                                      ScriptStore& store);
+void put_write(txn::Attempt& attempt, const script::Workspace::Write& write, SemanticLevel level);
+// Writes ephemeral keys after the commit, each bucket atomically. Reads there are not validated, and
+// a crash of this node loses the remaining writes.
+void put_behind(Suspend s, const ScriptRunner& runner,
+                const std::vector<script::Workspace::Write>& writes);
+
+// All steps, under the client's id. The client runs the script again after a conflict.
 Response run_script(Suspend s, const ScriptRunner& runner, const ScriptCall& call);
 
 }  // namespace kahuna::node

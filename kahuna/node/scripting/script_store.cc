@@ -69,8 +69,24 @@ ScriptStore::Seen ScriptStore::seen(const txn::Reply& reply) const {
   return seen({.value = reply.value, .revision = reply.revision, .version = reply.version}, ttl);
 }
 
+void ScriptStore::apply(const script::Workspace::Write& write, Seen& key) const {
+  using enum script::Workspace::Write::What;
+  if (!key.exists && (write.what == kDelete || write.what == kExtend)) return;
+  if (write.what == kDelete) {
+    key = {.revision = key.revision + 1};
+    return;
+  }
+  key.exists = true;
+  key.modified_ms = static_cast<int64_t>(txn::millis_of(world_.heard()));
+  if (write.what != kReplace) key.expires_ms = write.ttl_ms > 0 ? now_ms() + write.ttl_ms : 0;
+  if (write.what == kExtend) return;
+  key.value = write.value;
+  ++key.revision;
+}
+
 Result<ScriptStore::Seen> ScriptStore::read(bool ephemeral, const std::string& key,
                                             const Past& past) {
+  if (world_.shared) return world_.shared->at(key);
   if (is_of_attempt(ephemeral, past)) {
     ASSIGN_OR_RETURN(const txn::Attempt::Seen found, world_.attempt.look(s_, key));
     if (!found.exists) return Seen{.revision = found.value.revision.value()};
@@ -197,6 +213,9 @@ Result<> ScriptStore::sleep(int64_t ms) {
 
 Result<> ScriptStore::pause() {
   if (world_.host.clock->now() >= world_.deadline) return too_late();
+  constexpr int kPausesInBatchMax = 10;
+  if (world_.delays_others && ++pauses_ > kPausesInBatchMax)
+    return fail(ErrorCode::kOverloaded, "the script is too slow for a batch");
   world_.take_turns(s_);
   return {};
 }

@@ -11,6 +11,9 @@
 
 namespace kahuna::node {
 
+// The keys as the earlier scripts of a shared commit have left them.
+using SharedKeys = std::map<std::string, script::Store::Seen, std::less<>>;
+
 class ScriptStore final : public script::Store {
  public:
   struct World {
@@ -26,7 +29,9 @@ class ScriptStore final : public script::Store {
     // Lets other scripts run.
     std::function<void(Suspend)> take_turns;
     std::function<Timestamp()> heard;
-    Caller* caller = nullptr;  // null: trusted
+    Caller* caller = nullptr;            // null: trusted
+    const SharedKeys* shared = nullptr;  // all that the script may read; null: it runs alone
+    bool delays_others = false;          // then a long script ends with kOverloaded
   };
   ScriptStore(Suspend s, World world) : s_(s), world_(std::move(world)) {}
 
@@ -42,6 +47,10 @@ class ScriptStore final : public script::Store {
   Result<> pause() override;
   void set_time(script::RunContext& around) override;
 
+  Seen seen(const txn::Value& value, Duration ttl) const;
+  // Predicts the state of a key after the write.
+  void apply(const script::Workspace::Write& write, Seen& key) const;
+
  private:
   bool is_of_attempt(bool ephemeral, const Past& past) const {
     return !world_.is_plain && ephemeral == world_.attempt_is_ephemeral && !past.revision &&
@@ -52,11 +61,11 @@ class ScriptStore final : public script::Store {
   Timestamp time_of(bool ephemeral, const Past& past) const;
   Result<txn::Reply> call(bool ephemeral, txn::Request request);
   Seen seen(const txn::Reply& reply) const;
-  Seen seen(const txn::Value& value, Duration ttl) const;
   int64_t now_ms() const { return world_.host.clock->wall().nanos() / 1'000'000; }
 
   Suspend s_;
   const World world_;
+  int pauses_ = 0;
 };
 
 }  // namespace kahuna::node

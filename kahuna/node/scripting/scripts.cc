@@ -5,7 +5,8 @@
 
 #include "kahuna/node/auth/rights.h"
 #include "kahuna/node/memory/script_turn.h"
-#include "kahuna/node/scripting/script_run.h"
+#include "kahuna/node/transactions/runner.h"
+#include "kahuna/node/transactions/write_locks.h"
 #include "kahuna/partition/position.h"
 #include "runtime/await_until.h"
 #include "runtime/digest.h"
@@ -25,12 +26,6 @@ Response refused(Error error) {
 
 Response split_meanwhile() {
   return refused({ErrorCode::kWrongPartition, "the script's partition was split; try again"});
-}
-
-// Whether a held lock is a conflict at once, without waiting.
-bool is_no_wait(const Request& request) {
-  const auto body = Body<scripts::Run>::read(request.command.body);
-  return body && (*body)->impatient();
 }
 
 // An error in the script itself, which no retry cures.
@@ -166,6 +161,8 @@ void Scripts::begin(Request&& request, const std::string& hash, Program program,
       return job->done(refused(std::move(allowed.error())));
   job->deadline = world_.host.clock->now() +
                   std::min(Duration::millis(settings->timeout_ms), job->request.timeout);
+  job->no_wait = (*body)->impatient();
+  job->is_unit = is_unit(*job);
 
   const std::optional<PartitionId> target = sole_partition_of(*job);
   const NodeId leader = target ? world_.service.leader_of(*target) : NodeId();
@@ -191,7 +188,8 @@ void Scripts::begin(Request&& request, const std::string& hash, Program program,
       response.route = world_.service.route_of(*target);
       done(std::move(response));
     };
-  if (target && world_.service.leads(*target) && fits_one_turn(*job))
+  if (target && world_.service.leads(*target) && fits_one_turn(*job) &&
+      (!job->is_unit || world_.service.runner().most_contended(job->written).empty()))
     return job->durable.empty() ? run_in_one_turn(job, *target) : plan_in_one_turn(job, *target);
   run_in_fiber(job);
 }
@@ -225,6 +223,10 @@ Result<> Scripts::locate_keys(Job& job) const {
       return fail(ErrorCode::kInvalid,
                   valid.error().text + " at line " + std::to_string(command.line));
     add(partitions, world_.service.partition_of(key, command.ephemeral));
+    if (!command.ephemeral && std::ranges::count(job.keys, key) == 0 &&
+        job.keys.size() <= kSharedKeysMax)
+      job.keys.push_back(key);
+    if (!command.ephemeral && command.writes()) job.written.push_back(key);
     std::string& anchor = command.ephemeral ? ephemeral_anchor : job.anchor;
     if (command.writes() && anchor.empty()) anchor = key;
   }
@@ -238,6 +240,7 @@ std::optional<PartitionId> Scripts::sole_partition_of(const Job& job) const {
   if (job.program->sleeps && job.request.caller) return std::nullopt;
   if (job.durable.size() == 1) return job.durable[0];
   if (job.durable.empty() && job.ephemeral.size() == 1) return job.ephemeral[0];
+  if (job.is_unit && may_share(job)) return world_.service.partition_of(job.anchor);
   return std::nullopt;
 }
 
@@ -264,7 +267,8 @@ std::shared_ptr<const ScriptTurn> Scripts::turn_of(const Job& job) const {
                                                  .anchor = job.anchor,
                                                  .operation = job.request.command.operation,
                                                  .heard = job.request.command.heard,
-                                                 .again = job.request.again});
+                                                 .again = job.request.again,
+                                                 .has_receipt = job.is_unit});
 }
 
 // The reads need no timestamp, but the order among transactions of other partitions does. So request one meanwhile.
@@ -312,15 +316,21 @@ void Scripts::commit(const Shared& job, partition::Answer plan, Timestamp now) {
   }
   Request request;
   request.command = {.kind = partition::kCommit,
-                     .operation = job->request.command.operation,
+                     .operation = job->is_unit ? new_id() : job->request.command.operation,
                      .heard = std::max(job->request.command.heard, now),
                      .key = job->anchor,
                      .body = std::move(plan.body)};
   request.own = true;
-  if (is_no_wait(job->request)) request.age = kNoWait;
+  if (job->no_wait) request.age = kNoWait;
   world_.router.send(
       std::move(request), job->deadline,
-      [job, is_remembered, ran = std::move(plan.reply->body)](Response&& result) mutable {
+      [this, job, is_remembered, ran = std::move(plan.reply->body)](Response&& result) mutable {
+        if (job->is_unit && result.body != "locked" &&
+            (result.answer == Answer::kNotSet || result.error.code == ErrorCode::kTooOld)) {
+          job->may_have_run = partition::conflict_in(result.body).empty();
+          return run_in_fiber(job);
+        }
+        result.replayed &= !job->is_unit;
         if (!result.ok()) return job->done(refused(std::move(result.error)));
         // The lock has kept the commit from finding an earlier run.
         if (job->request.again && result.answer != Answer::kDone && result.body == "locked")
@@ -340,18 +350,20 @@ void Scripts::commit(const Shared& job, partition::Answer plan, Timestamp now) {
 
 // Whether a transaction has locked an ephemeral key that the script may write.
 bool Scripts::meets_locks(const Job& job, PartitionId target) const {
-  if (!world_.txn_locks.has_any(target)) return false;
+  if (!world_.txn_locks.table(target)) return false;
   const auto is_locked = [&](const script::Command& command) {
     const auto key = script::key_of(command, job.parameters);
     return command.writes() && key &&
-           !world_.txn_locks.passes(target, TxnLocks::ephemeral_write(*key));
+           world_.txn_locks.is_locked(
+               target, lock_request_of({.kind = partition::CommandKind::kSet, .key = *key},
+                                       /*ephemeral=*/true));
   };
   return std::ranges::any_of(job.program->commands, is_locked);
 }
 
 void Scripts::run_in_one_turn(const Shared& job, PartitionId target) {
   // A run in one turn ignores locks. A run in a fiber checks them at its commit, for the keys that it really writes.
-  if (is_no_wait(job->request) && meets_locks(*job, target)) return run_in_fiber(job);
+  if (job->no_wait && meets_locks(*job, target)) return run_in_fiber(job);
   ReadRequest request{.partition = target, .ephemeral = true, .script = turn_of(*job)};
   auto accepted = world_.partitions.read(
       std::move(request), {.done = [this, job, target](Result<ReadAnswer> answer) {
@@ -382,6 +394,7 @@ void Scripts::run_in_fiber(const Shared& job) {
     return job->done(refused({ErrorCode::kOverloaded, "this node runs " + std::to_string(running_) +
                                                           " scripts already; try again later"}));
   ++running_;
+  if (job->is_unit) return run_as_unit(job);
   world_.fibers.spawn("script", [this, job](Suspend s) {
     Response response = carry_out(s, *job);
     if (response.error.code == ErrorCode::kInvalid && response.error.text == kEphemeralKeysApart)
@@ -391,64 +404,68 @@ void Scripts::run_in_fiber(const Shared& job) {
   });
 }
 
-Response Scripts::carry_out(Suspend s, const Job& job) {
-  const OperationId& operation = job.request.command.operation;
-  const Timestamp heard = job.request.command.heard;
-  const auto own = [this] { return OperationId{client_, ++sequence_, world_.service.watermark()}; };
-  const RandomStream random = world_.host.random("script", ++sequence_);
-  RouterSender durable(world_.router, random, operation, own, heard, job.deadline,
-                       /*ephemeral=*/false);
-  RouterSender ephemeral(world_.router, random, operation, own, heard, job.deadline,
-                         /*ephemeral=*/true);
+RouterSender Scripts::new_sender(const Job& job, bool ephemeral) {
+  return {world_.router,
+          world_.host.random("script", ++sequence_),
+          job.request.command.operation,
+          [this] { return new_id(); },
+          job.request.command.heard,
+          job.deadline,
+          ephemeral};
+}
+
+Scripts::Context::Context(Scripts& scripts, const Job& job)
+    : durable(scripts.new_sender(job, /*ephemeral=*/false)),
+      ephemeral(scripts.new_sender(job, /*ephemeral=*/true)),
+      memory(script::kMemoryMax, &scripts.memory_),
+      runner{.host = scripts.world_.host,
+             .durable = durable,
+             .ephemeral = ephemeral,
+             .memory = memory,
+             .take_turns = [&scripts](Suspend fiber) { scripts.take_turns(fiber); },
+             .heard = [&scripts] { return scripts.world_.service.heard().version; },
+             .request_time =
+                 [&scripts, &job](Callback<void(Timestamp)> done) {
+                   scripts.world_.timestamps.request(std::move(done), job.deadline);
+                 },
+             .deadline = job.deadline,
+             .level = scripts.world_.service.level()},
+      call{.program = *job.program,
+           .parameters = job.parameters,
+           .settings = job.settings,
+           .anchor = job.anchor,
+           .again = job.request.again,
+           .age = job.request.age,
+           .caller = job.request.caller.get()} {
   const bool has_known_keys = !job.program->computes_keys;
-  const bool is_ephemeral = has_known_keys && job.durable.empty() && job.ephemeral.size() == 1 &&
-                            !job.program->has_prefix;
-  if (is_no_wait(job.request)) {
+  call.is_ephemeral = has_known_keys && job.durable.empty() && job.ephemeral.size() == 1 &&
+                      !job.program->has_prefix;
+  // A read-only script is ordered by its snapshot.
+  call.in_one_partition = call.is_ephemeral || (has_known_keys && job.durable.size() == 1 &&
+                                                job.program->may_write && !job.settings.locks);
+  if (job.no_wait) {
     durable.refuse_to_wait();
     // Ephemeral keys beside persistent ones are written after the commit, and must not be refused then.
-    if (is_ephemeral) ephemeral.refuse_to_wait();
+    if (call.is_ephemeral) ephemeral.refuse_to_wait();
   }
-  Timestamp at;
+  memory.charge = MemoryCharge(
+      make_counted<MemoryAccount>(scripts.world_.service.budget(), MemoryAccount::Kind::kSignedIn));
+  durable.charge = ephemeral.charge = std::make_shared<MemoryCharge>(memory.charge.account());
+  durable.charge->set_abandoned_check(
+      [clock = runner.host.clock, deadline = job.deadline, client = job.client] {
+        return clock->now() >= deadline || (client && client->is_abandoned());
+      });
+}
+
+Response Scripts::carry_out(Suspend s, const Job& job) {
+  Context context(*this, job);
   if (job.program->has_prefix && job.settings.snapshot_ms == 0) {
     // Listings and the other reads share one snapshot.
     const auto now = world_.timestamps.next(s, job.deadline);
     if (!now) return refused(now.error());
-    at = *now;
+    context.call.at = *now;
   }
-  script::Memory memory(script::kMemoryMax, &memory_);
-  memory.charge = MemoryCharge(
-      make_counted<MemoryAccount>(world_.service.budget(), MemoryAccount::Kind::kSignedIn));
-  durable.charge = ephemeral.charge = std::make_shared<MemoryCharge>(memory.charge.account());
-  durable.charge->set_abandoned_check(
-      [clock = world_.host.clock, deadline = job.deadline, client = job.client] {
-        return clock->now() >= deadline || (client && client->is_abandoned());
-      });
-  const ScriptRunner runner{.host = world_.host,
-                            .durable = durable,
-                            .ephemeral = ephemeral,
-                            .memory = memory,
-                            .take_turns = [this](Suspend fiber) { take_turns(fiber); },
-                            .heard = [this] { return world_.service.heard().version; },
-                            .request_time =
-                                [this, &job](Callback<void(Timestamp)> done) {
-                                  world_.timestamps.request(std::move(done), job.deadline);
-                                },
-                            .deadline = job.deadline,
-                            .level = world_.service.level()};
-  return run_script(
-      s, runner,
-      {.program = *job.program,
-       .parameters = job.parameters,
-       .settings = job.settings,
-       .anchor = job.anchor,
-       // A read-only script is ordered by its snapshot.
-       .in_one_partition = is_ephemeral || (has_known_keys && job.durable.size() == 1 &&
-                                            job.program->may_write && !job.settings.locks),
-       .is_ephemeral = is_ephemeral,
-       .again = job.request.again,
-       .age = job.request.age,
-       .at = at,
-       .caller = job.request.caller.get()});
+  return run_script(s, context.runner, context.call);
 }
 
 // --- taking turns ---

@@ -5,7 +5,9 @@
 //   SCR2 a script whose keys lie in one partition runs on that partition's leader, on its loop;
 //   SCR3 if these keys are ephemeral, the whole script runs in one turn of the leader's loop (ephemeral.h);
 //   SCR4 other scripts run in fibers. Long ones yield, so that requests are served between them;
-//   SCR5 a script that computes keys runs where it has entered, since only that loop knows its caller's rights.
+//   SCR5 a script that computes keys runs where it has entered, since only that loop knows its caller's rights;
+//   SCR6 a script that writes persistent keys is a unit of the runner (../transactions/runner.h), at its anchor's leader.
+//        Without contention its first attempt takes one turn.
 #pragma once
 
 #include <deque>
@@ -19,6 +21,7 @@
 #include "kahuna/node/memory/script_answer.h"
 #include "kahuna/node/routing/router.h"
 #include "kahuna/node/scripting/program_cache.h"
+#include "kahuna/node/scripting/script_run.h"
 #include "kahuna/node/transactions/txn_locks.h"
 #include "kahuna/partition/map.h"
 #include "kahuna/script/settings.h"
@@ -57,6 +60,8 @@ class Scripts {
 
  private:
   using Program = std::shared_ptr<const script::Program>;
+  // A script with more keys runs alone.
+  static constexpr size_t kSharedKeysMax = 16;
   struct Job {
     Request request;
     Done done;
@@ -67,9 +72,27 @@ class Scripts {
     // Where its keys lie.
     std::string anchor;                           // the first key that it may write
     std::vector<PartitionId> durable, ephemeral;  // each once
+    std::vector<std::string> keys, written;       // persistent ones, as far as the text names them
     Time deadline;
+    bool may_have_run = false;  // as in TxnUnit
+    bool is_unit = false;
+    bool no_wait = false;  // a held lock is a conflict at once
   };
   using Shared = std::shared_ptr<Job>;
+  // The senders and the memory of a job in a fiber.
+  struct Context {
+    Context(Scripts& scripts, const Job& job);
+    RouterSender durable, ephemeral;
+    script::Memory memory;
+    ScriptRunner runner;
+    ScriptCall call;
+  };
+
+  // script_unit.cc
+  class Unit;
+  bool is_unit(const Job& job) const;
+  static bool may_share(const Job& job);
+  void run_as_unit(const Shared& job);
 
   void fetch(const std::string& hash, Request&& request, Done done, CountedPtr<Responder> client);
   void begin(Request&& request, const std::string& hash, Program program, Done done,
@@ -85,6 +108,8 @@ class Scripts {
   void commit(const Shared& job, partition::Answer plan, Timestamp now);
   void run_in_fiber(const Shared& job);
   Response carry_out(Suspend s, const Job& job);
+  OperationId new_id() { return {client_, ++sequence_, world_.service.watermark()}; }
+  RouterSender new_sender(const Job& job, bool ephemeral);
   void take_turns(Suspend s);
   void next_turn();
 

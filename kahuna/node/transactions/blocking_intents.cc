@@ -23,6 +23,7 @@ bool BlockingIntents::wait_for(std::string_view intent, Timestamp age, size_t by
   blocker.waiting.push_back(std::move(done));
   blocker.bytes += bytes;
   if (age && (!blocker.oldest || age < blocker.oldest)) blocker.oldest = age;
+  blocker.changed.all();
   if (!is_new) return true;
   blocker.txn = std::move(txn);
   fibers_.spawn("obstacle", [this, name](Suspend s) { run(s, name); });
@@ -32,21 +33,33 @@ bool BlockingIntents::wait_for(std::string_view intent, Timestamp age, size_t by
 void BlockingIntents::run(Suspend s, const partition::TransactionName& name) {
   Blocker& blocker = blockers_.at(name);
   const auto known = outcomes_.find(name);
-  const TxnOutcome outcome = known == outcomes_.end() ? outcome_of(s, blocker) : known->second;
-  if (remember(name, outcome)) {
+  const std::optional<TxnOutcome> outcome =
+      known == outcomes_.end() ? outcome_of(s, blocker) : known->second;
+  if (outcome && remember(name, *outcome)) {
     SOMETIMES(obstacle_is_cleared);
     const std::set<std::string> keys = std::exchange(blocker.keys, {});
-    (void)messages_.resolve(s, blocker.txn.id, outcome, {keys.begin(), keys.end()},
+    (void)messages_.resolve(s, blocker.txn.id, *outcome, {keys.begin(), keys.end()},
                             host_.clock->now() + kRequestTimeout);
-  } else {
+  } else if (outcome) {
     s.sleep_until(host_.clock->now() + kResolveGrace);
   }
   // Waiters that arrived meanwhile may be blocked on another key. Their retry meets that intent again.
-  auto waiting = std::move(blocker.waiting);
-  waiting_ -= waiting.size();
-  waiting_bytes_ -= blocker.bytes;
+  auto waiting = take_waiters(blocker);
   blockers_.erase(name);
   for (Callback<void()>& done : waiting) done();
+}
+
+std::vector<Callback<void()>> BlockingIntents::take_waiters(Blocker& blocker) {
+  waiting_ -= blocker.waiting.size();
+  waiting_bytes_ -= std::exchange(blocker.bytes, 0);
+  return std::exchange(blocker.waiting, {});
+}
+
+void BlockingIntents::on_resolved(const partition::TransactionName& name) {
+  const auto found = blockers_.find(name);
+  if (found == blockers_.end()) return;
+  found->second.changed.all();
+  for (Callback<void()>& done : take_waiters(found->second)) done();
 }
 
 bool BlockingIntents::remember(const partition::TransactionName& name, const TxnOutcome& outcome) {
@@ -59,15 +72,19 @@ bool BlockingIntents::remember(const partition::TransactionName& name, const Txn
   return false;
 }
 
-TxnOutcome BlockingIntents::outcome_of(Suspend s, const Blocker& blocker) {
+std::optional<TxnOutcome> BlockingIntents::outcome_of(Suspend s, Blocker& blocker) {
   const Time began = host_.clock->now();
-  for (Backoff backoff(kPauseMin, kPauseMax);;) {
+  for (bool yields = false;;) {
+    blocker.changed.wait_for(
+        s, [&] { return blocker.waiting.empty() || blocker.must_yield() != yields; },
+        host_.clock->now() + kPause);
+    if (blocker.waiting.empty()) return std::nullopt;
     const auto shown = messages_.show(s, blocker.txn, host_.clock->now() + kRequestTimeout);
     if (shown && shown->is_decided()) return *shown;
-    const bool yields = blocker.oldest && blocker.oldest < blocker.txn.age;
+    yields = blocker.must_yield();
     if (yields || host_.clock->now() - began > kAbortAfter) {
       SOMETIMES(undecided_transaction_is_aborted);
-      if (MUTANT(undecided_taken_for_aborted)) return {.verdict = Verdict::kAborted};
+      if (MUTANT(undecided_taken_for_aborted)) return TxnOutcome{.verdict = Verdict::kAborted};
       auto outcome = messages_.decide(s, blocker.txn.id, blocker.txn.anchor, Timestamp(),
                                       host_.clock->now() + kRequestTimeout);
       // Too old: the record was deleted after all intents were resolved. So this intent is gone, or belongs to an
@@ -75,7 +92,6 @@ TxnOutcome BlockingIntents::outcome_of(Suspend s, const Blocker& blocker) {
       if (outcome && !outcome->is_decided()) outcome->verdict = Verdict::kAborted;
       if (outcome) return *outcome;
     }
-    s.sleep_until(host_.clock->now() + backoff.next());
   }
 }
 

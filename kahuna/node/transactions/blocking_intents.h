@@ -3,8 +3,8 @@
 //
 //   BLK1 an undecided transaction is aborted at once if an older one waits, and otherwise after kAbortAfter. So there
 //        is no deadlock, and no request waits for a dead coordinator;
-//   BLK2 the coordinator gets a moment to resolve a decided transaction: blocked requests are retried once before
-//        this class resolves the intents.
+//   BLK2 the entry that resolves an intent wakes its waiters. The anchor is asked only if that takes long, and the
+//        coordinator then still gets a moment to resolve a decided transaction.
 #pragma once
 
 #include <deque>
@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "kahuna/node/transactions/txn_messages.h"
+#include "runtime/sync.h"
 
 namespace kahuna::node {
 
@@ -21,7 +22,7 @@ class BlockingIntents {
  public:
   static constexpr Duration kAbortAfter = Duration::seconds(3),
                             kRequestTimeout = Duration::seconds(5);
-  static constexpr Duration kPauseMin = Duration::millis(1), kPauseMax = Duration::millis(50);
+  static constexpr Duration kPause = Duration::millis(50);
   static constexpr Duration kResolveGrace = Duration::millis(3);
   static constexpr size_t kOutcomesMax = 1024, kWaitingMax = 65'536;
   static constexpr size_t kWaitingBytesMax = size_t{64} << 20;
@@ -33,6 +34,9 @@ class BlockingIntents {
   // `done` runs when the request should be retried, unless the node ends. `age` is that of the blocked transaction,
   // or 0. `bytes` is the size of the request. False: too many requests wait already, and `done` is dropped.
   bool wait_for(std::string_view intent, Timestamp age, size_t bytes, Callback<void()> done);
+  // A partition of this loop has resolved intents of that transaction.
+  void on_resolved(const partition::TransactionName& name);
+
   size_t waiters() const { return std::max(waiting_, blockers_.size()); }
   size_t waiting_bytes() const { return waiting_bytes_; }
 
@@ -43,9 +47,14 @@ class BlockingIntents {
     std::vector<Callback<void()>> waiting;
     size_t bytes = 0;
     Timestamp oldest;  // of the waiters; 0: none has an age
+    Notify changed;
+
+    bool must_yield() const { return oldest && oldest < txn.age; }
   };
   void run(Suspend s, const partition::TransactionName& name);
-  TxnOutcome outcome_of(Suspend s, const Blocker& blocker);
+  // None: no request waits any more.
+  std::optional<TxnOutcome> outcome_of(Suspend s, Blocker& blocker);
+  std::vector<Callback<void()>> take_waiters(Blocker& blocker);
   // Returns whether the outcome was known already.
   bool remember(const partition::TransactionName& name, const TxnOutcome& outcome);
 

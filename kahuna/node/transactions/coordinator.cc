@@ -7,7 +7,6 @@
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/redis_keys.h"
-#include "kahuna/partition/steps.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -17,14 +16,10 @@
 namespace kahuna::node {
 namespace {
 
-using partition::Step;
-using partition::StepResult;
 using partition::Verdict;
 using Bytes = flatbuffers::Vector<uint8_t>;
 
 constexpr partition::CommandKind kRead = partition::kind_of(partition::RequestKind::Read);
-constexpr ptrdiff_t kReadAtOnce = 16;
-constexpr size_t kReadBytesMax = size_t{4} << 20;
 constexpr size_t kEarlierReadsMax = 4096;
 
 CheckedRead checked_read(const txn::Read& read) {
@@ -56,6 +51,7 @@ struct Coordinator::Work {
     int64_t revision = CheckedRead::kAnyRevision;
     bool from_redis = false;
     uint64_t identity = 0;
+    bool follows = false;
   };
   OperationId id;  // of this run
   OperationId of;  // the client's
@@ -65,16 +61,17 @@ struct Coordinator::Work {
   uint64_t session = 0;
   bool records_outcome = false;  // its outcome is stored although it writes nothing
   bool no_wait = false;          // it waits for no locks (request.h)
-  bool is_uncertain = false;     // expand_plan() made an uncertain read
+  bool restarts = false;
   std::vector<CheckedRead> reads;
   std::vector<Write> writes;
   std::vector<txn::Receipt> receipts;
-  std::optional<Body<txn::Transaction>> steps;  // of a plan
-  std::string results, note;                    // of the steps
+  std::string note;
+  std::string refusal;  // the body of the reply after a conflict
 
   std::vector<std::string> keys() const {
     std::vector<std::string> keys;
-    for (const Write& write : writes) keys.push_back(write.key);
+    for (const Write& write : writes)
+      if (keys.empty() || keys.back() != write.key) keys.push_back(write.key);
     return keys;
   }
 
@@ -88,18 +85,18 @@ struct Coordinator::Work {
         const auto key = bytes_in(builder, write->key), value = bytes_in(builder, write->value);
         list.push_back(txn::CreateWrite(builder, key, value, write->deletes, write->ttl_ms,
                                         write->at.value(), write->revision, write->keeps,
-                                        write->from_redis, write->identity));
+                                        write->from_redis, write->identity, write->follows));
       }
       flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<txn::Key>>> names;
       if (has_anchor) {
         std::vector<flatbuffers::Offset<txn::Key>> each;
-        for (const Write& write : writes)
-          each.push_back(txn::CreateKey(builder, bytes_in(builder, write.key)));
+        for (const std::string& key : keys())
+          each.push_back(txn::CreateKey(builder, bytes_in(builder, key)));
         names = builder.CreateVector(each);
       }
       const auto its_anchor = bytes_in(builder, anchor);
       return txn::CreatePrepare(builder, age.value(), its_anchor, builder.CreateVector(list), names,
-                                session, of.client);
+                                session, of.client, restarts);
     });
     Request request =
         txn_request(partition::kPrepare, id, has_anchor ? anchor : part.front()->key, body);
@@ -148,15 +145,14 @@ Result<> Coordinator::read(const Request& request, Work& work) {
                            .at = Timestamp(write->at()),
                            .revision = write->revision(),
                            .from_redis = write->from_redis(),
-                           .identity = write->identity()});
+                           .identity = write->identity(),
+                           .follows = write->follows()});
   for (const txn::StoredReceipt* receipt : all((*body)->receipts()))
     if (const txn::Id* id = receipt->id())
       work.receipts.push_back(
           {{id->client(), id->sequence(), Watermark(id->birth())}, text_of(receipt->note())});
-  if ((*body)->conditions() || (*body)->then() || (*body)->otherwise())
-    work.steps = std::move(body);
-  else
-    work.results = work.note = text_of((*body)->note());
+  work.note = text_of((*body)->note());
+  work.restarts = (*body)->restarts();
   return {};
 }
 
@@ -165,13 +161,7 @@ Response Coordinator::run(Suspend s, Request& request) {
   Work work;
   const auto refuse = [](Error error) { return Response{.error = std::move(error)}; };
   if (auto understood = read(request, work); !understood) return refuse(understood.error());
-  if (work.steps) {
-    // A plan that might have written is remembered, whatever it did: a retry finds the outcome of its first run.
-    if (partition::only_reads(request.command.body)) return read_plan(s, work);
-    if (auto expanded = expand_plan(s, work, {}); !expanded) return refuse(expanded.error());
-  } else if (work.writes.empty() && !work.records_outcome) {
-    return check_read_only(s, work);
-  }
+  if (work.writes.empty() && !work.records_outcome) return check_read_only(s, work);
   const Result<Timestamp> early =
       MUTANT(commit_time_taken_early) ? timestamps_.next(s, work.deadline) : Timestamp();
   Timestamp commit;  // 0: it is to be aborted
@@ -202,13 +192,13 @@ Response Coordinator::run(Suspend s, Request& request) {
          "attempt was committed is not known"});
   if (outcome->verdict != Verdict::kCommitted) {
     if (!valid) return refuse(std::move(valid.error()));
-    return {.answer = Answer::kNotSet, .stamp = service_.watermark()};
+    return {.answer = Answer::kNotSet, .stamp = service_.watermark(), .body = work.refusal};
   }
   return {.answer = Answer::kDone,
           .stamp = service_.watermark(),
           .version = outcome->commit,
           .replayed = !its,
-          .body = its ? work.results : outcome->note};
+          .body = its ? work.note : outcome->note};
 }
 
 // A transaction that has read at several times, and writes nothing.
@@ -217,7 +207,8 @@ Response Coordinator::check_read_only(Suspend s, Work& work) {
   if (!now) return {.error = now.error()};
   const Result<bool> holds = check(s, work, *now);
   if (!holds) return {.error = holds.error()};
-  return {.answer = *holds ? Answer::kDone : Answer::kNotSet, .version = *now};
+  return {
+      .answer = *holds ? Answer::kDone : Answer::kNotSet, .version = *now, .body = work.refusal};
 }
 
 // Replies as a single partition would (partition/commands), from a snapshot.
@@ -259,7 +250,7 @@ Result<> Coordinator::begin(Suspend s, Work& work) {
   if (work.age && std::none_of(work.writes.begin(), work.writes.end(), is_blind)) return {};
   const auto now = timestamps_.next(s, work.deadline);
   if (!now) return fail(now.error());
-  if (!work.age) work.age = *now;
+  if (!work.age) work.age = locks_.new_age();
   for (Work::Write& write : work.writes)
     if (is_blind(write)) write.at = *now;
   work.heard = std::max(work.heard, *now);
@@ -268,102 +259,6 @@ Result<> Coordinator::begin(Suspend s, Work& work) {
 
 ReadCheck Coordinator::new_check(Timestamp age, Time deadline) {
   return {messages_, map_, ids_.next({}), age, {}, deadline};
-}
-
-// --- plans ---
-
-Response Coordinator::read_plan(Suspend s, Work& work) {
-  Timestamp certain;  // all its reads are certain there
-  for (uint32_t attempt = 1;; ++attempt) {
-    work.reads.clear();
-    work.is_uncertain = false;
-    if (auto expanded = expand_plan(s, work, certain); !expanded)
-      return {.error = expanded.error()};
-    if (certain || !work.is_uncertain || work.reads.size() == 1) break;
-    const auto confirmed =
-        confirm_reads(s, new_check(work.age, work.deadline), timestamps_, work.reads, attempt);
-    if (!confirmed) return {.error = confirmed.error()};
-    if (confirmed->holds) break;
-    certain = confirmed->next;
-  }
-  return {.answer = Answer::kDone, .version = work.heard, .body = std::move(work.results)};
-}
-
-Result<> Coordinator::expand_plan(Suspend s, Work& work, Timestamp at) {
-  const txn::Transaction& transaction = **work.steps;
-  const auto now = at ? at : timestamps_.next(s, work.deadline);
-  if (!now) return fail(now.error());
-  std::map<std::string, Response> found;
-  for (const auto* condition : all(transaction.conditions())) found[text_of(condition->key())];
-  for (const auto* steps : {transaction.then(), transaction.otherwise()})
-    for (const txn::Step* step : all(steps)) found[text_of(step->key())];
-  std::vector<Request> requests;
-  for (const auto& [key, response] : found) requests.push_back(read_at(key, *now, work.age));
-  std::vector<Response> responses;
-  size_t bytes = 0;
-  for (auto next = requests.begin(); next != requests.end();) {
-    const auto end = next + std::min<ptrdiff_t>(kReadAtOnce, requests.end() - next);
-    std::vector<Request> some(std::make_move_iterator(next), std::make_move_iterator(end));
-    next = end;
-    for (Response& each : messages_.cluster().call_all(s, std::move(some), work.deadline)) {
-      bytes += each.value.size();
-      responses.push_back(std::move(each));
-    }
-    if (bytes > kReadBytesMax)
-      return fail(ErrorCode::kTooLarge, "the transaction would read more than 4 MiB");
-  }
-  std::map<std::string, partition::Head> heads;
-  size_t next = 0;
-  for (auto& [key, response] : found) {
-    response = std::move(responses[next++]);
-    if (!response.ok()) return fail(std::move(response.error));
-    work.is_uncertain |= response.uncertain;
-    partition::Head& head = heads[key];
-    head.alive = response.answer == Answer::kFound;
-    if (!head.alive) continue;
-    head.revision = response.revision;
-    head.version = response.version;
-    head.value = response.value;
-    head.created = {response.version, response.revision};
-    if (const auto details = Body<keys::Details>::read(response.body)) {
-      head.fields.lease = (*details)->lease();
-      head.created = {Timestamp((*details)->created_version()),
-                      Revision((*details)->created_revision())};
-    }
-  }
-  bool held = true;
-  for (const txn::Condition* condition : all(transaction.conditions()))
-    held = held && partition::holds(*condition, heads[text_of(condition->key())]);
-  std::vector<StepResult> results;
-  std::map<std::string, const txn::Step*> written;
-  for (const txn::Step* step : all(held ? transaction.then() : transaction.otherwise())) {
-    const std::string key = text_of(step->key());
-    const auto what = Step::What(step->what());
-    if (what == Step::What::kGet) {
-      const auto own = written.find(key);
-      if (own == written.end())
-        results.push_back(partition::result_of(heads[key]));
-      else
-        results.push_back({.done = Step::What(own->second->what()) == Step::What::kPut,
-                           .value = text_of(own->second->value())});
-      continue;
-    }
-    written[key] = step;
-    const bool deletes = what == Step::What::kDelete;
-    results.push_back({.done = !deletes || heads[key].alive});
-    work.writes.push_back({.key = key,
-                           .value = text_of(step->value()),
-                           .deletes = deletes,
-                           .ttl_ms = step->ttl_ms(),
-                           .at = *now});
-  }
-  for (const auto& [key, response] : found)
-    if (!written.contains(key))
-      work.reads.push_back({.from = partition::position_of(key), .at = *now});
-  work.results = partition::results_of(held, results);
-  work.note = partition::results_of(held, {});
-  work.heard = *now;
-  return {};
 }
 
 // --- the phases ---
@@ -393,8 +288,10 @@ Result<bool> Coordinator::prepare(Suspend s, Work& work) {
       }
       if (!response.ok()) return fail(std::move(response.error));
       // The anchor will repeat a known outcome.
-      if (response.body.empty() || Verdict(response.body.front()) != Verdict::kPrepared)
-        return false;
+      if (response.body.starts_with(static_cast<char>(Verdict::kPrepared))) continue;
+      // Only a batch tells a lock from a conflict.
+      if (work.restarts || response.body != "locked") work.refusal = std::move(response.body);
+      return false;
     }
     if (left.empty()) return true;
     RETURN_IF_ERROR(regrouping.pause(s));
@@ -414,8 +311,14 @@ Result<bool> Coordinator::check(Suspend s, Work& work, Timestamp commit) {
            (write->second == std::pair(read.revision, read.identity) ||
             MUTANT(written_keys_not_checked));
   });
-  return check_reads(s, {messages_, map_, work.id, work.age, commit, work.deadline},
-                     std::move(work.reads));
+  std::string changed;
+  Result<bool> holds =
+      check_reads(s, {messages_, map_, work.id, work.age, commit, work.deadline, &changed},
+                  std::move(work.reads));
+  if (changed.empty()) return holds;
+  locks_.on_conflict(changed);
+  work.refusal = partition::conflict_body(changed);
+  return holds;
 }
 
 // --- recovery ---

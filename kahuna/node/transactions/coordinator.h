@@ -22,6 +22,7 @@
 #include "kahuna/node/clock/timestamps.h"
 #include "kahuna/node/transactions/intent_resolver.h"
 #include "kahuna/node/transactions/read_check.h"
+#include "kahuna/node/transactions/txn_locks.h"
 #include "kahuna/node/transactions/txn_messages.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/map.h"
@@ -35,12 +36,13 @@ class Coordinator {
 
   // All outlive it.
   Coordinator(Host& host, Fibers& fibers, Service& service, Router& router, Timestamps& timestamps,
-              TxnMessages& messages, const partition::Map& map, size_t bytes_max)
+              TxnMessages& messages, TxnLocks& locks, const partition::Map& map, size_t bytes_max)
       : host_(host),
         fibers_(fibers),
         service_(service),
         timestamps_(timestamps),
         messages_(messages),
+        locks_(locks),
         map_(map),
         resolver_(host, router, map),
         ids_(host, "coordinator"),
@@ -55,11 +57,6 @@ class Coordinator {
   struct Work;
   Response run(Suspend s, Request& request);
   Result<> read(const Request& request, Work& work);
-  // A plan is a transaction of conditions and steps. This reads its keys, and turns it into plain reads and writes.
-  // `at` 0: at a new timestamp.
-  Result<> expand_plan(Suspend s, Work& work, Timestamp at);
-  // Runs a read-only plan.
-  Response read_plan(Suspend s, Work& work);
   Result<> begin(Suspend s, Work& work);
   Response check_read_only(Suspend s, Work& work);
   Response serve_txn_read(Suspend s, const Request& request);
@@ -73,6 +70,7 @@ class Coordinator {
   Service& service_;
   Timestamps& timestamps_;
   TxnMessages& messages_;
+  TxnLocks& locks_;
   const partition::Map& map_;
   IntentResolver resolver_;
   OperationIds ids_;  // of its runs

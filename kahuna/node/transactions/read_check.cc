@@ -9,7 +9,12 @@
 #include "schemas/txn_generated.h"
 
 namespace kahuna::node {
-namespace {
+
+Result<> validate(const CheckedRead& read) {
+  if (read.from >= partition::user_positions() && (read.to.empty() || read.from < read.to))
+    return {};
+  return fail(ErrorCode::kInvalid, "the transaction is not understood");
+}
 
 Request check_request(const ReadCheck& check, PartitionId partition,
                       const std::vector<CheckedRead>& reads) {
@@ -30,6 +35,8 @@ Request check_request(const ReadCheck& check, PartitionId partition,
   request.regroups = true;
   return request;
 }
+
+namespace {
 
 Result<Body<txn::Checked>> checked_in(const Response& response) {
   if (!response.ok()) return fail(response.error);
@@ -80,7 +87,9 @@ Result<bool> check_once(Suspend s, const ReadCheck& check, std::vector<CheckedRe
       continue;
     }
     ASSIGN_OR_RETURN(const auto checked, checked_in(response));
-    if (!checked->holds()) return false;
+    if (checked->holds()) continue;
+    if (check.conflict) *check.conflict = text_of(checked->conflict());
+    return false;
   }
   return true;
 }

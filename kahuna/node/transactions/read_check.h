@@ -27,7 +27,13 @@ struct ReadCheck {
   OperationId id;  // the intents of this run do not count
   Timestamp age, at;
   Time deadline;
+  std::string* conflict = nullptr;  // gets the key that has changed
 };
+
+// For the positions that a client names.
+Result<> validate(const CheckedRead& read);
+Request check_request(const ReadCheck& check, PartitionId partition,
+                      const std::vector<CheckedRead>& reads);
 
 // The parts of the reads by partition.
 std::map<PartitionId, std::vector<CheckedRead>> by_partition(const partition::Map& map,

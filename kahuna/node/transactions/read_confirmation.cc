@@ -77,9 +77,7 @@ Result<std::vector<CheckedRead>> reads_to_confirm(const txn::Confirm& confirm) {
   }
   for (const txn::Read* read : all(confirm.reads())) {
     reads.push_back({.from = text_of(read->from()), .to = text_of(read->to()), .at = at});
-    const CheckedRead& its = reads.back();
-    if (its.from < partition::user_positions() || (!its.to.empty() && its.to <= its.from))
-      return fail(ErrorCode::kInvalid, "the transaction is not understood");
+    RETURN_IF_ERROR(validate(reads.back()));
   }
   return reads;
 }

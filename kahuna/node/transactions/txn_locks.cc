@@ -1,11 +1,10 @@
 #include "kahuna/node/transactions/txn_locks.h"
 
 #include <algorithm>
-#include <utility>
 
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/position.h"
-#include "kahuna/partition/transactions.h"
+#include "kahuna/access/users.h"
+#include "kahuna/node/transactions/write_locks.h"
+#include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
@@ -14,225 +13,231 @@
 namespace kahuna::node {
 namespace {
 
-using txn::LockRange;
-using txn::LockRequest;
+using txn::LockKind;
+using txn::LockVerdict;
 
-LockRange range_at(std::string position) {
-  std::string end = position;
-  end.back() = '\x02';
-  return {std::move(position), std::move(end)};
+// Most keys of a larger write are not contended.
+constexpr size_t kMarkedKeysMax = 16;
+constexpr Timestamp kYoungest{UINT64_MAX};
+
+Response lock_response(Answer answer, const txn::LockOwner& owner) {
+  return {.answer = answer, .body = make_body([&](auto& builder) {
+                              return txn::CreateLocked(builder, owner.session, owner.client);
+                            })};
 }
 
-Response locked(uint64_t session, uint64_t client = 0) {
-  return {.answer = Answer::kDone, .body = make_body([=](auto& builder) {
-                                     return txn::CreateLocked(builder, session, client);
-                                   })};
-}
-
-// The positions that a command writes, as lock requests that acquire nothing.
-std::vector<LockRequest> writes_of(const partition::Command& command) {
-  const bool is_commit = command.kind == partition::kCommit;
-  if (command.kind == partition::kTxnLock)
-    return {{.range = range_at(command.value),
-             .owner = {command.operation.client, command.operation.sequence}}};
-  if (!is_commit && command.kind != partition::kPrepare) {
-    const partition::Kind* kind = partition::find_kind(command.kind);
-    if (!kind || kind->checks_itself) return {};
-    return {{.range = range_at(partition::position_of(command.key))}};
-  }
-  std::vector<LockRequest> claims;
-  const auto [client, session] = partition::session_of(command);
-  const txn::LockOwner owner{client, session};
-  for (std::string& position : partition::positions_written(command))
-    claims.push_back({.range = range_at(std::move(position)),
-                      .owner = owner,
-                      .age = partition::age_of(command)});
-  return claims;
+TxnLocks::Outcome outcome_of(const txn::LockTable::Decision& decision, TxnLocks::End if_blocked) {
+  if (decision.is_granted()) return {};
+  return {decision.verdict == LockVerdict::kRestart ? TxnLocks::End::kRefused : if_blocked,
+          key_of_lock(decision.position), decision.holder};
 }
 
 }  // namespace
 
+Error TxnLocks::Outcome::error() const {
+  if (end == End::kNotLeader)
+    return {ErrorCode::kNotLeader, "the partition's leader changed meanwhile"};
+  if (end == End::kFull)
+    return {ErrorCode::kOverloaded,
+            "transactions hold or wait for too many locks in this partition"};
+  return {ErrorCode::kTimeout,
+          "an older transaction holds the lock on the key '" + access::shown(key) + "'"};
+}
+
 std::string TxnLocks::ephemeral_position(std::string position) {
-  constexpr size_t kPrefixBytes = 10;  // kahuna/partition/position.h
-  // Inside a key, 00 is followed by FF or 01.
-  return position.insert(kPrefixBytes, std::string("\0\4", 2));
+  return lock_position(std::move(position), /*ephemeral=*/true);
 }
 
-partition::Command TxnLocks::ephemeral_write(std::string_view key) {
-  partition::Command command;
-  command.kind = partition::kTxnLock;
-  command.value = ephemeral_position(partition::position_of(key));
-  return command;
+// The random part tells the ages of different loops apart.
+Timestamp TxnLocks::new_age() {
+  const Timestamp drawn(txn::timestamp_of(txn::millis_of(leaders_.now())).value() +
+                        random_.below(uint64_t{1} << 15));
+  return last_age_ = std::max(drawn, Timestamp(last_age_.value() + 1 + random_.below(64)));
 }
 
-std::vector<partition::Command> TxnLocks::ephemeral_writes(const partition::Command& commit) {
-  const auto [client, session] = partition::session_of(commit);
-  std::vector<partition::Command> writes;
-  for (std::string& position : partition::positions_written(commit)) {
-    partition::Command& write = writes.emplace_back();
-    write.kind = partition::kTxnLock;
-    write.operation = {.client = client, .sequence = session};
-    write.value = ephemeral_position(std::move(position));
+const txn::LockTable* TxnLocks::table(PartitionId partition) const {
+  const auto found = tables_.find(partition);
+  return found == tables_.end() || found->second.empty() ? nullptr : &found->second;
+}
+
+bool TxnLocks::is_locked(PartitionId partition, txn::LockRequest write) {
+  const txn::LockTable* its = table(partition);
+  if (!write.terms.age) write.terms.age = kYoungest;
+  return its != nullptr && its->check(write, now()).is_explicit;
+}
+
+void TxnLocks::acquire(PartitionId partition, txn::LockRequest request, Done done) {
+  txn::LockTable& table = tables_[partition];
+  txn::LockTerms& terms = request.terms;
+  expire(table);
+  resolve(table);
+  if (terms.kind == LockKind::kClaim) table.release(terms.owner);
+  table.renew(terms.owner, now());
+  const bool is_optional = txn::is_automatic(terms.kind) || terms.kind == LockKind::kWrite;
+  if (is_optional && table.other_locks() >= kMax) terms.lasts = {};
+  if (terms.kind == LockKind::kWrite &&
+      std::ranges::any_of(table.locks_of(txn::automatic_owner(terms.age)), [&](const auto& each) {
+        return each.second == LockKind::kClaim || table.has_waiters(each.first.from);
+      }))
+    mark(request.ranges, terms.restarts);
+
+  txn::LockTable::Decision decision = table.lock(request, now());
+  if (decision.verdict != LockVerdict::kWait || terms.no_wait) {
+    ended_.emplace_back(std::move(done), outcome_of(decision, End::kRefused));
+  } else if (table.waiters() >= kMax) {
+    const bool skips = txn::is_automatic(terms.kind) || (is_optional && !decision.is_explicit);
+    ended_.emplace_back(std::move(done), outcome_of(decision, skips ? End::kSkipped : End::kFull));
+  } else {
+    if (terms.kind == LockKind::kWrite) SOMETIMES(write_waits_for_a_lock);
+    if (terms.kind == LockKind::kExplicit) SOMETIMES(transaction_waits_for_a_lock);
+    ++activity_.contention.waits;
+    if (activity_.contended.is_due())
+      activity_.contended.add(now(), key_of_lock(decision.position), /*writes=*/false);
+    const std::string& piece = request.piece.empty() ? decision.position : request.piece;
+    waiters_.emplace(next_, Waiter{partition, piece, now(), std::move(done)});
+    table.wait(next_++, std::move(request), std::move(decision), now());
   }
-  return writes;
+  resolve(table);
+  notify();
 }
 
-void TxnLocks::serve(Request&& request, Done done) {
+void TxnLocks::release(PartitionId partition, const txn::LockOwner& owner, bool is_unused) {
+  if (!table(partition)) return;
+  txn::LockTable& its = tables_.at(partition);
+  if (is_unused)
+    for (const auto& [range, kind] : its.locks_of(owner)) cool(its, range.from, 1);
+  its.release(owner);
+  resolve(its);
+  notify();
+}
+
+void TxnLocks::serve(Request&& request, Callback<void(Response&&)> done) {
   const auto body = Body<txn::Lock>::read(request.command.body);
-  const std::string from = body ? text_of((*body)->from()) : std::string();
-  if (from.empty())
-    return done(Response{.error = {ErrorCode::kInvalid, "the request's body is not understood"}});
-  const std::string piece = (*body)->piece() ? text_of((*body)->piece()) : from;
-  const PartitionId partition = owner_of_(piece);
-  const txn::LockOwner owner{
-      request.command.operation.client,
-      (*body)->session() != 0 ? (*body)->session() : request.command.operation.sequence};
-  const LockRange range = (*body)->to() ? LockRange{from, text_of((*body)->to())} : range_at(from);
+  if (!body || view_of((*body)->from()).empty())
+    return done({.error = {ErrorCode::kInvalid, "the request's body is not understood"}});
+  const txn::Lock& lock = **body;
+  const txn::LockRange range{text_of(lock.from()), text_of(lock.to()), lock.exclusive()};
+  const std::string piece = lock.piece() ? text_of(lock.piece()) : range.from;
+  const PartitionId partition = leaders_.owner_of(piece);
+  const OperationId& id = request.command.operation;
+  const txn::LockOwner owner{id.client, lock.session() != 0 ? lock.session() : id.sequence};
+  txn::LockTable& table = tables_[partition];
   if (request.kind() == partition::kTxnUnlock) {
-    if (const auto table = tables_.find(partition); table != tables_.end()) {
-      (*body)->firm() ? table->second.release(owner, range) : table->second.release(owner);
-      changed(partition);
-    }
-    return done(locked(owner.session));
+    lock.firm() ? table.release(owner, range) : table.release(owner);
+    resolve(table);
+    notify();
+    return done(lock_response(Answer::kDone, {0, owner.session}));
   }
-  LockRequest claim{.range = range,
-                    .exclusive = (*body)->exclusive(),
-                    .firm = (*body)->firm(),
-                    .owner = owner,
-                    .age = Timestamp((*body)->age()),
-                    .lasts = kLasts,
-                    .piece = piece};
-  if ((*body)->lasts_ms() > 0)
-    claim.lasts = std::min(Duration::millis(static_cast<int64_t>(std::min<uint64_t>(
-                               (*body)->lasts_ms(), uint64_t(kLastsMax.nanos() / 1'000'000)))),
-                           kLastsMax);
-  txn::LockTable& table = tables_[partition];
-  if (table.size() >= txn::LockTable::kMax)
-    return done(Response{
-        .error = {ErrorCode::kOverloaded, "transactions hold too many locks in this partition"}});
-  const Time now = host_.clock->now();
-  table.renew(owner, now);
-  if (table.lock(claim, now)) {
-    changed(partition);
-    return done(locked(owner.session));
-  }
-  if (claim.firm || request.age == kNoWait) {
-    const txn::LockOwner holder = table.blocker_of(claim);
-    Response refused = locked(holder.session, holder.client);
-    refused.answer = Answer::kNotSet;
-    return done(std::move(refused));
-  }
-  SOMETIMES(transaction_waits_for_a_lock);
-  const uint64_t number = next_++;
-  table.wait(number, std::move(claim), /*holds=*/true);
-  waiters_.emplace(
-      number, Waiter{partition, piece, std::move(done), {}, now + request.timeout, owner.session});
-  arm();
-}
-
-bool TxnLocks::passes(PartitionId partition, const partition::Command& command) {
-  if (tables_.empty() || MUTANT(writes_pass_locks)) return true;
-  const auto table = tables_.find(partition);
-  if (table == tables_.end()) return true;
-  const std::vector<LockRequest> claims = writes_of(command);
-  const Time now = host_.clock->now();
-  for (const LockRequest& claim : claims)
-    if (!table->second.may_write(claim, now)) return false;
-  if (!claims.empty() && claims[0].owner.session != 0) {
-    table->second.release(claims[0].owner);
-    // Posted, so that the waiters follow this command in the log.
-    host_.scheduler->post(lifetime_.guard([this, partition] {
-      if (tables_.contains(partition)) changed(partition);
-    }));
-  }
-  return true;
-}
-
-bool TxnLocks::await(PartitionId partition, const partition::Command& command,
-                     Callback<void()> resume) {
-  SOMETIMES(write_waits_for_a_lock);
-  txn::LockTable& table = tables_[partition];
-  if (table.size() >= txn::LockTable::kMax) return false;
-  const Time now = host_.clock->now();
-  for (LockRequest& claim : writes_of(command)) {
-    if (table.may_write(claim, now)) continue;
-    const uint64_t number = next_++;
-    waiters_.emplace(number,
-                     Waiter{partition, claim.range.from, {}, std::move(resume), now + kWriteWaits});
-    table.wait(number, std::move(claim), /*holds=*/false);
-    arm();
-    return true;
-  }
-  if (table.empty()) tables_.erase(partition);
-  resume();
-  return true;
-}
-
-void TxnLocks::changed(PartitionId partition) {
-  txn::LockTable& table = tables_.at(partition);
-  const std::vector<uint64_t> granted = table.resolve(host_.clock->now());
-  if (table.empty()) tables_.erase(partition);
-  for (const uint64_t number : granted)
-    if (const auto waiter = waiters_.find(number); waiter != waiters_.end())
-      answer(number, locked(waiter->second.session));
-  arm();
-}
-
-void TxnLocks::answer(uint64_t number, Response&& response) {
-  auto waiter = waiters_.extract(number);
-  if (waiter.empty()) return;  // answered during another waiter's callback
-  if (waiter.mapped().resume) return waiter.mapped().resume();
-  waiter.mapped().done(std::move(response));
+  if (table.explicit_locks() >= kMax) return done({.error = Outcome{End::kFull}.error()});
+  const Timestamp age = lock.age() != 0 ? Timestamp(lock.age()) : kYoungest;
+  // A client chooses the age, so only a plausible one counts.
+  if (txn::millis_of(age) <= txn::millis_of(leaders_.now()) + 1000)
+    last_age_ = std::max(last_age_, age);
+  const auto lasts_ms =
+      static_cast<int64_t>(std::min<uint64_t>(lock.lasts_ms(), kLastsMax.millis()));
+  const txn::LockTerms terms{.kind = lock.firm() ? LockKind::kFirm : LockKind::kExplicit,
+                             .owner = owner,
+                             .age = age,
+                             .lasts = lasts_ms > 0 ? Duration::millis(lasts_ms) : kLasts,
+                             .no_wait = lock.firm() || request.age == kNoWait};
+  acquire(partition, {terms, {range}, piece, now() + request.timeout * 9 / 10},
+          [owner, done = std::move(done)](const Outcome& outcome) mutable {
+            if (outcome.end == End::kGranted)
+              return done(lock_response(Answer::kDone, {0, owner.session}));
+            done(outcome.end == End::kRefused ? lock_response(Answer::kNotSet, outcome.holder)
+                                              : Response{.error = outcome.error()});
+          });
 }
 
 void TxnLocks::leader_changed() {
   std::vector<uint64_t> gone;
-  for (const auto& [number, waiter] : waiters_) {
-    if (leads_(waiter.partition) && owner_of_(waiter.position) == waiter.partition) continue;
-    gone.push_back(number);
-    if (const auto table = tables_.find(waiter.partition); table != tables_.end())
-      table->second.drop(number);
-  }
-  for (auto& table : tables_)
+  for (const auto& [number, waiter] : waiters_)
+    if (!leaders_.leads(waiter.partition) || leaders_.owner_of(waiter.piece) != waiter.partition) {
+      gone.push_back(number);
+      tables_.at(waiter.partition).drop(number);
+    }
+  for (const uint64_t number : gone) end_wait(number, {End::kNotLeader});
+  std::erase_if(tables_, [this](const auto& table) { return !leaders_.leads(table.first); });
+  for (auto& table : tables_) {
     table.second.release_if(
-        [&](const LockRequest& held) { return owner_of_(held.piece) != table.first; });
-  std::erase_if(tables_, [this](const auto& table) { return !leads_(table.first); });
-  for (const uint64_t number : gone)
-    answer(number, {.error = {ErrorCode::kNotLeader, "the partition's leader changed meanwhile"}});
-  resolve_all();
+        [&](const std::string& piece) { return leaders_.owner_of(piece) != table.first; });
+    resolve(table.second);
+  }
+  notify();
 }
 
-void TxnLocks::arm() {
-  // A write may have released the last lock of a table, which then has no deadline.
-  std::erase_if(tables_, [](const auto& table) { return table.second.empty(); });
-  Time next = Time::max();
-  for (const auto& [partition, table] : tables_) next = std::min(next, table.next_end());
-  for (const auto& [number, waiter] : waiters_) next = std::min(next, waiter.until);
-  if (next == Time::max()) return timer_.cancel();
-  if (next != timer_.deadline()) timer_.start_at(next, [this] { on_timer(); });
+// --- contended keys ---
+
+void TxnLocks::on_conflict(std::string_view key, const std::vector<txn::LockRange>& written) {
+  ++activity_.contention.conflicts;
+  if (activity_.contended.is_due()) activity_.contended.add(now(), key, /*writes=*/true);
+  const auto found = std::ranges::find_if(
+      written, [&](const txn::LockRange& each) { return key_of_lock(each.from) == key; });
+  if (found != written.end())
+    mark(written.size() <= kMarkedKeysMax ? written : std::vector{*found}, /*is_queued=*/false);
+}
+
+void TxnLocks::mark(const std::vector<txn::LockRange>& written, bool is_queued) {
+  if (written.size() > kMarkedKeysMax) return;
+  for (const txn::LockRange& each : written) {
+    contended_.raise(each.from, 3, now());
+    if (is_queued) queued_.raise(each.from, 1, now());
+  }
+}
+
+// Readers of a key that is seldom written must not wait for each other.
+void TxnLocks::cool(txn::LockTable& table, const std::string& position, int by) {
+  contended_.lower(position, by);
+  if (is_contended(position)) return;
+  for (const uint64_t number : table.reads_at(position)) {
+    SOMETIMES(read_leaves_the_queue_of_a_cold_key);
+    table.drop(number);
+    end_wait(number, {End::kSkipped});
+  }
+}
+
+// --- waiters ---
+
+void TxnLocks::expire(txn::LockTable& table) {
+  for (const std::string& position : table.expire(now())) {
+    SOMETIMES(automatic_lock_expires);
+    cool(table, position, kScoreMax / 2);
+  }
+}
+
+void TxnLocks::end_wait(uint64_t number, Outcome outcome) {
+  Waiter waiter = std::move(waiters_.extract(number).mapped());
+  activity_.contention.wait_nanos += static_cast<uint64_t>((now() - waiter.since).nanos());
+  if (outcome.end == End::kTimedOut) ++activity_.contention.timeouts;
+  ended_.emplace_back(std::move(waiter.done), std::move(outcome));
+}
+
+void TxnLocks::resolve(txn::LockTable& table) {
+  for (const auto& [number, decision] : table.resolve(now()))
+    end_wait(number, outcome_of(decision, End::kTimedOut));
+  // The timer also removes empty tables.
+  const Time next = table.empty() ? now() + txn::kShortLock : table.next_expiry();
+  if (next < timer_.deadline() && !MUTANT(transaction_locks_outlast_their_time))
+    timer_.start_at(next, [this] { on_timer(); });
+}
+
+void TxnLocks::notify() {
+  if (std::exchange(is_notifying_, true)) return;
+  while (!ended_.empty()) {
+    auto [done, outcome] = std::move(ended_.front());
+    ended_.pop_front();
+    done(outcome);
+  }
+  is_notifying_ = false;
 }
 
 void TxnLocks::on_timer() {
-  const Time now = host_.clock->now();
-  std::vector<uint64_t> over;
-  for (const auto& [number, waiter] : waiters_)
-    if (waiter.until <= now) over.push_back(number);
-  for (const uint64_t number : over) {
-    const auto waiter = waiters_.find(number);
-    if (waiter == waiters_.end()) continue;
-    if (const auto table = tables_.find(waiter->second.partition); table != tables_.end())
-      table->second.drop(number);
-    answer(number, {.error = {ErrorCode::kTimeout, "an older transaction holds the lock"}});
+  std::erase_if(tables_, [](const auto& table) { return table.second.empty(); });
+  for (auto& [partition, table] : tables_) {
+    expire(table);
+    resolve(table);
   }
-  if (!MUTANT(transaction_locks_outlast_their_time)) resolve_all();
-}
-
-void TxnLocks::resolve_all() {
-  std::vector<PartitionId> partitions;
-  for (const auto& [partition, table] : tables_) partitions.push_back(partition);
-  for (const PartitionId partition : partitions)
-    if (tables_.contains(partition)) changed(partition);
-  arm();
+  notify();
 }
 
 }  // namespace kahuna::node

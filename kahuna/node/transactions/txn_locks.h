@@ -1,72 +1,118 @@
-// Holds the lock tables of transactions (txn/lock_table.h) and their waiters, for the partitions that this node
-// leads. A table starts empty after a change of leader, and in the child of a split. Lives on the partition's loop.
+// Holds the lock tables (txn/lock_table.h) of the partitions that this loop leads, notifies their
+// waiters, and marks contended keys. A table starts empty after a change of leader, and in the child
+// of a split.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <map>
-#include <memory>
-#include <string>
-#include <vector>
 
+#include "kahuna/node/api/activity.h"
 #include "kahuna/node/api/request.h"
+#include "kahuna/node/transactions/contended_keys.h"
 #include "kahuna/txn/lock_table.h"
-#include "runtime/callback.h"
+#include "runtime/host.h"
 #include "runtime/timer.h"
 
 namespace kahuna::node {
 
 class TxnLocks {
  public:
-  static constexpr Duration kWriteWaits = Duration::seconds(10);
   static constexpr Duration kLasts = Duration::seconds(15), kLastsMax = Duration::seconds(300);
-  using Done = Callback<void(Response&&)>;
+  // In one partition, each: explicit locks, other locks, and waiters.
+  static constexpr size_t kMax = 10'000;
 
-  // `owner_of`: the partition of a position; `leads`: whether it is led here.
-  TxnLocks(Host& host, std::function<PartitionId(std::string_view position)> owner_of,
-           std::function<bool(PartitionId)> leads)
-      : host_(host), owner_of_(std::move(owner_of)), leads_(std::move(leads)) {}
+  enum class End : uint8_t {
+    kGranted,
+    kSkipped,  // it may go on without a lock
+    kRefused,  // it must restart, or does not wait
+    kTimedOut,
+    kFull,
+    kNotLeader
+  };
+  struct Outcome {
+    End end = End::kGranted;
+    std::string key;  // where it was blocked
+    txn::LockOwner holder;
 
-  // Serves `txn-lock` and `txn-unlock`. A waiting request is answered when the lock is granted, or at its timeout.
-  void serve(Request&& request, Done done);
-  bool has_any(PartitionId partition) const { return tables_.contains(partition); }
-  // Whether the command may be proposed now. A commit that passes releases its transaction's locks in the partition.
-  bool passes(PartitionId partition, const partition::Command& command);
-  // For a command that does not pass: `resume` runs when it should be retried. False: too many wait already.
-  bool await(PartitionId partition, const partition::Command& command, Callback<void()> resume);
+    // Of the last three ends.
+    Error error() const;
+  };
+  using Done = Callback<void(const Outcome&)>;
+
+  struct Leaders {
+    std::function<PartitionId(std::string_view position)> owner_of;
+    std::function<bool(PartitionId)> leads;
+    std::function<Timestamp()> now;  // the highest timestamp that the node knows
+  };
+  // `host` and `activity` outlive it.
+  TxnLocks(Host& host, Activity& activity, Leaders leaders)
+      : host_(host),
+        activity_(activity),
+        leaders_(std::move(leaders)),
+        random_(host.random("ages")) {}
+
+  // Younger than all that this loop has given out or seen in a lock.
+  Timestamp new_age();
+  // `done` runs once, perhaps inside this call. Writes are notified in the order of their grants. A
+  // claim replaces the owner's locks in the partition.
+  void acquire(PartitionId partition, txn::LockRequest request, Done done);
+  // `is_unused`: the owner has ended without writing them.
+  void release(PartitionId partition, const txn::LockOwner& owner, bool is_unused = false);
+  // Serves `txn-lock` and `txn-unlock`.
+  void serve(Request&& request, Callback<void(Response&&)> done);
   // Ends the locks and waits at positions that have another leader or another partition now.
   void leader_changed();
 
-  // The locks of ephemeral keys lie in the same partitions, at positions that no persistent key has.
+  // Null: the partition has no locks and no waiters.
+  const txn::LockTable* table(PartitionId partition) const;
+  // Whether an explicit or firm lock blocks the write.
+  bool is_locked(PartitionId partition, txn::LockRequest write);
   static std::string ephemeral_position(std::string position);
-  // For passes(): a write of the ephemeral key, and those of a transaction over ephemeral keys.
-  static partition::Command ephemeral_write(std::string_view key);
-  static std::vector<partition::Command> ephemeral_writes(const partition::Command& commit);
+
+  bool has_contended_keys() const { return !contended_.empty(now()); }
+  bool is_contended(std::string_view position) const {
+    return contended_.score(position, now()) > 0;
+  }
+  // Whether transactions that restart have lately written it under a lock.
+  bool has_queue(std::string_view position) const { return queued_.score(position, now()) > 0; }
+  // Counts a conflict. If `written` has the key, all of them are contended.
+  void on_conflict(std::string_view key, const std::vector<txn::LockRange>& written = {});
+
   size_t tables() const { return tables_.size(); }
   size_t waiters() const { return waiters_.size(); }
 
  private:
+  static constexpr int kScoreMax = 8;
   struct Waiter {
     PartitionId partition;
-    std::string position;
-    Done done;                // of a lock
-    Callback<void()> resume;  // of a write
-    Time until;
-    uint64_t session = 0;
+    std::string piece;
+    Time since;
+    Done done;
   };
-  void changed(PartitionId partition);
-  void resolve_all();
-  void answer(uint64_t number, Response&& response);
-  void arm();
+
+  Time now() const { return host_.clock->now(); }
+  void mark(const std::vector<txn::LockRange>& written, bool is_queued);
+  void cool(txn::LockTable& table, const std::string& position, int by);
+  void expire(txn::LockTable& table);
+  void end_wait(uint64_t number, Outcome outcome);
+  void resolve(txn::LockTable& table);
+  // Runs the callbacks of ended requests, which may call this class again.
+  void notify();
   void on_timer();
 
   Host& host_;
-  const std::function<PartitionId(std::string_view)> owner_of_;
-  const std::function<bool(PartitionId)> leads_;
-  std::map<PartitionId, txn::LockTable> tables_;  // none is empty
+  Activity& activity_;
+  const Leaders leaders_;
+  RandomStream random_;
+  std::map<PartitionId, txn::LockTable> tables_;
   std::map<uint64_t, Waiter> waiters_;
+  std::deque<std::pair<Done, Outcome>> ended_;
+  bool is_notifying_ = false;
+  ContendedKeys contended_{kScoreMax}, queued_{1};  // by position
   uint64_t next_ = 1;
+  Timestamp last_age_;
   Timer timer_{*host_.clock};
-  Lifetime lifetime_;
 };
 
 }  // namespace kahuna::node

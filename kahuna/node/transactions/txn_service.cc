@@ -3,8 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/node/transactions/plans.h"
+#include "kahuna/node/transactions/write_locks.h"
 #include "kahuna/partition/reshape.h"
+#include "runtime/probe.h"
 #include "schemas/body.h"
+#include "schemas/tables.h"
 #include "schemas/txn_generated.h"
 
 namespace kahuna::node {
@@ -14,10 +18,13 @@ TxnService::TxnService(Host& host, Fibers& fibers, Service& service, Router& rou
     : map_(map),
       messages_(host, router),
       intents_(host, fibers, messages_),
-      coordinator_(host, fibers, service, router, timestamps, messages_, map, bytes_max),
-      locks_(
-          host, [&map](std::string_view position) { return map.owner_of(position).id; },
-          [&service](PartitionId id) { return service.leads(id); }) {
+      locks_(host, service.activity(),
+             {.owner_of = [&map](std::string_view position) { return map.owner_of(position).id; },
+              .leads = [&service](PartitionId id) { return service.leads(id); },
+              .now = [&service] { return service.heard().version; }}),
+      coordinator_(host, fibers, service, router, timestamps, messages_, locks_, map, bytes_max),
+      automatic_(fibers, service, timestamps, messages_, locks_),
+      runner_(host, fibers, service, router, locks_) {
   service.links().barrier = this;
   const auto lock = [this](Call&& call) {
     locks_.serve(std::move(call.request), std::move(call.done));
@@ -38,8 +45,31 @@ TxnService::TxnService(Host& host, Fibers& fibers, Service& service, Router& rou
   handlers.add(partition::kTxnLock, {.serve = lock});
   handlers.add(partition::kTxnUnlock, {.serve = lock});
   handlers.add(partition::kTxnConfirm, {.serve = coordinate});
-  for (const partition::CommandKind kind : {partition::kCommit, partition::kTxnRead})
-    handlers.add(kind, {.check = check, .accepts = needs_coordinator, .serve = coordinate});
+  handlers.add(partition::kCommit,
+               {.check = check,
+                .accepts =
+                    [needs_coordinator, &service](const Request& request, PartitionId id) {
+                      const bool is_spread = needs_coordinator(request, id);
+                      // Such a plan sends a commit for each of its attempts.
+                      if (!is_spread || !is_plan(request)) ++service.activity().contention.attempts;
+                      return is_spread;
+                    },
+                .serve =
+                    [this, coordinate, &service, &host](Call&& call) {
+                      if (!is_plan(call.request)) return coordinate(std::move(call));
+                      run_plan(runner_, service.level(), host.clock->now(), std::move(call));
+                    }});
+  handlers.add(partition::kTxnRead,
+               {.check = check,
+                .accepts =
+                    [this, needs_coordinator](const Request& request, PartitionId id) {
+                      return automatic_.queues(request) || needs_coordinator(request, id);
+                    },
+                .serve =
+                    [this, coordinate](Call&& call) {
+                      if (automatic_.queues(call.request)) return automatic_.serve(std::move(call));
+                      coordinate(std::move(call));
+                    }});
 }
 
 bool TxnService::is_single_partition(const Request& request, PartitionId partition) const {
@@ -60,13 +90,87 @@ std::optional<Response> TxnService::refuse_split_ephemeral(const Request& reques
   return Response{.answer = Answer::kFound, .body = make_body(conflict)};
 }
 
-bool TxnService::passes(PartitionId partition, const partition::Command& command, bool ephemeral) {
-  if (!ephemeral) return locks_.passes(partition, command);
-  if (command.kind != partition::kCommit)
-    return locks_.passes(partition, TxnLocks::ephemeral_write(command.key));
-  return std::ranges::all_of(
-      TxnLocks::ephemeral_writes(command),
-      [&](const partition::Command& write) { return locks_.passes(partition, write); });
+// --- writes ---
+
+bool TxnService::is_locked(PartitionId partition, const partition::Command& command,
+                           bool ephemeral) {
+  const txn::LockTable* table = locks_.table(partition);
+  return table != nullptr && table->explicit_locks() > 0 && !MUTANT(writes_pass_locks) &&
+         locks_.is_locked(partition, lock_request_of(command, ephemeral));
+}
+
+bool TxnService::concerns(PartitionId partition, const partition::Command& command,
+                          bool ephemeral) const {
+  if (command.kind >= partition::kCommit && command.kind <= partition::kSettle) return true;
+  const txn::LockTable* table = locks_.table(partition);
+  return table != nullptr && !MUTANT(writes_pass_locks) &&
+         table->covers(lock_position(partition::position_of(command.key), ephemeral));
+}
+
+void TxnService::admit(Write& write, Callback<void(std::optional<Response>)> then) {
+  const partition::CommandKind kind = write.command.kind;
+  if (kind == partition::kDecide || kind == partition::kSettle) {
+    await_resolution(write);
+    return then(std::nullopt);
+  }
+  txn::LockRequest request = lock_request_of(write.command, write.ephemeral);
+  if (!write.age) write.age = request.terms.age ? request.terms.age : locks_.new_age();
+  request.terms.age = write.age;
+  request.until = write.until;
+  if (kind == partition::kCommit || kind == partition::kPrepare) await_outcome(write, request);
+  // Explicit locks on ephemeral keys bind only the writes that do not wait.
+  if (request.ranges.empty() || (kind != partition::kPrepare && !locks_.table(write.partition)) ||
+      (write.ephemeral && locks_.is_locked(write.partition, request)))
+    return then(std::nullopt);
+  locks_.acquire(
+      write.partition, std::move(request),
+      [this, then = std::move(then)](const TxnLocks::Outcome& outcome) mutable {
+        if (outcome.end <= TxnLocks::End::kSkipped) return then(std::nullopt);
+        if (outcome.end != TxnLocks::End::kRefused) return then(Response{.error = outcome.error()});
+        locks_.on_conflict(outcome.key, {{partition::position_of(outcome.key)}});
+        then(Response{.answer = Answer::kNotSet, .body = partition::conflict_body(outcome.key)});
+      });
+}
+
+void TxnService::await_resolution(Write& write) {
+  std::vector<partition::TransactionName> names;
+  if (write.command.kind == partition::kDecide)
+    names.push_back(partition::name_of(write.command.operation));
+  else if (const auto body = Body<txn::Settle>::read(write.command.body))
+    for (const txn::Settled* each : all((*body)->transactions()))
+      names.emplace_back(each->id()->client(), each->id()->sequence());
+  write.on_reply = [this, id = write.partition, names = std::move(names)](const auto& reply) {
+    if (!reply) return;
+    for (const partition::TransactionName& name : names) {
+      intents_.on_resolved(name);
+      locks_.release(id, {name.first, name.second});
+    }
+  };
+}
+
+void TxnService::await_outcome(Write& write, const txn::LockRequest& request) {
+  // A transaction that cannot claim keeps the locks of its reads for its next attempt.
+  txn::LockRequest kept{.terms = {.kind = txn::LockKind::kRead,
+                                  .owner = txn::automatic_owner(write.age),
+                                  .age = write.age,
+                                  .lasts = txn::kShortLock}};
+  if (const txn::LockTable* table = locks_.table(write.partition); table && !request.terms.restarts)
+    for (auto& [range, kind] : table->locks_of(kept.terms.owner))
+      kept.ranges.push_back(std::move(range));
+  kept.until = write.until;
+  write.on_reply = [this, id = write.partition, request,
+                    kept = std::move(kept)](const Result<partition::Reply>& reply) {
+    const std::string_view body = reply ? std::string_view(reply->body) : "";
+    if (request.terms.is_prepare && reply && reply->outcome == partition::Outcome::kDone &&
+        body.starts_with(static_cast<char>(partition::Verdict::kPrepared)))
+      return;
+    if (reply && reply->outcome == partition::Outcome::kNotSet &&
+        !partition::conflict_in(body).empty()) {
+      locks_.on_conflict(partition::conflict_in(body), request.ranges);
+      if (!kept.ranges.empty()) locks_.acquire(id, kept, [](const TxnLocks::Outcome&) {});
+    }
+    locks_.release(id, request.terms.owner);
+  };
 }
 
 }  // namespace kahuna::node

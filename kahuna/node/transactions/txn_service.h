@@ -1,8 +1,10 @@
 // A node's part in transactions: it coordinates commits, keeps locks, and resolves the intents that block requests.
 #pragma once
 
+#include "kahuna/node/transactions/automatic_locks.h"
 #include "kahuna/node/transactions/blocking_intents.h"
 #include "kahuna/node/transactions/coordinator.h"
+#include "kahuna/node/transactions/runner.h"
 #include "kahuna/node/transactions/txn_locks.h"
 
 namespace kahuna::node {
@@ -19,16 +21,18 @@ class TxnService final : public WriteBarrier {
   const BlockingIntents& intents() const { return intents_; }
 
  private:
-  bool passes(PartitionId partition, const partition::Command& command, bool ephemeral) override;
-  bool await_lock(PartitionId partition, const partition::Command& command,
-                  Callback<void()> retry) override {
-    return locks_.await(partition, command, std::move(retry));
-  }
+  bool is_locked(PartitionId partition, const partition::Command& command, bool ephemeral) override;
+  bool concerns(PartitionId partition, const partition::Command& command,
+                bool ephemeral) const override;
+  void admit(Write& write, Callback<void(std::optional<Response>)> then) override;
   bool await_intent(std::string_view intent, Timestamp age, size_t bytes,
                     Callback<void()> retry) override {
     return intents_.wait_for(intent, age, bytes, std::move(retry));
   }
 
+  // These two set Write::on_reply.
+  void await_resolution(Write& write);
+  void await_outcome(Write& write, const txn::LockRequest& request);
   // Whether all keys of a `commit` or a `txn-read` lie in that partition.
   bool is_single_partition(const Request& request, PartitionId partition) const;
   std::optional<Response> refuse_split_ephemeral(const Request& request,
@@ -37,8 +41,10 @@ class TxnService final : public WriteBarrier {
   const partition::Map& map_;
   TxnMessages messages_;
   BlockingIntents intents_;
-  Coordinator coordinator_;
   TxnLocks locks_;
+  Coordinator coordinator_;
+  AutomaticLocks automatic_;
+  Runner runner_;
 };
 
 }  // namespace kahuna::node

@@ -1,0 +1,193 @@
+// A script as a unit of the runner (SCR6 of scripts.h).
+#include <algorithm>
+
+#include "kahuna/node/memory/script_answer.h"
+#include "kahuna/node/scripting/scripts.h"
+#include "kahuna/node/transactions/runner.h"
+#include "runtime/probe.h"
+#include "runtime/sync.h"
+
+namespace kahuna::node {
+
+class Scripts::Unit final : public TxnUnit {
+ public:
+  Unit(Scripts& scripts, Shared job) : scripts_(scripts), job_(std::move(job)) {
+    receipt = job_->request.command.operation;
+    may_have_run = job_->may_have_run;
+    no_wait = job_->no_wait;
+    // It ends early enough for a response that says that it had no effect.
+    const Duration left = job_->request.timeout - Duration::millis(job_->settings.timeout_ms);
+    const Duration margin = std::min(job_->request.timeout / 10, Duration::millis(200));
+    deadline = job_->deadline - (left < margin ? margin : Duration());
+    heard = job_->request.command.heard;
+    bytes = job_->request.command.body.size();
+    written = job_->written;
+    // A commit in one partition needs it for its order among the transactions of others.
+    scripts.world_.timestamps.request(
+        [issued = issued_](Timestamp now) {
+          issued->first = now;
+          issued->second.all();
+        },
+        deadline);
+  }
+
+  Result<AttemptEnd> attempt(Batch& batch) override {
+    const bool is_shared = batch.is_shared();
+    const bool is_one = !job_->program->computes_keys && job_->durable.size() == 1;
+    ASSIGN_OR_RETURN(
+        txn::Attempt * attempt,
+        batch.begin({.one_partition = is_one, .checks_at_commit = is_shared && is_one}));
+    const std::vector<Unit*> units = batch.units<Unit>();
+    // The scripts of a shared commit send no request of their own.
+    Context context(scripts_, *job_);
+    context.runner.deadline = batch.deadline();
+    SharedKeys keys;
+    if (is_shared)
+      RETURN_IF_ERROR(read_all(batch, *attempt, context, keys));
+    else
+      batch.sender().charge = context.durable.charge;
+
+    txn::CommitAs how{.takes_place = !MUTANT(script_reads_have_no_place)};
+    for (Unit* unit : units) {
+      Result<> ran = unit->evaluate(batch, *attempt, context.runner, is_shared ? &keys : nullptr);
+      if (!ran && (attempt->is_overtaken() || !batch.is_queued()))
+        return kahuna::fail(std::move(ran.error()));
+      if (!ran) {
+        batch.separate(*unit);
+        return AttemptEnd::kAgain;
+      }
+      if (unit->is_recorded_) how.receipts.push_back({unit->receipt, note_of(unit->end_)});
+    }
+    ASSIGN_OR_RETURN(const auto committed, batch.commit(std::move(how)));
+    if (!committed) return AttemptEnd::kConflict;
+    put_behind(batch.s, context.runner, behind_);
+    for (Unit* unit : units)
+      unit->finish(script_answer(ran_of(unit->end_), committed->version), unit->is_recorded_);
+    return AttemptEnd::kDone;
+  }
+
+  void replay(Suspend /*s*/, const txn::Committed& first) override {
+    SOMETIMES(script_finds_its_first_run);
+    finish(script_answer(first.note, first.version, /*replayed=*/true));
+  }
+
+  void fail(Error error) override {
+    if (scripts_.world_.host.clock->now() < deadline || job_->request.again ||
+        did_it_happen(error.code) == Happened::kUnknown)
+      return finish({.error = std::move(error)});
+    finish(script_answer(ran_of({.outcome = {.kind = script::Kind::kAborted,
+                                             .reason = "Transaction aborted by timeout"},
+                                 .timed_out = true})),
+           /*is_final=*/false);
+  }
+
+  void abort(std::string reason, bool is_recorded) override {
+    // An earlier run may have been committed, or may be yet.
+    if (job_->request.again && !is_recorded)
+      return finish({.error = {ErrorCode::kUnavailable, "the script has not run: " + reason}});
+    ScriptEnd end = conflict_end();
+    end.outcome.reason = "Transaction aborted: " + reason;
+    finish(script_answer(ran_of(end)), is_recorded);
+  }
+
+ private:
+  static Result<> read_all(Batch& batch, txn::Attempt& attempt, Context& context,
+                           SharedKeys& keys) {
+    constexpr size_t kReadsAtOnce = 64, kBytesMax = size_t{4} << 20;
+    for (const Unit* unit : batch.units<Unit>())
+      for (const std::string& key : unit->job_->keys) keys[key];
+    const ScriptStore store(batch.s, store_of(context.runner, context.call, attempt));
+    size_t size = 0;
+    for (auto next = keys.begin(); next != keys.end();) {
+      std::vector<std::string_view> names;
+      for (auto it = next; it != keys.end() && names.size() < kReadsAtOnce; ++it)
+        names.push_back(it->first);
+      ASSIGN_OR_RETURN(const auto found, attempt.look_all(batch.s, names));
+      for (const txn::Attempt::Seen& each : found) {
+        size += each.value.value.size();
+        (next++)->second = each.exists
+                               ? store.seen(each.value, each.ttl)
+                               : script::Store::Seen{.revision = each.value.revision.value()};
+      }
+      if (size > kBytesMax) return kahuna::fail(ErrorCode::kTooLarge, "the batch reads too much");
+    }
+    return {};
+  }
+
+  // Runs the script, and passes its writes to the attempt.
+  Result<> evaluate(Batch& batch, txn::Attempt& attempt, const ScriptRunner& runner,
+                    SharedKeys* keys) {
+    const Job& job = *job_;
+    const ScriptCall call{.program = *job.program,
+                          .parameters = job.parameters,
+                          .settings = job.settings,
+                          .anchor = job.anchor,
+                          .caller = job.request.caller.get()};
+    ScriptStore::World world = store_of(runner, call, attempt);
+    world.shared = keys;
+    world.delays_others = batch.is_queued();
+    ScriptStore store(batch.s, std::move(world));
+    ASSIGN_OR_RETURN(ScriptEffects effects, evaluate_script(batch.s, runner, call, store));
+    if (!MUTANT(script_asks_no_time)) {
+      if (!issued_->first && !issued_->second.wait(batch.s, deadline))
+        return kahuna::fail(ErrorCode::kTimeout, "the cluster's clock did not answer in time");
+      batch.sender().hear(issued_->first);
+    }
+    end_.outcome = std::move(effects.outcome);
+    // A receipt also stops an earlier run that is still under way.
+    is_recorded_ =
+        !effects.writes.empty() || (job.request.again && !MUTANT(script_has_no_last_word));
+    behind_.clear();
+    for (script::Workspace::Write& write : effects.writes) {
+      if (keys) store.apply(write, keys->at(write.key));
+      write.ephemeral ? behind_.push_back(std::move(write))
+                      : put_write(attempt, write, runner.level);
+    }
+    attempt.keep_writes();
+    return {};
+  }
+
+  void finish(Response response, bool is_final = true) {
+    response.provisional = !is_final;
+    --scripts_.running_;
+    job_->done(std::move(response));
+  }
+
+  Scripts& scripts_;
+  const Shared job_;
+  const std::shared_ptr<std::pair<Timestamp, Notify>> issued_ =
+      std::make_shared<std::pair<Timestamp, Notify>>();
+  // Of the last attempt.
+  ScriptEnd end_;
+  bool is_recorded_ = false;
+  std::vector<script::Workspace::Write> behind_;
+};
+
+// The others meet no conflict, or take explicit locks.
+bool Scripts::is_unit(const Job& job) const {
+  const script::Program& program = *job.program;
+  return program.may_write && !program.is_single && !program.has_prefix && !job.settings.locks &&
+         job.settings.snapshot_ms == 0 && job.request.command.operation.client != 0 &&
+         world_.service.level() >= partition::kQueueLevel;
+}
+
+// Its keys can be read before it runs, and it waits for nothing else.
+bool Scripts::may_share(const Job& job) {
+  using enum script::Command::What;
+  const auto is_simple = [](const script::Command& command) {
+    return (command.writes() || command.what == kGet || command.what == kExists) &&
+           !command.ephemeral && command.at == 0 && command.as_of == 0;
+  };
+  return !job.program->sleeps && !job.program->computes_keys && job.keys.size() <= kSharedKeysMax &&
+         std::ranges::all_of(job.program->commands, is_simple);
+}
+
+void Scripts::run_as_unit(const Shared& job) {
+  Runner& runner = world_.service.runner();
+  auto unit = std::make_shared<Unit>(*this, job);
+  if (!may_share(*job)) return runner.run_alone(job->anchor, std::move(unit));
+  runner.enqueue(job->durable.size() == 1 ? Runner::Type::kScript : Runner::Type::kSpreadScript,
+                 job->anchor, std::move(unit));
+}
+
+}  // namespace kahuna::node

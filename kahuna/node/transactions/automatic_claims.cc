@@ -1,0 +1,219 @@
+// Claims: the locks of a whole attempt, in the order of their partitions.
+#include <algorithm>
+#include <span>
+
+#include "kahuna/node/transactions/automatic_locks.h"
+#include "kahuna/node/transactions/write_locks.h"
+#include "kahuna/txn/timeline.h"
+#include "runtime/probe.h"
+#include "runtime/sync.h"
+#include "schemas/body.h"
+#include "schemas/tables.h"
+#include "schemas/txn_generated.h"
+
+namespace kahuna::node {
+namespace {
+
+auto put_claims(flatbuffers::FlatBufferBuilder& builder,
+                const std::vector<txn::LockRange>& ranges) {
+  std::vector<flatbuffers::Offset<txn::Claim>> list;
+  for (const txn::LockRange& each : ranges) {
+    const auto from = bytes_in(builder, each.from), to = bytes_in(builder, each.to);
+    list.push_back(txn::CreateClaim(builder, from, to, each.exclusive));
+  }
+  return builder.CreateVector(list);
+}
+
+Response claimed(Timestamp version, const std::vector<txn::LockRange>& met) {
+  return {.answer = Answer::kDone, .version = version, .body = make_body([&](auto& builder) {
+                                                         return txn::CreateClaims(
+                                                             builder, 0, put_claims(builder, met));
+                                                       })};
+}
+
+Result<Body<txn::Claims>> claims_in(const Request& request) {
+  auto body = Body<txn::Claims>::read(request.command.body);
+  if (!body || all((*body)->claims()).size() > txn::kClaimsMax)
+    return fail(ErrorCode::kInvalid, "the transaction is not understood");
+  for (const txn::Claim* each : all((*body)->claims()))
+    RETURN_IF_ERROR(validate(CheckedRead{text_of(each->from()), text_of(each->to())}));
+  return *std::move(body);
+}
+
+}  // namespace
+
+class AutomaticLocks::Claiming {
+ public:
+  Claiming(AutomaticLocks& owner, const txn::Claims& claims, bool ephemeral, Time deadline)
+      : router_(owner.messages_.cluster()),
+        age_(claims.age() != 0 ? Timestamp(claims.age()) : owner.locks_.new_age()),
+        ephemeral_(ephemeral),
+        deadline_(deadline) {
+    std::map<std::string_view, Part> parts;  // by the partition's start
+    for (const txn::Claim* claim : all(claims.claims()))
+      for (std::string_view from = view_of(claim->from());;) {
+        const partition::Descriptor& its =
+            owner.service_.map()->owner_of(ephemeral ? partition::space_start(from) : from);
+        const bool goes_on = !ephemeral && !its.end.empty() && view_of(claim->to()) > its.end;
+        Part& part = parts[its.start];
+        part.partition = its.id;
+        part.is_held |= claim->held();
+        part.ranges.push_back(
+            {std::string(from), goes_on ? its.end : text_of(claim->to()), claim->exclusive()});
+        if (!goes_on) break;
+        from = its.end;
+      }
+    for (auto& [start, part] : parts) parts_.push_back(std::move(part));
+  }
+
+  Timestamp age() const { return age_; }
+
+  void release_from(size_t first, bool has_ended = false) {
+    for (size_t i = first; i < parts_.size(); ++i)
+      if (std::exchange(parts_[i].is_held, false))
+        router_.send(request(i, has_ended ? How::kEnd : How::kRelease), deadline_,
+                     [](Response&&) {});
+  }
+
+  // kDone has the newest version of all ranges. After any other response nothing is held.
+  Response take(Suspend s) {
+    // Most partitions of a wide transaction are free, and need not be asked one by one.
+    constexpr size_t kInTurnMax = 2, kWideRoundsMax = 3;
+    for (size_t next = 0, rounds = 0; next < parts_.size(); ++next) {
+      if (parts_.size() - next > kInTurnMax && rounds++ < kWideRoundsMax) next = try_all(s, next);
+      if (next == parts_.size()) break;
+      release_from(next + 1);
+      Response response = router_.call(s, request(next, How::kWait), deadline_);
+      if (note(next, response)) continue;
+      release_from(0);
+      return response;
+    }
+    return claimed(newest_, met_);
+  }
+
+ private:
+  enum class How : uint8_t { kWait, kTry, kRelease, kEnd };
+  struct Part {
+    PartitionId partition;
+    std::vector<txn::LockRange> ranges;
+    bool is_held = false;
+  };
+
+  Request request(size_t place, How how) const {
+    const Part& part = parts_[place];
+    Request its = txn_request(partition::kTxnAcquire, {}, {}, make_body([&](auto& builder) {
+                                const bool waits = how == How::kWait;
+                                return txn::CreateClaims(
+                                    builder, age_.value(),
+                                    how < How::kRelease ? put_claims(builder, part.ranges) : 0,
+                                    false, how == How::kEnd, waits && place > 0,
+                                    waits && place + 1 == parts_.size(), how == How::kTry);
+                              }));
+    its.partition = part.partition;
+    its.ephemeral = ephemeral_;
+    its.regroups = true;
+    return its;
+  }
+
+  bool note(size_t place, const Response& response) {
+    parts_[place].is_held = response.answer == Answer::kDone;
+    newest_ = std::max(newest_, response.version);
+    if (const auto met = Body<txn::Claims>::read(response.body))
+      for (const txn::Claim* each : all((*met)->claims())) met_.push_back({text_of(each->from())});
+    return parts_[place].is_held;
+  }
+
+  // Returns the first part that was not free.
+  size_t try_all(Suspend s, size_t first) {
+    SOMETIMES(claim_asks_many_partitions_at_once);
+    std::vector<Request> requests;
+    for (size_t i = first; i < parts_.size(); ++i) requests.push_back(request(i, How::kTry));
+    size_t refused = parts_.size();
+    for (const Response& response : router_.call_all(s, std::move(requests), deadline_)) {
+      if (!note(first, response)) refused = std::min(refused, first);
+      ++first;
+    }
+    return refused;
+  }
+
+  Router& router_;
+  const Timestamp age_;
+  const bool ephemeral_;
+  const Time deadline_;
+  std::vector<Part> parts_;
+  Timestamp newest_;
+  std::vector<txn::LockRange> met_;
+};
+
+Result<Response> AutomaticLocks::claim(Suspend s, const Request& request, Time deadline) {
+  if (service_.level() < partition::kQueueLevel)
+    return fail(ErrorCode::kVersion,
+                "this cluster takes no automatic locks until all members are upgraded");
+  ASSIGN_OR_RETURN(const auto claims, claims_in(request));
+  Claiming claiming(*this, *claims, request.ephemeral, deadline);
+  if (claims->releases()) {
+    claiming.release_from(0, /*has_ended=*/true);
+    return Response{.answer = Answer::kDone};
+  }
+  // The timestamp arrives during the wait, and not while the locks are held.
+  const auto issued = std::make_shared<std::pair<Timestamp, Notify>>();
+  if (claims->snapshot())
+    timestamps_.request(
+        [issued](Timestamp at) {
+          issued->first = at;
+          issued->second.all();
+        },
+        deadline);
+  Response response = claiming.take(s);
+  response.age = claiming.age();
+  response.route.reset();
+  if (response.answer != Answer::kDone || !claims->snapshot()) return response;
+  if (!issued->first && !issued->second.wait(s, deadline))
+    return fail(ErrorCode::kTimeout, "the cluster's clock did not answer in time");
+  ASSIGN_OR_RETURN(response.version, snapshot_with(s, response.version, issued->first, deadline));
+  return response;
+}
+
+Result<Response> AutomaticLocks::acquire(Suspend s, const Request& request, Time deadline) {
+  ASSIGN_OR_RETURN(const auto claims, claims_in(request));
+  const Timestamp age(claims->age());
+  const txn::LockOwner owner = txn::automatic_owner(age);
+  if (!claims->claims()) {
+    locks_.release(request.partition, owner, /*is_unused=*/claims->releases());
+    return Response{.answer = Answer::kDone};
+  }
+  const uint64_t now_ms = txn::millis_of(service_.heard().version);
+  const uint64_t taken_ms = now_ms - std::min(now_ms, txn::millis_of(age));
+  const auto lasts_ms = std::min<uint64_t>(txn::kShortLock.millis() + taken_ms, kClaimMax.millis());
+  txn::LockRequest wanted{.terms = {.kind = txn::LockKind::kClaim,
+                                    .owner = owner,
+                                    .age = age,
+                                    .lasts = Duration::millis(static_cast<int64_t>(lasts_ms)),
+                                    .depth = claims->is_last() ? txn::kLastClaimDepth : 0,
+                                    .has_locks = claims->has_locks(),
+                                    .no_wait = claims->no_wait()},
+                          .until = end_of_wait(deadline)};
+  std::vector<CheckedRead> reads;
+  std::vector<txn::LockRange> met;
+  const txn::LockTable* table = locks_.table(request.partition);
+  for (const txn::Claim* claim : all(claims->claims())) {
+    const CheckedRead& read =
+        reads.emplace_back(CheckedRead{text_of(claim->from()), text_of(claim->to()), kLatest});
+    wanted.ranges.push_back({lock_position(read.from, request.ephemeral),
+                             lock_position(read.to, request.ephemeral), claim->exclusive()});
+    if (request.ephemeral) wanted.piece = partition::space_start(read.from);
+    if (table && read.to.empty() && table->covers(read.from)) met.push_back({read.from});
+  }
+  TxnLocks::Outcome locked = lock(s, request.partition, std::move(wanted));
+  if (locked.end == TxnLocks::End::kNotLeader) return fail(locked.error());
+  if (locked.end > TxnLocks::End::kSkipped)
+    return Response{.answer = Answer::kNotSet, .value = std::move(locked.key)};
+  if (request.ephemeral) return claimed({}, met);
+  const Result<Timestamp> newest = newest_version(
+      s, request.partition, reads, claims->has_locks() ? age : Timestamp(), deadline);
+  if (newest) return claimed(*newest, met);
+  locks_.release(request.partition, owner);
+  return fail(newest.error());
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,77 @@
+#include "kahuna/node/transactions/automatic_locks.h"
+
+#include "kahuna/txn/timeline.h"
+#include "schemas/body.h"
+#include "schemas/txn_generated.h"
+
+namespace kahuna::node {
+
+AutomaticLocks::AutomaticLocks(Fibers& fibers, Service& service, Timestamps& timestamps,
+                               TxnMessages& messages, TxnLocks& locks)
+    : fibers_(fibers),
+      service_(service),
+      timestamps_(timestamps),
+      messages_(messages),
+      locks_(locks) {
+  const auto serve = [this](Call&& call) { this->serve(std::move(call)); };
+  const auto accepts = [this](const Request& request, PartitionId) { return queues(request); };
+  Handlers& handlers = service.handlers();
+  handlers.add(partition::kind_of(partition::RequestKind::Read),
+               {.accepts = accepts, .serve = serve});
+  handlers.add(partition::kTxnClaim, {.serve = serve});
+  handlers.add(partition::kTxnAcquire, {.serve = serve});
+}
+
+void AutomaticLocks::serve(Call&& call) {
+  const Time deadline = now() + call.request.timeout;
+  fibers_.spawn("lock", [this, deadline, its = std::make_shared<Call>(std::move(call))](Suspend s) {
+    Result<Response> response;
+    if (its->request.kind() == partition::kTxnClaim)
+      response = claim(s, its->request, deadline);
+    else if (its->request.kind() == partition::kTxnAcquire)
+      response = acquire(s, its->request, deadline);
+    else
+      response = read(s, *its, deadline);
+    if (response)
+      if (auto room = its->responder->admit_answer(memory_of(*response)); !room)
+        response = fail(std::move(room.error()));
+    its->done(response ? *std::move(response) : Response{.error = std::move(response.error())});
+  });
+}
+
+// The response must arrive before its sender gives up.
+Time AutomaticLocks::end_of_wait(Time deadline) const {
+  return now() + std::min(kWaitMax, (deadline - now()) * 9 / 10);
+}
+
+TxnLocks::Outcome AutomaticLocks::lock(Suspend s, PartitionId partition, txn::LockRequest request) {
+  if (!service_.leads(partition)) return {TxnLocks::End::kNotLeader};
+  return await<TxnLocks::Outcome>(s, [&](auto done) {
+    locks_.acquire(partition, std::move(request),
+                   [done = std::move(done)](const TxnLocks::Outcome& outcome) mutable {
+                     done(TxnLocks::Outcome(outcome));
+                   });
+  });
+}
+
+Result<Timestamp> AutomaticLocks::newest_version(Suspend s, PartitionId partition,
+                                                 const std::vector<CheckedRead>& reads,
+                                                 Timestamp age, Time deadline) {
+  const ReadCheck check{messages_, *service_.map(), {}, age, kLatest, deadline};
+  Response response = messages_.cluster().call(s, check_request(check, partition, reads), deadline);
+  if (!response.ok()) return fail(std::move(response.error));
+  const auto checked = Body<txn::Checked>::read(response.body);
+  return checked ? Timestamp((*checked)->newest()) : Timestamp();
+}
+
+Result<Timestamp> AutomaticLocks::snapshot_with(Suspend s, Timestamp version, Timestamp at,
+                                                Time deadline) {
+  if (version <= at) return at;
+  // The next even number may still be issued to a commit that has no intents yet.
+  if (version == txn::last_version_after(version)) return timestamps_.next(s, deadline);
+  const Timestamp even(version.value() + (version.value() % 2));
+  service_.hear(HighWaterMarks{.version = even});
+  return even;
+}
+
+}  // namespace kahuna::node

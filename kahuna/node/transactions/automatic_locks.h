@@ -1,0 +1,58 @@
+// Serves the requests that take automatic locks (README.md): reads that queue, `txn-claim` and
+// `txn-acquire`. Each loop has one.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "kahuna/node/clock/timestamps.h"
+#include "kahuna/node/transactions/read_check.h"
+#include "kahuna/node/transactions/txn_locks.h"
+
+namespace kahuna::node {
+
+class AutomaticLocks {
+ public:
+  static constexpr Duration kWaitMax = Duration::seconds(1);
+  // A claim lasts as long as its transaction has taken so far, up to this.
+  static constexpr Duration kClaimMax = Duration::seconds(1);
+
+  // All outlive it.
+  AutomaticLocks(Fibers& fibers, Service& service, Timestamps& timestamps, TxnMessages& messages,
+                 TxnLocks& locks);
+
+  // Of a `read` or a `txn-read` at its leader.
+  bool queues(const Request& request) const;
+  void serve(Call&& call);
+
+ private:
+  class Claiming;
+
+  Time now() const { return fibers_.clock().now(); }
+  Time end_of_wait(Time deadline) const;
+  TxnLocks::Outcome lock(Suspend s, PartitionId partition, txn::LockRequest request);
+  // Waits for the earlier writes of these positions, and returns their newest version.
+  Result<Timestamp> newest_version(Suspend s, PartitionId partition,
+                                   const std::vector<CheckedRead>& reads, Timestamp age,
+                                   Time deadline);
+  // The first snapshot from `at` on that shows the version.
+  Result<Timestamp> snapshot_with(Suspend s, Timestamp version, Timestamp at, Time deadline);
+
+  // automatic_reads.cc
+  bool is_starving(const Request& request) const;
+  Result<Response> read(Suspend s, Call& call, Time deadline);
+  Result<Response> read_locked(Suspend s, Request& request, PartitionId partition,
+                               std::vector<CheckedRead> earlier, Time deadline);
+  Response restart(std::string key);
+  // automatic_claims.cc
+  Result<Response> claim(Suspend s, const Request& request, Time deadline);
+  Result<Response> acquire(Suspend s, const Request& request, Time deadline);
+
+  Fibers& fibers_;
+  Service& service_;
+  Timestamps& timestamps_;
+  TxnMessages& messages_;
+  TxnLocks& locks_;
+};
+
+}  // namespace kahuna::node

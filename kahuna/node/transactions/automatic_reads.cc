@@ -1,0 +1,120 @@
+// Reads that queue for a contended key.
+#include "kahuna/node/transactions/automatic_locks.h"
+#include "kahuna/node/transactions/write_locks.h"
+#include "kahuna/txn/timeline.h"
+#include "runtime/probe.h"
+#include "runtime/sync.h"
+#include "schemas/body.h"
+#include "schemas/tables.h"
+#include "schemas/txn_generated.h"
+
+namespace kahuna::node {
+namespace {
+
+txn::LockRequest read_lock(const Request& request, Timestamp age, uint32_t depth, Time until) {
+  const std::string position = partition::position_of(request.command.key);
+  return {.terms = {.kind = txn::LockKind::kRead,
+                    .owner = txn::automatic_owner(age),
+                    .age = age,
+                    .lasts = txn::kShortLock,
+                    .depth = depth},
+          .ranges = {{lock_position(position, request.ephemeral)}},
+          .piece = request.ephemeral ? std::string(partition::space_start(position)) : "",
+          .until = until};
+}
+
+}  // namespace
+
+// A client from before kQueueLevel cannot queue, and would always lose to those that do.
+bool AutomaticLocks::is_starving(const Request& request) const {
+  constexpr uint64_t kStarvingMs = 300;
+  if (request.age <= kNoWait || request.at == kLatest) return false;
+  const Timestamp attempt = request.at == kFresh ? service_.heard().version : request.at;
+  return txn::millis_of(attempt) >= txn::millis_of(request.age) + kStarvingMs &&
+         locks_.has_queue(partition::position_of(request.command.key));
+}
+
+bool AutomaticLocks::queues(const Request& request) const {
+  if (!locks_.has_contended_keys() || service_.level() < partition::kQueueLevel) return false;
+  if (request.command.value.empty()) return is_starving(request);
+  return locks_.is_contended(
+      lock_position(partition::position_of(request.command.key), request.ephemeral));
+}
+
+Response AutomaticLocks::restart(std::string key) {
+  SOMETIMES(read_ends_its_attempt);
+  ++service_.activity().contention.attempts;
+  locks_.on_conflict(key);
+  return {.answer = Answer::kNotFound, .queued = txn::Queued::kRestart, .value = std::move(key)};
+}
+
+Result<Response> AutomaticLocks::read(Suspend s, Call& call, Time deadline) {
+  Request& request = call.request;
+  const std::string value = std::exchange(request.command.value, {});
+  const PartitionId partition = service_.partition_of(request.command.key, request.ephemeral);
+  Timestamp age = std::exchange(request.age, {});
+  request.own = true;
+  request.forwarded = false;
+  if (value.empty()) {
+    // Its snapshot cannot move, so it may need the lock for its next attempt.
+    (void)lock(s, partition,
+               read_lock(request, age, request.at == kFresh ? 0 : 1, end_of_wait(deadline)));
+    return messages_.cluster().call(s, std::move(request), deadline);
+  }
+  const auto queue = Body<txn::Queue>::read(value);
+  if (!queue || all((*queue)->earlier()).size() > txn::kQueuedReadsMax)
+    return fail(ErrorCode::kInvalid, "the transaction is not understood");
+  if (request.at == kFresh) {
+    ASSIGN_OR_RETURN(request.at, timestamps_.next(s, deadline));
+  }
+  std::vector<CheckedRead> earlier;
+  for (const txn::Read* each : all((*queue)->earlier())) {
+    earlier.push_back({text_of(each->from()), text_of(each->to()), request.at});
+    RETURN_IF_ERROR(validate(earlier.back()));
+  }
+  age = (*queue)->age() != 0 ? Timestamp((*queue)->age()) : locks_.new_age();
+  const uint32_t depth = (*queue)->locks() + ((*queue)->has_claimed() ? txn::kLastClaimDepth : 0);
+  TxnLocks::Outcome locked =
+      lock(s, partition, read_lock(request, age, depth, end_of_wait(deadline)));
+  Result<Response> response = fail(locked.error());
+  if (locked.end == TxnLocks::End::kRefused || locked.end == TxnLocks::End::kTimedOut)
+    response = restart(std::move(locked.key));
+  else if (locked.end != TxnLocks::End::kNotLeader && !call.responder->is_abandoned())
+    response = read_locked(s, request, partition, std::move(earlier), deadline);
+  if (response)
+    response->age = age;
+  else
+    locks_.release(partition, txn::automatic_owner(age));
+  return response;
+}
+
+Result<Response> AutomaticLocks::read_locked(Suspend s, Request& request, PartitionId partition,
+                                             std::vector<CheckedRead> earlier, Time deadline) {
+  const Timestamp before = request.at;
+  if (!request.ephemeral) {
+    const CheckedRead key{partition::position_of(request.command.key), {}, kLatest};
+    ASSIGN_OR_RETURN(const Timestamp newest, newest_version(s, partition, {key}, {}, deadline));
+    ASSIGN_OR_RETURN(request.at, snapshot_with(s, newest, before, deadline));
+  }
+  std::string changed = request.command.key;
+  const ReadCheck check{messages_, *service_.map(), {}, {}, request.at, deadline, &changed};
+  // It outlives a fiber that is cancelled.
+  const auto read = std::make_shared<std::pair<Response, WaitGroup>>();
+  read->second.add(1);
+  messages_.cluster().send(std::move(request), deadline, [read](Response&& response) {
+    read->first = std::move(response);
+    read->second.done();
+  });
+  if (check.at != before && !earlier.empty() && !MUTANT(snapshot_moves_unvalidated)) {
+    SOMETIMES(snapshot_moves);
+    const Result<bool> holds = check_reads(s, check, std::move(earlier));
+    if (!holds || !*holds) return restart(std::move(changed));
+  }
+  read->second.wait(s);
+  Response& response = read->first;
+  if (!response.ok()) return fail(std::move(response.error));
+  response.queued = txn::Queued::kLocked;
+  return std::move(response);
+}
+
+}  // namespace kahuna::node

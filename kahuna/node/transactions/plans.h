@@ -1,0 +1,12 @@
+// Runs a plan, a transaction of conditions and steps, that does not fit one log entry.
+#pragma once
+
+#include "kahuna/node/transactions/runner.h"
+
+namespace kahuna::node {
+
+// Of a valid `commit`.
+bool is_plan(const Request& request);
+void run_plan(Runner& runner, SemanticLevel level, Time now, Call&& call);
+
+}  // namespace kahuna::node

@@ -1,0 +1,79 @@
+#include "kahuna/node/transactions/write_locks.h"
+
+#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/steps.h"
+#include "kahuna/partition/transactions.h"
+#include "schemas/body.h"
+#include "schemas/tables.h"
+#include "schemas/txn_generated.h"
+
+namespace kahuna::node {
+namespace {
+
+constexpr size_t kSpacePrefixBytes = 10;  // kahuna/partition/position.h
+// Inside a key, 00 is followed by FF or 01.
+constexpr std::string_view kEphemeralMark("\0\4", 2);
+// Then the waiters meet the intent itself, and recover its transaction.
+constexpr Duration kWriteLasts = Duration::millis(500);
+
+}  // namespace
+
+std::string lock_position(std::string position, bool ephemeral) {
+  if (ephemeral && position.size() >= kSpacePrefixBytes)
+    position.insert(kSpacePrefixBytes, kEphemeralMark);
+  return position;
+}
+
+std::string key_of_lock(std::string position) {
+  if (position.find(kEphemeralMark, kSpacePrefixBytes) == kSpacePrefixBytes)
+    position.erase(kSpacePrefixBytes, kEphemeralMark.size());
+  return partition::first_key_at(position);
+}
+
+txn::LockRequest lock_request_of(const partition::Command& command, bool ephemeral) {
+  txn::LockRequest request{
+      .terms = {.kind = txn::LockKind::kWrite,
+                .owner = {command.operation.client, command.operation.sequence},
+                .lasts = kWriteLasts}};
+  txn::LockTerms& terms = request.terms;
+  const auto add = [&](std::string_view key, bool exclusive) {
+    // A collection's root stands for its pages.
+    if (partition::owner_of_page(key).empty())
+      request.ranges.push_back(
+          {lock_position(partition::position_of(key), ephemeral), {}, exclusive});
+  };
+  const auto add_transaction = [&](const auto& body, uint64_t client) {
+    terms.age = Timestamp(body.age());
+    terms.may_wound = body.age() != 0;
+    terms.session = {client, body.session()};
+    terms.restarts = body.restarts();
+    for (const txn::Write* write : all(body.writes())) {
+      terms.validates |= write->at() != 0;
+      if (!write->follows() || request.ranges.empty() ||
+          key_of_lock(request.ranges.back().from) != view_of(write->key()))
+        add(view_of(write->key()), true);
+    }
+  };
+  if (command.kind == partition::kPrepare) {
+    terms.is_prepare = true;
+    if (const auto body = Body<txn::Prepare>::read(command.body))
+      add_transaction(**body, (*body)->client());
+  } else if (command.kind != partition::kCommit) {
+    const partition::Kind* kind = partition::find_kind(command.kind);
+    if (kind && !kind->checks_itself) add(command.key, true);
+    terms.validates = command.conditions.if_revision || command.conditions.if_value;
+  } else if (const auto body = Body<txn::Transaction>::read(command.body)) {
+    add_transaction(**body, command.operation.client);
+    terms.validates |= !all((*body)->reads()).empty() || !all((*body)->conditions()).empty();
+    for (const txn::Condition* condition : all((*body)->conditions()))
+      add(view_of(condition->key()), false);
+    for (const auto* steps : {(*body)->then(), (*body)->otherwise()})
+      for (const txn::Step* step : all(steps))
+        add(view_of(step->key()),
+            partition::Step::What{step->what()} != partition::Step::What::kGet);
+  }
+  if (ephemeral) request.piece = partition::space_start(partition::position_of(command.key));
+  return request;
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,18 @@
+// Describes a write to the lock table.
+#pragma once
+
+#include <string>
+
+#include "kahuna/partition/command.h"
+#include "kahuna/txn/lock_rules.h"
+
+namespace kahuna::node {
+
+// The locks of ephemeral keys lie in the same partitions, at positions that no persistent key has.
+std::string lock_position(std::string position, bool ephemeral);
+std::string key_of_lock(std::string position);
+
+// A write without a transaction has no age yet. Without ranges the command meets no lock.
+txn::LockRequest lock_request_of(const partition::Command& command, bool ephemeral);
+
+}  // namespace kahuna::node
