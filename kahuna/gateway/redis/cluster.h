@@ -6,11 +6,11 @@
 // Runs on one loop, and lives as long as the port.
 #pragma once
 
-#include "kahuna/gateway/redis/key_locks.h"
 #include "kahuna/gateway/redis/limits.h"
 #include "kahuna/gateway/redis/reply.h"
 #include "kahuna/gateway/server/requests.h"
 #include "kahuna/partition/redis_keys.h"
+#include "runtime/sync.h"
 
 namespace kahuna::gateway::redis {
 
@@ -27,7 +27,6 @@ class Cluster : public Requests {
   // Lets the loop serve others. Long commands continue one at a time, so their number does not matter.
   void take_turns(Suspend s);
 
-  KeyLocks key_locks;
   RandomStream random = host.random("redis choices");
 
  private:

@@ -11,8 +11,8 @@
 
 #include "kahuna/gateway/redis/cluster.h"
 #include "kahuna/gateway/redis/commands.h"
+#include "kahuna/gateway/redis/entry.h"
 #include "kahuna/gateway/redis/executor.h"
-#include "kahuna/gateway/redis/group_commit.h"
 #include "kahuna/gateway/redis/lua/interpreter.h"
 #include "kahuna/gateway/redis/notices.h"
 #include "kahuna/gateway/redis/publisher.h"
@@ -63,7 +63,6 @@ struct ServerContext : std::enable_shared_from_this<ServerContext> {
   }
 
   Cluster cluster;
-  GroupCommit group_commit{*this};
   const std::shared_ptr<PortState> port;
   Commands commands;
   SeenStates seen;

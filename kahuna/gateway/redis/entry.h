@@ -114,4 +114,6 @@ class Entry final : public node::Service::Asker {
   std::vector<std::string_view> args_;  // in bytes_
 };
 
+using Entries = std::vector<CountedPtr<Entry>>;
+
 }  // namespace kahuna::gateway::redis

@@ -11,7 +11,6 @@
 namespace kahuna::gateway::redis {
 namespace {
 
-constexpr size_t kBatchUnitsMax = 256, kBatchBytesMax = size_t{256} << 10;
 // A larger unit runs on the client's node, and a larger outcome travels in parts.
 constexpr size_t kSentBytesMax = size_t{2} << 20;
 constexpr Duration kPartsKept = Duration::seconds(5);
@@ -23,12 +22,15 @@ size_t part_bytes(size_t whole) {
                   FAULT_POINT(redis_reply_parts_are_short) ? (whole / 3) + 1 : whole);
 }
 
-// The response has the first part. Its body names the node that has the whole, the key there, and its size.
+// The response has the first part. Its body names the node that has the whole, the key there, and its size,
+// which is 0 without parts. The contended key may follow.
 Result<> fetch_parts(Suspend s, ServerContext& context, node::Response& response) {
   Unpacker in(response.body);
   const NodeId node(in.number());
   const uint64_t id = in.number();
   const uint64_t size = in.number();
+  if (!in.is_at_end()) context.cluster.service.runner().note_contended(in.text());
+  if (size == 0) return {};
   MemoryCharge charge(make_counted<MemoryAccount>(context.cluster.service.budget(),
                                                   MemoryAccount::Kind::kSignedIn));
   RETURN_IF_ERROR(charge.take(size));
@@ -46,8 +48,14 @@ Result<> fetch_parts(Suspend s, ServerContext& context, node::Response& response
 
 Result<Outcome> run_unit_at_leader(Suspend s, ServerContext& context, const Unit& unit,
                                    std::string_view key) {
-  const bool is_for_leader =
-      std::ranges::any_of(unit.jobs, [](const Job& job) { return job.command->runs_at_leader; });
+  if (unit.is_pipeline) return execute(s, context, unit);
+  // A blocked client has its place among the waiters of the key that it names.
+  const std::vector<std::string> written = written_keys(unit);
+  if (key.empty() && unit.ticket.since_ns == 0)
+    key = context.cluster.service.runner().most_contended(written);
+  const bool is_for_leader = !key.empty() || std::ranges::any_of(unit.jobs, [](const Job& job) {
+    return job.command->runs_at_leader;
+  });
   if (!is_for_leader || !context.cluster.is_upgraded()) return execute(s, context, unit);
   const bool writes =
       std::ranges::any_of(unit.jobs, [](const Job& job) { return job.command->writes; });
@@ -92,7 +100,6 @@ struct Executor::Pending {
   Time deadline;
   std::vector<std::string_view> args;
   Unit unit;
-  Execution execution;
 
   const std::string& key() const { return call.request.command.key; }
 };
@@ -116,11 +123,6 @@ void Executor::serve(node::Call&& call) {
                                     cluster.service.budget(), MemoryAccount::Kind::kSignedIn)),
                                 deadline);
   const node::Request& request = pending->call.request;
-  const bool writes = request.kind() == node::kRedisRunRequest;
-  pending->execution = {.unit = &pending->unit,
-                        .receipt = writes ? request.command.operation : OperationId(),
-                        .again = writes && request.again,
-                        .may_last = false};
   if (Result<> taken =
           pending->charge.take(kUnitBytes + (kUnitCopies * request.command.value.size()));
       !taken)
@@ -138,68 +140,19 @@ void Executor::serve(node::Call&& call) {
 }
 
 void Executor::enqueue(const Shared& pending) {
-  const auto [queue, is_new] = queues_.try_emplace(pending->key());
-  queue->second.push_back(pending);
-  if (is_new) context_.spawn("redis batch", [this, at = queue](Suspend s) { drain(s, at); });
-}
-
-std::vector<Executor::Shared> Executor::take_batch(std::deque<Shared>& queue) {
-  std::vector<Shared> batch;
-  for (size_t bytes = 0;
-       !queue.empty() && batch.size() < kBatchUnitsMax && bytes < kBatchBytesMax;) {
-    const Shared next = queue.front();
-    const OperationId& id = next->execution.receipt;
-    const auto is_same = [&id](const Shared& each) {
-      return each->execution.receipt.client == id.client &&
-             each->execution.receipt.sequence == id.sequence;
-    };
-    if (id.client != 0 && std::ranges::any_of(batch, is_same)) break;
-    queue.pop_front();
-    if (context_.cluster.host.clock->now() < next->deadline) {
-      bytes += next->call.request.command.value.size();
-      batch.push_back(next);
-      continue;
-    }
-    next->execution.result =
-        fail(ErrorCode::kOverloaded, "too many commands wait for the same key; nothing was done");
-    finish(*next);
+  auto execution = std::make_shared<Execution>(
+      context_, pending->unit, pending->deadline,
+      [this, pending](Result<Outcome> result) { finish(*pending, std::move(result)); });
+  if (const node::Request& request = pending->call.request;
+      request.kind() == node::kRedisRunRequest) {
+    execution->receipt = request.command.operation;
+    execution->again = execution->may_have_run = request.again;
   }
-  return batch;
+  context_.cluster.service.runner().enqueue(node::Runner::Type::kRedis, pending->key(),
+                                            std::move(execution));
 }
 
-void Executor::drain(Suspend s, Queues::iterator queue) {
-  while (!queue->second.empty()) {
-    const std::vector<Shared> batch = take_batch(queue->second);
-    std::vector<Execution*> executions;
-    Time deadline;
-    for (const Shared& each : batch) {
-      executions.push_back(&each->execution);
-      deadline = std::max(deadline, each->deadline);
-    }
-    execute(s, context_, executions, {.deadline = deadline, .anchor = queue->first});
-    for (const Shared& each : batch) each->execution.result ? finish(*each) : run_beside(each);
-  }
-  queues_.erase(queue);
-}
-
-void Executor::run_beside(const Shared& pending) {
-  SOMETIMES(redis_slow_script_leaves_its_batch);
-  context_.spawn("redis script", [this, pending](Suspend s) {
-    Execution& execution = pending->execution;
-    execution.may_last = true;
-    execute(s, context_, std::array{&execution},
-            {.deadline = pending->deadline, .attempts_max = 1, .anchor = pending->key()});
-    const auto& result = execution.result;
-    if (!result || *result || result->error().code != ErrorCode::kOverloaded)
-      return finish(*pending);
-    execution.result.reset();
-    enqueue(pending);
-  });
-}
-
-void Executor::finish(Pending& pending) {
-  CHECK(pending.execution.result.has_value());
-  Result<Outcome>& result = *pending.execution.result;
+void Executor::finish(Pending& pending, Result<Outcome> result) {
   if (pending.unit.ticket.since_ns != 0)
     context_.waiters.on_popped(pending.key(), pending.unit.ticket,
                                result && result->replies && !is_nil(result->replies->front()));
@@ -218,6 +171,10 @@ void Executor::finish(Pending& pending) {
     context_.cluster.host.clock->call_at(
         context_.cluster.host.clock->now() + kPartsKept,
         [port = context_.port, id, charge = std::move(pending.charge)] { port->parts.remove(id); });
+  }
+  if (const std::string& key = result->contended; !key.empty()) {
+    if (response.body.empty()) response.body = Packer().number(0).number(0).number(0).bytes;
+    response.body += Packer().text(key).bytes;
   }
   pending.call.done(std::move(response));
 }

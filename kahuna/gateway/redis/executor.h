@@ -1,16 +1,13 @@
-// Runs scripts and commands on collections at the leader of their first key. The units of one key
-// queue there instead of conflicting, and those that have arrived meanwhile share the next commit.
+// Sends a unit to the runner at the leader of its anchor: its most contended key, or else its first.
+// A unit on strings without a contended key runs on its client's node.
 //
 //   EXE1 the place of a unit decides only its speed. Its transaction is valid on any node;
-//   EXE2 a unit that is sent again takes effect once (RT4 of transaction.h);
-//   EXE3 a slow script leaves its batch and runs beside the queue. It returns only after a conflict,
-//        when it is known to end.
+//   EXE2 a unit that is sent again keeps its anchor, and so takes effect once;
+//   EXE3 the leader's response names the unit's most contended key, for the next units.
 //
 // Each loop has one.
 #pragma once
 
-#include <deque>
-#include <map>
 #include <memory>
 #include <string>
 
@@ -32,16 +29,11 @@ class Executor {
  private:
   struct Pending;
   using Shared = std::shared_ptr<Pending>;
-  using Queues = std::map<std::string, std::deque<Shared>>;
 
   void enqueue(const Shared& pending);
-  void drain(Suspend s, Queues::iterator queue);
-  std::vector<Shared> take_batch(std::deque<Shared>& queue);
-  void run_beside(const Shared& pending);
-  void finish(Pending& pending);
+  void finish(Pending& pending, Result<Outcome> result);
 
   ServerContext& context_;
-  Queues queues_;  // by key; each has a fiber
 };
 
 }  // namespace kahuna::gateway::redis

@@ -32,8 +32,6 @@ inline constexpr size_t kUnreadBytesMax = size_t{64} << 20;
 // Commands of a pipeline that are executed together, reads among them, and their bytes.
 inline constexpr size_t kTogetherMax = 512, kReadsTogetherMax = 64;
 inline constexpr size_t kTogetherBytesMax = size_t{512} << 10;
-// ... and of several pipelines (group_commit.h).
-inline constexpr size_t kGroupMax = 2048, kGroupBytesMax = size_t{1} << 20;
 // A round of reads (read_round.h) keeps values of about so many bytes. It has so many reads at
 // least, if the client has sent them.
 inline constexpr size_t kRoundBytesMax = size_t{16} << 20, kRoundReadsMin = 4;

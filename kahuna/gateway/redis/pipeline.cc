@@ -100,12 +100,7 @@ class Run {
     const bool is_spread = std::any_of(steps.begin(), steps.end(), [](const Step& step) {
       return step.kind == Step::Kind::kTransaction && !step.partition;
     });
-    // A script must not delay the pipelines of others.
-    const bool has_script =
-        std::ranges::any_of(entries_, [](const auto& entry) { return !entry->command->run; });
-    if ((is_spread || steps.size() > kStepsMax) && !has_script &&
-        context_.group_commit.execute(s_, entries_))
-      return;
+    if ((is_spread || steps.size() > kStepsMax) && run_as_one()) return;
     for (const Step& step : steps) {
       if (failure_) {
         refuse(step.begin, step.end);
@@ -123,6 +118,19 @@ class Run {
  private:
   std::optional<Reply> reply_to(const Entry& entry, node::Response& response) {
     return read_response(*entry.command, entry.args(), response, context_.cluster.random);
+  }
+
+  // False: nothing was done.
+  bool run_as_one() {
+    Unit unit = unit_of(entries_);
+    unit.is_pipeline = true;
+    const Result<Replies> replies = submit(s_, context_, unit);
+    if (!replies &&
+        (replies.error().code == ErrorCode::kOverloaded || is_own_fault(replies.error())))
+      return false;
+    for (size_t i = 0; i < entries_.size(); ++i)
+      entries_[i]->reply(replies ? (**replies)[i] : reply_of(replies.error()));
+    return true;
   }
 
   void execute_step(size_t begin, size_t end) {

@@ -3,8 +3,8 @@
 //
 //   PL1 commands that can run together take one step: reads (read_round.h), additions to one key,
 //       and blind writes in one partition;
-//   PL2 if many steps remain, all commands are tried as one transaction (group_commit.h). After a
-//       conflict the steps run one by one, which no other client can delay;
+//   PL2 if many steps remain, all commands are tried as one transaction, which the pipelines of
+//       a loop share. If that is refused, the steps run one by one;
 //   PL3 when the cluster fails to execute a step, the later steps do not begin.
 #pragma once
 

@@ -8,124 +8,67 @@
 #include "kahuna/gateway/redis/scope.h"
 #include "kahuna/gateway/redis/txn_database.h"
 #include "kahuna/node/routing/router_sender.h"
-#include "kahuna/node/transactions/txn_messages.h"
-#include "runtime/backoff.h"
 #include "runtime/probe.h"
-#include "schemas/body.h"
-#include "schemas/tables.h"
-#include "schemas/txn_generated.h"
 
 namespace kahuna::gateway::redis {
 namespace {
 
-constexpr Duration kPauseMin = Duration::millis(1), kPauseMax = Duration::millis(64);
-// Transactions that read more keys take no KeyLocks.
-constexpr size_t kLockedKeysMax = 16;
 // A transaction that reads more keys, in several partitions or in a batch, reads a snapshot.
 constexpr size_t kSinglePartitionKeysMax = 64, kBatchKeysMax = 1024;
 // Attempts that a transaction begins again because a key of its snapshot may have ended.
 constexpr size_t kEndingAttemptsMax = 3;
 
-// An attempt has an account of its own, because it may serve the pipelines of several clients.
-std::shared_ptr<MemoryCharge> make_charge(Cluster& cluster) {
-  return std::make_shared<MemoryCharge>(
-      make_counted<MemoryAccount>(cluster.service.budget(), MemoryAccount::Kind::kSignedIn));
-}
-
-node::RouterSender make_sender(Cluster& cluster, RandomStream random, Time deadline) {
-  node::RouterSender sender(
-      cluster.router, random, cluster.next_operation(),
-      [&cluster] { return cluster.next_operation(); }, cluster.service.heard().version, deadline,
-      /*ephemeral=*/false);
-  sender.charge = make_charge(cluster);
-  return sender;
-}
-
-RandomStream new_random(Cluster& cluster) {
-  return cluster.host.random("redis transaction", cluster.next_operation().sequence);
-}
-
-std::unexpected<Error> overtaken() {
-  return fail(ErrorCode::kOverloaded, "others change the same keys all the time; nothing was done");
-}
-
+// One attempt at the units of a batch.
 class SharedRun {
+  using End = node::AttemptEnd;
+
  public:
-  SharedRun(Suspend s, ServerContext& context, std::span<Execution* const> all,
-            const TransactionSettings& settings)
-      : s_(s),
+  SharedRun(ServerContext& context, node::Batch& batch)
+      : s_(batch.s),
         context_(context),
         cluster_(context.cluster),
-        settings_(settings),
-        open_(all.begin(), all.end()),
-        began_(cluster_.service.heard().version),
-        random_(new_random(cluster_)) {
-    for (const Execution* each : open_) {
-      for (const Job& job : each->unit->jobs) {
-        add_keys_read(job, to_read_);
-        may_write_ = may_write_ || job.command->writes;
-        has_script_ = has_script_ || (job.command->runs_at_leader && !job.command->run);
-      }
-      for (const Watched& watched : each->unit->watched) to_read_.insert(watched.key);
-    }
-    const bool is_batch = has_script_ || !settings.anchor.empty();
-    reads_snapshot_ = is_batch ? to_read_.size() > kBatchKeysMax : !lies_in_one_partition();
-  }
+        batch_(batch),
+        open_(batch.units<Execution>()) {}
 
-  void run() {
-    if (const Result<> ran = run_attempts(); !ran)
-      for (Execution* each : open_) each->result = fail(ran.error());
+  Result<End> run() {
+    const bool reads_snapshot = find_reads() || batch_.needs_snapshot;
+    // A commit that names revisions is valid for keys of several partitions, too. finish() has the
+    // limits of the writes.
+    ASSIGN_OR_RETURN(txn::Attempt * attempt,
+                     batch_.begin({.one_partition = !reads_snapshot,
+                                   .keys_max = kWrittenBytesMax / kPerPageBytes,
+                                   .bytes_max = kWrittenBytesMax,
+                                   .checks_at_commit = !reads_snapshot,
+                                   .from_redis = true}));
+    open_ = batch_.units<Execution>();
+    TxnDatabase db(s_, cluster_, batch_.sender(), *attempt, *batch_.sender().charge,
+                   batch_.deadline());
+    Result<End> end = try_once(*attempt, db);
+    // A reader of a snapshot needs no locks.
+    batch_.needs_snapshot |= (batch_.conflicts() > 0 && db.writes() == 0) ||
+                             db.reads() > TxnDatabase::kReadsWithoutSnapshotMax;
+    return !end && db.is_overtaken() ? End::kConflict : std::move(end);
   }
 
  private:
-  enum class End : uint8_t { kDone, kConflict, kUnitHasLeft, kTooLarge };
-
-  Result<> run_attempts() {
-    KeyLocks::Guard guard(cluster_.key_locks);
-    if (may_write_ && settings_.anchor.empty() && to_read_.size() <= kLockedKeysMax &&
-        !guard.take(s_, to_read_, settings_.deadline))
-      return overtaken();
-    Timestamp age;
-    txn::Restart restart;
-    Backoff backoff(kPauseMin, kPauseMax);
-    for (size_t conflicts = 0;;) {
-      RETURN_IF_ERROR(find_earlier_runs(/*of_all=*/conflicts > 0));
-      if (open_.empty()) return {};
-      node::RouterSender sender = make_sender(cluster_, new_random(cluster_), settings_.deadline);
-      txn::Attempt attempt(sender, options(), age, std::exchange(restart, {}));
-      TxnDatabase db(s_, cluster_, sender, attempt, *sender.charge, settings_.deadline);
-      const Result<End> end = try_once(attempt, db);
-      // The router says kTooOld only of a commit that has never run, such as after a merge.
-      if (!end && !db.is_overtaken() && end.error().code != ErrorCode::kTooOld)
-        return fail(end.error());
-      if (end == End::kDone) return {};
-      if (end == End::kTooLarge) return run_halves();
-      if (end == End::kUnitHasLeft) continue;
-      SOMETIMES(redis_transaction_is_overtaken);
-      // A transaction that reads nothing has no age yet.
-      age = attempt.age() ? attempt.age() : began_;
-      restart = attempt.restart();
-      // Writers cannot starve a reader of a snapshot.
-      if (++conflicts >= 2 && db.writes() == 0) reads_snapshot_ = true;
-      if (db.reads() > TxnDatabase::kReadsWithoutSnapshotMax) reads_snapshot_ = true;
-      const auto half = static_cast<uint64_t>(backoff.next().nanos() / 2);
-      const Time again = cluster_.host.clock->now() +
-                         Duration::nanos(static_cast<int64_t>(half + random_.below(half + 1)));
-      if (again >= settings_.deadline || conflicts == settings_.attempts_max) return overtaken();
-      s_.sleep_until(again);
+  // Fills to_read_, and returns whether these keys need a snapshot.
+  bool find_reads() {
+    bool needs_none = batch_.is_queued();
+    for (const Execution* each : open_) {
+      for (const Job& job : each->unit.jobs) {
+        add_keys_read(job, to_read_);
+        const bool is_script = job.command->runs_at_leader && !job.command->run;
+        needs_none = needs_none || is_script || job.command->writes;
+        // Otherwise each script of many would wait for its own reads.
+        if (is_script && (batch_.is_shared() || each->unit.is_pipeline))
+          each_key(*job.command, job.args, [&](std::string_view key) {
+            if (to_read_.size() < kBatchKeysMax)
+              to_read_.insert(partition::database_key(job.database, key));
+          });
+      }
+      for (const Watched& watched : each->unit.watched) to_read_.insert(watched.key);
     }
-  }
-
-  txn::TransactionOptions options() const {
-    const Duration left = settings_.deadline - cluster_.host.clock->now();
-    // A commit that names revisions is valid for keys of several partitions, too. finish() has the
-    // limits of the writes.
-    return {.one_partition = !reads_snapshot_,
-            .timeout = std::max(left, Duration::millis(1)),
-            .keys_max = kWrittenBytesMax / kPerPageBytes,
-            .bytes_max = kWrittenBytesMax,
-            .checks_at_commit = !reads_snapshot_,
-            .from_redis = true};
+    return needs_none ? to_read_.size() > kBatchKeysMax : !lies_in_one_partition();
   }
 
   bool lies_in_one_partition() const {
@@ -138,51 +81,11 @@ class SharedRun {
       return false;
     bool is_one = true;
     for (const Execution* each : open_)
-      for (const Job& job : each->unit->jobs)
+      for (const Job& job : each->unit.jobs)
         each_key(*job.command, job.args, [&](std::string_view key) {
           is_one = is_one && !is_elsewhere(partition::database_key(job.database, key));
         });
     return is_one;
-  }
-
-  Result<> run_halves() {
-    SOMETIMES(redis_batch_is_too_large);
-    const std::span<Execution* const> all(open_);
-    execute(s_, context_, all.first(all.size() / 2), settings_);
-    execute(s_, context_, all.subspan(all.size() / 2), settings_);
-    return {};
-  }
-
-  // RT4. A commit is refused if the anchor has one of its receipts, or may have had it.
-  Result<> find_earlier_runs(bool of_all) {
-    std::vector<Execution*> asked;
-    std::vector<node::Request> requests;
-    for (Execution* each : open_) {
-      if (each->receipt.client == 0 || (!each->again && !of_all)) continue;
-      const txn::Id id = node::txn_id_of(each->receipt);
-      asked.push_back(each);
-      requests.push_back(node::txn_request(
-          partition::kTxnShow, each->receipt, std::string(settings_.anchor),
-          make_body([&](auto& builder) { return txn::CreateShow(builder, &id); })));
-    }
-    if (asked.empty()) return {};
-    const auto responses = cluster_.router.call_all(s_, std::move(requests), settings_.deadline);
-    for (size_t i = 0; i < asked.size(); ++i) {
-      if (!responses[i].ok()) return fail(responses[i].error);
-      const auto shown = Body<txn::Shown>::read(responses[i].body);
-      if (!shown) return fail(ErrorCode::kVersion, "a node's answer is not understood");
-      if ((*shown)->is_too_old())
-        leave(*asked[i],
-              fail(ErrorCode::kTooOld, "the partition no longer knows whether it has run"));
-      else if (partition::Verdict{(*shown)->verdict()} == partition::Verdict::kCommitted)
-        leave(*asked[i], outcome_of_note(s_, context_, view_of((*shown)->note())));
-    }
-    return {};
-  }
-
-  void leave(Execution& execution, std::optional<Result<Outcome>> result) {
-    execution.result = std::move(result);
-    std::erase(open_, &execution);
   }
 
   Result<Outcome> run_unit(const Unit& unit, Scope& scope) {
@@ -212,40 +115,39 @@ class SharedRun {
       ASSIGN_OR_RETURN(const auto checked, attempt.commit(s_));
       if (!checked) return End::kConflict;
     }
-    leave(execution, fail(std::move(error)));
-    return End::kUnitHasLeft;
+    execution.fail(std::move(error));
+    batch_.remove(execution);
+    return End::kAgain;
   }
 
   // A read at the latest time commits a key's expiry, which a read of a snapshot cannot do.
   bool awaits_expiry(const TxnDatabase& db) {
-    if (db.ending().empty() || ++ending_attempts_ > kEndingAttemptsMax) return false;
+    if (db.ending().empty() || ++open_.front()->ending_attempts > kEndingAttemptsMax) return false;
     std::vector<node::Request> requests;
     for (const std::string& key : db.ending())
       requests.push_back({.command = {.kind = partition::CommandKind::kExists, .key = key}});
     return std::ranges::any_of(
-        cluster_.router.call_all(s_, std::move(requests), settings_.deadline),
+        cluster_.router.call_all(s_, std::move(requests), batch_.deadline()),
         [](const node::Response& each) { return each.answer != node::Answer::kFound; });
   }
 
   Result<End> try_once(txn::Attempt& attempt, TxnDatabase& db) {
-    if (Result<> fetched = db.fetch(to_read_); !fetched)
-      return open_.size() > 1 && fetched.error().code == ErrorCode::kTooLarge
-                 ? Result<End>(End::kTooLarge)
-                 : fail(std::move(fetched.error()));
+    RETURN_IF_ERROR(db.fetch(to_read_));
     std::vector<Outcome> outcomes;
-    txn::CommitAs how{.anchor = std::string(settings_.anchor)};
+    txn::CommitAs how;
     for (Execution* each : open_) {
       const size_t writes = db.writes();
       Scope scope{.s = s_,
                   .context = context_,
-                  .deadline = settings_.deadline,
+                  .deadline = batch_.deadline(),
                   .txn = &db,
-                  .delays_others = !each->may_last};
-      Result<Outcome> outcome = run_unit(*each->unit, scope);
+                  .delays_others = batch_.is_queued()};
+      Result<Outcome> outcome = run_unit(each->unit, scope);
       if (db.is_overtaken()) return End::kConflict;
-      if (scope.is_slow) {
-        leave(*each, std::nullopt);
-        return End::kUnitHasLeft;
+      // The scripts of a pipeline each get their own time.
+      if (scope.is_slow && !each->unit.is_pipeline) {
+        batch_.separate(*each);
+        return End::kAgain;
       }
       if (!outcome) return refuse(*each, std::move(outcome.error()), attempt);
       // A receipt also stops an earlier attempt that is still under way.
@@ -253,31 +155,24 @@ class SharedRun {
         how.receipts.push_back({each->receipt, make_note(context_, *outcome)});
       outcomes.push_back(*std::move(outcome));
     }
-    if (awaits_expiry(db)) return End::kUnitHasLeft;
-    if (Result<> finished = db.finish(how.receipts.size() * kPerReceiptBytes); !finished)
-      return open_.size() > 1 ? Result<End>(End::kTooLarge) : fail(std::move(finished.error()));
-    how.records_outcome = !how.receipts.empty();
-    if (open_.size() > 1) SOMETIMES(redis_units_share_a_commit);
+    if (awaits_expiry(db)) return End::kAgain;
+    RETURN_IF_ERROR(db.finish(how.receipts.size() * kPerReceiptBytes));
     // Also when it writes nothing: the commit validates its reads.
-    const auto committed = attempt.commit(s_, std::move(how));
-    if (!committed && committed.error().code == ErrorCode::kTooLarge && open_.size() > 1)
-      return End::kTooLarge;
-    if (!committed) return fail(committed.error());
-    if (!*committed && !MUTANT(redis_overlooks_a_conflict)) return End::kConflict;
-    for (size_t i = 0; i < open_.size(); ++i) open_[i]->result = std::move(outcomes[i]);
+    ASSIGN_OR_RETURN(const auto committed, batch_.commit(std::move(how)));
+    if (!committed && !MUTANT(redis_overlooks_a_conflict)) return End::kConflict;
+    for (size_t i = 0; i < open_.size(); ++i) {
+      outcomes[i].contended = batch_.contended_key_of(*open_[i]);
+      open_[i]->done(std::move(outcomes[i]));
+    }
     return End::kDone;
   }
 
   Suspend s_;
   ServerContext& context_;
   Cluster& cluster_;
-  const TransactionSettings& settings_;
-  std::vector<Execution*> open_;  // without a result
-  const Timestamp began_;
-  RandomStream random_;
+  node::Batch& batch_;
+  std::vector<Execution*> open_;
   TxnDatabase::Names to_read_;
-  bool may_write_ = false, has_script_ = false, reads_snapshot_ = false;
-  size_t ending_attempts_ = 0;
 };
 
 }  // namespace
@@ -289,22 +184,42 @@ Result<Reply> run_inside(const Command& command, Args args, Scope& scope) {
   return command.run(args, db);
 }
 
-void execute(Suspend s, ServerContext& context, std::span<Execution* const> all,
-             const TransactionSettings& settings) {
-  SharedRun(s, context, all, settings).run();
+Execution::Execution(ServerContext& its_context, const Unit& its_unit, Time until,
+                     Callback<void(Result<Outcome>)> its_done)
+    : context(its_context.shared_from_this()), unit(its_unit), done(std::move(its_done)) {
+  deadline = until;
+  written = written_keys(unit);
+  bytes = written.size() * kPerKeyBytes;
+  for (const Job& job : unit.jobs)
+    for (const std::string_view arg : job.args) bytes += arg.size();
 }
 
-Result<Outcome> execute(Suspend s, ServerContext& context, const Unit& unit, size_t attempts_max) {
-  Execution execution{.unit = &unit};
-  execute(s, context, std::array{&execution},
-          {.deadline = context.cluster.deadline(), .attempts_max = attempts_max});
-  CHECK(execution.result.has_value());
-  return *std::move(execution.result);
+Result<node::AttemptEnd> Execution::attempt(node::Batch& batch) {
+  return SharedRun(*context, batch).run();
+}
+
+void Execution::replay(Suspend s, const txn::Committed& first) {
+  done(outcome_of_note(s, *context, first.note));
+}
+
+Result<Outcome> execute(Suspend s, ServerContext& context, const Unit& unit) {
+  return await<Result<Outcome>>(s, [&](auto done) {
+    node::Runner& runner = context.cluster.service.runner();
+    auto execution =
+        std::make_shared<Execution>(context, unit, context.cluster.deadline(), std::move(done));
+    if (unit.is_pipeline)
+      return runner.enqueue(node::Runner::Type::kRedis, {}, std::move(execution));
+    runner.run_alone({}, std::move(execution));
+  });
 }
 
 Result<std::vector<Watched>> watch(Suspend s, Cluster& cluster, int database,
                                    std::span<const std::string_view> keys) {
-  node::RouterSender sender = make_sender(cluster, new_random(cluster), cluster.deadline());
+  const OperationId id = cluster.next_operation();
+  node::RouterSender sender(cluster.router, cluster.host.random("redis watch", id.sequence), id, {},
+                            {}, cluster.deadline(), /*ephemeral=*/false);
+  sender.charge = std::make_shared<MemoryCharge>(
+      make_counted<MemoryAccount>(cluster.service.budget(), MemoryAccount::Kind::kSignedIn));
   txn::Attempt attempt(sender, {.timeout = kRequestTimeout, .keys_max = kKeysMax});
   TxnDatabase db(s, cluster, sender, attempt, *sender.charge, cluster.deadline());
   TxnDatabase::Names names;

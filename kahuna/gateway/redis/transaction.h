@@ -1,11 +1,9 @@
-// Runs units as one atomic transaction.
+// The units of Redis in the node's runner (kahuna/node/transactions/runner.h).
 //
-//   RT1 after a conflict the transaction retries with the age of its first attempt, until its
-//       deadline;
+//   RT1 a slow script leaves its batch, and runs beside the queue;
 //   RT2 a command with an error reply has written nothing, unless it is a script. The other commands
 //       still run, as in Redis' MULTI;
-//   RT3 a unit that passes a limit has no effect, and the transaction runs again without it;
-//   RT4 a unit with a receipt takes effect once, whichever node runs it and however often.
+//   RT3 a unit that passes a limit has no effect, and the transaction runs again without it.
 #pragma once
 
 #include <cstdint>
@@ -16,31 +14,32 @@
 
 #include "kahuna/gateway/redis/cluster.h"
 #include "kahuna/gateway/redis/unit.h"
+#include "kahuna/node/transactions/runner.h"
 
 namespace kahuna::gateway::redis {
 
-// A unit in a transaction.
-struct Execution {
-  const Unit* unit = nullptr;
-  OperationId receipt;   // client 0: it has none
-  bool again = false;    // it may have run before
-  bool may_last = true;  // false: a slow script ends early, and leaves no result
-  // kOverloaded: every attempt met a conflict.
-  std::optional<Result<Outcome>> result;
+class Execution final : public node::TxnUnit {
+ public:
+  // `its_unit` lives until `its_done` runs, or the node ends. kOverloaded: every attempt met a conflict.
+  Execution(ServerContext& its_context, const Unit& its_unit, Time until,
+            Callback<void(Result<Outcome>)> its_done);
+
+  Result<node::AttemptEnd> attempt(node::Batch& batch) override;
+  void replay(Suspend s, const txn::Committed& first) override;
+  void fail(Error error) override { done(kahuna::fail(std::move(error))); }
+  void abort(std::string reason, bool /*is_recorded*/) override {
+    fail({ErrorCode::kOverloaded, reason + "; nothing was done"});
+  }
+
+  const std::shared_ptr<ServerContext> context;
+  const Unit& unit;
+  Callback<void(Result<Outcome>)> done;
+  bool again = false;          // it may have run before
+  size_t ending_attempts = 0;  // that began again because a key of the snapshot may have ended
 };
 
-inline constexpr size_t kAttemptsMax = 1'000;
-struct TransactionSettings {
-  Time deadline;
-  size_t attempts_max = kAttemptsMax;
-  // The first key of all units, if they come from its queue (executor.h). It stores their receipts.
-  std::string_view anchor;
-};
-void execute(Suspend s, ServerContext& context, std::span<Execution* const> all,
-             const TransactionSettings& settings);
 // Runs one unit on this node.
-Result<Outcome> execute(Suspend s, ServerContext& context, const Unit& unit,
-                        size_t attempts_max = kAttemptsMax);
+Result<Outcome> execute(Suspend s, ServerContext& context, const Unit& unit);
 
 Result<std::vector<Watched>> watch(Suspend s, Cluster& cluster, int database,
                                    std::span<const std::string_view> keys);

@@ -82,25 +82,8 @@ Result<> TxnDatabase::prefetch(std::span<const std::string> keys) {
 }
 
 Result<> TxnDatabase::fetch_at_once(const std::vector<std::string_view>& keys) {
-  // It outlives a fiber that is cancelled.
-  struct Reads {
-    std::vector<std::optional<Result<txn::Attempt::Seen>>> seen;
-    WaitGroup pending;
-  };
-  const auto reads = std::make_shared<Reads>();
-  reads->seen.resize(keys.size());
-  reads->pending.add(keys.size());
-  for (size_t i = 0; i < keys.size(); ++i)
-    attempt_.look(keys[i], [reads, i](Result<txn::Attempt::Seen> seen) {
-      reads->seen[i].emplace(std::move(seen));
-      reads->pending.done();
-    });
-  reads->pending.wait(s_);
-  for (size_t i = 0; i < keys.size(); ++i) {
-    auto& seen = *reads->seen[i];
-    if (!seen) return fail(std::move(seen.error()));
-    RETURN_IF_ERROR(note_found(keys[i], *std::move(seen)));
-  }
+  ASSIGN_OR_RETURN(auto seen, attempt_.look_all(s_, keys));
+  for (size_t i = 0; i < keys.size(); ++i) RETURN_IF_ERROR(note_found(keys[i], std::move(seen[i])));
   return {};
 }
 

@@ -17,6 +17,16 @@ std::string first_key(const Unit& unit) {
   return first;
 }
 
+std::vector<std::string> written_keys(const Unit& unit) {
+  std::vector<std::string> keys;
+  for (const Job& job : unit.jobs)
+    if (job.command->writes)
+      each_key(*job.command, job.args, [&](std::string_view key) {
+        keys.push_back(partition::database_key(job.database, key));
+      });
+  return keys;
+}
+
 std::string pack(const Unit& unit) {
   Packer out;
   size_t args = 0;

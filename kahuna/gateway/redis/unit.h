@@ -51,6 +51,7 @@ struct Unit {
   std::vector<Watched> watched;
   std::shared_ptr<const access::Grants> grants;  // for its scripts; null: the cluster has no users
   Ticket ticket;
+  bool is_pipeline = false;  // its commands need not be atomic, and have no key in common
 };
 
 // The replies, in the order of the jobs. None: a watched key has changed, or other clients are ahead
@@ -60,10 +61,13 @@ using Replies = std::optional<std::vector<Reply>>;
 struct Outcome {
   Replies replies;
   std::vector<Message> messages;  // to be published after the commit
+  std::string contended;          // a key where it has met others; pack() leaves it out
 };
 
 // The first key that it names, with the prefix of its database; empty: there is none.
 std::string first_key(const Unit& unit);
+// Those of its commands that may write, likewise.
+std::vector<std::string> written_keys(const Unit& unit);
 
 std::string pack(const Unit& unit);
 // The jobs' arguments are views into `args`, and these into `bytes`. False: the bytes are malformed.
