@@ -97,6 +97,7 @@ TEST(Parse, UsageErrorsExitWithTwo) {
            {"get", "k", "--endpoints", "nowhere"},
            {"get", "k", "--timeout", "0"},
            {"bench", "--workload", "pet"},
+           {"bench", "--workload", "transfer", "--keys", "1"},
            {"bench", "--connections", "0"},
            {"bench", "--fill", "twice"},
            {"bench", "--fill", "only", "--workload", "watch"},

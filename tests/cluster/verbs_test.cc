@@ -220,6 +220,22 @@ TEST_F(SharedVerbs, BenchFillsOnlyWhenKeysAreMissing) {
   EXPECT_EQ(filled({"--keys", "1", "--workload", "put", "--fill", "always"}), "1");
 }
 
+TEST_F(SharedVerbs, BenchTransfersKeepTheSum) {
+  for (const std::string workload : {"transfer", "transfer-script"}) {
+    const Ran ran = run({"bench", "--workload", workload, "--prefix", workload, "--keys", "2",
+                         "--connections", "4", "--duration", "0.5", "--warmup", "0", "--json"});
+    const Result<cli::Json> report = cli::parse_json(ran.out);
+    ASSERT_TRUE(report.has_value()) << ran.err;
+    EXPECT_EQ((*report)["failed"].text, "0") << ran.out;
+    // A busy machine may finish no transfer in this time.
+    if ((*report)["operations"].text == "0") continue;
+    const Ran sum = run({"run", "-"},
+                        "let a = get '" + workload + "00000000/balance' let b = get '" + workload +
+                            "00000001/balance' return to_int(a) + to_int(b)");
+    EXPECT_EQ(sum.out, "0\n") << sum.err;
+  }
+}
+
 TEST_F(SharedVerbs, BenchRunsTheMixesOfYcsb) {
   for (const std::string mix : {"a", "b", "c", "d", "e", "f"}) {
     const Ran ran = run({"bench", "--workload", "ycsb-" + mix, "--prefix", mix + "-ycsb-", "--keys",
