@@ -43,13 +43,14 @@ class V1Transaction {
         chains_states_(arrival.random.chance(1, 2)) {}
 
   void run() {
-    // The checker needs a value of its own for each append, so only readers begin again.
-    for (int left = writes_ ? 1 : 2; left > 0; --left) {
+    for (int left = 2; left > 0; --left) {
       Recorded txn(arrival_, table_);
       const Result<> ended = attempt(txn);
       txn.end(ended);
       if (ended || ended.error().code != kV1Refusal) return;
       SOMETIMES(v1_transaction_is_aborted);
+      // The checker needs a value of its own for each append, so the second attempt only reads.
+      has_written_ = std::exchange(writes_, false);
     }
   }
 
@@ -92,7 +93,7 @@ class V1Transaction {
     if (!states_.empty()) {
       request.emplace_back("state", states_[0].text);
     } else if (!retry_.empty()) {
-      retry_.emplace_back("read_only", 1);
+      retry_.emplace_back("read_only", has_written_ ? 0 : 1);
       request.emplace_back("retry", retry_);
     }
     if (chains_states_ && arrival_.random.chance(3, 4)) request.emplace_back("queue", 1);
@@ -105,7 +106,8 @@ class V1Transaction {
 
   Arrival& arrival_;
   const char table_;
-  const bool writes_, chains_states_;
+  bool writes_, has_written_ = false;
+  const bool chains_states_;
   Fields states_, retry_;
 };
 

@@ -295,6 +295,40 @@ class Transactions(Case):
         call("Transactions/Commit", states=[again["state"]], writes=[put_step("count", str(len(again["entries"])))])
         self.assertEqual(get("count"), "2")
 
+    def lose(self, key: str, **fields: object) -> dict[str, object]:
+        """Runs an attempt that holds no lock and is aborted. Returns the field `retry` of the next one."""
+        read = call("Transactions/Read", keys=[key], **fields)
+        self.assertFalse(read["holdsLocks"])
+        put(key, "other")
+        self.fails("aborted", call, "Transactions/Commit", states=[read["state"]], writes=[put_step(key, "")], says=f"'{key}'")
+        return {"states": [read["state"]]}
+
+    def test_a_retry_locks_its_keys_until_any_node_ends_it(self) -> None:
+        for end in "Rollback", "Commit":
+            key = f"claimed-{end}/k"
+            read = call("Transactions/Read", keys=[key], queue=True, retry=self.lose(key, queue=True) | {"writtenKeys": [key]})
+            read = call("Transactions/Read", 1, keys=[key], queue=True, state=read["state"])
+            self.assertEqual((read["queues"], read["holdsLocks"], read["entries"][0]["value"]), (True, True, b64("other")))
+            call(f"Transactions/{end}", 2, states=[read["state"]])
+        self.fails("invalid_argument", call, "Transactions/Rollback", says="states")
+
+    def test_a_client_that_does_not_queue_gets_locks_after_three_conflicts(self) -> None:
+        retry = self.lose("starved/k", retry=self.lose("starved/k", retry=self.lose("starved/k")))
+        first = call("Transactions/Read", keys=["starved/k"], retry=retry)
+        put("starved-later/k", "")
+        second = call("Transactions/Read", 1, keys=["starved-later/k"], state=first["state"])
+        self.assertEqual((first["holdsLocks"], second.get("entries", [])), (True, []))
+        call("Transactions/Commit", states=[first["state"], second["state"]], writes=[put_step("starved/k", "")],
+             isolation="ISOLATION_SNAPSHOT")
+
+    def test_a_queued_read_keeps_the_snapshot_if_an_earlier_read_has_changed(self) -> None:
+        first = call("Transactions/Read", keys=["stale-a/k"], queue=True)
+        put("stale-a/k", "")
+        self.lose("stale-b/k", queue=True)
+        second = call("Transactions/Read", 1, keys=["stale-b/k"], queue=True, state=first["state"])
+        self.assertEqual((second["holdsLocks"], second.get("entries", [])), (False, []))
+        self.fails("aborted", call, "Transactions/Commit", states=[second["state"]], writes=[put_step("never", "")], says="'stale-")
+
     def test_wrong_states_are_refused(self):
         one, other = (call("Transactions/Read", keys=["a", "b"])["state"] for _ in range(2))
         for states in [], [one, other], [b64(base64.b64decode(one)[:-1])], [""]:
