@@ -48,6 +48,7 @@ type Client struct {
 	nodes         []*node
 	current       atomic.Int32 // the node that gets the next attempt
 	watermark     atomic.Int64
+	oldNodeSeen   atomic.Pointer[time.Time] // when a node last refused the field queue
 	authorization string
 	timeout       time.Duration
 	ephemeral     bool

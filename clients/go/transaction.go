@@ -13,6 +13,17 @@ import (
 	pb "kahuna/api/v1"
 )
 
+const (
+	// So many reads of an attempt queue for contended keys. Later reads form chains of this length.
+	chainedReads = 16
+	// Locks do not help against a condition that never holds, so later retries pause.
+	immediateRetries = 8
+	// Automatic locks expire, so a longer wait for their release has no use.
+	rollbackTimeout = time.Second
+	// After this time the client checks again whether an older node has been upgraded.
+	oldNodeInterval = time.Minute
+)
+
 // Transaction is one attempt. Its reads show one instant and its own writes. One goroutine uses it.
 type Transaction struct {
 	ctx    context.Context
@@ -21,6 +32,10 @@ type Transaction struct {
 	commit pb.CommitRequest
 	writes map[string]*Step
 	failed error // of a read
+
+	reads      int
+	queues     bool // the cluster has automatic locks
+	holdsLocks bool
 }
 
 // A TransactionOption sets the isolation.
@@ -40,23 +55,53 @@ func (c *Client) Transact(ctx context.Context, body func(*Transaction) error, op
 	ctx, cancel := c.bound(ctx, 0)
 	defer cancel()
 	var retry *pb.Retry
+	var conflict error
 	for conflicts := 1; ; conflicts++ {
 		t := &Transaction{ctx: ctx, client: c, retry: retry, writes: map[string]*Step{}}
 		applied(&t.commit, options)
-		if err := body(t); err != nil {
+		isConflict, err := t.run(body)
+		if conflict != nil && ctx.Err() != nil && errors.Is(err, ErrUnavailable) {
+			return fmt.Errorf("%w: %w", conflict, err) // the time has ended in the queue
+		}
+		if !isConflict {
 			return err
 		}
-		err := t.end()
-		if !errors.Is(err, ErrConflict) {
-			return err
-		}
+		conflict = err
 		if len(t.commit.States) > 0 {
 			retry = &pb.Retry{States: t.commit.States, ReadOnly: len(t.writes) == 0}
+			retry.WrittenKeys = slices.Sorted(maps.Keys(t.writes))
 		}
-		if pause(ctx, min(conflicts, 6)); ctx.Err() != nil {
+		if !t.queues || len(t.writes) == 0 || conflicts > immediateRetries {
+			pause(ctx, min(conflicts, 6))
+		}
+		if ctx.Err() != nil {
 			return fmt.Errorf("%w: %w", err, context.Cause(ctx))
 		}
 	}
+}
+
+// run makes one attempt. It releases the locks on every way out, also after a panic.
+func (t *Transaction) run(body func(*Transaction) error) (isConflict bool, err error) {
+	defer t.rollBack()
+	if err := body(t); err != nil {
+		return false, err
+	}
+	err = t.end()
+	isConflict = errors.Is(err, ErrConflict)
+	if err == nil || isConflict {
+		t.holdsLocks = false // the commit has released them
+	}
+	return isConflict, err
+}
+
+func (t *Transaction) rollBack() {
+	if !t.holdsLocks {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.ctx), rollbackTimeout)
+	defer cancel()
+	request := &pb.RollbackRequest{States: t.commit.States[:1]}
+	_, _ = call[pb.RollbackResponse](ctx, t.client, pb.Transactions_Rollback_FullMethodName, request)
 }
 
 func (t *Transaction) end() error {
@@ -85,20 +130,47 @@ func (t *Transaction) steps() (steps []*Step) {
 	return steps
 }
 
-// read passes on only the first state, so that requests do not grow with the transaction.
+// read replaces the last state with the new one. Each chain of reads begins again at the first
+// state, so that requests do not grow with the transaction.
 func (t *Transaction) read(request *pb.ReadRequest) ([]*pb.Entry, error) {
-	if len(t.commit.States) > 0 {
-		request.State = t.commit.States[0]
-	} else {
+	kept := t.commit.States
+	switch {
+	case t.reads == 0:
 		request.Retry = t.retry
+	case t.reads%chainedReads == 0:
+		request.State = kept[0]
+	default:
+		request.State, kept = kept[len(kept)-1], kept[:len(kept)-1]
 	}
-	reply, err := call[pb.ReadResponse](t.ctx, t.client, pb.Transactions_Read_FullMethodName, request)
+	request.Queue = t.reads < chainedReads
+	reply, err := t.sendRead(request)
 	if err != nil {
 		t.failed = err
 		return nil, err
 	}
-	t.commit.States = append(t.commit.States, reply.State)
+	t.commit.States = append(kept, reply.State)
+	t.reads++
+	t.queues = t.queues || reply.Queues
+	t.holdsLocks = reply.HoldsLocks
 	return reply.Entries, nil
+}
+
+// sendRead leaves out the fields for automatic locks if an older node refuses them.
+func (t *Transaction) sendRead(request *pb.ReadRequest) (*pb.ReadResponse, error) {
+	const method = pb.Transactions_Read_FullMethodName
+	if seen := t.client.oldNodeSeen.Load(); seen == nil || time.Since(*seen) > oldNodeInterval {
+		reply, err := call[pb.ReadResponse](t.ctx, t.client, method, request)
+		if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "does not know the field") {
+			return reply, err
+		}
+		now := time.Now()
+		t.client.oldNodeSeen.Store(&now)
+	}
+	request.Queue = false
+	if request.Retry != nil {
+		request.Retry.WrittenKeys = nil
+	}
+	return call[pb.ReadResponse](t.ctx, t.client, method, request)
 }
 
 func written(step *Step) *Entry {

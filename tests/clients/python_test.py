@@ -16,10 +16,14 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from itertools import islice
+from unittest import mock
 
 import kahuna
 import kahuna.aio
 from kahuna._crc32c import plain_crc32c
+from kahuna._dispatcher import Dispatcher
+from kahuna._protocol import Kind
+from kahuna._schema import Claims, Request, Response
 from kahuna._xxh3 import xxh3
 
 WORLD = json.loads(os.environ["WORLD"])
@@ -86,6 +90,32 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
 
         keys = "aio-a/n", "aio-b/n", "aio-c/n"
         self.assertEqual(sorted(await asyncio.gather(*(self.db.transaction(body) for _ in range(8)))), list(range(1, 9)))
+
+    async def check_transfers(self, client: kahuna.aio.Client, keys: list[str], tasks: int) -> None:
+        balances, attempts = dict.fromkeys(keys, 0), []
+
+        async def transfer() -> None:
+            async def body(txn: kahuna.aio.Transaction) -> None:
+                attempts.append(changes)
+                for key, amount in changes:
+                    entry = await txn.get(key)
+                    txn.put(key, str((int(entry.text) if entry else 0) + amount))
+
+            changes = list(zip(random.sample(keys, 2), (-1, 1), strict=True))
+            await client.transaction(body)
+            for key, amount in changes:
+                balances[key] += amount
+
+        await asyncio.gather(*(transfer() for _ in range(tasks)))
+        self.assertEqual({key: int((await client.get(key)).text) for key in keys}, balances)
+        self.assertLessEqual(len(attempts), 3 * tasks)
+
+    async def test_transfers_queue_also_with_more_tasks_than_connections(self) -> None:
+        await self.check_transfers(self.db, [f"account{i}/balance" for i in range(3)], 100)
+
+    async def test_transfers_of_ephemeral_keys_queue(self) -> None:
+        async with kahuna.aio.Client(timeout=60, ephemeral=True) as client:
+            await self.check_transfers(client, [f"accounts/{i}" for i in range(3)], 50)
 
     async def test_iterators_and_leases(self):
         await self.db.put_many({f"aio-page/{i:04}": bytes(1000) for i in range(1100)})
@@ -374,9 +404,31 @@ class ClientTest(unittest.TestCase):
         self.assertEqual((db.transaction(body), seen), (("3", None), [False, True, True]))
         self.assertRaises(StopIteration, db.transaction, lambda txn: next(iter([])))
         self.assertRaises(ZeroDivisionError, db.transaction, lambda txn: (txn.delete("guarded"), 1 / 0))
-        with self.assertRaises(kahuna.Conflict):
+        with self.assertRaisesRegex(kahuna.Conflict, "guard/k"):
             db.transaction(lambda txn: (txn.get("guard/k"), db.add("guard/k"), txn.delete("guarded")), timeout=0.1)
         self.assertEqual(db.get("guarded").text, "3")
+
+    def test_transaction_that_throws_or_only_reads_releases_its_lock(self) -> None:
+        async def record(dispatcher: Dispatcher, request: Request, *rest: object, **options: object) -> Response:
+            if request.kind == Kind.CLAIM:
+                sent.append(Claims.decode(request.body))
+            return await ask(dispatcher, request, *rest, **options)
+
+        def body(txn: kahuna.Transaction) -> None:
+            txn.get(key)
+            if not sent:  # a conflict, so the next attempt holds the lock
+                db.add(key)
+                txn.put(key, "0")
+            elif key == "throws/k":
+                raise LookupError
+
+        ask = Dispatcher.ask
+        for key in "throws/k", "reads/k":
+            sent: list[Claims] = []
+            with mock.patch.object(Dispatcher, "ask", record), contextlib.suppress(LookupError):
+                db.transaction(body)
+            self.assertEqual([(each.releases, each.age, len(each.claims)) for each in sent],
+                             [(False, sent[0].age, 1), (True, sent[0].age, 1)], key)
 
     def test_reader_of_a_key_that_changes_in_each_attempt_ends(self):
         def body(txn):

@@ -1,12 +1,15 @@
 // The installed TypeScript client against the nodes that run.py starts. The tests run in order.
 import { deepEqual as same, fail, ok, rejects, throws } from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
+import { randomBytes, randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync as read } from 'node:fs';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as kahuna from 'kahuna-client';
+import { Dispatcher } from './node_modules/kahuna-client/dist/dispatcher.js';
+import { Kind } from './node_modules/kahuna-client/dist/protocol.js';
+import { Claims } from './node_modules/kahuna-client/dist/schema.js';
 
 const world = JSON.parse(process.env.WORLD);
 const connect = (options) => new kahuna.Client({ timeoutMs: 60_000, ...options });
@@ -331,6 +334,55 @@ await test('transactions lose no update', async () => {
   same(sorted(await together(20, () => db.transaction(increment('a/n', 'b/n', 'c/n')))), upTo(20));
 });
 
+await test('transactions queue for contended keys', async () => {
+  for (const mode of ['serial', 'concurrent', 'ephemeral']) {
+    const client = connect({ ephemeral: mode === 'ephemeral' });
+    const keys = upTo(3).map((i) => (mode === 'ephemeral' ? `accounts/${i}` : `${mode}${i}/n`));
+    const balances = [0, 0, 0];
+    const balance = async (reader, i) => Number((await reader.get(keys[i]))?.text ?? 0);
+    let attempts = 0;
+    const transfer = async () => {
+      const from = randomInt(3);
+      const to = (from + randomInt(1, 3)) % 3;
+      await client.transaction(async (txn) => {
+        attempts++;
+        if (mode === 'concurrent') {
+          // An error of a read that is awaited later would be an unhandled rejection.
+          const [a, b, c] = keys.map((_, i) => balance(txn, i));
+          same((await c) + (await b) + (await a), 0);
+        }
+        txn.put(keys[from], `${(await balance(txn, from)) - 1}`);
+        txn.put(keys[to], `${(await balance(txn, to)) + 1}`);
+      });
+      balances[from]--;
+      balances[to]++;
+    };
+    await Promise.all(upTo(40).map(() => transfer().then(transfer)));
+    same(await Promise.all(keys.map((_, i) => balance(client, i))), balances);
+    ok(attempts <= 3 * 80, `${mode}: ${attempts} attempts`);
+    client.close();
+  }
+});
+
+await test('a transaction that throws or only reads releases its lock', async (t) => {
+  const { mock } = t.mock.method(Dispatcher.prototype, 'ask');
+  for (const key of ['throws/k', 'reads/k']) {
+    mock.resetCalls();
+    let attempts = 0;
+    const body = async (txn) => {
+      await txn.get(key);
+      // A conflict, so the next attempt holds the lock.
+      if (++attempts === 1) txn.put(key, `${await db.add(key)}`);
+      else if (key === 'throws/k') throw new RangeError();
+    };
+    await db.transaction(body).catch(ignore(RangeError));
+    const [claim, release] = mock.calls
+      .filter((call) => call.arguments[0].kind === Kind.Claim)
+      .map((call) => Claims.decode(call.arguments[0].body));
+    same(release, { ...claim, releases: true, claims: [{ ...claim.claims[0], held: true }] });
+  }
+});
+
 await test('a reader of a key that changes in each attempt ends', async () => {
   let [attempts, count] = [[], 0n];
   // Only a recent write is uncertain.
@@ -355,7 +407,7 @@ await test('a transaction retries when a key that it only read changes', async (
     return [(await txn.get('guarded')).text, await txn.get('gone')];
   };
   same(await db.transaction(overtakenUntil(3)), ['3', undefined]);
-  await rejects(db.transaction(overtakenUntil(Infinity), { timeoutMs: 100 }), kahuna.Conflict);
+  await rejects(db.transaction(overtakenUntil(Infinity), { timeoutMs: 100 }), /Conflict.*guard\/k/);
   await rejects(
     db.transaction((txn) => [txn.delete('guarded'), 1n / 0n]),
     RangeError,

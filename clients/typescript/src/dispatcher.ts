@@ -44,14 +44,35 @@ interface Patience {
   signal?: AbortSignal;
 }
 
+/** Growing pauses, which end at a deadline. */
+export class Backoff {
+  private readonly deadline: number;
+  private pauseMs = PAUSE_MS_MIN;
+
+  constructor(
+    private readonly runtime: Runtime,
+    timeoutMs: number,
+  ) {
+    this.deadline = runtime.now() + timeoutMs;
+  }
+
+  get leftMs(): number {
+    return this.deadline - this.runtime.now();
+  }
+
+  pause(): Promise<unknown> {
+    const jittered = (this.pauseMs * (1 + random(this.runtime))) / 2;
+    this.pauseMs = Math.min(2 * this.pauseMs, PAUSE_MS_MAX);
+    return sleep(this.runtime, Math.max(0, Math.min(jittered, this.leftMs)));
+  }
+}
+
 /** Yields the milliseconds that are left, with growing pauses, until the timeout is over. */
 export async function* attempts(runtime: Runtime, timeoutMs: number): AsyncGenerator<number> {
-  const deadline = runtime.now() + timeoutMs;
-  for (let pause = PAUSE_MS_MIN; timeoutMs > 0; pause = Math.min(2 * pause, PAUSE_MS_MAX)) {
-    yield timeoutMs;
-    const jittered = (pause * (1 + random(runtime))) / 2;
-    await sleep(runtime, Math.max(0, Math.min(jittered, deadline - runtime.now())));
-    timeoutMs = deadline - runtime.now();
+  const backoff = new Backoff(runtime, timeoutMs);
+  for (let leftMs = timeoutMs; leftMs > 0; leftMs = backoff.leftMs) {
+    yield leftMs;
+    await backoff.pause();
   }
 }
 

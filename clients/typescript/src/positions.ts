@@ -2,6 +2,7 @@
 import { xxh3 } from './xxh3';
 
 export const SLASH = Buffer.from('/');
+const BUCKET_START_BYTES = 10;
 const KEY_END = Buffer.of(0, 1);
 
 export function bucketOf(key: Buffer): Buffer {
@@ -23,4 +24,15 @@ export function positionIn(bucket: Buffer, bound: Buffer): Buffer {
 
 export function positionOf(key: Buffer): Buffer {
   return Buffer.concat([positionIn(bucketOf(key), key), KEY_END]);
+}
+
+/** The inverse of positionOf(). */
+export function keyOf(position: Buffer): Buffer {
+  const escaped = position.subarray(BUCKET_START_BYTES, -KEY_END.length).toString('latin1');
+  return Buffer.from(escaped.replaceAll('\0\xff', '\0'), 'latin1');
+}
+
+/** Names a range of positions in a Map. Without an end it is one key. */
+export function idOf(from: Buffer, to?: Buffer): string {
+  return `${from.toString('hex')}-${to?.toString('hex') ?? ''}`;
 }

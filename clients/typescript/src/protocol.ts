@@ -50,6 +50,14 @@ export enum Kind {
   Commit = 42,
   TxnRead = 51,
   Confirm = 60,
+  Claim = 62,
+}
+
+/** The result of a read that may queue, as in kahuna/txn/queued.h. */
+export enum Queued {
+  No = 0,
+  Locked = 1,
+  Restart = 2,
 }
 
 export enum Outcome {
@@ -86,6 +94,7 @@ export const READS = new Set([
   Kind.LockShow,
   Kind.TxnRead,
   Kind.Confirm,
+  Kind.Claim,
 ]);
 
 const CRC_TABLE = Int32Array.from({ length: 256 }, (_, crc) => {

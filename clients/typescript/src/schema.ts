@@ -165,6 +165,8 @@ export interface Response {
   at: bigint;
   provisional: boolean;
   uncertain: boolean;
+  age: bigint;
+  queued: number;
 }
 export const Response = new Table<Response>([
   ['id', 0, 'Q', 0n],
@@ -185,6 +187,8 @@ export const Response = new Table<Response>([
   ['at', 15, 'Q', 0n],
   ['provisional', 16, '?', false],
   ['uncertain', 17, '?', false],
+  ['age', 18, 'Q', 0n],
+  ['queued', 19, 'B', 0],
 ]);
 
 export interface Put {
@@ -567,6 +571,7 @@ export interface Write {
   keeps: number;
   fromRedis: boolean;
   identity: bigint;
+  follows: boolean;
 }
 export const Write = new Table<Write>([
   ['key', 0, 'bytes', EMPTY],
@@ -578,6 +583,7 @@ export const Write = new Table<Write>([
   ['keeps', 6, 'B', 0],
   ['fromRedis', 7, '?', false],
   ['identity', 8, 'Q', 0n],
+  ['follows', 9, '?', false],
 ]);
 
 export interface Condition {
@@ -618,6 +624,7 @@ export interface Transaction {
   session: bigint;
   note: Buffer;
   recordsOutcome: boolean;
+  restarts: boolean;
 }
 export const Transaction = new Table<Transaction>([
   ['age', 0, 'Q', 0n],
@@ -629,6 +636,7 @@ export const Transaction = new Table<Transaction>([
   ['session', 6, 'Q', 0n],
   ['note', 7, 'bytes', EMPTY],
   ['recordsOutcome', 8, '?', false],
+  ['restarts', 10, '?', false],
 ]);
 
 export interface Found {
@@ -672,6 +680,8 @@ export interface Checked {
   sum: bigint;
   fromRedis: boolean;
   identity: bigint;
+  newest: bigint;
+  conflict: Buffer;
 }
 export const Checked = new Table<Checked>([
   ['holds', 0, '?', false],
@@ -679,6 +689,8 @@ export const Checked = new Table<Checked>([
   ['sum', 2, 'Q', 0n],
   ['fromRedis', 3, '?', false],
   ['identity', 4, 'Q', 0n],
+  ['newest', 5, 'Q', 0n],
+  ['conflict', 6, 'bytes', EMPTY],
 ]);
 
 export interface Key {
@@ -699,6 +711,51 @@ export const Confirm = new Table<Confirm>([
   ['reads', 1, [TxnRead], []],
   ['keys', 2, [Key], []],
   ['attempt', 3, 'I', 0],
+]);
+
+export interface Queue {
+  age: bigint;
+  earlier: TxnRead[];
+  locks: number;
+  hasClaimed: boolean;
+}
+export const Queue = new Table<Queue>([
+  ['age', 0, 'Q', 0n],
+  ['earlier', 1, [TxnRead], []],
+  ['locks', 2, 'I', 0],
+  ['hasClaimed', 3, '?', false],
+]);
+
+export interface Claim {
+  from: Buffer;
+  to: Buffer;
+  exclusive: boolean;
+  held: boolean;
+}
+export const Claim = new Table<Claim>([
+  ['from', 0, 'bytes', EMPTY],
+  ['to', 1, 'bytes', EMPTY],
+  ['exclusive', 2, '?', false],
+  ['held', 3, '?', false],
+]);
+
+export interface Claims {
+  age: bigint;
+  claims: Claim[];
+  snapshot: boolean;
+  releases: boolean;
+  hasLocks: boolean;
+  isLast: boolean;
+  noWait: boolean;
+}
+export const Claims = new Table<Claims>([
+  ['age', 0, 'Q', 0n],
+  ['claims', 1, [Claim], []],
+  ['snapshot', 2, '?', false],
+  ['releases', 3, '?', false],
+  ['hasLocks', 4, '?', false],
+  ['isLast', 5, '?', false],
+  ['noWait', 6, '?', false],
 ]);
 
 export interface Watch {

@@ -1,15 +1,16 @@
-// Optimistic transactions, by the protocol of kahuna/txn/attempt.h.
+// Transactions, by the protocol of kahuna/txn/attempt.h.
 //
 // All reads see one snapshot. The commit is one request, which writes only if the reads still hold.
 // A transaction that only reads ends without a request, unless a read was uncertain
 // (kahuna/node/transactions/read_confirmation.h). Ephemeral keys have no snapshots, so each of
-// their reads checks the earlier ones.
-import { attempts, Dispatcher } from './dispatcher';
+// their reads checks the earlier ones. Contended keys are locked (claims.ts).
+import { Claims, QUEUED_READS_MAX } from './claims';
+import { Dispatcher, Question } from './dispatcher';
 import { Conflict, InvalidRequest, LockLost } from './errors';
 import { Bounds, boundsOf, entryOf, PAGE_KEYS } from './listings';
 import { lockKey, showLock } from './locks';
-import { bucketOf, positionIn, positionOf, SLASH } from './positions';
-import { Kind, LATEST, Outcome } from './protocol';
+import { bucketOf, idOf, positionIn, positionOf, SLASH } from './positions';
+import { FRESH, Kind, LATEST, Outcome, Queued } from './protocol';
 import { randomBytes } from './runtime';
 import * as schema from './schema';
 import { EMPTY } from './tables';
@@ -18,6 +19,9 @@ import { checkOptions, Entry, integer, Integer, toBytes, toText, ttl, Value } fr
 const ATTEMPT_MS_MAX = 300_000;
 const ANY_REVISION = -2n;
 const KEEPS_EXPIRY = 1; // partition::Keeps
+const CONFLICT = 4; // partition::Verdict; the key follows
+
+type KeyRequest = Question & { key: Buffer };
 
 export type Isolation = 'serializable' | 'snapshot';
 
@@ -30,16 +34,15 @@ export interface Fence {
 
 /** The start of the next attempt. */
 interface Restart {
-  /** An older transaction has priority. 0: this attempt is the first. */
-  age: bigint;
   /** Of confirmations. */
   failures: number;
   /** 0: the attempt takes a new timestamp. */
   at: bigint;
   /** Reads that need no confirmation at `at`. */
   certain: ReadonlySet<string>;
+  hasClaimed?: boolean;
 }
-const FIRST: Restart = { age: 0n, failures: 0, at: 0n, certain: new Set() };
+const FIRST: Restart = { failures: 0, at: 0n, certain: new Set() };
 
 function readOf(from: Buffer, to: Buffer, at: bigint, revision = ANY_REVISION): schema.TxnRead {
   return { from, to, at, revision, hasSum: false, sum: 0n, identity: 0n };
@@ -52,30 +55,40 @@ function identityOf(found: schema.Response): bigint {
   return details?.ttlMs ? details.identity : found.version;
 }
 
-function idOf(from: Buffer, to = EMPTY): string {
-  return `${from.toString('hex')}-${to.toString('hex')}`;
-}
-
 /** One attempt of Client.transaction(). Reads see its own writes, and may run concurrently. */
 export class Transaction {
   readonly #dispatcher: Dispatcher;
   readonly #isSerializable: boolean;
   readonly #start: Restart;
+  readonly #claims: Claims;
   readonly #reads = new Map<string, schema.TxnRead>();
   readonly #locks = new Map<string, schema.TxnRead>();
   readonly #found = new Map<string, schema.Response>();
   readonly #writes = new Map<string, schema.Write>();
   readonly #checks: Promise<void>[] = [];
-  #lastRead: Promise<unknown> = Promise.resolve();
+  /** The snapshot. 0: it has none. */
+  #at: bigint;
+  #firstRead?: Promise<unknown>;
+  #readsBegun = 0;
+  #readsOpen = 0;
   #anchor?: Buffer;
   #uncertain = false;
   #overtaken = false;
+  #mayWrite = true;
   #ended = false;
+  #hasSentCommit = false;
 
-  private constructor(dispatcher: Dispatcher, isSerializable: boolean, start: Restart) {
+  private constructor(
+    dispatcher: Dispatcher,
+    isSerializable: boolean,
+    start: Restart,
+    claims: Claims,
+  ) {
     this.#dispatcher = dispatcher;
     this.#isSerializable = isSerializable;
     this.#start = start;
+    this.#claims = claims;
+    this.#at = start.at;
   }
 
   /** @internal */
@@ -87,33 +100,49 @@ export class Transaction {
   ): Promise<T> {
     if (isolation !== 'serializable' && isolation !== 'snapshot')
       throw new InvalidRequest(`isolation is ${isolation}; pass 'serializable' or 'snapshot'`);
-    const { runtime } = dispatcher;
-    let start = FIRST;
-    for await (const _ of attempts(runtime, timeoutMs)) {
-      const began = runtime.now();
-      if (!dispatcher.ephemeral) {
-        const at = start.at || (await dispatcher.ask({ kind: Kind.Timestamp })).version;
-        // Many transactions begin at one moment, but their ages must differ.
-        const age = start.age || (at & ~0xffffn) | BigInt(randomBytes(runtime, 2).readUInt16LE());
-        start = { ...start, at, age };
+    const claims = new Claims(dispatcher, timeoutMs);
+    try {
+      for (let start = FIRST; ;) {
+        const attempt = new Transaction(dispatcher, isolation === 'serializable', start, claims);
+        const ended = await attempt.#attempt(body);
+        if ('result' in ended) return ended.result;
+        start = await attempt.#awaitRestart(ended);
       }
-      const transaction = new Transaction(dispatcher, isolation === 'serializable', start);
-      try {
-        const result = await (async () => body(transaction))().finally(
-          () => (transaction.#ended = true),
-        );
-        if (runtime.now() - began > ATTEMPT_MS_MAX)
-          throw new Conflict(`the transaction took more than ${ATTEMPT_MS_MAX} ms; do it in parts`);
-        const next = transaction.#overtaken ? FIRST : await transaction.#commit();
-        if (!next) return result;
-        start = next;
-      } catch (error) {
-        if (!transaction.#overtaken) throw error;
-      }
+    } finally {
+      await claims.close();
     }
-    throw new Conflict(
-      `other writers overtook the transaction for ${timeoutMs} ms; nothing was written`,
-    );
+  }
+
+  async #attempt<T>(
+    body: (transaction: Transaction) => T | Promise<T>,
+  ): Promise<{ result: T } | Restart> {
+    const { runtime } = this.#dispatcher;
+    const began = runtime.now();
+    try {
+      const result = await (async () => body(this))().finally(() => (this.#ended = true));
+      if (runtime.now() - began > ATTEMPT_MS_MAX)
+        throw new Conflict(`the transaction took more than ${ATTEMPT_MS_MAX} ms; do it in parts`);
+      if (this.#overtaken) return FIRST;
+      return (await this.#commit()) ?? { result };
+    } catch (error) {
+      if (!this.#overtaken) throw error;
+      return FIRST;
+    }
+  }
+
+  async #awaitRestart(next: Restart): Promise<Restart> {
+    // A reader whose confirmation has failed gets a certain snapshot, and needs no locks.
+    if (next.failures > 0) {
+      await this.#claims.pause();
+      return next;
+    }
+    const { ephemeral } = this.#dispatcher;
+    for (const { key } of this.#writes.values())
+      this.#claims.want({ from: positionOf(key), to: EMPTY }, true);
+    if (this.#isSerializable || ephemeral || !this.#mayWrite)
+      for (const read of this.#reads.values()) this.#claims.want(read, false);
+    const at = await this.#claims.awaitTurn();
+    return at === undefined ? next : { ...next, at: ephemeral ? 0n : at, hasClaimed: true };
   }
 
   /** Returns undefined if there is no such key. */
@@ -137,10 +166,13 @@ export class Transaction {
       options.limit === undefined ? Infinity : Number(integer('limit', options.limit, 1n));
     const [given, range] = boundsOf(this.#name(bucket), options);
     let name = given;
-    let entries = await this.#scan(name, range, limit);
+    const scan = () => this.#runRead(() => this.#scan(name, range, limit));
+    let entries = await scan();
     // "a/" means "a", unless it has keys such as "a//1".
-    while (entries.length === 0 && name.at(-1) === SLASH[0] && !options.start && !options.end)
-      entries = await this.#scan((name = name.subarray(0, -1)), range, limit);
+    while (entries.length === 0 && name.at(-1) === SLASH[0] && !options.start && !options.end) {
+      name = name.subarray(0, -1);
+      entries = await scan();
+    }
     return entries;
   }
 
@@ -180,24 +212,7 @@ export class Transaction {
 
   /** @internal The stored state of a key. A deleted key has a revision too. */
   async look(key: Buffer): Promise<schema.Response> {
-    const known = this.#found.get(toText(key));
-    if (known) return known;
-    if (this.#dispatcher.ephemeral) {
-      const read = this.#lastRead.then(() => this.#readEphemeral(key, false));
-      this.#lastRead = read.catch(() => {});
-      return read;
-    }
-    const { at, age } = this.#start;
-    const found = await this.#dispatcher.ask({
-      kind: Kind.Read,
-      key,
-      at,
-      age,
-      body: schema.Read.encode({}),
-    });
-    this.#note(key, readOf(positionOf(key), EMPTY, at), found.uncertain);
-    this.#found.set(toText(key), found);
-    return found;
+    return this.#found.get(toText(key)) ?? this.#runRead(() => this.#readKey(key));
   }
 
   /** @internal Without a value, it deletes the key. */
@@ -210,8 +225,9 @@ export class Transaction {
       keeps: keepTtl ? KEEPS_EXPIRY : 0,
       fromRedis: false,
       identity: 0n,
+      follows: false,
     };
-    this.#writes.set(toText(key), { ...write, at: this.#start.at, revision: ANY_REVISION });
+    this.#writes.set(toText(key), { ...write, at: 0n, revision: ANY_REVISION });
   }
 
   #name(key: string): Buffer {
@@ -229,18 +245,101 @@ export class Transaction {
     if (uncertain && !this.#start.certain.has(id)) this.#uncertain = true;
   }
 
+  /** Runs a get or a scan. Without a snapshot, concurrent ones wait for it. */
+  async #runRead<T>(read: () => Promise<T>): Promise<T> {
+    while (this.#firstRead) await this.#firstRead;
+    this.#readsBegun++;
+    this.#readsOpen++;
+    const result = read().finally(() => {
+      this.#readsOpen--;
+      this.#firstRead = undefined;
+    });
+    if (!this.#at) this.#firstRead = result.catch(() => {});
+    return result;
+  }
+
+  async #readKey(key: Buffer): Promise<schema.Response> {
+    const known = this.#found.get(toText(key));
+    if (known) return known;
+    if (this.#dispatcher.ephemeral) return this.#readEphemeral(key, false);
+    const body = schema.Read.encode({});
+    const found = await this.#read({ kind: Kind.Read, key, value: this.#queueFor(key), body });
+    this.#note(key, readOf(positionOf(key), EMPTY, this.#at), found.uncertain);
+    this.#found.set(toText(key), found);
+    return found;
+  }
+
+  /** Reads the snapshot. The first read gets its timestamp, and a queued read may move it. */
+  async #read(request: KeyRequest): Promise<schema.Response> {
+    const begun = this.#readsBegun;
+    const response = await this.#askQueued({ ...request, at: this.#at || FRESH });
+    if (response.queued === Queued.Restart) return this.#readWithoutLocks(request, response.value);
+    if (!this.#at) {
+      this.#at = response.at;
+      this.#assignAge(response.at);
+    } else if (response.queued && response.at !== this.#at) {
+      // The leader has not validated the later reads.
+      if (begun !== this.#readsBegun) return this.#readWithoutLocks(request, request.key);
+      this.#at = response.at;
+      for (const read of this.#reads.values()) read.at = this.#at;
+    }
+    return response;
+  }
+
+  /** Many transactions begin at one moment, but their ages must differ. */
+  #assignAge(now: bigint): void {
+    const tie = BigInt(randomBytes(this.#dispatcher.runtime, 2).readUInt16LE());
+    this.#claims.age ||= (now & ~0xffffn) | tie;
+  }
+
+  /** The value of the key's read request. Empty: the read does not queue. */
+  #queueFor(key: Buffer): Buffer {
+    const { age, held } = this.#claims;
+    const { certain, hasClaimed } = this.#start;
+    if (this.#readsOpen > 1 || this.#reads.size > QUEUED_READS_MAX || certain.size > 0)
+      return EMPTY;
+    if (!this.#mayWrite || this.#overtaken || this.#ended) return EMPTY;
+    if (held.has(idOf(positionOf(key)))) return EMPTY;
+    const earlier = this.#dispatcher.ephemeral ? [] : [...this.#reads.values()];
+    return schema.Queue.encode({ age, earlier, locks: held.size, hasClaimed });
+  }
+
+  async #askQueued(request: KeyRequest): Promise<schema.Response> {
+    const response = await this.#dispatcher.ask(request);
+    if (response.queued) this.#claims.onQueued(positionOf(request.key), response);
+    return response;
+  }
+
+  /**
+   * Repeats a read that has met a conflict over `key`, at the earlier snapshot. An error would end
+   * a program that awaits the read only later, so the commit reports the conflict.
+   */
+  async #readWithoutLocks(request: KeyRequest, key: Buffer): Promise<schema.Response> {
+    this.#mayWrite = false;
+    this.#claims.conflict = key;
+    // Once the attempt has ended, the locks belong to its commit or to the next attempt.
+    const released = this.#ended || this.#claims.release();
+    return (await Promise.all([this.#read({ ...request, value: EMPTY }), released]))[0];
+  }
+
+  #conflictOn(key: Buffer): Conflict {
+    // A read that the body did not await must not repeat a commit whose outcome is unknown.
+    if (!this.#hasSentCommit) this.#overtaken = true;
+    this.#claims.conflict = key;
+    return new Conflict('another writer has changed a key that the transaction has read');
+  }
+
   async #readEphemeral(key: Buffer, checksOnly: boolean): Promise<schema.Response> {
-    const body = schema.Near.encode({ earlier: [...this.#reads.values()], checksOnly });
-    const found = await this.#dispatcher.ask({
+    const found = await this.#askQueued({
       kind: Kind.TxnRead,
       key,
-      body,
+      value: checksOnly ? EMPTY : this.#queueFor(key),
+      body: schema.Near.encode({ earlier: [...this.#reads.values()], checksOnly }),
       limit: Number(checksOnly),
     });
-    if (found.body.length > 0 && !schema.Checked.decode(found.body).holds) {
-      this.#overtaken = true;
-      throw new Conflict('another writer has changed a key that the transaction has read');
-    }
+    if (found.queued === Queued.Restart) throw this.#conflictOn(found.value);
+    const checked = found.body.length > 0 ? schema.Checked.decode(found.body) : undefined;
+    if (checked && !checked.holds) throw this.#conflictOn(checked.conflict);
     const revision = found.outcome === Outcome.Found ? found.revision : -1n;
     const read = readOf(positionOf(key), EMPTY, LATEST, revision);
     this.#note(key, { ...read, identity: identityOf(found) }, false);
@@ -259,18 +358,15 @@ export class Transaction {
       ({ key }) => low.compare(key) <= 0 && key.compare(high) < 0 && bucketOf(key).equals(bucket),
     );
     const wanted = limit + own.length; // own deletions take their place in a page
-    const { at, age } = this.#start;
     const request = {
       kind: Kind.Range,
       key: bucket,
-      at,
-      age,
       body: schema.Range.encode({ ...range, inTransaction: true }),
     };
     const found = new Map<string, [Buffer, Entry]>();
     let [cursor, uncertain] = [EMPTY, false];
     do {
-      const page = await this.#dispatcher.ask({
+      const page = await this.#read({
         ...request,
         cursor,
         limit: Math.min(wanted - found.size, PAGE_KEYS),
@@ -286,7 +382,7 @@ export class Transaction {
     if (low.compare(high) < 0)
       this.#note(
         Buffer.concat([bucket, SLASH]),
-        readOf(positionIn(bucket, low), end, at),
+        readOf(positionIn(bucket, low), end, this.#at),
         uncertain,
       );
     for (const { key, value, deletes } of own) {
@@ -303,30 +399,47 @@ export class Transaction {
     if (this.#dispatcher.ephemeral && this.#anchor) await this.#readEphemeral(key, true);
     const isOneKey = this.#reads.size === 1 && this.#found.size === 1;
     if (!this.#uncertain || !this.#isSerializable || isOneKey) return undefined;
-    const { at, age } = this.#start;
+    const [at, age] = [this.#at, this.#claims.age];
     const failures = this.#start.failures + 1;
     const body = schema.Confirm.encode({ at, reads: [...this.#reads.values()], attempt: failures });
     const { outcome, version } = await this.#dispatcher.ask({ kind: Kind.Confirm, key, age, body });
     if (outcome === Outcome.Done) return undefined;
-    return { age, failures, at: version, certain: new Set(version ? this.#reads.keys() : []) };
+    return { failures, at: version, certain: new Set(version ? this.#reads.keys() : []) };
   }
 
   /** Returns undefined if it has committed. */
   async #commit(): Promise<Restart | undefined> {
     await Promise.all(this.#checks);
+    if (this.#writes.size === 0 && this.#locks.size === 0)
+      return this.#confirm(this.#anchor ?? SLASH);
+    if (!this.#mayWrite) return FIRST;
+    // A timestamp orders it after all transactions that have ended.
+    if (!this.#at && !this.#dispatcher.ephemeral)
+      this.#assignAge((await this.#dispatcher.ask({ kind: Kind.Timestamp })).version);
     const writes = [...this.#writes.values()].map((write) => {
       const read = this.#reads.get(idOf(positionOf(write.key)));
       if (read) return { ...write, at: read.at, revision: read.revision };
-      return this.#reads.size > 0 ? write : { ...write, at: 0n };
+      return this.#reads.size > 0 ? { ...write, at: this.#at } : write;
     });
     // The key only chooses the partition that decides.
     const key = writes[0]?.key ?? this.#anchor ?? SLASH;
-    if (writes.length === 0 && this.#locks.size === 0) return this.#confirm(key);
     const validates = this.#isSerializable || this.#dispatcher.ephemeral;
     const reads = [...(validates ? this.#reads.values() : []), ...this.#locks.values()];
-    const { age } = this.#start;
-    const body = schema.Transaction.encode({ age, reads, writes });
-    const { outcome } = await this.#dispatcher.ask({ kind: Kind.Commit, key, body });
-    return outcome === Outcome.Done ? undefined : { ...FIRST, age };
+    const body = schema.Transaction.encode({
+      age: this.#claims.age,
+      reads,
+      writes,
+      restarts: true,
+    });
+    this.#hasSentCommit = true;
+    const response = await this.#dispatcher.ask({ kind: Kind.Commit, key, body });
+    if (response.outcome !== Outcome.Done) {
+      if (response.body[0] === CONFLICT) this.#claims.conflict = response.body.subarray(1);
+      return FIRST;
+    }
+    // The commit has released the locks of its writes.
+    const { held } = this.#claims;
+    if (held.size > 0) for (const write of writes) held.delete(idOf(positionOf(write.key)));
+    return undefined;
   }
 }

@@ -175,7 +175,7 @@ func (x CommitRequest_Isolation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CommitRequest_Isolation.Descriptor instead.
 func (CommitRequest_Isolation) EnumDescriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{57, 0}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{59, 0}
 }
 
 type Entry struct {
@@ -4012,7 +4012,9 @@ type Retry struct {
 	// The states of the attempt that was aborted.
 	States [][]byte `protobuf:"bytes,1,rep,name=states,proto3" json:"states,omitempty"`
 	// That attempt wrote nothing. Writers then cannot abort it again and again.
-	ReadOnly      bool `protobuf:"varint,2,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	ReadOnly bool `protobuf:"varint,2,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	// The keys that it has tried to write. Without them, each key that it has read counts as written.
+	WrittenKeys   []string `protobuf:"bytes,3,rep,name=written_keys,json=writtenKeys,proto3" json:"written_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4061,6 +4063,13 @@ func (x *Retry) GetReadOnly() bool {
 	return false
 }
 
+func (x *Retry) GetWrittenKeys() []string {
+	if x != nil {
+		return x.WrittenKeys
+	}
+	return nil
+}
+
 type ReadRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// From any earlier read of this transaction. Empty: a transaction begins.
@@ -4068,7 +4077,10 @@ type ReadRequest struct {
 	Keys  []string `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
 	Range *Range   `protobuf:"bytes,3,opt,name=range,proto3" json:"range,omitempty"`
 	// When a transaction begins again after ABORTED.
-	Retry         *Retry `protobuf:"bytes,4,opt,name=retry,proto3" json:"retry,omitempty"`
+	Retry *Retry `protobuf:"bytes,4,opt,name=retry,proto3" json:"retry,omitempty"`
+	// The read waits its turn for a contended key, and locks it. `state` must record all earlier reads,
+	// and no other read of the transaction may be under way. The new state replaces all earlier ones.
+	Queue         bool `protobuf:"varint,5,opt,name=queue,proto3" json:"queue,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4131,13 +4143,24 @@ func (x *ReadRequest) GetRetry() *Retry {
 	return nil
 }
 
+func (x *ReadRequest) GetQueue() bool {
+	if x != nil {
+		return x.Queue
+	}
+	return false
+}
+
 type ReadResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The keys that exist, in the order of the request, and then those of the range.
 	Entries []*Entry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
 	// Records these reads, and those of the request's state.
-	State         []byte `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
-	Watermark     int64  `protobuf:"varint,15,opt,name=watermark,proto3" json:"watermark,omitempty"`
+	State []byte `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
+	// The cluster has applied `queue`. A retry then waits its turn, and needs no pause before it.
+	Queues bool `protobuf:"varint,3,opt,name=queues,proto3" json:"queues,omitempty"`
+	// Other transactions wait until Commit or Rollback, or until the locks expire.
+	HoldsLocks    bool  `protobuf:"varint,4,opt,name=holds_locks,json=holdsLocks,proto3" json:"holds_locks,omitempty"`
+	Watermark     int64 `protobuf:"varint,15,opt,name=watermark,proto3" json:"watermark,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4186,7 +4209,110 @@ func (x *ReadResponse) GetState() []byte {
 	return nil
 }
 
+func (x *ReadResponse) GetQueues() bool {
+	if x != nil {
+		return x.Queues
+	}
+	return false
+}
+
+func (x *ReadResponse) GetHoldsLocks() bool {
+	if x != nil {
+		return x.HoldsLocks
+	}
+	return false
+}
+
 func (x *ReadResponse) GetWatermark() int64 {
+	if x != nil {
+		return x.Watermark
+	}
+	return 0
+}
+
+type RollbackRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in CommitRequest.
+	States        [][]byte `protobuf:"bytes,1,rep,name=states,proto3" json:"states,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RollbackRequest) Reset() {
+	*x = RollbackRequest{}
+	mi := &file_kahuna_v1_proto_msgTypes[57]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RollbackRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RollbackRequest) ProtoMessage() {}
+
+func (x *RollbackRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_kahuna_v1_proto_msgTypes[57]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RollbackRequest.ProtoReflect.Descriptor instead.
+func (*RollbackRequest) Descriptor() ([]byte, []int) {
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{57}
+}
+
+func (x *RollbackRequest) GetStates() [][]byte {
+	if x != nil {
+		return x.States
+	}
+	return nil
+}
+
+type RollbackResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Watermark     int64                  `protobuf:"varint,15,opt,name=watermark,proto3" json:"watermark,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RollbackResponse) Reset() {
+	*x = RollbackResponse{}
+	mi := &file_kahuna_v1_proto_msgTypes[58]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RollbackResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RollbackResponse) ProtoMessage() {}
+
+func (x *RollbackResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_kahuna_v1_proto_msgTypes[58]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RollbackResponse.ProtoReflect.Descriptor instead.
+func (*RollbackResponse) Descriptor() ([]byte, []int) {
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{58}
+}
+
+func (x *RollbackResponse) GetWatermark() int64 {
 	if x != nil {
 		return x.Watermark
 	}
@@ -4210,7 +4336,7 @@ type CommitRequest struct {
 
 func (x *CommitRequest) Reset() {
 	*x = CommitRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[57]
+	mi := &file_kahuna_v1_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4222,7 +4348,7 @@ func (x *CommitRequest) String() string {
 func (*CommitRequest) ProtoMessage() {}
 
 func (x *CommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[57]
+	mi := &file_kahuna_v1_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4235,7 +4361,7 @@ func (x *CommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRequest.ProtoReflect.Descriptor instead.
 func (*CommitRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{57}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *CommitRequest) GetStates() [][]byte {
@@ -4283,7 +4409,7 @@ type CommitResponse struct {
 
 func (x *CommitResponse) Reset() {
 	*x = CommitResponse{}
-	mi := &file_kahuna_v1_proto_msgTypes[58]
+	mi := &file_kahuna_v1_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4295,7 +4421,7 @@ func (x *CommitResponse) String() string {
 func (*CommitResponse) ProtoMessage() {}
 
 func (x *CommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[58]
+	mi := &file_kahuna_v1_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4308,7 +4434,7 @@ func (x *CommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResponse.ProtoReflect.Descriptor instead.
 func (*CommitResponse) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{58}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *CommitResponse) GetVersion() int64 {
@@ -4336,7 +4462,7 @@ type Parameter struct {
 
 func (x *Parameter) Reset() {
 	*x = Parameter{}
-	mi := &file_kahuna_v1_proto_msgTypes[59]
+	mi := &file_kahuna_v1_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4348,7 +4474,7 @@ func (x *Parameter) String() string {
 func (*Parameter) ProtoMessage() {}
 
 func (x *Parameter) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[59]
+	mi := &file_kahuna_v1_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4361,7 +4487,7 @@ func (x *Parameter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parameter.ProtoReflect.Descriptor instead.
 func (*Parameter) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{59}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Parameter) GetName() string {
@@ -4391,7 +4517,7 @@ type ScriptRequest struct {
 
 func (x *ScriptRequest) Reset() {
 	*x = ScriptRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[60]
+	mi := &file_kahuna_v1_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4403,7 +4529,7 @@ func (x *ScriptRequest) String() string {
 func (*ScriptRequest) ProtoMessage() {}
 
 func (x *ScriptRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[60]
+	mi := &file_kahuna_v1_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4416,7 +4542,7 @@ func (x *ScriptRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScriptRequest.ProtoReflect.Descriptor instead.
 func (*ScriptRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{60}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ScriptRequest) GetScript() string {
@@ -4461,7 +4587,7 @@ type ScriptValue struct {
 
 func (x *ScriptValue) Reset() {
 	*x = ScriptValue{}
-	mi := &file_kahuna_v1_proto_msgTypes[61]
+	mi := &file_kahuna_v1_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4473,7 +4599,7 @@ func (x *ScriptValue) String() string {
 func (*ScriptValue) ProtoMessage() {}
 
 func (x *ScriptValue) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[61]
+	mi := &file_kahuna_v1_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4486,7 +4612,7 @@ func (x *ScriptValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScriptValue.ProtoReflect.Descriptor instead.
 func (*ScriptValue) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{61}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ScriptValue) GetKey() string {
@@ -4527,7 +4653,7 @@ type ScriptResponse struct {
 
 func (x *ScriptResponse) Reset() {
 	*x = ScriptResponse{}
-	mi := &file_kahuna_v1_proto_msgTypes[62]
+	mi := &file_kahuna_v1_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4539,7 +4665,7 @@ func (x *ScriptResponse) String() string {
 func (*ScriptResponse) ProtoMessage() {}
 
 func (x *ScriptResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[62]
+	mi := &file_kahuna_v1_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4552,7 +4678,7 @@ func (x *ScriptResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScriptResponse.ProtoReflect.Descriptor instead.
 func (*ScriptResponse) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{62}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ScriptResponse) GetValues() []*ScriptValue {
@@ -4598,7 +4724,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[63]
+	mi := &file_kahuna_v1_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4610,7 +4736,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[63]
+	mi := &file_kahuna_v1_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4623,7 +4749,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{63}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{65}
 }
 
 type Member struct {
@@ -4641,7 +4767,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_kahuna_v1_proto_msgTypes[64]
+	mi := &file_kahuna_v1_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4653,7 +4779,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[64]
+	mi := &file_kahuna_v1_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4666,7 +4792,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{64}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Member) GetName() string {
@@ -4711,7 +4837,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_kahuna_v1_proto_msgTypes[65]
+	mi := &file_kahuna_v1_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4723,7 +4849,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[65]
+	mi := &file_kahuna_v1_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4736,7 +4862,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{65}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *StatusResponse) GetName() string {
@@ -5137,18 +5263,27 @@ const file_kahuna_v1_proto_rawDesc = "" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\tR\x02to\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\x03R\x05limit\"<\n" +
+	"\x05limit\x18\x04 \x01(\x03R\x05limit\"_\n" +
 	"\x05Retry\x12\x16\n" +
 	"\x06states\x18\x01 \x03(\fR\x06states\x12\x1b\n" +
-	"\tread_only\x18\x02 \x01(\bR\breadOnly\"\x87\x01\n" +
+	"\tread_only\x18\x02 \x01(\bR\breadOnly\x12!\n" +
+	"\fwritten_keys\x18\x03 \x03(\tR\vwrittenKeys\"\x9d\x01\n" +
 	"\vReadRequest\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\fR\x05state\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\tR\x04keys\x12&\n" +
 	"\x05range\x18\x03 \x01(\v2\x10.kahuna.v1.RangeR\x05range\x12&\n" +
-	"\x05retry\x18\x04 \x01(\v2\x10.kahuna.v1.RetryR\x05retry\"n\n" +
+	"\x05retry\x18\x04 \x01(\v2\x10.kahuna.v1.RetryR\x05retry\x12\x14\n" +
+	"\x05queue\x18\x05 \x01(\bR\x05queue\"\xa7\x01\n" +
 	"\fReadResponse\x12*\n" +
 	"\aentries\x18\x01 \x03(\v2\x10.kahuna.v1.EntryR\aentries\x12\x14\n" +
-	"\x05state\x18\x02 \x01(\fR\x05state\x12\x1c\n" +
+	"\x05state\x18\x02 \x01(\fR\x05state\x12\x16\n" +
+	"\x06queues\x18\x03 \x01(\bR\x06queues\x12\x1f\n" +
+	"\vholds_locks\x18\x04 \x01(\bR\n" +
+	"holdsLocks\x12\x1c\n" +
+	"\twatermark\x18\x0f \x01(\x03R\twatermark\")\n" +
+	"\x0fRollbackRequest\x12\x16\n" +
+	"\x06states\x18\x01 \x03(\fR\x06states\"0\n" +
+	"\x10RollbackResponse\x12\x1c\n" +
 	"\twatermark\x18\x0f \x01(\x03R\twatermark\"\x9c\x02\n" +
 	"\rCommitRequest\x12\x16\n" +
 	"\x06states\x18\x01 \x03(\fR\x06states\x12'\n" +
@@ -5236,11 +5371,12 @@ const file_kahuna_v1_proto_rawDesc = "" +
 	"\x03Get\x12\x1d.kahuna.v1.GetSequenceRequest\x1a\x1e.kahuna.v1.GetSequenceResponse\x12B\n" +
 	"\x05Alter\x12\x1f.kahuna.v1.AlterSequenceRequest\x1a\x18.kahuna.v1.EmptyResponse\x12E\n" +
 	"\x06Delete\x12 .kahuna.v1.DeleteSequenceRequest\x1a\x19.kahuna.v1.DeleteResponse\x12I\n" +
-	"\x04List\x12\x1f.kahuna.v1.ListSequencesRequest\x1a .kahuna.v1.ListSequencesResponse2\xbc\x01\n" +
+	"\x04List\x12\x1f.kahuna.v1.ListSequencesRequest\x1a .kahuna.v1.ListSequencesResponse2\x81\x02\n" +
 	"\fTransactions\x124\n" +
 	"\x03Run\x12\x15.kahuna.v1.RunRequest\x1a\x16.kahuna.v1.RunResponse\x127\n" +
 	"\x04Read\x12\x16.kahuna.v1.ReadRequest\x1a\x17.kahuna.v1.ReadResponse\x12=\n" +
-	"\x06Commit\x12\x18.kahuna.v1.CommitRequest\x1a\x19.kahuna.v1.CommitResponse2E\n" +
+	"\x06Commit\x12\x18.kahuna.v1.CommitRequest\x1a\x19.kahuna.v1.CommitResponse\x12C\n" +
+	"\bRollback\x12\x1a.kahuna.v1.RollbackRequest\x1a\x1b.kahuna.v1.RollbackResponse2E\n" +
 	"\aScripts\x12:\n" +
 	"\x03Run\x12\x18.kahuna.v1.ScriptRequest\x1a\x19.kahuna.v1.ScriptResponse2H\n" +
 	"\aCluster\x12=\n" +
@@ -5260,7 +5396,7 @@ func file_kahuna_v1_proto_rawDescGZIP() []byte {
 }
 
 var file_kahuna_v1_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_kahuna_v1_proto_msgTypes = make([]protoimpl.MessageInfo, 66)
+var file_kahuna_v1_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
 var file_kahuna_v1_proto_goTypes = []any{
 	(Event_Type)(0),               // 0: kahuna.v1.Event.Type
 	(Condition_Relation)(0),       // 1: kahuna.v1.Condition.Relation
@@ -5322,15 +5458,17 @@ var file_kahuna_v1_proto_goTypes = []any{
 	(*Retry)(nil),                 // 57: kahuna.v1.Retry
 	(*ReadRequest)(nil),           // 58: kahuna.v1.ReadRequest
 	(*ReadResponse)(nil),          // 59: kahuna.v1.ReadResponse
-	(*CommitRequest)(nil),         // 60: kahuna.v1.CommitRequest
-	(*CommitResponse)(nil),        // 61: kahuna.v1.CommitResponse
-	(*Parameter)(nil),             // 62: kahuna.v1.Parameter
-	(*ScriptRequest)(nil),         // 63: kahuna.v1.ScriptRequest
-	(*ScriptValue)(nil),           // 64: kahuna.v1.ScriptValue
-	(*ScriptResponse)(nil),        // 65: kahuna.v1.ScriptResponse
-	(*StatusRequest)(nil),         // 66: kahuna.v1.StatusRequest
-	(*Member)(nil),                // 67: kahuna.v1.Member
-	(*StatusResponse)(nil),        // 68: kahuna.v1.StatusResponse
+	(*RollbackRequest)(nil),       // 60: kahuna.v1.RollbackRequest
+	(*RollbackResponse)(nil),      // 61: kahuna.v1.RollbackResponse
+	(*CommitRequest)(nil),         // 62: kahuna.v1.CommitRequest
+	(*CommitResponse)(nil),        // 63: kahuna.v1.CommitResponse
+	(*Parameter)(nil),             // 64: kahuna.v1.Parameter
+	(*ScriptRequest)(nil),         // 65: kahuna.v1.ScriptRequest
+	(*ScriptValue)(nil),           // 66: kahuna.v1.ScriptValue
+	(*ScriptResponse)(nil),        // 67: kahuna.v1.ScriptResponse
+	(*StatusRequest)(nil),         // 68: kahuna.v1.StatusRequest
+	(*Member)(nil),                // 69: kahuna.v1.Member
+	(*StatusResponse)(nil),        // 70: kahuna.v1.StatusResponse
 }
 var file_kahuna_v1_proto_depIdxs = []int32{
 	3,  // 0: kahuna.v1.GetResponse.entry:type_name -> kahuna.v1.Entry
@@ -5356,9 +5494,9 @@ var file_kahuna_v1_proto_depIdxs = []int32{
 	52, // 20: kahuna.v1.CommitRequest.writes:type_name -> kahuna.v1.Step
 	49, // 21: kahuna.v1.CommitRequest.fences:type_name -> kahuna.v1.Fence
 	2,  // 22: kahuna.v1.CommitRequest.isolation:type_name -> kahuna.v1.CommitRequest.Isolation
-	62, // 23: kahuna.v1.ScriptRequest.parameters:type_name -> kahuna.v1.Parameter
-	64, // 24: kahuna.v1.ScriptResponse.values:type_name -> kahuna.v1.ScriptValue
-	67, // 25: kahuna.v1.StatusResponse.members:type_name -> kahuna.v1.Member
+	64, // 23: kahuna.v1.ScriptRequest.parameters:type_name -> kahuna.v1.Parameter
+	66, // 24: kahuna.v1.ScriptResponse.values:type_name -> kahuna.v1.ScriptValue
+	69, // 25: kahuna.v1.StatusResponse.members:type_name -> kahuna.v1.Member
 	4,  // 26: kahuna.v1.Keys.Get:input_type -> kahuna.v1.GetRequest
 	6,  // 27: kahuna.v1.Keys.Put:input_type -> kahuna.v1.PutRequest
 	8,  // 28: kahuna.v1.Keys.Delete:input_type -> kahuna.v1.DeleteRequest
@@ -5389,44 +5527,46 @@ var file_kahuna_v1_proto_depIdxs = []int32{
 	47, // 53: kahuna.v1.Sequences.List:input_type -> kahuna.v1.ListSequencesRequest
 	54, // 54: kahuna.v1.Transactions.Run:input_type -> kahuna.v1.RunRequest
 	58, // 55: kahuna.v1.Transactions.Read:input_type -> kahuna.v1.ReadRequest
-	60, // 56: kahuna.v1.Transactions.Commit:input_type -> kahuna.v1.CommitRequest
-	63, // 57: kahuna.v1.Scripts.Run:input_type -> kahuna.v1.ScriptRequest
-	66, // 58: kahuna.v1.Cluster.Status:input_type -> kahuna.v1.StatusRequest
-	5,  // 59: kahuna.v1.Keys.Get:output_type -> kahuna.v1.GetResponse
-	7,  // 60: kahuna.v1.Keys.Put:output_type -> kahuna.v1.WriteResponse
-	9,  // 61: kahuna.v1.Keys.Delete:output_type -> kahuna.v1.DeleteResponse
-	7,  // 62: kahuna.v1.Keys.Extend:output_type -> kahuna.v1.WriteResponse
-	12, // 63: kahuna.v1.Keys.Add:output_type -> kahuna.v1.AddResponse
-	14, // 64: kahuna.v1.Keys.List:output_type -> kahuna.v1.ListResponse
-	16, // 65: kahuna.v1.Keys.History:output_type -> kahuna.v1.HistoryResponse
-	20, // 66: kahuna.v1.Keys.Watch:output_type -> kahuna.v1.WatchResponse
-	20, // 67: kahuna.v1.Keys.Poll:output_type -> kahuna.v1.WatchResponse
-	23, // 68: kahuna.v1.Leases.Grant:output_type -> kahuna.v1.LeaseResponse
-	23, // 69: kahuna.v1.Leases.Renew:output_type -> kahuna.v1.LeaseResponse
-	9,  // 70: kahuna.v1.Leases.Revoke:output_type -> kahuna.v1.DeleteResponse
-	25, // 71: kahuna.v1.Leases.Get:output_type -> kahuna.v1.GetLeaseResponse
-	27, // 72: kahuna.v1.Locks.Acquire:output_type -> kahuna.v1.HoldResponse
-	27, // 73: kahuna.v1.Locks.Renew:output_type -> kahuna.v1.HoldResponse
-	30, // 74: kahuna.v1.Locks.Release:output_type -> kahuna.v1.ReleaseResponse
-	34, // 75: kahuna.v1.Locks.Get:output_type -> kahuna.v1.GetLockResponse
-	36, // 76: kahuna.v1.Locks.List:output_type -> kahuna.v1.ListLocksResponse
-	27, // 77: kahuna.v1.Elections.Campaign:output_type -> kahuna.v1.HoldResponse
-	27, // 78: kahuna.v1.Elections.Renew:output_type -> kahuna.v1.HoldResponse
-	30, // 79: kahuna.v1.Elections.Resign:output_type -> kahuna.v1.ReleaseResponse
-	38, // 80: kahuna.v1.Elections.Leader:output_type -> kahuna.v1.LeaderResponse
-	40, // 81: kahuna.v1.Sequences.Create:output_type -> kahuna.v1.EmptyResponse
-	42, // 82: kahuna.v1.Sequences.Next:output_type -> kahuna.v1.NextResponse
-	44, // 83: kahuna.v1.Sequences.Get:output_type -> kahuna.v1.GetSequenceResponse
-	40, // 84: kahuna.v1.Sequences.Alter:output_type -> kahuna.v1.EmptyResponse
-	9,  // 85: kahuna.v1.Sequences.Delete:output_type -> kahuna.v1.DeleteResponse
-	48, // 86: kahuna.v1.Sequences.List:output_type -> kahuna.v1.ListSequencesResponse
-	55, // 87: kahuna.v1.Transactions.Run:output_type -> kahuna.v1.RunResponse
-	59, // 88: kahuna.v1.Transactions.Read:output_type -> kahuna.v1.ReadResponse
-	61, // 89: kahuna.v1.Transactions.Commit:output_type -> kahuna.v1.CommitResponse
-	65, // 90: kahuna.v1.Scripts.Run:output_type -> kahuna.v1.ScriptResponse
-	68, // 91: kahuna.v1.Cluster.Status:output_type -> kahuna.v1.StatusResponse
-	59, // [59:92] is the sub-list for method output_type
-	26, // [26:59] is the sub-list for method input_type
+	62, // 56: kahuna.v1.Transactions.Commit:input_type -> kahuna.v1.CommitRequest
+	60, // 57: kahuna.v1.Transactions.Rollback:input_type -> kahuna.v1.RollbackRequest
+	65, // 58: kahuna.v1.Scripts.Run:input_type -> kahuna.v1.ScriptRequest
+	68, // 59: kahuna.v1.Cluster.Status:input_type -> kahuna.v1.StatusRequest
+	5,  // 60: kahuna.v1.Keys.Get:output_type -> kahuna.v1.GetResponse
+	7,  // 61: kahuna.v1.Keys.Put:output_type -> kahuna.v1.WriteResponse
+	9,  // 62: kahuna.v1.Keys.Delete:output_type -> kahuna.v1.DeleteResponse
+	7,  // 63: kahuna.v1.Keys.Extend:output_type -> kahuna.v1.WriteResponse
+	12, // 64: kahuna.v1.Keys.Add:output_type -> kahuna.v1.AddResponse
+	14, // 65: kahuna.v1.Keys.List:output_type -> kahuna.v1.ListResponse
+	16, // 66: kahuna.v1.Keys.History:output_type -> kahuna.v1.HistoryResponse
+	20, // 67: kahuna.v1.Keys.Watch:output_type -> kahuna.v1.WatchResponse
+	20, // 68: kahuna.v1.Keys.Poll:output_type -> kahuna.v1.WatchResponse
+	23, // 69: kahuna.v1.Leases.Grant:output_type -> kahuna.v1.LeaseResponse
+	23, // 70: kahuna.v1.Leases.Renew:output_type -> kahuna.v1.LeaseResponse
+	9,  // 71: kahuna.v1.Leases.Revoke:output_type -> kahuna.v1.DeleteResponse
+	25, // 72: kahuna.v1.Leases.Get:output_type -> kahuna.v1.GetLeaseResponse
+	27, // 73: kahuna.v1.Locks.Acquire:output_type -> kahuna.v1.HoldResponse
+	27, // 74: kahuna.v1.Locks.Renew:output_type -> kahuna.v1.HoldResponse
+	30, // 75: kahuna.v1.Locks.Release:output_type -> kahuna.v1.ReleaseResponse
+	34, // 76: kahuna.v1.Locks.Get:output_type -> kahuna.v1.GetLockResponse
+	36, // 77: kahuna.v1.Locks.List:output_type -> kahuna.v1.ListLocksResponse
+	27, // 78: kahuna.v1.Elections.Campaign:output_type -> kahuna.v1.HoldResponse
+	27, // 79: kahuna.v1.Elections.Renew:output_type -> kahuna.v1.HoldResponse
+	30, // 80: kahuna.v1.Elections.Resign:output_type -> kahuna.v1.ReleaseResponse
+	38, // 81: kahuna.v1.Elections.Leader:output_type -> kahuna.v1.LeaderResponse
+	40, // 82: kahuna.v1.Sequences.Create:output_type -> kahuna.v1.EmptyResponse
+	42, // 83: kahuna.v1.Sequences.Next:output_type -> kahuna.v1.NextResponse
+	44, // 84: kahuna.v1.Sequences.Get:output_type -> kahuna.v1.GetSequenceResponse
+	40, // 85: kahuna.v1.Sequences.Alter:output_type -> kahuna.v1.EmptyResponse
+	9,  // 86: kahuna.v1.Sequences.Delete:output_type -> kahuna.v1.DeleteResponse
+	48, // 87: kahuna.v1.Sequences.List:output_type -> kahuna.v1.ListSequencesResponse
+	55, // 88: kahuna.v1.Transactions.Run:output_type -> kahuna.v1.RunResponse
+	59, // 89: kahuna.v1.Transactions.Read:output_type -> kahuna.v1.ReadResponse
+	63, // 90: kahuna.v1.Transactions.Commit:output_type -> kahuna.v1.CommitResponse
+	61, // 91: kahuna.v1.Transactions.Rollback:output_type -> kahuna.v1.RollbackResponse
+	67, // 92: kahuna.v1.Scripts.Run:output_type -> kahuna.v1.ScriptResponse
+	70, // 93: kahuna.v1.Cluster.Status:output_type -> kahuna.v1.StatusResponse
+	60, // [60:94] is the sub-list for method output_type
+	26, // [26:60] is the sub-list for method input_type
 	26, // [26:26] is the sub-list for extension type_name
 	26, // [26:26] is the sub-list for extension extendee
 	0,  // [0:26] is the sub-list for field type_name
@@ -5466,16 +5606,16 @@ func file_kahuna_v1_proto_init() {
 		(*Step_Put)(nil),
 		(*Step_Delete)(nil),
 	}
-	file_kahuna_v1_proto_msgTypes[60].OneofWrappers = []any{}
-	file_kahuna_v1_proto_msgTypes[61].OneofWrappers = []any{}
 	file_kahuna_v1_proto_msgTypes[62].OneofWrappers = []any{}
+	file_kahuna_v1_proto_msgTypes[63].OneofWrappers = []any{}
+	file_kahuna_v1_proto_msgTypes[64].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_kahuna_v1_proto_rawDesc), len(file_kahuna_v1_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   66,
+			NumMessages:   68,
 			NumExtensions: 0,
 			NumServices:   8,
 		},

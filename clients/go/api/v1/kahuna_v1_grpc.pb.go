@@ -1472,9 +1472,10 @@ var Sequences_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
-	Transactions_Run_FullMethodName    = "/kahuna.v1.Transactions/Run"
-	Transactions_Read_FullMethodName   = "/kahuna.v1.Transactions/Read"
-	Transactions_Commit_FullMethodName = "/kahuna.v1.Transactions/Commit"
+	Transactions_Run_FullMethodName      = "/kahuna.v1.Transactions/Run"
+	Transactions_Read_FullMethodName     = "/kahuna.v1.Transactions/Read"
+	Transactions_Commit_FullMethodName   = "/kahuna.v1.Transactions/Commit"
+	Transactions_Rollback_FullMethodName = "/kahuna.v1.Transactions/Rollback"
 )
 
 // TransactionsClient is the client API for Transactions service.
@@ -1483,11 +1484,13 @@ const (
 type TransactionsClient interface {
 	// Runs one of two lists of steps, as one transaction.
 	Run(ctx context.Context, in *RunRequest, opts ...grpc.CallOption) (*RunResponse, error)
-	// Begins an interactive transaction, or reads more in it. No server keeps a state for it.
+	// Begins an interactive transaction, or reads more in it. The client carries its state.
 	Read(ctx context.Context, in *ReadRequest, opts ...grpc.CallOption) (*ReadResponse, error)
 	// Ends an interactive transaction. ABORTED: another one has changed its keys; begin it again.
 	// FAILED_PRECONDITION: a lock is no longer held.
 	Commit(ctx context.Context, in *CommitRequest, opts ...grpc.CallOption) (*CommitResponse, error)
+	// Ends an interactive transaction without a commit, and releases its automatic locks.
+	Rollback(ctx context.Context, in *RollbackRequest, opts ...grpc.CallOption) (*RollbackResponse, error)
 }
 
 type transactionsClient struct {
@@ -1528,17 +1531,29 @@ func (c *transactionsClient) Commit(ctx context.Context, in *CommitRequest, opts
 	return out, nil
 }
 
+func (c *transactionsClient) Rollback(ctx context.Context, in *RollbackRequest, opts ...grpc.CallOption) (*RollbackResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RollbackResponse)
+	err := c.cc.Invoke(ctx, Transactions_Rollback_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // TransactionsServer is the server API for Transactions service.
 // All implementations must embed UnimplementedTransactionsServer
 // for forward compatibility.
 type TransactionsServer interface {
 	// Runs one of two lists of steps, as one transaction.
 	Run(context.Context, *RunRequest) (*RunResponse, error)
-	// Begins an interactive transaction, or reads more in it. No server keeps a state for it.
+	// Begins an interactive transaction, or reads more in it. The client carries its state.
 	Read(context.Context, *ReadRequest) (*ReadResponse, error)
 	// Ends an interactive transaction. ABORTED: another one has changed its keys; begin it again.
 	// FAILED_PRECONDITION: a lock is no longer held.
 	Commit(context.Context, *CommitRequest) (*CommitResponse, error)
+	// Ends an interactive transaction without a commit, and releases its automatic locks.
+	Rollback(context.Context, *RollbackRequest) (*RollbackResponse, error)
 	mustEmbedUnimplementedTransactionsServer()
 }
 
@@ -1557,6 +1572,9 @@ func (UnimplementedTransactionsServer) Read(context.Context, *ReadRequest) (*Rea
 }
 func (UnimplementedTransactionsServer) Commit(context.Context, *CommitRequest) (*CommitResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Commit not implemented")
+}
+func (UnimplementedTransactionsServer) Rollback(context.Context, *RollbackRequest) (*RollbackResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Rollback not implemented")
 }
 func (UnimplementedTransactionsServer) mustEmbedUnimplementedTransactionsServer() {}
 func (UnimplementedTransactionsServer) testEmbeddedByValue()                      {}
@@ -1633,6 +1651,24 @@ func _Transactions_Commit_Handler(srv interface{}, ctx context.Context, dec func
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Transactions_Rollback_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RollbackRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionsServer).Rollback(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Transactions_Rollback_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionsServer).Rollback(ctx, req.(*RollbackRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Transactions_ServiceDesc is the grpc.ServiceDesc for Transactions service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -1651,6 +1687,10 @@ var Transactions_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Commit",
 			Handler:    _Transactions_Commit_Handler,
+		},
+		{
+			MethodName: "Rollback",
+			Handler:    _Transactions_Rollback_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -223,12 +223,15 @@ class Client(_Wrapper[_client.Client]):
         if inspect.iscoroutinefunction(body) or inspect.isgeneratorfunction(body):
             raise InvalidRequest("the body would never run: pass a function without async or yield")
         run = self._core._start(isolation, timeout)
-        while True:
-            attempt = finish(run.begin())
-            with run:
-                result = body(Transaction(attempt))
-            if finish(run.commit()):
-                return result
+        try:
+            while True:
+                attempt = finish(run.begin())
+                with run:
+                    result = body(Transaction(attempt))
+                if finish(run.commit()):
+                    return result
+        finally:
+            finish(run.close())
 
     transaction.__doc__ = _client.Client.transaction.__doc__
 

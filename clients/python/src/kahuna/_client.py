@@ -20,7 +20,8 @@ from ._runtime import Runtime
 from ._schema import Request, Step
 from ._scripts import ScriptResult, run_script
 from ._sequences import Sequence
-from ._transactions import Fence, Isolation, Run, Transaction
+from ._transaction_run import Run
+from ._transactions import Fence, Isolation, Transaction
 from ._values import Entry, bounds_of, check_flags, seconds, to_bytes, ttl_ms, version
 from ._watches import Watch
 
@@ -287,13 +288,16 @@ class Client:
         writes of the same key conflict, which allows write skew.
         """
         run = self._start(isolation, timeout)
-        while True:
-            attempt = await run.begin()
-            with run:
-                work = body(attempt)
-                result = cast(T, await work if inspect.isawaitable(work) else work)
-            if await run.commit():
-                return result
+        try:
+            while True:
+                attempt = await run.begin()
+                with run:
+                    work = body(attempt)
+                    result = cast(T, await work if inspect.isawaitable(work) else work)
+                if await run.commit():
+                    return result
+        finally:
+            await run.close()
 
     async def run(
         self,

@@ -58,6 +58,10 @@ class Attempts:
         self._pause = min(max(self._pause * 2, PAUSE_S_MIN), PAUSE_S_MAX)
         return self.left > 0
 
+    def next_at_once(self) -> bool:
+        self.left = self._deadline - self._runtime.now()
+        return self.left > 0
+
 
 class Dispatcher:
     def __init__(
@@ -95,6 +99,10 @@ class Dispatcher:
         with self._mutex:
             self._closed = True
             self._drop_idle()
+
+    def is_saturated(self) -> bool:
+        """Whether a request that is not urgent would queue behind others."""
+        return self._slots.are_taken()
 
     async def ask(
         self,

@@ -130,9 +130,12 @@ class LockInfo:
     waiting: int
 
 
-async def show_lock(dispatcher: Dispatcher, name: str) -> tuple[LockInfo, int]:
+async def show_lock(
+    dispatcher: Dispatcher, name: str, is_urgent: bool = False
+) -> tuple[LockInfo, int]:
     """Also returns the revision of the lock's record."""
-    response = await dispatcher.ask(Request(kind=Kind.LOCK_SHOW, key=PREFIX + to_bytes(name)))
+    request = Request(kind=Kind.LOCK_SHOW, key=PREFIX + to_bytes(name))
+    response = await dispatcher.ask(request, is_urgent=is_urgent)
     held = _schema.Held.decode(response.body)
     holders = (Holder(to_text(h.about), h.token, h.shared, h.left_ms / 1000) for h in held.holders)
     return LockInfo(name, tuple(holders), held.waiting), response.revision

@@ -21,3 +21,8 @@ def position_in(bucket: bytes, bound: bytes) -> bytes:
 
 def position_of(key: bytes) -> bytes:
     return position_in(bucket_of(key), key) + b"\0\1"
+
+
+def key_of(position: bytes) -> bytes:
+    """The inverse of position_of()."""
+    return position[len(bucket_start(b"")) : -2].replace(b"\0\xff", b"\0")

@@ -55,17 +55,26 @@ class Kind(IntEnum):
     COMMIT = 42
     TXN_READ = 51
     CONFIRM = 60
+    CLAIM = 62
 
 
 READS = {
     *(Kind.GET, Kind.TIMESTAMP, Kind.LIST, Kind.WATCH, Kind.READ, Kind.HISTORY, Kind.RANGE),
-    *(Kind.LEASE_SHOW, Kind.LOCK_SHOW, Kind.TXN_READ, Kind.CONFIRM),
+    *(Kind.LEASE_SHOW, Kind.LOCK_SHOW, Kind.TXN_READ, Kind.CONFIRM, Kind.CLAIM),
 }
 
 
 class Outcome(IntEnum):
     DONE = 1
     FOUND = 4
+
+
+class Queued(IntEnum):
+    """The result of a read that may queue, as in kahuna/txn/queued.h."""
+
+    NO = 0
+    LOCKED = 1
+    RESTART = 2
 
 
 class Code(IntEnum):

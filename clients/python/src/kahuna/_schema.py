@@ -175,6 +175,8 @@ class Response(Table):
     at: int = 0
     provisional: bool = False
     uncertain: bool = False
+    age: int = 0
+    queued: int = 0
     LAYOUT = (
         ("id", 0, "Q"),
         ("error", 1, "B"),
@@ -194,6 +196,8 @@ class Response(Table):
         ("at", 15, "Q"),
         ("provisional", 16, "?"),
         ("uncertain", 17, "?"),
+        ("age", 18, "Q"),
+        ("queued", 19, "B"),
     )
 
 
@@ -608,6 +612,7 @@ class Write(Table):
     keeps: int = 0
     from_redis: bool = False
     identity: int = 0
+    follows: bool = False
     LAYOUT = (
         ("key", 0, "bytes"),
         ("value", 1, "bytes"),
@@ -618,6 +623,7 @@ class Write(Table):
         ("keeps", 6, "B"),
         ("from_redis", 7, "?"),
         ("identity", 8, "Q"),
+        ("follows", 9, "?"),
     )
 
 
@@ -662,6 +668,7 @@ class Transaction(Table):
     session: int = 0
     note: bytes = b""
     records_outcome: bool = False
+    restarts: bool = False
     LAYOUT = (
         ("age", 0, "Q"),
         ("reads", 1, [TxnRead]),
@@ -672,6 +679,7 @@ class Transaction(Table):
         ("session", 6, "Q"),
         ("note", 7, "bytes"),
         ("records_outcome", 8, "?"),
+        ("restarts", 10, "?"),
     )
 
 
@@ -720,12 +728,16 @@ class Checked(Table):
     sum: int = 0
     from_redis: bool = False
     identity: int = 0
+    newest: int = 0
+    conflict: bytes = b""
     LAYOUT = (
         ("holds", 0, "?"),
         ("ttl_ms", 1, "Q"),
         ("sum", 2, "Q"),
         ("from_redis", 3, "?"),
         ("identity", 4, "Q"),
+        ("newest", 5, "Q"),
+        ("conflict", 6, "bytes"),
     )
 
 
@@ -748,6 +760,54 @@ class Confirm(Table):
         ("reads", 1, [TxnRead]),
         ("keys", 2, [Key]),
         ("attempt", 3, "I"),
+    )
+
+
+@dataclass
+class Queue(Table):
+    age: int = 0
+    earlier: tuple[TxnRead, ...] = ()
+    locks: int = 0
+    has_claimed: bool = False
+    LAYOUT = (
+        ("age", 0, "Q"),
+        ("earlier", 1, [TxnRead]),
+        ("locks", 2, "I"),
+        ("has_claimed", 3, "?"),
+    )
+
+
+@dataclass
+class Claim(Table):
+    from_: bytes = b""
+    to: bytes = b""
+    exclusive: bool = False
+    held: bool = False
+    LAYOUT = (
+        ("from_", 0, "bytes"),
+        ("to", 1, "bytes"),
+        ("exclusive", 2, "?"),
+        ("held", 3, "?"),
+    )
+
+
+@dataclass
+class Claims(Table):
+    age: int = 0
+    claims: tuple[Claim, ...] = ()
+    snapshot: bool = False
+    releases: bool = False
+    has_locks: bool = False
+    is_last: bool = False
+    no_wait: bool = False
+    LAYOUT = (
+        ("age", 0, "Q"),
+        ("claims", 1, [Claim]),
+        ("snapshot", 2, "?"),
+        ("releases", 3, "?"),
+        ("has_locks", 4, "?"),
+        ("is_last", 5, "?"),
+        ("no_wait", 6, "?"),
     )
 
 

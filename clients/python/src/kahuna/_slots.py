@@ -15,6 +15,9 @@ class Slots:
         self._free, self._served = SLOTS, 0
         self._waiters: OrderedDict[Signal, None] = OrderedDict()
 
+    def are_taken(self) -> bool:
+        return not self._free
+
     async def take(self, timeout: float) -> None:
         """Raises Unavailable if no request is served for `timeout` seconds."""
         with self._mutex:

@@ -1,28 +1,31 @@
-"""Optimistic transactions, by the protocol of kahuna/txn/attempt.h.
+"""Transactions, by the protocol of kahuna/txn/attempt.h.
 
 All reads see one snapshot. The commit is one request, which writes only if the reads still hold. A
 transaction that only reads ends without a request, unless a read was uncertain
 (kahuna/node/transactions/read_confirmation.h). Ephemeral keys have no snapshots, so each of their
-reads checks the earlier ones.
+reads checks the earlier ones. Contended keys are locked (kahuna/node/transactions/README.md).
 """
 
-from collections.abc import Coroutine
-from typing import Any, Literal, NamedTuple, Protocol
+from collections.abc import Awaitable, Callable, Coroutine
+from functools import partial
+from typing import Any, Literal, NamedTuple, Protocol, TypeVar
 
 from . import _schema
-from ._dispatcher import Attempts, Dispatcher
+from ._claims import QUEUED_READS_MAX, Claims, Range
+from ._dispatcher import Dispatcher
 from ._errors import Conflict, InvalidRequest, LockLost
 from ._listings import PAGE_KEYS, entry_of
 from ._locks import PREFIX, show_lock
 from ._positions import bucket_of, position_in, position_of
-from ._protocol import FRESH, LATEST, Kind, Outcome
+from ._protocol import FRESH, LATEST, Kind, Outcome, Queued
 from ._runtime import Signal
 from ._schema import Request, Response, TxnRead, Write
 from ._values import Entry, bounds_of, to_bytes, to_text, ttl_ms
 
 Isolation = Literal["serializable", "snapshot"]
-Range = tuple[bytes, bytes]  # positions; without an end, one key
+T = TypeVar("T")
 ATTEMPT_S_MAX = 300
+_CONFLICT = b"\4"  # partition::Verdict; the key follows
 
 
 class HasToken(Protocol):
@@ -43,10 +46,10 @@ class Overtaken(Conflict):
 class Restart(NamedTuple):
     """The start of the next attempt."""
 
-    age: int = 0  # an older transaction has priority
     failures: int = 0  # of confirmations
     at: int = FRESH
     certain: frozenset[Range] = frozenset()  # reads that need no confirmation at `at`
+    has_claimed: bool = False
 
 
 def identity_of(found: Response) -> int:
@@ -60,14 +63,17 @@ def identity_of(found: Response) -> int:
 class Transaction:
     """One attempt of Client.transaction(). Reads see its own writes."""
 
-    def __init__(self, dispatcher: Dispatcher, is_serializable: bool, restart: Restart) -> None:
+    def __init__(
+        self, dispatcher: Dispatcher, is_serializable: bool, restart: Restart, claims: Claims
+    ) -> None:
         self._dispatcher, self._is_serializable, self._restart = (
             dispatcher,
             is_serializable,
             restart,
         )
         self._began = dispatcher.runtime.now()
-        self._age, self._at = restart.age, restart.at
+        self._claims, self._at = claims, restart.at
+        self._reads_begun = self._reads_open = 0
         self._first_read: Signal | None = None  # while it gets the timestamp
         self._anchor = b""
         self._reads: dict[Range, TxnRead] = {}
@@ -100,10 +106,10 @@ class Transaction:
             raise InvalidRequest("ephemeral keys have no snapshots; read their bucket in a script")
         name, bounds = bounds_of(self._name(bucket), start, end)
         bounds.in_transaction = True
-        entries = await self._scan(name, bounds, limit)
+        entries = await self._run_read(partial(self._scan, name, bounds, limit))
         while not entries and name.endswith(b"/") and not (start or end):
             name = name[:-1]  # "a/" means "a", unless it has keys such as "a//1"
-            entries = await self._scan(name, bounds, limit)
+            entries = await self._run_read(partial(self._scan, name, bounds, limit))
         return entries
 
     def put(self, key: str, value: str | bytes, *, ttl: float | None = None) -> None:
@@ -135,7 +141,7 @@ class Transaction:
         return self._check(name, token)
 
     async def _check(self, name: str, token: int) -> None:
-        info, revision = await show_lock(self._dispatcher, name)
+        info, revision = await show_lock(self._dispatcher, name, bool(self._claims.held))
         if all(holder.token != token for holder in info.holders):
             raise LockLost(f"the lock {name!r} is not held with the token {token}")
         position = position_of(PREFIX + to_bytes(name))
@@ -149,24 +155,70 @@ class Transaction:
             raise InvalidRequest("the transaction has ended; use it only inside its function")
         return to_bytes(key)
 
-    async def _read(self, request: Request) -> Response:
-        """The first read gets the timestamp, and concurrent ones wait for it."""
+    async def _ask(self, request: Request) -> Response:
+        # The waiters for its locks may fill all of this client's connections.
+        return await self._dispatcher.ask(request, is_urgent=bool(self._claims.held))
+
+    async def _run_read(self, read: Callable[[], Awaitable[T]]) -> T:
+        """Runs a get or a scan. Without a snapshot, concurrent ones wait for it."""
         runtime = self._dispatcher.runtime
         while self._first_read:
             await runtime.wait(self._first_read, ATTEMPT_S_MAX)
-        request.at, request.age = self._at, self._age
-        if self._at != FRESH:
-            return await self._dispatcher.ask(request)
-        answered = self._first_read = runtime.signal()
+        answered = self._first_read = runtime.signal() if self._at == FRESH else None
+        self._reads_begun += 1
+        self._reads_open += 1
         try:
-            response = await self._dispatcher.ask(request)
+            return await read()
         finally:
-            self._first_read = None
-            answered.set()
-        self._at = response.at
-        # Many transactions begin at one moment, but their ages must differ.
-        self._age = self._age or self._at & ~0xFFFF | runtime.random.getrandbits(16)
+            self._reads_open -= 1
+            if answered:
+                self._first_read = None
+                answered.set()
+
+    async def _read(self, request: Request) -> Response:
+        """Reads the snapshot. The first read gets its timestamp, and a queued read may move it."""
+        request.at, begun = self._at, self._reads_begun
+        response = await self._ask_queued(request)
+        if self._at == FRESH:
+            self._at = response.at
+            # Many transactions begin at one moment, but their ages must differ.
+            tie = self._dispatcher.runtime.random.getrandbits(16)
+            self._claims.age = self._claims.age or self._at & ~0xFFFF | tie
+        elif response.queued and response.at != self._at:
+            if begun != self._reads_begun:  # the leader has not validated the later reads
+                raise self._overtaken(request.key)
+            self._at = response.at
+            for read in self._reads.values():
+                read.at = self._at
         return response
+
+    def _queue_for(self, key: bytes) -> bytes:
+        """The value of the key's read request. Empty: the read does not queue."""
+        claims = self._claims
+        if (
+            self._reads_open > 1
+            or len(self._reads) > QUEUED_READS_MAX
+            or self._restart.certain
+            or self._is_overtaken
+            or self._has_ended
+            or (position_of(key), b"") in claims.held
+        ):
+            return b""
+        earlier = () if self._dispatcher.ephemeral else tuple(self._reads.values())
+        queue = _schema.Queue(claims.age, earlier, len(claims.held), self._restart.has_claimed)
+        return queue.encode()
+
+    async def _ask_queued(self, request: Request) -> Response:
+        response = await self._ask(request)
+        if response.queued:
+            await self._claims.on_queued(position_of(request.key), response)
+            if response.queued != Queued.LOCKED:
+                raise self._overtaken(response.value)
+        return response
+
+    def _overtaken(self, key: bytes) -> Overtaken:
+        self._is_overtaken, self._claims.conflict = True, key
+        return Overtaken("another writer has changed a key that the transaction has read")
 
     def _note(self, key: bytes, read: TxnRead, is_uncertain: bool) -> None:
         self._anchor = self._anchor or key
@@ -176,13 +228,20 @@ class Transaction:
     async def _look(self, key: bytes) -> Response:
         if key in self._found:
             return self._found[key]
+        return await self._run_read(partial(self._read_key, key))
+
+    async def _read_key(self, key: bytes) -> Response:
+        if key in self._found:  # by a concurrent read
+            return self._found[key]
         if self._dispatcher.ephemeral:
             found = await self._read_ephemeral(key)
             revision = found.revision if found.outcome == Outcome.FOUND else -1
             read = TxnRead(position_of(key), at=LATEST, revision=revision)
             read.identity = identity_of(found)
         else:
-            found = await self._read(Request(kind=Kind.READ, key=key, body=_schema.Read().encode()))
+            request = Request(kind=Kind.READ, key=key, body=_schema.Read().encode())
+            request.value = self._queue_for(key)
+            found = await self._read(request)
             read = TxnRead(position_of(key), at=self._at)
         self._note(key, read, found.uncertain)
         return self._found.setdefault(key, found)
@@ -190,10 +249,10 @@ class Transaction:
     async def _read_ephemeral(self, key: bytes, checks_only: bool = False) -> Response:
         body = _schema.Near(tuple(self._reads.values()), checks_only).encode()
         request = Request(kind=Kind.TXN_READ, key=key, body=body, limit=int(checks_only))
-        response = await self._dispatcher.ask(request)
-        if response.body and not _schema.Checked.decode(response.body).holds:
-            self._is_overtaken = True
-            raise Overtaken("another writer has changed a key that the transaction has read")
+        request.value = b"" if checks_only else self._queue_for(key)
+        response = await self._ask_queued(request)
+        if response.body and not (checked := _schema.Checked.decode(response.body)).holds:
+            raise self._overtaken(checked.conflict)
         return response
 
     async def _scan(self, bucket: bytes, bounds: _schema.Range, limit: int | None) -> list[Entry]:
@@ -231,11 +290,11 @@ class Transaction:
         elif self._is_uncertain and self._is_serializable and not is_one_key:
             failures = self._restart.failures + 1
             body = _schema.Confirm(self._at, tuple(self._reads.values()), attempt=failures).encode()
-            request = Request(kind=Kind.CONFIRM, key=self._anchor, body=body, age=self._age)
-            response = await self._dispatcher.ask(request)
+            request = Request(kind=Kind.CONFIRM, key=self._anchor, body=body, age=self._claims.age)
+            response = await self._ask(request)
             if response.outcome != Outcome.DONE:
                 certain = frozenset(self._reads if response.version else ())
-                return Restart(self._age, failures, response.version or FRESH, certain)
+                return Restart(failures, response.version or FRESH, certain)
         return None
 
     async def _commit(self) -> Restart | None:
@@ -244,64 +303,34 @@ class Transaction:
             await self._check(name, token)
         if not self._writes and not self._locks:
             return await self._confirm()
-        if not self._reads and not self._dispatcher.ephemeral:
+        if self._at == FRESH and not self._dispatcher.ephemeral:
             # A timestamp orders it after all transactions that have ended.
-            await self._dispatcher.ask(Request(kind=Kind.TIMESTAMP))
+            await self._ask(Request(kind=Kind.TIMESTAMP))
         for key, write in self._writes.items():
             if read := self._reads.get((position_of(key), b"")):
                 write.at, write.revision = read.at, read.revision
-            elif self._at != FRESH:
+            elif self._reads and self._at != FRESH:
                 write.at = self._at
         validated = self._reads if self._is_serializable or self._dispatcher.ephemeral else {}
         reads = *validated.values(), *self._locks.values()
-        body = _schema.Transaction(self._age, reads, tuple(self._writes.values())).encode()
+        writes = tuple(self._writes.values())
+        body = _schema.Transaction(self._claims.age, reads, writes, restarts=True).encode()
         # The key only chooses the partition that decides.
         anchor = next(iter(self._writes), self._anchor or b"/")
-        response = await self._dispatcher.ask(Request(kind=Kind.COMMIT, key=anchor, body=body))
-        return None if response.outcome == Outcome.DONE else Restart(self._age)
+        response = await self._ask(Request(kind=Kind.COMMIT, key=anchor, body=body))
+        if response.outcome == Outcome.DONE:
+            if self._claims.held:  # the commit has released the locks of its writes
+                self._claims.held.difference_update(self._written())
+            return None
+        if response.body.startswith(_CONFLICT):
+            self._claims.conflict = response.body.removeprefix(_CONFLICT)
+        return Restart()
 
+    def _written(self) -> list[Range]:
+        return [(position_of(key), b"") for key in self._writes]
 
-class Run:
-    """The attempts of one transaction. The caller runs the body between them:
-
-    while True:
-        attempt = await run.begin()
-        with run:
-            result = body(attempt)
-        if await run.commit():
-            return result
-    """
-
-    def __init__(self, dispatcher: Dispatcher, isolation: Isolation, timeout: float) -> None:
-        if isolation not in ("serializable", "snapshot"):
-            raise InvalidRequest(f"isolation is {isolation!r}; pass 'serializable' or 'snapshot'")
-        self._dispatcher, self._isolation, self._timeout = dispatcher, isolation, timeout
-        self._attempts, self._restart = Attempts(dispatcher.runtime, timeout), Restart()
-
-    async def begin(self) -> Transaction:
-        if not await self._attempts.next():
-            raise Conflict(
-                f"other writers overtook the transaction for {self._timeout} s; nothing was written"
-            )
-        is_serializable = self._isolation == "serializable"
-        self._attempt = Transaction(self._dispatcher, is_serializable, self._restart)
-        return self._attempt
-
-    def __enter__(self) -> None:
-        pass
-
-    def __exit__(self, kind: object, error: object, traceback: object) -> bool:
-        self._attempt._has_ended = True
-        return self._attempt._is_overtaken and isinstance(error, Exception)
-
-    async def commit(self) -> bool:
-        if self._dispatcher.runtime.now() - self._attempt._began > ATTEMPT_S_MAX:
-            raise Conflict(f"the transaction took more than {ATTEMPT_S_MAX} s; do it in parts")
-        if self._attempt._is_overtaken:
-            return False
-        try:
-            restart = await self._attempt._commit()
-        except Overtaken:
-            return False
-        self._restart = restart or self._restart
-        return restart is None
+    def _want_locks(self) -> None:
+        """Names the keys that the next attempt locks before it begins."""
+        self._claims.want(self._written(), exclusive=True)
+        if self._is_serializable or self._dispatcher.ephemeral or self._is_overtaken:
+            self._claims.want(self._reads, exclusive=False)

@@ -5,7 +5,8 @@ from ._dispatcher import Dispatcher
 from ._errors import ConditionFailed
 from ._protocol import Kind, Outcome
 from ._schema import Request, Response, Write
-from ._transactions import Fence, Run
+from ._transaction_run import Run
+from ._transactions import Fence
 from ._values import to_bytes, to_text
 
 _IF_EXISTS, _IF_ABSENT, _IF_VALUE, _IF_REVISION = 1, 2, 4, 8
@@ -47,13 +48,17 @@ async def write_fenced(dispatcher: Dispatcher, request: Request, lock: Fence) ->
     expiry = _schema.Put.decode(request.body) if request.body else _schema.Put()
     deletes, keeps = request.kind == Kind.DELETE, _KEEPS_EXPIRY if expiry.keep_ttl else 0
     run = Run(dispatcher, "serializable", dispatcher.timeout)
-    while True:
-        attempt = await run.begin()
-        await attempt.require(lock)
-        found = await attempt._look(request.key)
-        if not _holds(request, found) or (deletes and found.outcome != Outcome.FOUND):
-            return Response()
-        write = Write(request.key, request.value, deletes, expiry.ttl_ms, keeps=keeps)
-        attempt._writes[request.key] = write
-        if await run.commit():
-            return Response(outcome=Outcome.DONE, revision=found.revision + 1)
+    try:
+        while True:
+            attempt = await run.begin()
+            with run:
+                await attempt.require(lock)
+                found = await attempt._look(request.key)
+                if not _holds(request, found) or (deletes and found.outcome != Outcome.FOUND):
+                    return Response()
+                write = Write(request.key, request.value, deletes, expiry.ttl_ms, keeps=keeps)
+                attempt._writes[request.key] = write
+            if await run.commit():
+                return Response(outcome=Outcome.DONE, revision=found.revision + 1)
+    finally:
+        await run.close()

@@ -1,0 +1,138 @@
+package kahuna_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"kahuna"
+	pb "kahuna/api/v1"
+)
+
+// inspecting shows each request to `inspect`. An error takes the place of the node's answer.
+func inspecting(inspect func(request any) error) kahuna.Config {
+	return kahuna.Config{Timeout: time.Minute, DialOptions: []grpc.DialOption{grpc.WithUnaryInterceptor(
+		func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+			if err := inspect(request); err != nil {
+				return err
+			}
+			return invoke(ctx, method, request, reply, conn, options...)
+		})}}
+}
+
+func numberIn(entry *kahuna.Entry) int {
+	if entry == nil {
+		return 0
+	}
+	return must(strconv.Atoi(string(entry.Value)))
+}
+
+func add(txn *kahuna.Transaction, key string, amount int) {
+	txn.Put(key, []byte(strconv.Itoa(numberIn(must(txn.Get(key)))+amount)))
+}
+
+// transfer runs two transfers in each worker, checks the balances, and returns the attempts.
+func transfer(t *testing.T, db *kahuna.Client, workers int) int {
+	key := func(i int) string { return fmt.Sprint(t.Name(), i, "/balance") }
+	var balances [3]atomic.Int64
+	var attempts atomic.Int64
+	var group sync.WaitGroup
+	for range workers {
+		group.Go(func() {
+			for range 2 {
+				order := rand.Perm(len(balances))
+				if err := db.Transact(t.Context(), func(txn *kahuna.Transaction) error {
+					attempts.Add(1)
+					add(txn, key(order[0]), -1)
+					add(txn, key(order[1]), 1)
+					return nil
+				}); err != nil {
+					t.Error(err)
+				}
+				balances[order[0]].Add(-1)
+				balances[order[1]].Add(1)
+			}
+		})
+	}
+	group.Wait()
+	for i := range balances {
+		if stored := numberIn(must(db.Get(t.Context(), key(i)))); stored != int(balances[i].Load()) {
+			t.Errorf("%s is %d, and not %d", key(i), stored, balances[i].Load())
+		}
+	}
+	return int(attempts.Load())
+}
+
+func TestTransactionsQueueForContendedKeys(t *testing.T) {
+	if attempts := transfer(t, connect(t, kahuna.Config{Timeout: time.Minute}), 40); attempts > 3*80 {
+		t.Fatalf("80 transfers took %d attempts", attempts)
+	}
+}
+
+func TestTransactionsRunOnAnOlderNode(t *testing.T) {
+	transfer(t, connect(t, inspecting(func(request any) error {
+		if read, _ := request.(*pb.ReadRequest); read.GetQueue() || read.GetRetry().GetWrittenKeys() != nil {
+			return status.Error(codes.InvalidArgument, "this server does not know the field number 5")
+		}
+		return nil
+	})), 8)
+}
+
+func TestTransactionsReleaseTheirLocks(t *testing.T) {
+	var last any
+	db := connect(t, inspecting(func(request any) error { last = request; return nil }))
+	for key, end := range map[string]func() error{
+		"fails/k":  func() error { return errors.New("sold out") },
+		"panics/k": func() error { panic("sold out") },
+		"reads/k":  func() error { return nil },
+	} {
+		attempts := 0
+		func() {
+			defer func() { _ = recover() }()
+			_ = db.Transact(t.Context(), func(txn *kahuna.Transaction) error {
+				must(txn.Get(key))
+				if attempts++; attempts > 1 {
+					return end()
+				}
+				txn.Delete(key)
+				return errorOf(db.Put(t.Context(), key, nil)) // a conflict, so the next attempt holds the lock
+			})
+		}()
+		_, rollsBack := last.(*pb.RollbackRequest)
+		_, commits := last.(*pb.CommitRequest)
+		if attempts != 2 || commits != (key == "reads/k") || rollsBack == commits {
+			t.Errorf("%s: %d attempts end with %T", key, attempts, last)
+		}
+	}
+}
+
+func TestTransactionsValidateEachChainOfReads(t *testing.T) {
+	db := connect(t, kahuna.Config{Timeout: time.Minute})
+	for _, changed := range []int{0, 15, 16, 31, 33} {
+		key := func(i int) string { return fmt.Sprint("chain", changed, "/", i) }
+		attempts := 0
+		expect(t, db.Transact(t.Context(), func(txn *kahuna.Transaction) error {
+			for i := range 34 {
+				must(txn.Get(key(i)))
+			}
+			if attempts++; attempts == 1 {
+				must(db.Put(t.Context(), key(changed), nil))
+			}
+			txn.Put("chained", nil)
+			return nil
+		}), nil)
+		if attempts != 2 {
+			t.Errorf("a change of read %d led to %d attempts", changed, attempts)
+		}
+	}
+}
