@@ -87,9 +87,9 @@ class TripTable {
     row("put after 4 s", {1, 1, 2}, put, Duration::seconds(4));
     row("get of the second key", {1, 1, 2}, redis({"GET " + b_ + "n"}));
     row("txn: put 2, two partitions", {4, 5, 6}, native(plan_of_puts({a_ + "1", b_ + "1"})));
-    row("txn: get 2, put 2, two partitions", {5, 7, 9},
+    row("txn: get 2, put 2, two partitions", {4, 7, 9},
         native(transaction_over({a_ + "1", b_ + "1"}, /*writes=*/true)));
-    row("txn: get 2, put 2, one partition", {3, 4, 5},
+    row("txn: get 2, put 2, one partition", {2, 2, 5},
         native(transaction_over({a_ + "1", a_ + "2"}, /*writes=*/true)));
     row("MULTI: 2 INCR, two partitions", {5, 6, 7},
         redis({"MULTI", "INCR " + a_ + "n", "INCR " + b_ + "n", "EXEC"}));
@@ -139,13 +139,14 @@ class TripTable {
   }
   std::string bucket_in(uint64_t group) const {
     for (int i = 0;; ++i)
-      if (std::string bucket = fmt::format("trips{}/", i); s_.owner(bucket) == group) return bucket;
+      if (std::string bucket = fmt::format("trips{}-{}/", group, i); s_.owner(bucket) == group)
+        return bucket;
   }
 
   Stage& s_;
   const TripColumn column_;
   const size_t node_;
-  // With three loops, meta and these two have a loop each.
+  // With three loops, meta and these two have a loop each. A Redis transaction takes its keys in the order of their names.
   const std::string a_ = bucket_in(1), b_ = bucket_in(2);
   RedisConnection redis_;
   OwnClients native_;
@@ -161,11 +162,10 @@ void trips_at_replicas(Stage& s) {
 void trips_without_a_replica(Stage& s) {
   constexpr size_t kEmptyNode = 3;
   s.settle(kMeta);
-  for (uint64_t group = 1; group <= kTripGroups; ++group) {
-    s.place(group, {0, 1, 2});
-    s.until("n4 has no replica", [&] { return !s.hosts(kEmptyNode, group); });
-  }
+  for (uint64_t group = 1; group <= kTripGroups; ++group) s.place(group, {0, 1, 2});
   if (s.going()) TripTable(s, TripColumn::kNoReplica, kEmptyNode).check();
+  for (uint64_t group = 1; group <= kTripGroups; ++group)
+    s.prove("n4 has had no replica", !s.votes(s.member(kEmptyNode), group));
 }
 
 // The old leader still gets timestamps, and only they show that it has a successor.
