@@ -28,6 +28,7 @@ Request& begin(Actor& actor, size_t keys, size_t written) {
   for (size_t i = request.keys.size(); i > 1; --i)
     std::swap(request.keys[i - 1], request.keys[actor.random.below(i)]);
   request.keys.resize(keys);
+  request.is_of_redis = actor.redis != nullptr;
   const auto amount = static_cast<int64_t>(written == 2 ? actor.random.between(1, 9) : 0);
   for (size_t i = 0; i < written; ++i)
     request.adds[request.keys[i]] = kOneWrite + (i == 0 ? -amount : amount);
@@ -257,10 +258,10 @@ std::span<const RequestKind> request_kinds() {
       {"reading plan", reading_plan, true},
       {"put", [](Actor& a) { return compare_and_set(a, 1); }, true},
       {"add", add, true},
-      {"MULTI", multi},
-      {"EVAL", [](Actor& a) { return eval(a, 1); }},
-      {"pipelined EVAL", [](Actor& a) { return eval(a, 3); }},
-      {"job", push_and_pop}};
+      {"MULTI", multi, false, true},
+      {"EVAL", [](Actor& a) { return eval(a, 1); }, false, true},
+      {"pipelined EVAL", [](Actor& a) { return eval(a, 3); }, false, true},
+      {"job", push_and_pop, false, true}};
   return all;
 }
 

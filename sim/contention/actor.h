@@ -11,7 +11,7 @@ struct Actor {
   Issuer& issuer;
   Round& round;
   client::Client& native;
-  std::unique_ptr<redis::Connection> redis;
+  std::unique_ptr<redis::Connection> redis;  // only for the kinds of Redis
   uint64_t arrival;
   RandomStream random;
   std::string_view kind;  // of its next requests
@@ -21,7 +21,7 @@ struct Actor {
 struct RequestKind {
   std::string_view name;
   Result<> (*send)(Actor&);
-  bool takes_ephemeral_keys = false;
+  bool takes_ephemeral_keys = false, is_of_redis = false;
 };
 std::span<const RequestKind> request_kinds();
 

@@ -77,10 +77,13 @@ Violation check_safety(const Round& round, const Request& request) {
                                 : check_pop(round, request);
 }
 
-Violation check_revisions(const Revisions& revisions) {
+Violation check_revisions(const Round& round, const Revisions& revisions) {
+  const int64_t shared = std::ranges::count_if(round.requests, [&](const Request& request) {
+    return request.is_of_redis && request.adds.contains(revisions.account);
+  });
   std::optional<int64_t> newest;
   for (const auto& [revision, value] : revisions.rows) {
-    if (revision + 1 != writes_in(value))
+    if (writes_in(value) <= revision || writes_in(value) > revision + 1 + shared)
       return fmt::format("{} shows {} writes of account {} at revision {}", revisions.source,
                          writes_in(value), revisions.account, revision);
     if (newest && revision > *newest + 1)
@@ -136,7 +139,8 @@ Judgement check_round(const Round& round) {
   for (const Request& request : round.requests)
     if (const auto wrong = check_safety(round, request)) return violation("contention", *wrong);
   for (const Revisions& revisions : round.revisions)
-    if (const auto wrong = check_revisions(revisions)) return violation("contention", *wrong);
+    if (const auto wrong = check_revisions(round, revisions))
+      return violation("contention", *wrong);
   if (round.must_progress)
     for (const Request& request : round.requests)
       if (const auto wrong = check_progress(round, request)) return violation("progress", *wrong);

@@ -29,7 +29,8 @@ struct Request {
   std::string pushed, popped;    // a job
   Completion completion = Completion::kOpen;
   std::string error;
-  bool stalls = false;  // its client pauses or vanishes, so it may fail or be overtaken
+  bool is_of_redis = false;  // then it may share its revisions (docs/redis.md)
+  bool stalls = false;       // its client pauses or vanishes, so it may fail or be overtaken
   EventNumber began = 0, ended = UINT64_MAX;
   OperationNumber operation = 0;
 };

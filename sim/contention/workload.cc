@@ -29,6 +29,11 @@ class ContentionGenerator final : public Generator {
       const RequestKind& kind = request_kinds()[random.below(request_kinds().size())];
       if (kind.takes_ephemeral_keys || !round_->is_ephemeral) mix.push_back(&kind);
     }
+    // A fair queue must fit the 2.5 seconds of a Redis command.
+    constexpr size_t kClientsBesideRedis = 12;
+    const size_t of_redis = std::ranges::count_if(mix, &RequestKind::is_of_redis);
+    if (all.is_healthy && of_redis > 0 && of_redis < mix.size())
+      round_->clients = std::min(round_->clients, kClientsBesideRedis);
     for (running_ = 0; running_ < round_->clients; ++running_)
       spawn(*mix[running_ % mix.size()], arrival, random.split("actor", running_));
     if (!round_->is_ephemeral && random.chance(1, 2)) watch(random.below(round_->accounts));
@@ -74,8 +79,9 @@ class ContentionGenerator final : public Generator {
     options.ephemeral = round_->is_ephemeral;
     client::Client& native =
         *clients_.emplace_back(client::Client::create(issuer_.host(), options));
-    fibers_.spawn("contention", [this, &kind, &native, arrival, random](Suspend s) mutable {
-      Actor actor{s, issuer_, *round_, native, redis_.open(random), arrival, random, kind.name};
+    fibers_.spawn("contention", [this, &kind, &native, arrival, random](Suspend s) {
+      Actor actor{s, issuer_, *round_, native, nullptr, arrival, random, kind.name};
+      if (kind.is_of_redis) actor.redis = redis_.open(actor.random);
       // A client leaves after an error, so a round ends soon under faults.
       for (bool is_ok = true; is_ok && round_->requests.size() < requests_max_;) {
         actor.stalls = round_->requests.size() == next_stall_;

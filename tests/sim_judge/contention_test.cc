@@ -84,6 +84,8 @@ TEST_F(ContentionChecker, RejectsMergedOrSkippedRevisions) {
   EXPECT_TRUE(passes());
   rows.back() = {2, 4 * kOneWrite};
   EXPECT_TRUE(reports("4 writes of account 0 at revision 2"));
+  add(0).is_of_redis = true;
+  EXPECT_TRUE(passes());
   rows.back() = {3, 4 * kOneWrite};
   EXPECT_TRUE(reports("skips revision 2"));
 }
