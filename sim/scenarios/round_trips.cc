@@ -16,9 +16,10 @@ constexpr Duration kCountedTrip = Duration::millis(40);
 constexpr uint64_t kTripGroups = 6;
 
 enum class TripColumn : uint8_t {
-  kLeader,     // the client's node leads every partition, and meta
-  kNear,       // it leads the first key; a second node leads the second key, and a third one meta
-  kNoReplica,  // the same leaders; the client's node has no replica of any key
+  kLeader,  // the client's node leads every partition, and meta
+  kNear,    // it leads the first key; a second node leads the second key, and a third one meta
+  // The same leaders, and the client at a fourth node. Each request costs one more. So does each timestamp, since one follower's confirmation is no majority of meta's four voters.
+  kNoReplica,
 };
 
 // Reads each key and appends to it. Returns the last value read.
@@ -72,6 +73,9 @@ class TripTable {
       std::string add = "SADD " + bucket + "set";
       for (int i = 0; i < 500; ++i) add += fmt::format(" member-{:032}", i);
       s_.prove("a set is filled", s_.going() && redis({add})());
+      for (int i = 0; i < 3; ++i)
+        s_.prove("the native client finds the leader",
+                 s_.going() && native(plan_of_puts({bucket + "1"}))());
     }
     s_.set_latency(kCountedTrip / 2, node_);
     check_rows();
@@ -86,22 +90,22 @@ class TripTable {
     row("put after 0.3 s", {1, 1, 2}, put);
     row("put after 4 s", {1, 1, 2}, put, Duration::seconds(4));
     row("get of the second key", {1, 1, 2}, redis({"GET " + b_ + "n"}));
-    row("txn: put 2, two partitions", {4, 5, 6}, native(plan_of_puts({a_ + "1", b_ + "1"})));
-    row("txn: get 2, put 2, two partitions", {4, 7, 9},
+    row("txn: put 2, two partitions", {4, 5, 8}, native(plan_of_puts({a_ + "1", b_ + "1"})));
+    row("txn: get 2, put 2, two partitions", {4, 7, 12},
         native(transaction_over({a_ + "1", b_ + "1"}, /*writes=*/true)));
-    row("txn: get 2, put 2, one partition", {2, 2, 5},
+    row("txn: get 2, put 2, one partition", {2, 2, 6},
         native(transaction_over({a_ + "1", a_ + "2"}, /*writes=*/true)));
-    row("MULTI: 2 INCR, two partitions", {5, 6, 7},
+    row("MULTI: 2 INCR, two partitions", {5, 6, 9},
         redis({"MULTI", "INCR " + a_ + "n", "INCR " + b_ + "n", "EXEC"}));
-    row("SINTER, two sets of 500", {2, 6, 7}, redis({"SINTER " + a_ + "set " + b_ + "set"}));
+    row("SINTER, two sets of 500", {2, 6, 8}, redis({"SINTER " + a_ + "set " + b_ + "set"}));
     std::vector<std::string> scripts;
     for (int i = 0; i < 20; ++i)
       scripts.push_back(fmt::format("EVAL \"redis.call('incr',KEYS[1])\" 1 key{}", i));
-    row("pipeline: 20 EVAL, 20 keys", {8, 10, 11}, redis(scripts));
+    row("pipeline: 20 EVAL, 20 keys", {8, 10, 10}, redis(scripts));
     s_.must("no row exceeds its limit:" + exceeded_, exceeded_.empty());
   }
 
-  // Counts the median of three runs, since the first one also finds the leaders.
+  // Counts the median of three runs, since the first snapshot after an election takes a round.
   void row(std::string_view name, std::array<int64_t, 3> limits, const Operation& operation,
            Duration pause = Duration::millis(300)) {
     constexpr std::array kColumns{"leader", "near", "no replica"};
