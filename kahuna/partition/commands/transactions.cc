@@ -8,6 +8,7 @@
 
 #include "kahuna/partition/change.h"
 #include "kahuna/partition/commands/commands.h"
+#include "kahuna/partition/commands/transaction_reads.h"
 #include "kahuna/partition/fence.h"
 #include "kahuna/partition/pages.h"
 #include "kahuna/partition/redis_keys.h"
@@ -21,11 +22,8 @@
 namespace kahuna::partition {
 namespace {
 
-constexpr size_t kKeysMax = 4096;                   // written, and read
-constexpr size_t kRangesMax = 16, kRowsMax = 4096;  // that every replica reads to validate one
+constexpr size_t kKeysMax = 4096;  // written, and read
 constexpr size_t kResultBytesMax = size_t{4} << 20;
-constexpr int64_t kAnyRevision = -2;
-
 using Bytes = flatbuffers::Vector<uint8_t>;
 template <class T>
 using List = flatbuffers::Vector<flatbuffers::Offset<T>>;
@@ -39,23 +37,10 @@ std::vector<std::string> keys_in(const List<txn::Key>* list) {
   for (const txn::Key* key : all(list)) keys.emplace_back(view_of(key->bytes()));
   return keys;
 }
-OperationId id_of(const txn::Id& id) {
-  return {id.client(), id.sequence(), Watermark(id.birth())};
-}
-
-std::unexpected<Error> malformed() {
-  return fail(ErrorCode::kInvalid, "the transaction is not understood");
-}
 std::unexpected<Error> too_many(std::string_view what) {
   return fail(ErrorCode::kTooLarge, "a transaction " + std::string(what) + " at most " +
                                         std::to_string(kKeysMax) + " keys and ranges");
 }
-std::unexpected<Error> too_wide() {
-  return fail(ErrorCode::kTooLarge, "a transaction rests on a range of more than " +
-                                        std::to_string(kCheckedRowsMax) +
-                                        " keys; read fewer at a time");
-}
-
 // --- what is wrong with one, whatever the state ---
 
 // Only the size of the command limits its pages.
@@ -95,10 +80,6 @@ Result<> validate_steps(const List<txn::Step>* steps, SemanticLevel level) {
   return {};
 }
 
-bool is_position(std::string_view position) {
-  return position.size() > 2 && position.ends_with(std::string_view("\0\1", 2));
-}
-
 Result<> validate_reads(const List<txn::Read>* reads) {
   if (size_of(reads) > kKeysMax) return too_many("reads");
   for (const txn::Read* read : all(reads)) {
@@ -119,7 +100,7 @@ Result<> validate_receipts(const List<txn::StoredReceipt>* receipts, const Comma
   std::set<TransactionName> names{name_of(command.operation)};
   for (const txn::StoredReceipt* receipt : receipts_in(receipts, command.level))
     if (!receipt->id() || receipt->id()->client() == 0 ||
-        !names.insert(name_of(id_of(*receipt->id()))).second ||
+        !names.insert(name_of(operation_in(*receipt->id()))).second ||
         size_of(receipt->note()) > kReplyBodyBytesMax)
       return malformed();
   return {};
@@ -154,24 +135,6 @@ Reply replayed(Reply reply) {
   SOMETIMES(transaction_is_sent_again);
   reply.replayed = true;
   return reply;
-}
-
-PositionRange range_of(const txn::Read& read) {
-  return {std::string(view_of(read.from())), std::string(view_of(read.to()))};
-}
-
-bool has_read(const Descriptor& partition, const txn::Read& read) {
-  return read.to() ? partition.covers(range_of(read)) : partition.contains(view_of(read.from()));
-}
-
-// Whether the record has the revision and the identity that a txn::Read or txn::Write names.
-bool is_same_record(const StateMachine::Seen& record, const auto& read, SemanticLevel level) {
-  if (read.revision() > kAnyRevision &&
-      read.revision() != (record.alive ? record.revision.value() : -1))
-    return false;
-  if (read.identity() == 0 || level < kIdentityLevel || MUTANT(validation_ignores_fields))
-    return true;
-  return read.identity() == record.identity;
 }
 
 // Whether the newest record is the one that was read, and existed at the read's time.
@@ -304,7 +267,7 @@ std::optional<Reply> known(const OperationId& id, Change& change) {
 // Whether none of these operations can have run.
 bool are_new(const std::vector<const txn::StoredReceipt*>& receipts, const Change& change) {
   return MUTANT(receipts_not_checked) || std::ranges::none_of(receipts, [&](const auto* receipt) {
-           const OperationId id = id_of(*receipt->id());
+           const OperationId id = operation_in(*receipt->id());
            return change.executed(id) || change.is_too_old(id) || id.birth > change.stamp();
          });
 }
@@ -312,7 +275,7 @@ bool are_new(const std::vector<const txn::StoredReceipt*>& receipts, const Chang
 void remember_all(const std::vector<const txn::StoredReceipt*>& receipts, Timestamp at,
                   Change& change) {
   for (const txn::StoredReceipt* receipt : receipts)
-    change.remember(id_of(*receipt->id()),
+    change.remember(operation_in(*receipt->id()),
                     {.outcome = Outcome::kDone, .version = at, .body = text_of(receipt->note())});
 }
 
@@ -373,13 +336,6 @@ bool lies_in(const Descriptor& partition, std::string_view body) {
                      [&](const std::string& position) { return partition.contains(position); });
 }
 
-bool earlier_reads_lie_in(const Descriptor& partition, std::string_view body) {
-  const auto near = Body<txn::Near>::read(body);
-  return !near || std::ranges::all_of(all((*near)->earlier()), [&](const txn::Read* read) {
-    return has_read(partition, *read);
-  });
-}
-
 bool only_reads(std::string_view body) {
   const auto read = Body<txn::Transaction>::read(body);
   if (!read || size_of((*read)->writes()) > 0 || (*read)->records_outcome()) return false;
@@ -414,17 +370,6 @@ std::vector<std::string> positions_written(const Command& command) {
           positions.push_back(position_of(view_of(step->key())));
   }
   return positions;
-}
-
-std::optional<std::vector<std::string>> keys_checked(const Query& query) {
-  const auto body = Body<txn::Check>::read(query.body);
-  if (!body) return std::nullopt;
-  std::vector<std::string> keys;
-  for (const txn::Read* read : all((*body)->reads())) {
-    if (read->to()) return std::nullopt;
-    keys.push_back(key_of(view_of(read->from())));
-  }
-  return keys;
 }
 
 // --- commit ---
@@ -616,7 +561,7 @@ Result<Reply> apply_decide(const CommandView& command, Change& change) {
   if (lost || (!found && !MUTANT(commit_from_absence))) commit = {};
   std::optional<Reply> outcome;
   if (records_outcome) {
-    outcome = known(id_of(*(*body)->of()), change);
+    outcome = known(operation_in(*(*body)->of()), change);
     if (outcome) SOMETIMES(earlier_run_has_ended_the_transaction);
     if (outcome && !MUTANT(every_run_counts)) commit = {};
   }
@@ -626,7 +571,7 @@ Result<Reply> apply_decide(const CommandView& command, Change& change) {
   Reply reply = commit ? committed(commit) : aborted();
   if (commit) reply.body = view_of((*body)->note());
   // The client receives this outcome, so no later run may change it.
-  if (records_outcome && !outcome) change.remember(id_of(*(*body)->of()), reply);
+  if (records_outcome && !outcome) change.remember(operation_in(*(*body)->of()), reply);
   if (commit) reply.revision = kThisRun;
   if (!run) change.remember(reply);
   if (found && !run) {
@@ -668,7 +613,8 @@ Result<Reply> apply_settle(const CommandView& command, Change& change) {
       if (!change.owns(position))
         reply.outcome = Outcome::kOutOfRange;
       else
-        RETURN_IF_ERROR(settle(change, position, id_of(*each->id()), Timestamp(each->commit())));
+        RETURN_IF_ERROR(
+            settle(change, position, operation_in(*each->id()), Timestamp(each->commit())));
     }
   return reply;
 }
@@ -685,178 +631,11 @@ Result<Reply> apply_txn_forget(const CommandView& command, Change& change) {
     if (position && !change.owns(view_of(position)) && !MUTANT(forgets_keys_that_were_split_off))
       return Reply{.outcome = Outcome::kOutOfRange};
   for (const txn::Id* each : *(*body)->transactions()) {
-    const TransactionName name = name_of(id_of(*each));
+    const TransactionName name = name_of(operation_in(*each));
     const TransactionRecord* record = change.transactions().record(name);
     if (record && record->verdict != Verdict::kUndecided) change.transactions().forget(name);
   }
   return Reply();
-}
-
-// --- reading ---
-
-Result<Answer> read_transaction(StateMachine& state, const Query& query) {
-  const auto body = Body<txn::Show>::read(query.body);
-  if (!body || !(*body)->id()) return malformed();
-  if (!state.descriptor().contains(position_of(query.key)))
-    return fail(ErrorCode::kWrongPartition, "the anchor belongs to another partition");
-  const OperationId id = id_of(*(*body)->id());
-  Verdict verdict = Verdict::kUndecided;
-  Timestamp commit;
-  const auto reply = state.executed(id);
-  if (reply) {
-    verdict = reply->outcome == Outcome::kDone ? Verdict::kCommitted : Verdict::kAborted;
-    commit = reply->version;
-  } else if (const TransactionRecord* record = state.transactions().record(name_of(id))) {
-    verdict = record->verdict;
-    commit = record->commit;
-  }
-  const TransactionRecord* record = state.transactions().record(name_of(id));
-  Answer answer;
-  answer.body = make_body([&](auto& builder) {
-    std::vector<flatbuffers::Offset<txn::Key>> keys;
-    if (record)
-      for (const std::string& key : record->keys) {
-        const auto bytes =
-            builder.CreateVector(reinterpret_cast<const uint8_t*>(key.data()), key.size());
-        keys.push_back(txn::CreateKey(builder, bytes));
-      }
-    const auto list = builder.CreateVector(keys);
-    const auto note = bytes_in(builder, reply ? std::string_view(reply->body) : std::string_view());
-    return txn::CreateShown(builder, static_cast<uint8_t>(verdict), commit.value(), list, note,
-                            !reply && state.is_too_old(id));
-  });
-  return answer;
-}
-
-// A transaction that reads several keys of one partition this way sees them all at the time of its last read.
-Result<Answer> read_single_partition(StateMachine& state, const Query& query) {
-  const auto body = Body<txn::Near>::read(query.body);
-  if (!body) return malformed();
-  Answer answer;
-  size_t rows = kRowsMax, ranges = 0;
-  for (const txn::Read* read : all((*body)->earlier())) {
-    const std::string from(view_of(read->from()));
-    PositionRange range = range_of(*read);
-    if (!read->to()) {
-      if (!is_position(from)) return malformed();
-      range.end = from;
-      range.end.back() = '\x02';
-    }
-    if (!has_read(state.descriptor(), *read))
-      return fail(ErrorCode::kWrongPartition, "the keys belong to another partition");
-    if (const auto* intent = state.transactions().blocker_of(range, kLatest)) {
-      answer.obstacle = std::make_unique<BlockedRead>(
-          BlockedRead{encode_intent_owner(intent->first, intent->second), query});
-      return answer;
-    }
-    if (read->has_sum()) {
-      ASSIGN_OR_RETURN(const uint64_t sum,
-                       state.sum_of(range, rows, kLatest, {0, read->identity() != 0}));
-      if (rows == 0 || ++ranges > kRangesMax)
-        return fail(ErrorCode::kTooLarge, "a transaction that keeps to one bucket scans it " +
-                                              std::to_string(kRangesMax) + " times at most, and " +
-                                              std::to_string(kRowsMax) +
-                                              " keys; without naming a bucket it may read more");
-      if (sum == read->sum()) continue;
-    } else {
-      ASSIGN_OR_RETURN(const auto seen, state.seen(from, kLatest));
-      if (read->revision() > kAnyRevision && is_same_record(seen, *read, state.level())) continue;
-    }
-    SOMETIMES(near_transaction_is_overtaken);
-    answer.body = make_body([&](auto& builder) {
-      return txn::CreateChecked(builder, false, 0, 0, false, 0, 0,
-                                bytes_in(builder, first_key_at(from)));
-    });
-    return answer;
-  }
-  if ((*body)->checks_only()) return answer;
-  ASSIGN_OR_RETURN(answer.record, state.get(query.key));
-  if (!answer.record) {
-    ASSIGN_OR_RETURN(const auto seen, state.seen(position_of(query.key), kLatest));
-    answer.revision = seen.revision;
-  } else if (const Fields& fields = answer.record->fields; fields.deadline || fields.type != 0) {
-    answer.body = make_body([&](auto& builder) {
-      return txn::CreateChecked(builder, true, time_left(fields.deadline, query.now), 0,
-                                fields.type == kRedisType,
-                                fields.deadline ? state.identity(query.key, *answer.record) : 0);
-    });
-  }
-  return answer;
-}
-
-// The barrier itself is in the leader's memory (node/memory/read_barriers.h).
-Result<Answer> read_barrier(StateMachine& state, const Query& query) {
-  const auto body = Body<txn::Barrier>::read(query.body);
-  if (!body) return malformed();
-  for (const txn::Read* read : all((*body)->reads()))
-    if (!has_read(state.descriptor(), *read))
-      return fail(ErrorCode::kWrongPartition, "the keys belong to another partition");
-  Answer answer;
-  answer.body = make_body([&](auto& builder) {
-    return txn::CreateBarrier(builder, nullptr, 0, false, state.applied().index.value());
-  });
-  return answer;
-}
-
-Result<Answer> read_check(StateMachine& state, const Query& query) {
-  const auto body = Body<txn::Check>::read(query.body);
-  if (!body || !(*body)->id()) return malformed();
-  const TransactionName own = name_of(id_of(*(*body)->id()));
-  Answer answer;
-  bool holds = true;
-  size_t rows = kCheckedRowsMax;
-  uint64_t sum = 0;
-  Timestamp newest;
-  std::string conflict;
-  for (const txn::Read* read : all((*body)->reads())) {
-    const std::string from(view_of(read->from()));
-    PositionRange range = range_of(*read);
-    if (!read->to()) {
-      if (!is_position(from)) return malformed();
-      range.end = from;
-      range.end.back() = '\x02';
-    }
-    if (!has_read(state.descriptor(), *read))
-      return fail(ErrorCode::kWrongPartition, "the keys belong to another partition");
-    const auto* intent = state.transactions().blocker_of(range, query.at, own);
-    if (intent) SOMETIMES(check_meets_an_intent);
-    if (intent && !MUTANT(check_passes_over_intents)) {
-      answer.obstacle = std::make_unique<BlockedRead>(
-          BlockedRead{encode_intent_owner(intent->first, intent->second), query});
-      return answer;
-    }
-    if (Timestamp(read->at()) < state.purged()) holds = false;
-    if (read->has_sum()) {
-      ASSIGN_OR_RETURN(sum,
-                       state.sum_of(range, rows, query.at, {read->sum(), read->identity() != 0}));
-      if (rows == 0) return too_wide();
-    } else if (read->to() && query.at == kLatest) {
-      newest = state.last_version();
-    } else if (read->to()) {
-      std::string next;
-      ASSIGN_OR_RETURN(const bool unchanged,
-                       state.is_unchanged(range, Timestamp(read->at()), query.at, rows, next));
-      if (!next.empty()) return too_wide();
-      holds = holds && unchanged;
-    } else if (is_fence(*read)) {
-      // A hold has no gaps, so one that still exists has existed at the time of the commit.
-      ASSIGN_OR_RETURN(const auto lock, state.record_at(from));
-      holds = holds && lock && fence_holds(*read, lock->value, query.now);
-    } else {
-      ASSIGN_OR_RETURN(const auto seen, state.seen(from, query.at));
-      newest = std::max(newest, seen.version);
-      holds =
-          holds && seen.version.value() <= read->at() && is_same_record(seen, *read, state.level());
-    }
-    if (holds) continue;
-    if (!is_fence(*read)) conflict = first_key_at(from);
-    break;
-  }
-  answer.body = make_body([&](auto& builder) {
-    return txn::CreateChecked(builder, holds, 0, sum, false, 0, newest.value(),
-                              bytes_in(builder, conflict));
-  });
-  return answer;
 }
 
 }  // namespace kahuna::partition

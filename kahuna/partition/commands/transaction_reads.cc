@@ -1,0 +1,209 @@
+// The queries of transactions.
+#include "kahuna/partition/commands/transaction_reads.h"
+
+#include <algorithm>
+
+#include "kahuna/partition/change.h"
+#include "kahuna/partition/commands/commands.h"
+#include "kahuna/partition/fence.h"
+#include "kahuna/partition/redis_keys.h"
+#include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/tables.h"
+#include "schemas/txn_generated.h"
+
+namespace kahuna::partition {
+namespace {
+
+std::unexpected<Error> too_wide() {
+  return fail(ErrorCode::kTooLarge, "a transaction rests on a range of more than " +
+                                        std::to_string(kCheckedRowsMax) +
+                                        " keys; read fewer at a time");
+}
+
+}  // namespace
+
+bool earlier_reads_lie_in(const Descriptor& partition, std::string_view body) {
+  const auto near = Body<txn::Near>::read(body);
+  return !near || std::ranges::all_of(all((*near)->earlier()), [&](const txn::Read* read) {
+    return has_read(partition, *read);
+  });
+}
+
+std::optional<std::vector<std::string>> keys_checked(const Query& query) {
+  const auto body = Body<txn::Check>::read(query.body);
+  if (!body) return std::nullopt;
+  std::vector<std::string> keys;
+  for (const txn::Read* read : all((*body)->reads())) {
+    if (read->to()) return std::nullopt;
+    keys.push_back(key_of(view_of(read->from())));
+  }
+  return keys;
+}
+
+Result<Answer> read_transaction(StateMachine& state, const Query& query) {
+  const auto body = Body<txn::Show>::read(query.body);
+  if (!body || !(*body)->id()) return malformed();
+  if (!state.descriptor().contains(position_of(query.key)))
+    return fail(ErrorCode::kWrongPartition, "the anchor belongs to another partition");
+  const OperationId id = operation_in(*(*body)->id());
+  Verdict verdict = Verdict::kUndecided;
+  Timestamp commit;
+  const auto reply = state.executed(id);
+  if (reply) {
+    verdict = reply->outcome == Outcome::kDone ? Verdict::kCommitted : Verdict::kAborted;
+    commit = reply->version;
+  } else if (const TransactionRecord* record = state.transactions().record(name_of(id))) {
+    verdict = record->verdict;
+    commit = record->commit;
+  }
+  const TransactionRecord* record = state.transactions().record(name_of(id));
+  Answer answer;
+  answer.body = make_body([&](auto& builder) {
+    std::vector<flatbuffers::Offset<txn::Key>> keys;
+    if (record)
+      for (const std::string& key : record->keys) {
+        const auto bytes =
+            builder.CreateVector(reinterpret_cast<const uint8_t*>(key.data()), key.size());
+        keys.push_back(txn::CreateKey(builder, bytes));
+      }
+    const auto list = builder.CreateVector(keys);
+    const auto note = bytes_in(builder, reply ? std::string_view(reply->body) : std::string_view());
+    return txn::CreateShown(builder, static_cast<uint8_t>(verdict), commit.value(), list, note,
+                            !reply && state.is_too_old(id));
+  });
+  return answer;
+}
+
+// A transaction that reads several keys of one partition this way sees them all at the time of its last read.
+Result<Answer> read_single_partition(StateMachine& state, const Query& query) {
+  const auto body = Body<txn::Near>::read(query.body);
+  if (!body) return malformed();
+  Answer answer;
+  size_t rows = kRowsMax, ranges = 0;
+  for (const txn::Read* read : all((*body)->earlier())) {
+    const std::string from(view_of(read->from()));
+    PositionRange range = range_of(*read);
+    if (!read->to()) {
+      if (!is_position(from)) return malformed();
+      range.end = from;
+      range.end.back() = '\x02';
+    }
+    if (!has_read(state.descriptor(), *read))
+      return fail(ErrorCode::kWrongPartition, "the keys belong to another partition");
+    if (const auto* intent = state.transactions().blocker_of(range, kLatest)) {
+      answer.obstacle = std::make_unique<BlockedRead>(
+          BlockedRead{encode_intent_owner(intent->first, intent->second), query});
+      return answer;
+    }
+    if (read->has_sum()) {
+      ASSIGN_OR_RETURN(const uint64_t sum,
+                       state.sum_of(range, rows, kLatest, {0, read->identity() != 0}));
+      if (rows == 0 || ++ranges > kRangesMax)
+        return fail(ErrorCode::kTooLarge, "a transaction that keeps to one bucket scans it " +
+                                              std::to_string(kRangesMax) + " times at most, and " +
+                                              std::to_string(kRowsMax) +
+                                              " keys; without naming a bucket it may read more");
+      if (sum == read->sum()) continue;
+    } else {
+      ASSIGN_OR_RETURN(const auto seen, state.seen(from, kLatest));
+      if (read->revision() > kAnyRevision && is_same_record(seen, *read, state.level())) continue;
+    }
+    SOMETIMES(near_transaction_is_overtaken);
+    answer.body = make_body([&](auto& builder) {
+      return txn::CreateChecked(builder, false, 0, 0, false, 0, 0,
+                                bytes_in(builder, first_key_at(from)));
+    });
+    return answer;
+  }
+  if ((*body)->checks_only()) return answer;
+  ASSIGN_OR_RETURN(answer.record, state.get(query.key));
+  if (!answer.record) {
+    ASSIGN_OR_RETURN(const auto seen, state.seen(position_of(query.key), kLatest));
+    answer.revision = seen.revision;
+  } else if (const Fields& fields = answer.record->fields; fields.deadline || fields.type != 0) {
+    answer.body = make_body([&](auto& builder) {
+      return txn::CreateChecked(builder, true, time_left(fields.deadline, query.now), 0,
+                                fields.type == kRedisType,
+                                fields.deadline ? state.identity(query.key, *answer.record) : 0);
+    });
+  }
+  return answer;
+}
+
+// The barrier itself is in the leader's memory (node/memory/read_barriers.h).
+Result<Answer> read_barrier(StateMachine& state, const Query& query) {
+  const auto body = Body<txn::Barrier>::read(query.body);
+  if (!body) return malformed();
+  for (const txn::Read* read : all((*body)->reads()))
+    if (!has_read(state.descriptor(), *read))
+      return fail(ErrorCode::kWrongPartition, "the keys belong to another partition");
+  Answer answer;
+  answer.body = make_body([&](auto& builder) {
+    return txn::CreateBarrier(builder, nullptr, 0, false, state.applied().index.value());
+  });
+  return answer;
+}
+
+Result<Answer> read_check(StateMachine& state, const Query& query) {
+  const auto body = Body<txn::Check>::read(query.body);
+  if (!body || !(*body)->id()) return malformed();
+  const TransactionName own = name_of(operation_in(*(*body)->id()));
+  Answer answer;
+  bool holds = true;
+  size_t rows = kCheckedRowsMax;
+  uint64_t sum = 0;
+  Timestamp newest;
+  std::string conflict;
+  for (const txn::Read* read : all((*body)->reads())) {
+    const std::string from(view_of(read->from()));
+    PositionRange range = range_of(*read);
+    if (!read->to()) {
+      if (!is_position(from)) return malformed();
+      range.end = from;
+      range.end.back() = '\x02';
+    }
+    if (!has_read(state.descriptor(), *read))
+      return fail(ErrorCode::kWrongPartition, "the keys belong to another partition");
+    const auto* intent = state.transactions().blocker_of(range, query.at, own);
+    if (intent) SOMETIMES(check_meets_an_intent);
+    if (intent && !MUTANT(check_passes_over_intents)) {
+      answer.obstacle = std::make_unique<BlockedRead>(
+          BlockedRead{encode_intent_owner(intent->first, intent->second), query});
+      return answer;
+    }
+    if (Timestamp(read->at()) < state.purged()) holds = false;
+    if (read->has_sum()) {
+      ASSIGN_OR_RETURN(sum,
+                       state.sum_of(range, rows, query.at, {read->sum(), read->identity() != 0}));
+      if (rows == 0) return too_wide();
+    } else if (read->to() && query.at == kLatest) {
+      newest = state.last_version();
+    } else if (read->to()) {
+      std::string next;
+      ASSIGN_OR_RETURN(const bool unchanged,
+                       state.is_unchanged(range, Timestamp(read->at()), query.at, rows, next));
+      if (!next.empty()) return too_wide();
+      holds = holds && unchanged;
+    } else if (is_fence(*read)) {
+      // A hold has no gaps, so one that still exists has existed at the time of the commit.
+      ASSIGN_OR_RETURN(const auto lock, state.record_at(from));
+      holds = holds && lock && fence_holds(*read, lock->value, query.now);
+    } else {
+      ASSIGN_OR_RETURN(const auto seen, state.seen(from, query.at));
+      newest = std::max(newest, seen.version);
+      holds =
+          holds && seen.version.value() <= read->at() && is_same_record(seen, *read, state.level());
+    }
+    if (holds) continue;
+    if (!is_fence(*read)) conflict = first_key_at(from);
+    break;
+  }
+  answer.body = make_body([&](auto& builder) {
+    return txn::CreateChecked(builder, holds, 0, sum, false, 0, newest.value(),
+                              bytes_in(builder, conflict));
+  });
+  return answer;
+}
+
+}  // namespace kahuna::partition
