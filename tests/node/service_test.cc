@@ -88,8 +88,9 @@ class ServiceTest : public testing::Test, protected Partitions, protected Forwar
   bool is_fresh() const override { return true; }
   void freshen(Callback<void()>) override {}
   void on_proposed() override {}
-  bool passes(PartitionId, const partition::Command&, bool) override { return true; }
-  bool await_lock(PartitionId, const partition::Command&, Callback<void()>) override { return true; }
+  bool is_locked(PartitionId, const partition::Command&, bool) override { return false; }
+  bool concerns(PartitionId, const partition::Command&, bool) const override { return false; }
+  void admit(WriteBarrier::Write&, Callback<void(std::optional<Response>)>) override {}
   bool await_intent(std::string_view, Timestamp, size_t, Callback<void()>) override { return true; }
 
   static constexpr Timestamp kIssued{kTimelineBegins.value() + 500};

@@ -5,6 +5,7 @@
 #include <map>
 #include <optional>
 
+#include "kahuna/node/transactions/write_locks.h"
 #include "tests/node/manual_host.h"
 #include "tests/partition/replica.h"
 #include "tests/partition/txn_commands.h"
@@ -66,13 +67,39 @@ class TxnLocksTest : public testing::Test {
         {.writes = {{key, "v"}}, .age = Timestamp(client), .session = sessions_[client]});
   }
 
+  bool passes(PartitionId id, const partition::Command& command) {
+    return !locks_.is_locked(id, lock_request_of(command, /*ephemeral=*/false));
+  }
+  // Its end is appended to ends_.
+  void write(const partition::Command& command) {
+    txn::LockRequest wanted = lock_request_of(command, /*ephemeral=*/false);
+    if (!wanted.terms.age) wanted.terms.age = locks_.new_age();
+    acquire(std::move(wanted));
+  }
+  void read(uint64_t age, const std::string& key) {
+    acquire({{.kind = txn::LockKind::kRead,
+              .owner = txn::automatic_owner(Timestamp(age)),
+              .age = Timestamp(age),
+              .lasts = txn::kShortLock},
+             {{position_of(key)}}});
+  }
+  void acquire(txn::LockRequest wanted) {
+    locks_.acquire(kHere, std::move(wanted),
+                   [this](const TxnLocks::Outcome& outcome) { ends_.push_back(outcome.end); });
+  }
+
+  using End = TxnLocks::End;
   node_test::ManualHost host_;
+  Activity activity_;
   bool leads_here_ = true;
   TxnLocks locks_{host_.host(),
-                  [](std::string_view position) {
-                    return partition::key_of(position) == "there" ? kThere : kHere;
-                  },
-                  [this](PartitionId id) { return id != kHere || leads_here_; }};
+                  activity_,
+                  {[](std::string_view position) {
+                     return partition::key_of(position) == "there" ? kThere : kHere;
+                   },
+                   [this](PartitionId id) { return id != kHere || leads_here_; },
+                   [] { return kTimelineBegins; }}};
+  std::vector<End> ends_;
   std::map<std::string, Response> answers_;
   std::map<uint64_t, uint64_t> sessions_;
   uint64_t sequence_ = 0;
@@ -90,10 +117,12 @@ TEST_F(TxnLocksTest, WhoeverWaitsIsAnsweredWhenTheLockIsFree) {
 TEST_F(TxnLocksTest, WhoeverWaitsTooLongHearsWhy) {
   lock("first", {1, "k"});
   lock("second", {.client = 2, .key = "k", .timeout = 3_s});
-  host_.advance(2999_ms);
+  host_.advance(2699_ms);
   EXPECT_FALSE(answers_.contains("second"));
   host_.advance(1_ms);
   EXPECT_EQ(error("second"), ErrorCode::kTimeout);
+  EXPECT_TRUE(answers_.at("second").error.text.contains("'k'"));
+  EXPECT_EQ(activity_.contention.timeouts, 1U);
   unlock(1, "k");
   lock("third", {3, "k"});
   EXPECT_TRUE(has("third")) << "nothing is left of it";
@@ -122,19 +151,18 @@ TEST_F(TxnLocksTest, AFirmLockIsRefusedAtOnceAndLastsAsLongAsItWasToLast) {
 }
 
 TEST_F(TxnLocksTest, WritesWaitForLocksOfOthers) {
-  const partition::Command write = partition::set_command("k", "v", 1);
-  EXPECT_TRUE(locks_.passes(kHere, write));
+  const partition::Command put = partition::set_command("k", "v", 1);
+  EXPECT_TRUE(passes(kHere, put));
   lock("first", {1, "k"});
-  EXPECT_FALSE(locks_.passes(kHere, write));
-  EXPECT_FALSE(locks_.passes(kHere, commit(2, "k")));
-  EXPECT_TRUE(locks_.passes(kHere, partition::set_command("other", "v", 1)));
-  int gone_on = 0;
-  locks_.await(kHere, write, [&] { ++gone_on; });
-  locks_.await(kHere, commit(2, "k"), [&] { ++gone_on; });
-  EXPECT_EQ(gone_on, 0);
+  EXPECT_FALSE(passes(kHere, put));
+  EXPECT_FALSE(passes(kHere, commit(2, "k")));
+  EXPECT_TRUE(passes(kHere, partition::set_command("other", "v", 1)));
+  write(put);
+  write(commit(2, "k"));
+  EXPECT_TRUE(ends_.empty());
   unlock(1, "k");
-  EXPECT_EQ(gone_on, 2);
-  EXPECT_TRUE(locks_.passes(kHere, write));
+  EXPECT_EQ(ends_, std::vector(2, End::kGranted));
+  EXPECT_TRUE(passes(kHere, put));
 }
 
 TEST_F(TxnLocksTest, ACommitPassesItsOwnLocksAndEndsThem) {
@@ -142,30 +170,53 @@ TEST_F(TxnLocksTest, ACommitPassesItsOwnLocksAndEndsThem) {
   lock("also", {1, "other"});
   lock("second", {2, "k"});
   lock("third", {2, "other"});
-  EXPECT_TRUE(locks_.passes(kHere, commit(1, "k")));
-  host_.settle();
+  write(commit(1, "k"));
+  EXPECT_EQ(ends_, std::vector{End::kGranted});
   EXPECT_TRUE(has("second"));
   EXPECT_TRUE(has("third"));
 }
 
 TEST_F(TxnLocksTest, AnOlderTransactionsCommitWaitsForNoYoungerLock) {
   lock("younger", {2, "k"});
-  EXPECT_TRUE(locks_.passes(kHere, commit(1, "k")));
+  EXPECT_TRUE(passes(kHere, commit(1, "k")));
 }
 
 TEST_F(TxnLocksTest, AfterAChangeOfLeadersNobodyWaitsForTheFormerOne) {
   lock("first", {1, "k"});
   lock("elsewhere", {1, "there"});
   lock("second", {2, "k"});
-  int gone_on = 0;
-  locks_.await(kHere, partition::set_command("k", "v", 1), [&] { ++gone_on; });
+  write(partition::set_command("k", "v", 1));
   leads_here_ = false;
   locks_.leader_changed();
   EXPECT_EQ(error("second"), ErrorCode::kNotLeader);
-  EXPECT_EQ(gone_on, 1) << "the write hears it from the partition";
+  EXPECT_EQ(ends_, std::vector{End::kNotLeader});
   leads_here_ = true;
-  EXPECT_TRUE(locks_.passes(kHere, partition::set_command("k", "v", 1)));
-  EXPECT_FALSE(locks_.passes(kThere, partition::set_command("there", "v", 1)));
+  EXPECT_TRUE(passes(kHere, partition::set_command("k", "v", 1)));
+  EXPECT_FALSE(passes(kThere, partition::set_command("there", "v", 1)));
+}
+
+TEST_F(TxnLocksTest, PausedHolderDelaysAWriteBriefly) {
+  read(1, "k");
+  EXPECT_TRUE(passes(kHere, partition::set_command("k", "v", 1))) << "it causes no refusal";
+  write(partition::set_command("k", "v", 1));
+  host_.advance(txn::kShortLock - 1_ms);
+  EXPECT_EQ(ends_.size(), 1U);
+  host_.advance(1_ms);
+  EXPECT_EQ(ends_, std::vector(2, End::kGranted));
+  host_.advance(1_s);
+  EXPECT_EQ(locks_.tables(), 0U);
+}
+
+TEST_F(TxnLocksTest, ReadersStopQueueingForAKeyThatNobodyWrites) {
+  locks_.on_conflict("only read", {{position_of("k")}});
+  EXPECT_FALSE(locks_.has_contended_keys());
+  locks_.on_conflict("k", {{position_of("k")}});
+  EXPECT_TRUE(locks_.is_contended(position_of("k")));
+  for (uint64_t age = 1; age <= 20; ++age) read(age, "k");
+  for (uint64_t age = 1; age <= 3; ++age)
+    locks_.release(kHere, txn::automatic_owner(Timestamp(age)), /*is_unused=*/true);
+  EXPECT_EQ(std::ranges::count(ends_, End::kSkipped), 17);
+  EXPECT_FALSE(locks_.is_contended(position_of("k")));
 }
 
 TEST_F(TxnLocksTest, RefusesABodyThatItDoesNotUnderstand) {

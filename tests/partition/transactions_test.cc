@@ -38,6 +38,39 @@ TEST_F(TransactionsTest, ACommitIsRefusedWhenSomebodyHasWrittenWhatItRead) {
   EXPECT_EQ(value("a"), "1");
 }
 
+TEST_F(TransactionsTest, ConflictNamesItsKey) {
+  hear(10);
+  put("x", "1");
+  EXPECT_EQ(conflict_in(commit({.reads = {key_read("x", time(10))}, .writes = {{"a", "1"}}}).body),
+            "x");
+  EXPECT_EQ(conflict_in(apply(prepare_command(id(), {"a", {{"x", "2", time(10)}}})).body), "x");
+}
+
+TEST_F(TransactionsTest, RepeatedWritesKeepTheirRevisionsInCommitsAndIntents) {
+  const auto at_level_10 = [&](Command command) {
+    command.heard = heard_;
+    const Outcome outcome = replica_->stage(command, LogTime(1000), kQueueLevel).outcome;
+    replica_->write();
+    replica_->reopen();
+    return outcome;
+  };
+  const std::vector<TxnWrite> writes{{"a", "1", time(5)},
+                                     {.key = "a", .at = time(5), .follows = true},
+                                     {.key = "a", .value = "3", .at = time(5), .follows = true}};
+  EXPECT_EQ(commit({.writes = writes}).outcome, Outcome::kRefused) << "as older members do";
+  const OperationId old = prepared({"b"}), its = id();
+  EXPECT_EQ(at_level_10(commit_command(id(), "a", {.writes = writes})), Outcome::kDone);
+  EXPECT_EQ(at_level_10(prepare_command(its, {"a", writes, {"a"}})), Outcome::kDone);
+  hear(6);
+  at_level_10(settle_command({{its, time(6), {"a"}}, {old, time(6), {"b"}}}));
+  EXPECT_EQ(value("b"), "new b") << "an intent of the earlier format";
+  std::string history;
+  const auto versions = machine().history("a", Revision(99), 99).value();
+  for (const Version& each : versions)
+    history += std::to_string(each.record.revision.value()) + "=" + each.record.value + " ";
+  EXPECT_EQ(history, "5=3 4= 3=1 2=3 1= 0=1 ");
+}
+
 TEST_F(TransactionsTest, TheFirstToCommitWins) {
   hear(10);
   put("x", "1");

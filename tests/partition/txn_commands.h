@@ -30,6 +30,7 @@ struct TxnWrite {
   int64_t revision = kAnyRevision;
   uint64_t ttl_ms = 0;
   Keeps keeps = Keeps::kNothing;
+  bool follows = false;
 };
 struct TxnCondition {
   std::string key;
@@ -89,7 +90,7 @@ inline auto writes(Builder& builder, const std::vector<TxnWrite>& list) {
     const auto key = bytes(builder, write.key), value = bytes(builder, write.value.value_or(""));
     all.push_back(txn::CreateWrite(builder, key, value, !write.value, write.ttl_ms,
                                    write.at.value(), write.revision,
-                                   static_cast<uint8_t>(write.keeps)));
+                                   static_cast<uint8_t>(write.keeps), false, 0, write.follows));
   }
   return builder.CreateVector(all);
 }

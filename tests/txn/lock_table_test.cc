@@ -14,31 +14,46 @@ constexpr Time kNow = Time::from_nanos(1'000'000'000);
 
 // Of a transaction whose first attempt began at `age`.
 LockRequest lock_request(uint64_t age, std::string from, std::string to, bool exclusive = true) {
-  return {.range = {std::move(from), std::move(to)},
-          .exclusive = exclusive,
-          .owner = {.client = age, .session = 1},
-          .age = Timestamp(age)};
+  return {{.owner = {.client = age, .session = 1}, .age = Timestamp(age)},
+          {{std::move(from), std::move(to), exclusive}}};
 }
 LockRequest plain_write(std::string from, std::string to) {
-  return {.range = {std::move(from), std::move(to)}};
+  return {{.kind = LockKind::kWrite, .age = Timestamp(1000)}, {{std::move(from), std::move(to)}}};
+}
+// The commit of that transaction.
+LockRequest as_write(LockRequest request) {
+  request.terms.may_wound = std::exchange(request.terms.kind, LockKind::kWrite) != LockKind::kWrite;
+  request.terms.session = request.terms.owner;
+  request.ranges[0].exclusive = true;
+  return request;
 }
 LockRequest firm(LockRequest lock_request) {
-  lock_request.firm = true;
+  lock_request.terms.kind = LockKind::kFirm;
   return lock_request;
+}
+std::vector<uint64_t> granted_in(const LockTable::Ended& ended) {
+  std::vector<uint64_t> numbers;
+  for (const auto& [number, decision] : ended)
+    if (decision.is_granted()) numbers.push_back(number);
+  return numbers;
 }
 
 class LockTableTest : public testing::Test {
  protected:
   bool lock(const LockRequest& lock_request, Duration later = {}) {
-    return table_.lock(lock_request, kNow + later);
+    table_.expire(kNow + later);
+    return table_.lock(lock_request, kNow + later).is_granted();
   }
   bool may_write(const LockRequest& lock_request, Duration later = {}) {
-    return table_.may_write(lock_request, kNow + later);
+    return lock(as_write(lock_request), later);
   }
-  void wait(uint64_t number, const LockRequest& lock_request, bool holds = true) {
-    table_.wait(number, lock_request, holds);
+  void wait(uint64_t number, const LockRequest& lock_request) {
+    table_.wait(number, lock_request, table_.check(lock_request, kNow), kNow);
   }
-  std::vector<uint64_t> resolve(Duration later = {}) { return table_.resolve(kNow + later); }
+  std::vector<uint64_t> resolve(Duration later = {}) {
+    table_.expire(kNow + later);
+    return granted_in(table_.resolve(kNow + later));
+  }
 
   LockTable table_;
 };
@@ -56,8 +71,8 @@ TEST_F(LockTableTest, SharedLocksLieBesideEachOtherAndExclusiveOnesAlone) {
 TEST_F(LockTableTest, ItsOwnLocksAreInNobodysWay) {
   EXPECT_TRUE(lock(lock_request(10, "a", "c")));
   EXPECT_TRUE(lock(lock_request(10, "b", "d", /*exclusive=*/false)));
+  EXPECT_EQ(table_.explicit_locks(), 2u);
   EXPECT_TRUE(may_write(lock_request(10, "a", "d")));
-  EXPECT_EQ(table_.size(), 2u);
 }
 
 TEST_F(LockTableTest, ASharedLockBecomesExclusiveOnceOthersAreGone) {
@@ -66,7 +81,7 @@ TEST_F(LockTableTest, ASharedLockBecomesExclusiveOnceOthersAreGone) {
   EXPECT_TRUE(lock(other));
   EXPECT_TRUE(lock(mine));
   EXPECT_FALSE(lock(lock_request(10, "a", "b")));
-  table_.release(other.owner);
+  table_.release(other.terms.owner);
   EXPECT_TRUE(lock(lock_request(10, "a", "b")));
   EXPECT_TRUE(lock(mine)) << "it asks again for the lock that it has";
   EXPECT_FALSE(lock(lock_request(20, "a", "b", false))) << "which is exclusive by now";
@@ -87,7 +102,7 @@ TEST_F(LockTableTest, NothingIsTakenWhenAnythingStays) {
   EXPECT_FALSE(lock(lock_request(40, "b", "c"))) << "the younger one holds it still";
 }
 
-TEST_F(LockTableTest, PlainWritesAreYoungerThanAllAndHoldNothing) {
+TEST_F(LockTableTest, PlainWritesPreemptNothingAndHoldNothing) {
   EXPECT_TRUE(may_write(plain_write("a", "b")));
   EXPECT_TRUE(table_.empty());
   EXPECT_TRUE(lock(lock_request(10, "a", "b", /*exclusive=*/false)));
@@ -103,7 +118,7 @@ TEST_F(LockTableTest, FirmLocksAreTakenFromNobodyAndTakeNothing) {
   EXPECT_FALSE(may_write(lock_request(10, "a", "b")));
   EXPECT_TRUE(lock(lock_request(40, "x", "y")));
   EXPECT_FALSE(lock(firm(lock_request(20, "x", "y"))));
-  table_.release(lock_request(30, "", "").owner);
+  table_.release(lock_request(30, "", "").terms.owner);
   EXPECT_TRUE(lock(lock_request(10, "a", "b")));
 }
 
@@ -112,14 +127,14 @@ TEST_F(LockTableTest, WhoeverWaitsIsGrantedWhatIsFreeTheOldestFirst) {
   wait(1, lock_request(40, "a", "b"));
   wait(2, lock_request(20, "a", "b"));
   wait(3, lock_request(30, "a", "b"));
-  wait(4, plain_write("a", "b"), /*holds=*/false);
+  wait(4, plain_write("a", "b"));
   EXPECT_EQ(resolve(), Numbers());
-  table_.release(lock_request(10, "", "").owner);
+  table_.release(lock_request(10, "", "").terms.owner);
   EXPECT_EQ(resolve(), Numbers{2});
   table_.drop(3);
-  table_.release(lock_request(20, "", "").owner);
+  table_.release(lock_request(20, "", "").terms.owner);
   EXPECT_EQ(resolve(), Numbers{1});
-  table_.release(lock_request(40, "", "").owner);
+  table_.release(lock_request(40, "", "").terms.owner);
   EXPECT_EQ(resolve(), Numbers{4});
   EXPECT_TRUE(table_.empty());
 }
@@ -129,24 +144,24 @@ TEST_F(LockTableTest, SharedOnesAreGrantedTogether) {
   wait(1, lock_request(40, "a", "b", false));
   wait(2, lock_request(20, "a", "b", false));
   wait(3, lock_request(30, "a", "b"));
-  table_.release(lock_request(10, "", "").owner);
+  table_.release(lock_request(10, "", "").terms.owner);
   EXPECT_EQ(resolve(), (Numbers{2, 1}));
 }
 
 TEST_F(LockTableTest, LocksEndWithTheirTimeUnlessTheyAreRenewed) {
-  EXPECT_EQ(table_.next_end(), Time::max());
+  EXPECT_EQ(table_.next_expiry(), Time::max());
   LockRequest short_one = lock_request(10, "a", "b"), long_one = lock_request(20, "x", "y");
-  short_one.lasts = 2_s;
-  long_one.lasts = 9_s;
+  short_one.terms.lasts = 2_s;
+  long_one.terms.lasts = 9_s;
   EXPECT_TRUE(lock(short_one));
   EXPECT_TRUE(lock(long_one));
-  EXPECT_EQ(table_.next_end(), kNow + 2_s);
+  EXPECT_EQ(table_.next_expiry(), kNow + 2_s);
   EXPECT_FALSE(may_write(plain_write("a", "b"), 1999_ms));
-  table_.renew(short_one.owner, kNow + 1_s);
-  EXPECT_EQ(table_.next_end(), kNow + 3_s);
+  table_.renew(short_one.terms.owner, kNow + 1_s);
   EXPECT_FALSE(may_write(plain_write("a", "b"), 2_s));
+  EXPECT_EQ(table_.next_expiry(), kNow + 3_s);
   EXPECT_TRUE(may_write(plain_write("a", "b"), 3_s));
-  EXPECT_EQ(table_.next_end(), kNow + 9_s);
+  EXPECT_EQ(table_.next_expiry(), kNow + 9_s);
   wait(1, lock_request(30, "x", "y"));
   EXPECT_EQ(resolve(8_s), Numbers());
   EXPECT_EQ(resolve(9_s), Numbers{1});
@@ -155,9 +170,9 @@ TEST_F(LockTableTest, LocksEndWithTheirTimeUnlessTheyAreRenewed) {
 // A session of another protocol asks for so long and no longer, whatever else it does.
 TEST_F(LockTableTest, FirmLocksEndWhenTheyWereToEnd) {
   LockRequest wanted = firm(lock_request(10, "a", "b"));
-  wanted.lasts = 2_s;
+  wanted.terms.lasts = 2_s;
   EXPECT_TRUE(lock(wanted));
-  table_.renew(wanted.owner, kNow + 1_s);
+  table_.renew(wanted.terms.owner, kNow + 1_s);
   EXPECT_TRUE(may_write(plain_write("a", "b"), 2_s));
 }
 
@@ -203,9 +218,8 @@ class Crowd {
     // It has been the oldest all the time: nobody has taken anything from it.
     if (oldest->age() != Timestamp(1)) return;
     for (size_t i = 0; i < oldest->next; ++i) {
-      LockTable table = table_;
-      const LockRange& held = oldest->wishes[i].range;
-      RC_ASSERT(!table.may_write(plain_write(held.from, held.to), kNow));
+      const LockRange& held = oldest->wishes[i].ranges[0];
+      RC_ASSERT(!table_.check(plain_write(held.from, held.to), kNow).is_granted());
     }
   }
 
@@ -214,21 +228,21 @@ class Crowd {
     std::vector<LockRequest> wishes;
     size_t next = 0;
     bool waits = false, ended = false;
-    Timestamp age() const { return wishes[0].age; }
+    Timestamp age() const { return wishes[0].terms.age; }
   };
 
   void go_on(size_t place) {
     Member& member = members_[place];
     const bool locks = member.next < member.wishes.size();
-    const LockRequest& wanted = member.wishes[locks ? member.next : 0];
-    if (locks ? table_.lock(wanted, kNow) : table_.may_write(wanted, kNow)) {
+    const LockRequest wanted = locks ? member.wishes[member.next] : as_write(member.wishes[0]);
+    if (const auto decision = table_.lock(wanted, kNow); decision.is_granted()) {
       advance(member);
     } else {
       member.waits = true;
-      table_.wait(place, wanted, locks);
+      table_.wait(place, wanted, decision, kNow);
     }
-    for (std::vector<uint64_t> granted = table_.resolve(kNow); !granted.empty();
-         granted = table_.resolve(kNow))
+    for (std::vector<uint64_t> granted = granted_in(table_.resolve(kNow)); !granted.empty();
+         granted = granted_in(table_.resolve(kNow)))
       for (const uint64_t number : granted) {
         RC_ASSERT(std::exchange(members_[number].waits, false));
         advance(members_[number]);
@@ -240,7 +254,7 @@ class Crowd {
       return;
     }
     member.ended = true;
-    table_.release(member.wishes[0].owner);
+    table_.release(member.wishes[0].terms.owner);
   }
 
   std::vector<Member> members_;
