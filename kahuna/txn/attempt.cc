@@ -60,6 +60,17 @@ void Attempt::get(std::string_view key, Callback<void(Result<std::optional<Value
 
 void Attempt::State::look(const std::string& key, Callback<void(Result<Seen>)> done) {
   if (first_read.empty()) first_read = key;
+  // The request validates only the reads that have ended by now.
+  if (is_single_partition() && !options.checks_at_commit)
+    done = [self = shared_from_this(), key, validated = reads.size() + 1,
+            done = std::move(done)](Result<Seen> seen) mutable {
+      if (!seen || self->reads.size() <= validated) return done(std::move(seen));
+      self->read_single_partition(
+          key, /*checks_only=*/true,
+          [seen = std::move(seen), done = std::move(done)](Result<Reply> checked) mutable {
+            checked ? done(std::move(seen)) : done(fail(std::move(checked.error())));
+          });
+    };
   auto on_reply = [self = shared_from_this(), key,
                    done = std::move(done)](Result<Reply> reply) mutable {
     if (!reply) return done(fail(std::move(reply.error())));

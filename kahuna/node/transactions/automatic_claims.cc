@@ -145,7 +145,8 @@ class AutomaticLocks::Claiming {
   std::vector<txn::LockRange> met_;
 };
 
-Result<Response> AutomaticLocks::claim(Suspend s, const Request& request, Time deadline) {
+Result<Response> AutomaticLocks::claim(Suspend s, const Call& call, Time deadline) {
+  const Request& request = call.request;
   if (service_.level() < partition::kQueueLevel)
     return fail(ErrorCode::kVersion,
                 "this cluster takes no automatic locks until all members are upgraded");
@@ -165,6 +166,7 @@ Result<Response> AutomaticLocks::claim(Suspend s, const Request& request, Time d
         },
         deadline);
   Response response = claiming.take(s);
+  if (call.responder->is_abandoned()) claiming.release_from(0);
   response.age = claiming.age();
   response.route.reset();
   if (response.answer != Answer::kDone || !claims->snapshot()) return response;

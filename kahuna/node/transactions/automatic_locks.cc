@@ -27,7 +27,7 @@ void AutomaticLocks::serve(Call&& call) {
   fibers_.spawn("lock", [this, deadline, its = std::make_shared<Call>(std::move(call))](Suspend s) {
     Result<Response> response;
     if (its->request.kind() == partition::kTxnClaim)
-      response = claim(s, its->request, deadline);
+      response = claim(s, *its, deadline);
     else if (its->request.kind() == partition::kTxnAcquire)
       response = acquire(s, its->request, deadline);
     else

@@ -45,7 +45,7 @@ class AutomaticLocks {
                                std::vector<CheckedRead> earlier, Time deadline);
   Response restart(std::string key);
   // automatic_claims.cc
-  Result<Response> claim(Suspend s, const Request& request, Time deadline);
+  Result<Response> claim(Suspend s, const Call& call, Time deadline);
   Result<Response> acquire(Suspend s, const Request& request, Time deadline);
 
   Fibers& fibers_;
