@@ -71,7 +71,7 @@ Result<> read_together(Actor& actor, client::Transaction& txn, std::span<const s
 
 Result<> transact(Actor& actor, Request& request, client::TransactionOptions options = {},
                   size_t reads_at_once = 1) {
-  const bool may_name_bucket = actor.round.is_one_bucket && !options.locks && reads_at_once == 1;
+  const bool may_name_bucket = actor.round.is_one_bucket && !options.locks;
   if (may_name_bucket && (actor.round.is_ephemeral || actor.random.chance(1, 2)))
     options.bucket = actor.round.name;
   options.timeout = kTimeout;

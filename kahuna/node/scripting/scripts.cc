@@ -190,7 +190,7 @@ void Scripts::begin(Request&& request, const std::string& hash, Program program,
     };
   if (target && world_.service.leads(*target) && fits_one_turn(*job) &&
       (!job->is_unit || world_.service.runner().most_contended(job->written).empty()))
-    return job->durable.empty() ? run_in_one_turn(job, *target) : plan_in_one_turn(job, *target);
+    return job->durable.empty() ? queue_for_turn(job, *target) : plan_in_one_turn(job, *target);
   run_in_fiber(job);
 }
 
@@ -348,22 +348,27 @@ void Scripts::commit(const Shared& job, partition::Answer plan, Timestamp now) {
       });
 }
 
-// Whether a transaction has locked an ephemeral key that the script may write.
-bool Scripts::meets_locks(const Job& job, PartitionId target) const {
-  if (!world_.txn_locks.table(target)) return false;
-  const auto is_locked = [&](const script::Command& command) {
-    const auto key = script::key_of(command, job.parameters);
-    return command.writes() && key &&
-           world_.txn_locks.is_locked(
-               target, lock_request_of({.kind = partition::CommandKind::kSet, .key = *key},
-                                       /*ephemeral=*/true));
-  };
-  return std::ranges::any_of(job.program->commands, is_locked);
+// Waits for the automatic locks on the ephemeral keys that the script may write.
+void Scripts::queue_for_turn(const Shared& job, PartitionId target) {
+  TxnLocks& locks = world_.txn_locks;
+  if (!locks.table(target)) return run_in_one_turn(job, target);
+  txn::LockRequest write{
+      .terms = {.kind = txn::LockKind::kWrite, .age = locks.new_age()},
+      .piece = std::string(partition::space_start(partition::position_of(job->anchor))),
+      .until = job->deadline};
+  for (const script::Command& command : job->program->commands)
+    if (const auto key = script::key_of(command, job->parameters); key && command.writes())
+      write.ranges.push_back({lock_position(partition::position_of(*key), /*ephemeral=*/true)});
+  // Explicit locks bind only a script that does not wait. Its commit checks them, for the keys that it really writes.
+  if (locks.is_locked(target, write))
+    return job->no_wait ? run_in_fiber(job) : run_in_one_turn(job, target);
+  locks.acquire(target, std::move(write), [this, job, target](const TxnLocks::Outcome& outcome) {
+    if (outcome.end > TxnLocks::End::kSkipped) return job->done(refused(outcome.error()));
+    run_in_one_turn(job, target);
+  });
 }
 
 void Scripts::run_in_one_turn(const Shared& job, PartitionId target) {
-  // A run in one turn ignores locks. A run in a fiber checks them at its commit, for the keys that it really writes.
-  if (job->no_wait && meets_locks(*job, target)) return run_in_fiber(job);
   ReadRequest request{.partition = target, .ephemeral = true, .script = turn_of(*job)};
   auto accepted = world_.partitions.read(
       std::move(request), {.done = [this, job, target](Result<ReadAnswer> answer) {

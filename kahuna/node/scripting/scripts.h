@@ -102,7 +102,7 @@ class Scripts {
   std::optional<PartitionId> sole_partition_of(const Job& job) const;
   static bool fits_one_turn(const Job& job);
   std::shared_ptr<const ScriptTurn> turn_of(const Job& job) const;
-  bool meets_locks(const Job& job, PartitionId target) const;
+  void queue_for_turn(const Shared& job, PartitionId target);
   void run_in_one_turn(const Shared& job, PartitionId target);
   void plan_in_one_turn(const Shared& job, PartitionId target);
   void commit(const Shared& job, partition::Answer plan, Timestamp now);

@@ -210,7 +210,10 @@ Result<Response> AutomaticLocks::acquire(Suspend s, const Request& request, Time
   if (locked.end == TxnLocks::End::kNotLeader) return fail(locked.error());
   if (locked.end > TxnLocks::End::kSkipped)
     return Response{.answer = Answer::kNotSet, .value = std::move(locked.key)};
-  if (request.ephemeral) return claimed({}, met);
+  if (request.ephemeral && !reads.empty()) {
+    await_ephemeral_writes(s, partition::first_key_at(reads.front().from), deadline);
+    return claimed({}, met);
+  }
   const Result<Timestamp> newest = newest_version(
       s, request.partition, reads, claims->has_locks() ? age : Timestamp(), deadline);
   if (newest) return claimed(*newest, met);

@@ -64,6 +64,12 @@ Result<Timestamp> AutomaticLocks::newest_version(Suspend s, PartitionId partitio
   return checked ? Timestamp((*checked)->newest()) : Timestamp();
 }
 
+void AutomaticLocks::await_ephemeral_writes(Suspend s, std::string key, Time deadline) {
+  Request read = txn_request(partition::CommandKind::kExists, {}, std::move(key), {});
+  read.ephemeral = read.hides_versions = true;
+  messages_.cluster().call(s, std::move(read), deadline);
+}
+
 Result<Timestamp> AutomaticLocks::snapshot_with(Suspend s, Timestamp version, Timestamp at,
                                                 Time deadline) {
   if (version <= at) return at;

@@ -35,6 +35,8 @@ class AutomaticLocks {
   Result<Timestamp> newest_version(Suspend s, PartitionId partition,
                                    const std::vector<CheckedRead>& reads, Timestamp age,
                                    Time deadline);
+  // An ephemeral write waits for a round of confirmation, which a `txn-read` would overtake.
+  void await_ephemeral_writes(Suspend s, std::string key, Time deadline);
   // The first snapshot from `at` on that shows the version.
   Result<Timestamp> snapshot_with(Suspend s, Timestamp version, Timestamp at, Time deadline);
 

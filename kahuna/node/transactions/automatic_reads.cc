@@ -91,7 +91,9 @@ Result<Response> AutomaticLocks::read(Suspend s, Call& call, Time deadline) {
 Result<Response> AutomaticLocks::read_locked(Suspend s, Request& request, PartitionId partition,
                                              std::vector<CheckedRead> earlier, Time deadline) {
   const Timestamp before = request.at;
-  if (!request.ephemeral) {
+  if (request.ephemeral) {
+    await_ephemeral_writes(s, request.command.key, deadline);
+  } else {
     const CheckedRead key{partition::position_of(request.command.key), {}, kLatest};
     ASSIGN_OR_RETURN(const Timestamp newest, newest_version(s, partition, {key}, {}, deadline));
     ASSIGN_OR_RETURN(request.at, snapshot_with(s, newest, before, deadline));
