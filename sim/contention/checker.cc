@@ -109,7 +109,8 @@ Violation check_progress(const Round& round, const Request& request) {
   constexpr size_t kOvertakesPerClientMax = 16, kAttemptsMax = 8;
   if (request.stalls) return {};
   if (!is_done(request)) return report("a request fails without a fault", request);
-  if (request.attempts.size() > kAttemptsMax)
+  // An attempt that ends at a read has not shown its later keys, so the next one cannot claim them.
+  if (request.attempts.size() > kAttemptsMax + request.keys.size())
     return report(fmt::format("a transaction needs {} attempts", request.attempts.size()), request);
   const size_t overtaken = std::ranges::count_if(
       round.requests, [&](const Request& other) { return overtakes(other, request); });

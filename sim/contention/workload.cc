@@ -30,7 +30,7 @@ class ContentionGenerator final : public Generator {
       if (kind.takes_ephemeral_keys || !round_->is_ephemeral) mix.push_back(&kind);
     }
     // A fair queue must fit the 2.5 seconds of a Redis command.
-    constexpr size_t kClientsBesideRedis = 12;
+    constexpr size_t kClientsBesideRedis = 8;
     const size_t of_redis = std::ranges::count_if(mix, &RequestKind::is_of_redis);
     if (all.is_healthy && of_redis > 0 && of_redis < mix.size())
       round_->clients = std::min(round_->clients, kClientsBesideRedis);
