@@ -49,8 +49,8 @@ LockVerdict write_meets(const LockTerms& write, bool exclusive, const LockTerms&
     if (!exclusive) return kPass;
     return wounds && held.kind != LockKind::kFirm ? kPreempt : kWait;
   }
-  if (has_session || (is_optimistic(write) && (wounds || held.kind == LockKind::kRead)))
-    return kPass;
+  const bool can_claim = held.kind == LockKind::kRead && !is_optimistic(held);
+  if (has_session || (is_optimistic(write) && (wounds || can_claim))) return kPass;
   return write.restarts && write.is_prepare ? kRestart : kWait;
 }
 

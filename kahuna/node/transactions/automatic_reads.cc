@@ -25,12 +25,14 @@ txn::LockRequest read_lock(const Request& request, Timestamp age, uint32_t depth
 
 }  // namespace
 
-// A client from before kQueueLevel cannot queue, and would always lose to those that do.
+// A client from before kQueueLevel cannot queue, and would always lose to those that do. It gets
+// locks from its first retry on, while its back-off is still short.
 bool AutomaticLocks::is_starving(const Request& request) const {
-  constexpr uint64_t kStarvingMs = 300;
-  if (request.age <= kNoWait || request.at == kLatest) return false;
-  const Timestamp attempt = request.at == kFresh ? service_.heard().version : request.at;
-  return txn::millis_of(attempt) >= txn::millis_of(request.age) + kStarvingMs &&
+  if (request.age <= kNoWait || request.at == kLatest || request.own ||
+      txn::millis_of(request.at) <= txn::millis_of(request.age))
+    return false;
+  const txn::LockTable* table = locks_.table(service_.partition_of(request.command.key));
+  return (table == nullptr || table->explicit_locks() == 0) &&
          locks_.has_queue(partition::position_of(request.command.key));
 }
 
@@ -57,8 +59,10 @@ Result<Response> AutomaticLocks::read(Suspend s, Call& call, Time deadline) {
   request.forwarded = false;
   if (value.empty()) {
     // Its snapshot cannot move, so it may need the lock for its next attempt.
-    (void)lock(s, partition,
-               read_lock(request, age, request.at == kFresh ? 0 : 1, end_of_wait(deadline)));
+    txn::LockRequest wanted = read_lock(request, age, 0, end_of_wait(deadline));
+    wanted.terms.validates = true;
+    wanted.terms.lasts = txn::kShortLock / 4;  // it may wait in a cycle, and never releases
+    (void)lock(s, partition, std::move(wanted));
     return messages_.cluster().call(s, std::move(request), deadline);
   }
   const auto queue = Body<txn::Queue>::read(value);

@@ -153,7 +153,8 @@ void TxnService::await_outcome(Write& write, const txn::LockRequest& request) {
   txn::LockRequest kept{.terms = {.kind = txn::LockKind::kRead,
                                   .owner = txn::automatic_owner(write.age),
                                   .age = write.age,
-                                  .lasts = txn::kShortLock}};
+                                  .lasts = txn::kShortLock / 2,
+                                  .validates = true}};
   if (const txn::LockTable* table = locks_.table(write.partition); table && !request.terms.restarts)
     for (auto& [range, kind] : table->locks_of(kept.terms.owner))
       kept.ranges.push_back(std::move(range));
