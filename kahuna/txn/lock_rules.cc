@@ -39,7 +39,8 @@ LockVerdict automatic_meets(const LockTerms& request, bool exclusive, const Lock
   return exclusive ? kPreempt : kPass;
 }
 
-LockVerdict write_meets(const LockTerms& write, bool exclusive, const LockTerms& held) {
+LockVerdict write_meets(const LockTerms& write, bool exclusive, const LockTerms& held,
+                        bool is_old) {
   const bool wounds = write.may_wound && is_older(write, held);
   const bool has_session = write.session.session != 0;
   // The log orders it behind a commit. At an intent it aborts the younger transaction.
@@ -47,7 +48,9 @@ LockVerdict write_meets(const LockTerms& write, bool exclusive, const LockTerms&
     return !held.is_prepare || (wounds && (write.is_prepare || has_session)) ? kPass : kWait;
   if (!is_automatic(held.kind)) {
     if (!exclusive) return kPass;
-    return wounds && held.kind != LockKind::kFirm ? kPreempt : kWait;
+    if (wounds && held.kind != LockKind::kFirm) return kPreempt;
+    // Automatic locks wait for its other intents, and the holder may wait for those locks.
+    return write.restarts && write.is_prepare && !is_old ? kRestart : kWait;
   }
   const bool can_claim = held.kind == LockKind::kRead && !is_optimistic(held);
   if (has_session || (is_optimistic(write) && (wounds || can_claim))) return kPass;
@@ -65,7 +68,7 @@ bool is_own_lock(const LockTerms& request, const LockTerms& held) {
 
 LockVerdict meet_lock(const LockTerms& request, bool exclusive, const LockTerms& held,
                       bool is_old) {
-  if (request.kind == LockKind::kWrite) return write_meets(request, exclusive, held);
+  if (request.kind == LockKind::kWrite) return write_meets(request, exclusive, held, is_old);
   return is_automatic(request.kind) ? automatic_meets(request, exclusive, held, is_old)
                                     : explicit_meets(request, held);
 }

@@ -80,6 +80,7 @@ LockTable::Decision LockTable::check(const LockRequest& request, Time now) const
 
 LockTable::Decision LockTable::check(const LockRequest& request, Place place, Time now) const {
   Decision decision;
+  bool aborts = false;  // a younger transaction with an intent here, which may be waiting for it
   const auto meet = [&](const LockRange& range, const Held& held) {
     if ((!range.exclusive && !held.exclusive) || is_own_lock(request.terms, held.terms)) return;
     const bool is_old = now >= held.since + kShortLock || held.terms.kind == LockKind::kFirm;
@@ -88,6 +89,7 @@ LockTable::Decision LockTable::check(const LockRequest& request, Place place, Ti
       decision.is_explicit = true;
       decision.is_stalled |= is_old;
     }
+    aborts |= held.terms.is_prepare && request.terms.age < held.terms.age;
     if (verdict <= decision.verdict) return;
     decision.verdict = verdict;
     decision.position = range.from;
@@ -98,7 +100,8 @@ LockTable::Decision LockTable::check(const LockRequest& request, Place place, Ti
       for (const Held& held : queue.held) meet(range, held);
     });
   const LockVerdict behind = meet_waiter(request.terms);
-  if (!decision.is_granted() || waiters_.empty() || behind == LockVerdict::kPass) return decision;
+  if (!decision.is_granted() || waiters_.empty() || aborts || behind == LockVerdict::kPass)
+    return decision;
   std::set<uint64_t> passed;
   for (const LockRange& range : request.ranges)
     if (!holds(request.terms, range) && is_reserved(request.terms, range, place, passed))

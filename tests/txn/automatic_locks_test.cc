@@ -79,6 +79,14 @@ TEST(AutomaticLocks, RefuseOnlyTransactionsThatRestart) {
   EXPECT_EQ(enter(table, request_for(kFirm, 4, "c")), kPreempt);
 }
 
+TEST(AutomaticLocks, DoNotKeepAnExplicitLockFromAYoungerIntent) {
+  LockTable table;
+  enter(table, prepare_of(3, "a", /*restarts=*/false));
+  EXPECT_EQ(enter(table, request_for(kClaim, 1, "a")), kWait);
+  EXPECT_EQ(enter(table, request_for(kExplicit, 4, "a")), kWait);
+  EXPECT_EQ(enter(table, request_for(kExplicit, 2, "a")), kPass);
+}
+
 TEST(AutomaticLocks, WaitOnlyBrieflyForAnExplicitLock) {
   LockTable table;
   enter(table, request_for(kExplicit, 1, "a"));

@@ -38,8 +38,12 @@ void Runner::enqueue(Type type, const std::string& anchor, std::shared_ptr<TxnUn
 }
 
 void Runner::watch(const Name& name, Queue& queue) {
-  if (queue.units.empty() || queue.stall.is_pending()) return;
-  queue.stall.start_after(kStallMax, [this, name] {
+  if (queue.units.empty()) return;
+  // A unit whose time is over gets its response from the next worker.
+  const Time until = std::min({host_.clock->now() + kStallMax, queue.units.front()->deadline,
+                               queue.units.back()->deadline});
+  if (until >= queue.stall.deadline()) return;
+  queue.stall.start_at(until, [this, name] {
     SOMETIMES(queue_passes_a_stalled_batch);
     start_worker(name);
   });
@@ -250,9 +254,11 @@ Result<txn::Attempt*> Batch::begin(txn::TransactionOptions options) {
   Timestamp age = attempt_ ? attempt_->age() : Timestamp(), heard = service.heard().version;
   if (conflicts_ == 0)
     std::erase_if(restart.claims, [](const auto& each) { return !each.second.held; });
+  Time first_deadline = deadline_;
   options.restarts = service.level() >= partition::kQueueLevel;
   for (const auto& unit : units_) {
     heard = std::max(heard, unit->heard);
+    first_deadline = std::min(first_deadline, unit->deadline);
     for (const std::string& key : unit->written)
       if (options.restarts && restart.claims.size() < kKnownClaimsMax &&
           runner_.contended_.score(key, now()) > 0)
@@ -266,7 +272,8 @@ Result<txn::Attempt*> Batch::begin(txn::TransactionOptions options) {
   attempt_.reset();
   sender_ = std::make_unique<RouterSender>(
       runner_.router_, runner_.host_.random("attempt", id.sequence),
-      has_own_id_ ? units_.front()->receipt : id, new_id, heard, deadline_, /*ephemeral=*/false);
+      has_own_id_ ? units_.front()->receipt : id, new_id, heard,
+      restart.claims.empty() ? deadline_ : first_deadline, /*ephemeral=*/false);
   sender_->charge = std::make_shared<MemoryCharge>(
       make_counted<MemoryAccount>(service.budget(), MemoryAccount::Kind::kSignedIn));
   if (is_shared() || units_.front()->no_wait) sender_->refuse_to_wait();
@@ -276,6 +283,7 @@ Result<txn::Attempt*> Batch::begin(txn::TransactionOptions options) {
 
   const auto met = await<Result<txn::Attempt::ContendedKeys>>(
       s, [&](auto done) { attempt_->claim(std::move(done)); });
+  sender_->extend_deadline(deadline_);
   if (attempt_->is_overtaken()) return fail(met.error());
   if (met) met_.insert(met->begin(), met->end());
   abort_expired();
@@ -284,8 +292,8 @@ Result<txn::Attempt*> Batch::begin(txn::TransactionOptions options) {
 }
 
 Result<std::optional<txn::Committed>> Batch::commit(txn::CommitAs how) {
-  // Redis' clients send a command again half a second after its deadline.
-  constexpr Duration kCommitTimeMin = Duration::millis(400);
+  // A unit's request lasts about so much longer than its deadline.
+  constexpr Duration kCommitTimeMin = Duration::millis(200);
   if (now() >= deadline_ && !has_own_id_) return std::nullopt;
   sender_->extend_deadline(now() + kCommitTimeMin);
   how.anchor = anchor_;
