@@ -26,7 +26,7 @@ def declare(parser: ArgumentParser) -> None:
 def measure(bench: Bench) -> None:
     given, began = bench.options, time.monotonic()
     kahuna = Kahuna(bench, "Kahuna", "--partitions", given.partitions)
-    kahuna.run("put", "hello", "world")
+    kahuna.run("scan", "hello")  # after a write, its node would request timestamps for ten minutes
     took = time.monotonic() - began
     bench.results.say("start", f"all partitions have leaders after {took:.1f} s", seconds=took)
     if not kahuna.settle(600, window_s=10):
