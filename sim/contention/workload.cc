@@ -121,7 +121,9 @@ class ContentionGenerator final : public Generator {
     watch_.reset();
     clients_.clear();
     for (Request& request : std::exchange(round_, nullptr)->requests) {
-      if (request.completion != Completion::kOpen) continue;
+      // The last gets belong to another host, and may begin while the audit reads the histories.
+      const Operation& op = issuer_.state().history.operations()[request.operation];
+      if (op.completion != Completion::kOpen || op.arrival == kNoArrival) continue;
       request.stalls = true;
       end_request(issuer_, request, fail(ErrorCode::kUnknown, "the client has gone"));
     }
