@@ -52,7 +52,9 @@ Response Placer::take_report(std::string_view body) {
   for (const Shape& shape : report->shapes)
     if (when_to_record(map(), shape.descriptor) != Recording::kNever)
       unrecorded_.insert(shape.descriptor.id);
-  plan_at_ = std::min(plan_at_, planned_at_ + policy_.pace);
+  // Meta issues timestamps long after the last write, and its load alone needs no plan.
+  if (report->shapes.size() != 1 || report->shapes.front().descriptor.id != kMetaPartition)
+    plan_at_ = std::min(plan_at_, planned_at_ + policy_.pace);
   if (census_.take(*std::move(report))) plan_soon();
   return {.answer = Answer::kDone};
 }
