@@ -15,7 +15,7 @@ namespace kahuna {
 // `build(builder)` returns the offset of the table.
 template <class Build>
 std::string make_body(Build build) {
-  flatbuffers::FlatBufferBuilder builder(64);
+  flatbuffers::FlatBufferBuilder builder(256);
   builder.Finish(build(builder));
   return {reinterpret_cast<const char*>(builder.GetBufferPointer()), builder.GetSize()};
 }

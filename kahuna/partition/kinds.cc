@@ -15,6 +15,8 @@
 #include "kahuna/partition/usage.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/keys_generated.h"
 
 namespace kahuna::partition {
 namespace {
@@ -444,6 +446,12 @@ PositionRange positions_of(const Query& query) {
   return {std::move(position), std::move(end)};
 }
 
+bool reads_key_at_snapshot(const Query& query) {
+  if (query.kind != kind_of(RequestKind::Read) || query.at == kLatest) return false;
+  const auto body = Body<keys::Read>::read(query.body);
+  return body && (*body)->revision() < 0;
+}
+
 const Transactions::Intents::value_type* blocker_of(const Transactions& transactions,
                                                     const Query& query) {
   if (query.kind != kListPart) return transactions.blocker_of(positions_of(query), query.at);
@@ -463,6 +471,8 @@ Result<Answer> read(StateMachine& state, const Query& query) {
   const Transactions& transactions = state.transactions();
   if (!transactions.intents().empty() && !kind->checks_itself && !MUTANT(reads_pass_over_intents))
     if (const auto* found = blocker_of(transactions, query)) {
+      if (found->second.commit && reads_key_at_snapshot(query))
+        return read_committed(state, query, found->second);
       Answer answer;
       answer.obstacle = std::make_unique<BlockedRead>(
           BlockedRead{encode_intent_owner(found->first, found->second), query});

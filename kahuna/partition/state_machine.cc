@@ -638,6 +638,9 @@ Result<bool> StateMachine::derive(size_t records) {
   // Counts that were made anew are saved, so that a restart does not repeat the work.
   return counts ? state.derived.counts.total().has_value() : walks;
 }
+void StateMachine::note_commits(std::string_view settle) {
+  state_->transactions.note_commits(settle);
+}
 const Transactions& StateMachine::transactions() const {
   return state_->transactions;
 }

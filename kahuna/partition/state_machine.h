@@ -352,6 +352,7 @@ class StateMachine {
 
   // --- transactions ---
   const Transactions& transactions() const;
+  void note_commits(std::string_view settle);  // as in Transactions
   // The recorded reply of an operation.
   std::optional<Reply> executed(const OperationId& id) const;
   bool is_too_old(const OperationId& id) const { return id.birth < floor(); }

@@ -140,6 +140,22 @@ const TransactionRecord* Transactions::record(const TransactionName& name) const
   return found == records_.end() ? nullptr : &found->second;
 }
 
+void Transactions::note_commits(std::string_view settle) {
+  const auto body = Body<txn::Settle>::read(settle);
+  if (!body) return;
+  for (const txn::Settled* each : all((*body)->transactions()))
+    for (const txn::Key* key : all(each->keys())) {
+      const auto found = intents_.find(position_of(view_of(key->bytes())));
+      if (found == intents_.end()) continue;
+      Intent& intent = found->second;
+      const bool is_put = !intent.deletes && intent.ttl_ms == 0 &&
+                          intent.keeps == Keeps::kNothing && intent.later.empty();
+      if (is_put && name_of(intent.id) == name_of(id_of(each->id())) &&
+          each->commit() > intent.version.value())
+        intent.commit = Timestamp(each->commit());
+    }
+}
+
 void Transactions::lay(const std::string& position, Intent intent) {
   changed_intents_.try_emplace(position, false);
   CHECK(intents_.emplace(position, std::move(intent)).second);

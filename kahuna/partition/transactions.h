@@ -78,6 +78,9 @@ struct Intent {
   std::string value;
   bool from_redis = false;
   std::vector<LaterWrite> later;
+  // Its commit time, once this replica has proposed its resolution; else 0. It is not stored, and no
+  // command depends on it. Only a plain put gets one: the fields of other writes depend on the entry.
+  Timestamp commit;
 };
 
 struct TransactionRecord {
@@ -124,6 +127,8 @@ class Transactions {
   void add_write(const std::string& position, LaterWrite write) {
     intents_.at(position).later.push_back(std::move(write));
   }
+  // Sets Intent::commit from the body of a valid `settle`.
+  void note_commits(std::string_view settle);
   Intent take(const std::string& position);  // it must exist
   void put(TransactionRecord record);
   void forget(const TransactionName& name);

@@ -229,8 +229,9 @@ void Attempt::commit(CommitAs how, Callback<void(Result<std::optional<Committed>
   // Its reads were not confirmed while it might still write.
   if (only_reads && state.is_single_partition() && !state.reads.empty())
     return state.read_single_partition(
-        state.first_read, true,
-        [its = state_, done = std::move(done)](Result<Reply> reply) mutable {
+        state.reads.contains({partition::position_of(how.anchor), {}}) ? how.anchor
+                                                                       : state.first_read,
+        true, [its = state_, done = std::move(done)](Result<Reply> reply) mutable {
           if (reply) its->release_claims();
           if (reply) return done(Committed{.version = reply->version});
           if (its->has_conflict) return done(std::nullopt);

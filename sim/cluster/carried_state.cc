@@ -22,8 +22,8 @@ class UnusedScheduler final : public Scheduler {
 };
 
 auto fields_of(const partition::Intent& intent) {
-  const auto& [id, anchor, age, version, since, deletes, ttl_ms, keeps, value, from_redis, later] =
-      intent;
+  const auto& [id, anchor, age, version, since, deletes, ttl_ms, keeps, value, from_redis, later,
+               commit] = intent;
   return std::tie(id.client, id.sequence, id.birth, anchor, age, version, since, deletes, ttl_ms,
                   keeps, value, from_redis, later);
 }

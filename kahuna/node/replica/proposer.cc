@@ -109,6 +109,7 @@ Result<> Proposer::propose_now(Group& group, const partition::Command& command, 
   group.last_stamp = log_time(group);
   group.stages.proposed(at.index, host_.clock->now());
   group.stages.received(command.received, groups_.counters.stages);
+  if (command.kind == partition::kSettle) group.state.note_commits(command.body);
   group.last_writes.proposed(proposed, at.index);
   if (!group.barriers.empty()) group.barriers.proposed(proposed);
   groups_.touch(group);

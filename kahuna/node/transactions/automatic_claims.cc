@@ -166,7 +166,7 @@ Result<Response> AutomaticLocks::claim(Suspend s, const Call& call, Time deadlin
         },
         deadline);
   Response response = claiming.take(s);
-  if (call.responder->is_abandoned()) claiming.release_from(0);
+  if (!call.responder->is_there()) claiming.release_from(0);
   response.age = claiming.age();
   response.route.reset();
   if (response.answer != Answer::kDone || !claims->snapshot()) return response;

@@ -83,7 +83,7 @@ Result<Response> AutomaticLocks::read(Suspend s, Call& call, Time deadline) {
   Result<Response> response = fail(locked.error());
   if (locked.end == TxnLocks::End::kRefused || locked.end == TxnLocks::End::kTimedOut)
     response = restart(std::move(locked.key));
-  else if (locked.end != TxnLocks::End::kNotLeader && !call.responder->is_abandoned())
+  else if (locked.end != TxnLocks::End::kNotLeader && call.responder->is_there())
     response = read_locked(s, request, partition, std::move(earlier), deadline);
   if (response)
     response->age = age;

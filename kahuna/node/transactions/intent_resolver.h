@@ -23,7 +23,7 @@ class IntentResolver {
  public:
   static constexpr size_t kQueuedMax = 10'000;  // in a partition; leaders recover the excess
   static constexpr size_t kAtOnce = 256, kBytesAtOnce = size_t{256} << 10;
-  static constexpr Duration kTimeout = Duration::seconds(5), kForgetPause = Duration::millis(20);
+  static constexpr Duration kTimeout = Duration::seconds(5), kForgetPause = Duration::millis(80);
 
   // All outlive it.
   IntentResolver(Host& host, Router& router, const partition::Map& map)

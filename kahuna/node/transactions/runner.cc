@@ -297,6 +297,12 @@ Result<std::optional<txn::Committed>> Batch::commit(txn::CommitAs how) {
   if (now() >= deadline_ && !has_own_id_) return std::nullopt;
   sender_->extend_deadline(now() + kCommitTimeMin);
   how.anchor = anchor_;
+  // Without receipts any written key will do, and one that this node leads saves a round trip.
+  Service& service = runner_.service_;
+  for (const std::string& key : units_.front()->written)
+    if (how.anchor.empty() && service.leader_of(service.partition_of(key)) == service.self() &&
+        attempt_->writes(key))
+      how.anchor = key;
   how.records_outcome = !how.receipts.empty();
   if (has_own_id_ && how.records_outcome) how.note = std::exchange(how.receipts, {}).front().note;
   auto committed = attempt_->commit(s, std::move(how));

@@ -110,8 +110,13 @@ bool TxnService::concerns(PartitionId partition, const partition::Command& comma
 void TxnService::admit(Write& write, Callback<void(std::optional<Response>)> then) {
   const partition::CommandKind kind = write.command.kind;
   if (kind == partition::kDecide || kind == partition::kSettle) {
-    await_resolution(write);
-    return then(std::nullopt);
+    const PartitionId id = write.partition;
+    const std::vector<partition::TransactionName> names = await_resolution(write);
+    then(std::nullopt);
+    // The outcome is final, so the next holders need not wait for this entry.
+    if (kind == partition::kSettle)
+      for (const auto& [client, sequence] : names) locks_.release(id, {client, sequence});
+    return;
   }
   txn::LockRequest request = lock_request_of(write.command, write.ephemeral);
   if (!write.age) write.age = request.terms.age ? request.terms.age : locks_.new_age();
@@ -132,20 +137,21 @@ void TxnService::admit(Write& write, Callback<void(std::optional<Response>)> the
       });
 }
 
-void TxnService::await_resolution(Write& write) {
+std::vector<partition::TransactionName> TxnService::await_resolution(Write& write) {
   std::vector<partition::TransactionName> names;
   if (write.command.kind == partition::kDecide)
     names.push_back(partition::name_of(write.command.operation));
   else if (const auto body = Body<txn::Settle>::read(write.command.body))
     for (const txn::Settled* each : all((*body)->transactions()))
       names.emplace_back(each->id()->client(), each->id()->sequence());
-  write.on_reply = [this, id = write.partition, names = std::move(names)](const auto& reply) {
+  write.on_reply = [this, id = write.partition, names](const auto& reply) {
     if (!reply) return;
     for (const partition::TransactionName& name : names) {
       intents_.on_resolved(name);
       locks_.release(id, {name.first, name.second});
     }
   };
+  return names;
 }
 
 void TxnService::await_outcome(Write& write, const txn::LockRequest& request) {

@@ -31,7 +31,7 @@ class TxnService final : public WriteBarrier {
   }
 
   // These two set Write::on_reply.
-  void await_resolution(Write& write);
+  std::vector<partition::TransactionName> await_resolution(Write& write);
   void await_outcome(Write& write, const txn::LockRequest& request);
   // Whether all keys of a `commit` or a `txn-read` lie in that partition.
   bool is_single_partition(const Request& request, PartitionId partition) const;

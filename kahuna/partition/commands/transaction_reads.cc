@@ -166,6 +166,11 @@ Result<Answer> read_check(StateMachine& state, const Query& query) {
     if (!has_read(state.descriptor(), *read))
       return fail(ErrorCode::kWrongPartition, "the keys belong to another partition");
     const auto* intent = state.transactions().blocker_of(range, query.at, own);
+    if (intent && intent->second.commit && !read->to() && read->revision() == kAnyRevision &&
+        read->identity() == 0 && intent->second.commit.value() <= read->at()) {
+      newest = std::max(newest, intent->second.commit);
+      continue;
+    }
     if (intent) SOMETIMES(check_meets_an_intent);
     if (intent && !MUTANT(check_passes_over_intents)) {
       answer.obstacle = std::make_unique<BlockedRead>(
