@@ -33,7 +33,7 @@ class ConflictRetries {
   static Error over(std::string_view key = {}) {
     return {ErrorCode::kTimeout, "others changed or locked " +
                                      (key.empty() ? "what the transaction reads or writes"
-                                                  : "the key '" + access::shown(key) + "'") +
+                                                  : "the key " + access::shown(key)) +
                                      " in each of its attempts; it was not committed"};
   }
 

@@ -245,7 +245,7 @@ std::vector<std::string> LockTable::expire(Time now) {
   };
   std::vector<Name> names;
   std::vector<std::string> abandoned;
-  for_overlapping({}, "\xff", [&](auto name, const Queue& queue) {
+  const auto visit = [&](auto name, const Queue& queue) {
     if (!queue.waiting.empty() || std::ranges::any_of(queue.held, is_over))
       names.push_back(std::make_from_tuple<Name>(name));
     for (const Held& held : queue.held) {
@@ -253,7 +253,10 @@ std::vector<std::string> LockTable::expire(Time now) {
       if (held.until > now) expire_at(held.until);
       if (!waiters_.empty() && held.since + kShortLock > now) expire_at(held.since + kShortLock);
     }
-  });
+  };
+  const std::string no_end;
+  for (const auto& [position, queue] : keys_) visit(std::tie(position, no_end), queue);
+  for (const auto& [name, queue] : ranges_) visit(name, queue);
   for (const Name& name : names) remove(name, is_over);
   for (const auto& [number, waiter] : waiters_) {
     if (waiter.request.until > now)

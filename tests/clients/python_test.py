@@ -113,6 +113,26 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
     async def test_transfers_queue_also_with_more_tasks_than_connections(self) -> None:
         await self.check_transfers(self.db, [f"account{i}/balance" for i in range(3)], 100)
 
+    async def test_workers_queue_for_the_first_job_of_a_bucket(self) -> None:
+        await self.db.put_many({f"aio-jobs/{i:02}": "" for i in range(64)})
+        attempts = 0
+
+        async def take(txn):
+            nonlocal attempts
+            attempts += 1
+            (job,) = await txn.scan("aio-jobs", limit=1)
+            await asyncio.sleep(0.02)
+            txn.delete(job.key)
+            txn.put(f"done-{job.key}", "")
+            return job.key
+
+        async def work():
+            return [await self.db.transaction(take, timeout=60) for _ in range(4)]
+
+        taken = await asyncio.gather(*(work() for _ in range(16)))
+        self.assertEqual(len({key for keys in taken for key in keys}), 64)
+        self.assertLessEqual(attempts, 3 * 64)
+
     async def test_transfers_of_ephemeral_keys_queue(self) -> None:
         async with kahuna.aio.Client(timeout=60, ephemeral=True) as client:
             await self.check_transfers(client, [f"accounts/{i}" for i in range(3)], 50)

@@ -124,9 +124,12 @@ class Run {
   bool run_as_one() {
     Unit unit = unit_of(entries_);
     unit.is_pipeline = true;
+    // After a long wait the steps would outlast the timeouts of clients.
+    const Time late = context_.cluster.deadline() - kRequestTimeout / 2;
     const Result<Replies> replies = submit(s_, context_, unit);
     if (!replies &&
-        (replies.error().code == ErrorCode::kOverloaded || is_own_fault(replies.error())))
+        (is_own_fault(replies.error()) || (replies.error().code == ErrorCode::kOverloaded &&
+                                           context_.cluster.host.clock->now() < late)))
       return false;
     for (size_t i = 0; i < entries_.size(); ++i)
       entries_[i]->reply(replies ? (**replies)[i] : reply_of(replies.error()));

@@ -228,7 +228,7 @@ Outcome explain_conflict(Call& call, std::string_view key) {
       return refuse(Code::kFailedPrecondition,
                     "the lock '" + lock + "' is not held with that token any more");
   }
-  const std::string what = key.empty() ? "these keys" : "the key '" + access::shown(key) + "'";
+  const std::string what = key.empty() ? "these keys" : "the key " + access::shown(key);
   return refuse(Code::kAborted,
                 "another transaction has changed or locked " + what + "; begin this one again");
 }

@@ -467,8 +467,9 @@ void Service::write(Token token, PartitionId id, partition::Command& command, bo
     return ephemeral ? apply_ephemeral(id, command, done) : propose(id, command, done);
   }
   // The wait ends early enough for a response that says that the write had no effect.
+  const Duration wait = pending.timeout - std::max(pending.timeout / 10, Duration::millis(20));
   const auto its = std::make_shared<WriteBarrier::Write>(
-      id, ephemeral, std::move(command), pending.age, pending.received + pending.timeout * 9 / 10);
+      id, ephemeral, std::move(command), pending.age, pending.received + wait);
   links_.barrier->admit(*its, [this, token, its](std::optional<Response> refusal) {
     const auto done = [this, token, its](Result<partition::Reply>&& reply) {
       if (its->on_reply) its->on_reply(reply);

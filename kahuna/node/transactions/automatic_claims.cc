@@ -1,6 +1,6 @@
 // Claims: the locks of a whole attempt, in the order of their partitions.
 #include <algorithm>
-#include <span>
+#include <set>
 
 #include "kahuna/node/transactions/automatic_locks.h"
 #include "kahuna/node/transactions/write_locks.h"
@@ -40,6 +40,22 @@ Result<Body<txn::Claims>> claims_in(const Request& request) {
   return *std::move(body);
 }
 
+// The next attempt's scan with a limit may end at a later key, as when workers take the first job
+// of a bucket. So its claim reaches the bucket's end. A range is exclusive if a key of it is.
+txn::LockRange range_to_lock(const txn::Claim& claim, const std::set<std::string_view>& exclusive) {
+  txn::LockRange range{text_of(claim.from()), text_of(claim.to()), claim.exclusive()};
+  if (range.to.empty()) return range;
+  if (range.to.ends_with(std::string_view("\0\2", 2))) {
+    const std::string last = partition::first_key_at(range.to.substr(0, range.to.size() - 2));
+    const std::string bucket(partition::space_of(last));
+    if (last.contains('/'))
+      range.to = std::max(range.to, partition::position_in(bucket, bucket + "0"));
+  }
+  const auto inside = exclusive.lower_bound(range.from);
+  range.exclusive |= inside != exclusive.end() && *inside < range.to;
+  return range;
+}
+
 }  // namespace
 
 class AutomaticLocks::Claiming {
@@ -50,18 +66,19 @@ class AutomaticLocks::Claiming {
         ephemeral_(ephemeral),
         deadline_(deadline) {
     std::map<std::string_view, Part> parts;  // by the partition's start
+    std::set<std::string_view> exclusive;
     for (const txn::Claim* claim : all(claims.claims()))
-      for (std::string_view from = view_of(claim->from());;) {
-        const partition::Descriptor& its =
-            owner.service_.map()->owner_of(ephemeral ? partition::space_start(from) : from);
-        const bool goes_on = !ephemeral && !its.end.empty() && view_of(claim->to()) > its.end;
+      if (claim->exclusive()) exclusive.insert(view_of(claim->from()));
+    for (const txn::Claim* claim : all(claims.claims()))
+      for (txn::LockRange left = range_to_lock(*claim, exclusive);;) {
+        const partition::Descriptor& its = owner.service_.map()->owner_of(
+            ephemeral ? partition::space_start(left.from) : left.from);
         Part& part = parts[its.start];
         part.partition = its.id;
         part.is_held |= claim->held();
-        part.ranges.push_back(
-            {std::string(from), goes_on ? its.end : text_of(claim->to()), claim->exclusive()});
-        if (!goes_on) break;
-        from = its.end;
+        part.ranges.push_back(left);
+        if (ephemeral || its.end.empty() || left.to <= its.end) break;
+        left.from = part.ranges.back().to = its.end;
       }
     for (auto& [start, part] : parts) parts_.push_back(std::move(part));
   }

@@ -205,7 +205,7 @@ void Batch::abort_expired() {
     if (now() < unit->deadline) return false;
     const std::string& key = conflict_.empty() ? anchor_ : conflict_;
     unit->abort("its time ran out behind other requests" +
-                    (key.empty() ? "" : " for the key '" + access::shown(key) + "'"),
+                    (key.empty() ? "" : " for the key " + access::shown(key)),
                 /*is_recorded=*/false);
     return true;
   });

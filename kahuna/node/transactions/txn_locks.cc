@@ -41,7 +41,7 @@ Error TxnLocks::Outcome::error() const {
     return {ErrorCode::kOverloaded,
             "transactions hold or wait for too many locks in this partition"};
   return {ErrorCode::kTimeout,
-          "an older transaction holds the lock on the key '" + access::shown(key) + "'"};
+          "an older transaction holds the lock on the key " + access::shown(key)};
 }
 
 std::string TxnLocks::ephemeral_position(std::string position) {

@@ -131,6 +131,11 @@ void TxnService::admit(Write& write, Callback<void(std::optional<Response>)> the
       write.partition, std::move(request),
       [this, then = std::move(then)](const TxnLocks::Outcome& outcome) mutable {
         if (outcome.end <= TxnLocks::End::kSkipped) return then(std::nullopt);
+        // Clients and frontends would take kTimeout for an outage.
+        if (outcome.end == TxnLocks::End::kTimedOut)
+          return then(
+              Response{.error = {ErrorCode::kOverloaded,
+                                 "the write timed out in a queue: " + outcome.error().text}});
         if (outcome.end != TxnLocks::End::kRefused) return then(Response{.error = outcome.error()});
         locks_.on_conflict(outcome.key, {{partition::position_of(outcome.key)}});
         then(Response{.answer = Answer::kNotSet, .body = partition::conflict_body(outcome.key)});
