@@ -54,8 +54,10 @@ TEST_F(TransactionsOfAClient, AConflictIsFollowedByAnotherOperationUntilTheirTim
   EXPECT_EQ(ended_, 0);
   ASSERT_GT(node_.asked.size(), 10u);
   EXPECT_LT(node_.asked.size(), 500u) << "it backs off";
-  for (size_t i = 1; i < node_.asked.size(); ++i)
-    EXPECT_NE(node_.asked[i].operation.sequence, node_.asked[i - 1].operation.sequence);
+  std::set<uint64_t> commits;
+  for (const Asked& each : node_.asked)
+    EXPECT_TRUE(each.kind == wire::RequestKind::TxnClaim ||
+                commits.insert(each.operation.sequence).second);
   world_.advance(2_s);
   EXPECT_EQ(ended_, 2);
   EXPECT_EQ(error_, ErrorCode::kTimeout);

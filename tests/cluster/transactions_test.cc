@@ -207,7 +207,9 @@ TEST_F(SharedTransactions, BeginAnewUntilTheyAreCommitted) {
               age = txn.age();
               put(suspend, "retry/1", "5");
             } else {
-              EXPECT_EQ(txn.age(), age) << "older ones come first";
+              // In a bucket the claim assigns the first age.
+              EXPECT_TRUE(age ? txn.age() == age : txn.age() != Timestamp())
+                  << "older ones come first";
             }
             txn.put("retry/2", found->value + "0");
             return {};

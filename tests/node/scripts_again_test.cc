@@ -123,6 +123,8 @@ class Client {
     return case_.count_is_ephemeral ? node_.ephemeral_value(count_) : node_.value(count_);
   }
   void withhold_replies() { node_.withholds_replies = true; }
+  // The node has run the script again after each.
+  uint64_t conflicts() { return node_.service().activity().contention.conflicts; }
   int steps() const { return steps_; }
 
  private:
@@ -171,6 +173,8 @@ TEST_P(ScriptsAgain, TheLastWordStaysTrue) {
         EXPECT_EQ(said.value, said.conflict ? "" : its.value);
         conflicts += said.conflict;
       }
+      conflicts += static_cast<int>(client.conflicts());
+      EXPECT_TRUE(!first.conflict || its.count_is_ephemeral);
       if (!first.provisional) EXPECT_EQ(first.conflict, second.conflict);
       EXPECT_FALSE(second.provisional);
       EXPECT_EQ(second.conflict, third.conflict);

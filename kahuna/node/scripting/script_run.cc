@@ -164,9 +164,7 @@ class Run {
     if (written > 0 && !await_timestamp())
       return failed({ErrorCode::kTimeout, "the cluster's clock did not answer in time"});
     const auto committed = attempt_.commit(
-        s_, {.anchor = may_write_ && !anchor_is_behind && !MUTANT(script_anchor_by_what_it_writes)
-                           ? call_.anchor
-                           : std::string(),
+        s_, {.anchor = may_write_ && !anchor_is_behind ? call_.anchor : std::string(),
              .note = note,
              .records_outcome =
                  records_outcome && !anchor_is_behind && !MUTANT(script_has_no_last_word),

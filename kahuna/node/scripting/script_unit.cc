@@ -12,7 +12,8 @@ namespace kahuna::node {
 class Scripts::Unit final : public TxnUnit {
  public:
   Unit(Scripts& scripts, Shared job) : scripts_(scripts), job_(std::move(job)) {
-    receipt = job_->request.command.operation;
+    receipt =
+        MUTANT(script_runs_under_new_ids) ? scripts.new_id() : job_->request.command.operation;
     may_have_run = job_->may_have_run;
     no_wait = job_->no_wait;
     // It ends early enough for a response that says that it had no effect.
@@ -185,6 +186,7 @@ bool Scripts::may_share(const Job& job) {
 void Scripts::run_as_unit(const Shared& job) {
   Runner& runner = world_.service.runner();
   auto unit = std::make_shared<Unit>(*this, job);
+  if (MUTANT(script_anchor_by_what_it_writes)) return runner.run_alone({}, std::move(unit));
   if (!may_share(*job)) return runner.run_alone(job->anchor, std::move(unit));
   runner.enqueue(job->durable.size() == 1 ? Runner::Type::kScript : Runner::Type::kSpreadScript,
                  job->anchor, std::move(unit));

@@ -79,8 +79,8 @@ std::optional<TxnOutcome> BlockingIntents::outcome_of(Suspend s, Blocker& blocke
         s, [&] { return blocker.waiting.empty() || blocker.must_yield() != yields; },
         host_.clock->now() + kPause);
     if (blocker.waiting.empty()) return std::nullopt;
-    const auto shown = messages_.show(s, blocker.txn, host_.clock->now() + kRequestTimeout);
-    if (shown && shown->is_decided()) return *shown;
+    auto shown = messages_.show(s, blocker.txn, host_.clock->now() + kRequestTimeout);
+    if (shown && shown->is_decided()) return shown;
     yields = blocker.must_yield();
     if (yields || host_.clock->now() - began > kAbortAfter) {
       SOMETIMES(undecided_transaction_is_aborted);
@@ -90,7 +90,7 @@ std::optional<TxnOutcome> BlockingIntents::outcome_of(Suspend s, Blocker& blocke
       // Too old: the record was deleted after all intents were resolved. So this intent is gone, or belongs to an
       // aborted transaction.
       if (outcome && !outcome->is_decided()) outcome->verdict = Verdict::kAborted;
-      if (outcome) return *outcome;
+      if (outcome) return outcome;
     }
   }
 }

@@ -130,7 +130,9 @@ void TxnService::admit(Write& write, Callback<void(std::optional<Response>)> the
   locks_.acquire(
       write.partition, std::move(request),
       [this, then = std::move(then)](const TxnLocks::Outcome& outcome) mutable {
-        if (outcome.end <= TxnLocks::End::kSkipped) return then(std::nullopt);
+        // After a change of leader or a split, the partition refuses it with the new route.
+        if (outcome.end <= TxnLocks::End::kSkipped || outcome.end == TxnLocks::End::kNotLeader)
+          return then(std::nullopt);
         // Clients and frontends would take kTimeout for an outage.
         if (outcome.end == TxnLocks::End::kTimedOut)
           return then(
