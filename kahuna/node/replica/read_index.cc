@@ -61,8 +61,10 @@ Result<> ReadIndex::read(PartitionId id, Token token, Timestamp at, const partit
     if (id != kMetaPartition) maintenance_.pace.on_request(host_.clock->now());
   }
   // A read of a transaction that is validated again at its commit need not be confirmed now.
-  if (query && query->kind == partition::kTxnRead && query->limit == 0) {
-    group->reads.push_back({group->applied, token});
+  // Around a leader transfer it is, or it could miss its own client's last write.
+  if (query && query->kind == partition::kTxnRead && query->limit == 0 &&
+      group->replica.can_serve()) {
+    group->reads.push_back({group->replica.status().commit, token});
     groups_.touch(*group);
     return {};
   }
