@@ -9,6 +9,7 @@
 #include "kahuna/gateway/v1/transaction_locks.h"
 #include "kahuna/gateway/v1/transaction_state.h"
 #include "kahuna/partition/fence.h"
+#include "kahuna/partition/transactions.h"
 #include "kahuna/txn/fence.h"
 
 namespace kahuna::gateway::v1 {
@@ -217,8 +218,24 @@ Result<> require_fences(Call& call, txn::Attempt& attempt) {
   return {};
 }
 
+// The anchor does not record the key of a conflict, and a retry must get the first message again.
+// So a request with an id names the keys that it has read.
+std::string keys_of_conflict(const Call& call, const txn::Attempt& attempt) {
+  constexpr size_t kNamedMax = 4;
+  const std::string& key = attempt.restart().conflict;
+  if (!key.empty() && !call.in.has("request_id")) return "the key " + access::shown(key);
+  const txn::ReadSet reads = attempt.read_set();
+  std::string text = "its keys";
+  size_t named = 0;
+  for (const auto& [from, to] : reads.ranges) {
+    if (named == kNamedMax) return text + " and others)";
+    text += (named++ == 0 ? " (it has read " : ", ") + access::shown(partition::first_key_at(from));
+  }
+  return named == 0 ? text : text + ")";
+}
+
 // The commit itself checks the fences, so that a retry finds an earlier success.
-Outcome explain_conflict(Call& call, std::string_view key) {
+Outcome explain_conflict(Call& call, const std::string& what) {
   for (const Input& fence : call.in.messages("fences")) {
     const std::string lock = fence.text("lock");
     const auto hold = txn::find_hold(call.s, call.client, lock, Revision(fence.number("token")));
@@ -228,7 +245,6 @@ Outcome explain_conflict(Call& call, std::string_view key) {
       return refuse(Code::kFailedPrecondition,
                     "the lock '" + lock + "' is not held with that token any more");
   }
-  const std::string what = key.empty() ? "these keys" : "the key " + access::shown(key);
   return refuse(Code::kAborted,
                 "another transaction has changed or locked " + what + "; begin this one again");
 }
@@ -243,9 +259,10 @@ Outcome commit_attempt(Call& call, txn::Attempt& attempt, std::string_view confl
                                   : attempt.remove(step.key);
   }
   RETURN_IF_ERROR(require_fences(call, attempt));
-  if (!conflict.empty() && !writes.empty()) return explain_conflict(call, conflict);
+  if (!conflict.empty() && !writes.empty())
+    return explain_conflict(call, "the key " + access::shown(conflict));
   ASSIGN_OR_RETURN(const auto committed, attempt.commit(call.s));
-  if (!committed) return explain_conflict(call, attempt.restart().conflict);
+  if (!committed) return explain_conflict(call, keys_of_conflict(call, attempt));
   call.out.number("version", int64_t(committed->version.value()));
   return {};
 }
