@@ -295,6 +295,13 @@ class Transactions(Case):
         call("Transactions/Commit", states=[again["state"]], writes=[put_step("count", str(len(again["entries"])))])
         self.assertEqual(get("count"), "2")
 
+    def test_a_retry_of_an_aborted_commit_gets_the_first_message(self) -> None:
+        state = call("Transactions/Read", keys=["lost-twice"])["state"]
+        put("lost-twice", "other")
+        commit = {"states": [state], "writes": [put_step("lost-twice", "")], "request_id": request_id()}
+        for _ in range(2):
+            self.fails("aborted", call, "Transactions/Commit", **commit, says="(it has read 'lost-twice')")
+
     def lose(self, key: str, **fields: object) -> dict[str, object]:
         """Runs an attempt that holds no lock and is aborted. Returns the field `retry` of the next one."""
         read = call("Transactions/Read", keys=[key], **fields)
