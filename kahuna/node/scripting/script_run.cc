@@ -8,6 +8,7 @@
 #include "kahuna/node/memory/script_answer.h"
 #include "kahuna/node/scripting/script_direct.h"
 #include "kahuna/partition/position.h"
+#include "kahuna/partition/transactions.h"
 #include "runtime/probe.h"
 #include "runtime/timer.h"
 
