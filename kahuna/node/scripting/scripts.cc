@@ -8,6 +8,7 @@
 #include "kahuna/node/transactions/runner.h"
 #include "kahuna/node/transactions/write_locks.h"
 #include "kahuna/partition/position.h"
+#include "kahuna/partition/transactions.h"
 #include "runtime/await_until.h"
 #include "runtime/digest.h"
 #include "runtime/probe.h"
