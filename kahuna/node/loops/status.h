@@ -34,7 +34,8 @@ struct NodeStatus {
   bool waiting = false;  // of no cluster yet, and to be let into one
   size_t loops = 1;
   size_t memory_bytes = 0;  // its limit
-  bool disk_full = false;
+  bool disk_full = false, disk_nearly_full = false, disk_hung = false;
+  uint64_t disk_free_bytes = 0, disk_total_bytes = 0;  // both 0: not measured
   int64_t wall_ms = 0;
   size_t segment_bytes = 0;  // of the journal
   BackupSchedule backup_schedule;
