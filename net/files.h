@@ -13,6 +13,7 @@
 #include <string>
 
 #include "net/poller.h"
+#include "net/posix_volume.h"
 #include "net/turn.h"
 #include "net/workers.h"
 #include "runtime/counted.h"
@@ -69,6 +70,7 @@ class Files final : public Disk {
   void make_dir(std::string path, Done done) override;
   void sync_dir(std::string path, Done done) override;
   std::string native_path(std::string_view path) const override;
+  Volume* volume() override { return dir_fd_ >= 0 ? &volume_ : nullptr; }
 
   // Of the files that were opened here.
   void start(std::unique_ptr<FileOp> operation);
@@ -85,6 +87,7 @@ class Files final : public Disk {
   Turn& turn_;
   Workers writer_;
   Workers reader_;
+  PosixVolume volume_{options_.dir, reader_};
 };
 
 }  // namespace kahuna::net

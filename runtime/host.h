@@ -87,6 +87,8 @@ struct OpenOptions {
   bool direct = false;  // a hint: unbuffered; offsets, sizes and buffers are then 4096-aligned
 };
 
+class Volume;  // volume.h
+
 // Paths are relative to the node's data directory, '/'-separated; "" is the directory itself.
 class Disk {
  public:
@@ -102,6 +104,8 @@ class Disk {
   virtual void sync_dir(std::string path, Done done) = 0;
   // The directory in the machine's own terms, for libraries that open files themselves (RocksDB).
   virtual std::string native_path(std::string_view path) const = 0;
+  // Null: the disk has no known size.
+  virtual Volume* volume() { return nullptr; }
 };
 
 // "host:port"; host is a literal address or a name (resolved by the host). Port 0 = pick one.

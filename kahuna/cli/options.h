@@ -177,6 +177,7 @@ struct ServerOptions {
   Duration election_timeout_max = Duration::millis(1000);
   Duration heartbeat_interval = Duration::millis(100);
   size_t flush_bytes = size_t{64} << 20;
+  uint64_t disk_reserve_bytes = uint64_t{1} << 30;
   size_t log_keep_bytes = size_t{64} << 20;
   size_t snapshot_bytes_per_second = size_t{64} << 20;
   size_t scrub_bytes_per_second = size_t{16} << 20;

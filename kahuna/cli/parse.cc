@@ -282,6 +282,8 @@ Result<> declare_server(CLI::App& app, RawServer& raw, bool called, const Words&
   settings.add("election-timeout-ms-max", raw.election_timeout_ms_max, "… and below");
   settings.add("heartbeat-ms", raw.heartbeat_ms, "milliseconds between a leader's heartbeats");
   settings.add("flush-mib", raw.flush_mib, "MiB applied before the engine is flushed to disk");
+  settings.add("disk-reserve-mib", raw.disk_reserve_mib,
+               "MiB of the disk kept free for deletions, at most; 0: none");
   settings.add("log-keep-mib", raw.log_keep_mib,
                "MiB of each partition's log kept for nodes that are behind; who lacks more is sent "
                "the whole "

@@ -200,6 +200,9 @@ Result<ServerOptions> check_server(const RawServer& raw) {
   if (raw.flush_mib < 1 || raw.flush_mib > 65'536) {
     return fail(ErrorCode::kInvalid, "--flush-mib must be 1..65536");
   }
+  if (raw.disk_reserve_mib > 65'536) {
+    return fail(ErrorCode::kInvalid, "--disk-reserve-mib must be 0..65536");
+  }
   if (raw.log_keep_mib > 65'536) {
     return fail(ErrorCode::kInvalid, "--log-keep-mib must be 0..65536");
   }
@@ -228,6 +231,7 @@ Result<ServerOptions> check_server(const RawServer& raw) {
   options.election_timeout_max = millis(raw.election_timeout_ms_max);
   options.heartbeat_interval = millis(raw.heartbeat_ms);
   options.flush_bytes = raw.flush_mib << 20;
+  options.disk_reserve_bytes = raw.disk_reserve_mib << 20;
   options.log_keep_bytes = raw.log_keep_mib << 20;
   options.snapshot_bytes_per_second = raw.snapshot_mib_per_second << 20;
   options.scrub_bytes_per_second = raw.scrub_mib_per_second << 20;

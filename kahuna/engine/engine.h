@@ -270,6 +270,8 @@ class Engine {
     uint64_t garbage_bytes = 0;                                   // on the disk, about
   };
   virtual Usage usage() const { return {}; }
+  // While true, less garbage is worth a compaction.
+  virtual void set_short_of_room(bool /*is_short*/) {}
   // Whether a later horizon would let the engine reclaim much room.
   virtual bool awaits_horizon() const { return false; }
   // The room that the rows in [from, to) take, about. May be called on every loop (E6).

@@ -2,6 +2,7 @@
 //
 // Garbage is *ripe* once its deletion is flushed and lies at or below the horizon. The compaction starts when ripe
 // garbage makes up a quarter of the store, so it rewrites about four bytes for each byte that it frees.
+// On a full disk a 256th is enough.
 #pragma once
 
 #include <algorithm>
@@ -17,6 +18,7 @@ class GarbageLedger {
  public:
   explicit GarbageLedger(uint64_t bytes_min) : bytes_min_(bytes_min) {}
 
+  void set_short_of_room(bool is_short) { is_short_of_room_ = is_short; }
   void written(const Garbage& more) { unflushed_.add(more); }
   void flush_begins() { flushing_.add(std::exchange(unflushed_, {})); }
   void flush_ended() { newer_.add(std::exchange(flushing_, {})); }
@@ -33,7 +35,7 @@ class GarbageLedger {
     return all;
   }
   bool is_worth_a_compaction(uint64_t bytes, uint64_t stored_bytes) const {
-    return bytes >= std::max(bytes_min_, stored_bytes / 4);
+    return bytes >= std::max(bytes_min_, stored_bytes / (is_short_of_room_ ? 256 : 4));
   }
 
  private:
@@ -41,6 +43,7 @@ class GarbageLedger {
   // `older_` takes no more, so it ripens although deletions go on.
   Garbage unflushed_, flushing_, newer_, older_;
   uint64_t ripe_bytes_ = 0;
+  bool is_short_of_room_ = false;
 };
 
 }  // namespace kahuna::engine

@@ -100,6 +100,10 @@ class RocksEngine final : public Engine {
     usage.garbage_bytes = garbage_.total().bytes;
     return usage;
   }
+  void set_short_of_room(bool is_short) override {
+    garbage_.set_short_of_room(is_short);
+    consider_sweep();
+  }
   bool awaits_horizon() const override {
     const Garbage all = garbage_.total();
     return all.version > kept().horizon && garbage_.is_worth_a_compaction(all.bytes, stored_bytes());

@@ -185,7 +185,7 @@ void Core::release(PartitionId id, Index index) {
   group.state_due = true;
   marks_due_.push_back(id.value());
   // With a full disk nobody may come to write the batch that frees a segment.
-  if (statistics_.no_space) schedule();
+  if (needs_room()) schedule();
 }
 
 bool Core::has_room() {
@@ -230,7 +230,7 @@ void Core::flush() {
       }
     }
   }
-  if (statistics_.no_space) relieve();
+  if (needs_room()) relieve();
 }
 
 // With a full disk: writes what lets the oldest segments be recycled, past the batch that waits for
@@ -422,7 +422,7 @@ void Core::synced() {
     SOMETIMES(journal_append_spans_batches);
     (void)FAULT_POINT(journal_is_between_batches_of_an_append);  // a crash may strike here
   }
-  if (!queue_.empty() || statistics_.no_space) schedule();
+  if (!queue_.empty() || needs_room()) schedule();
 }
 
 void Core::run_waiters(uint64_t up_to) {

@@ -42,6 +42,8 @@ class Core : public std::enable_shared_from_this<Core> {
   Result<> append(PartitionId group, const raft::Persist& persist, Callback<void()> done);
   void release(PartitionId group, Index index);
   bool has_room();
+  void set_short_of_room(bool is_short) { is_short_ = is_short, wake_maintenance(); }
+  bool needs_room() const { return is_short_ || statistics_.no_space; }
   Result<> adopt(Suspend suspend, std::map<PartitionId, RecoveredGroup> groups);
   const Statistics& statistics() const { return statistics_; }
   ScrubReport scrub(Suspend suspend, size_t bytes_per_second);
@@ -164,6 +166,7 @@ class Core : public std::enable_shared_from_this<Core> {
   Callback<void()> on_full_;  // while adopt() waits: no space for what it queued
   Callback<void()> wake_;     // of the parked maintenance fiber
   Time retry_at_;             // after a full disk, not before
+  bool is_short_ = false;     // of room
   TimerId retry_timer_ = 0;
   uint64_t copies_end_ = 0;              // queue position after the last copies
   uint64_t copy_tried_at_ = UINT64_MAX;  // synced_end_ when copying found nothing to do

@@ -49,7 +49,7 @@ bool Core::maintenance_step(Suspend suspend) {
     }
     if (*prepared) return true;
   }
-  if (free_.size() > kFreeKept || (!free_.empty() && !free_.front()->reusable())) {
+  if (free_.size() > kFreeKept || (!free_.empty() && (is_short_ || !free_.front()->reusable()))) {
     auto removed = remove_free(suspend);
     if (!removed && !closed_) fail_for_good(std::move(removed.error()));
     return true;
@@ -118,7 +118,7 @@ void Core::arm_retry() {
 
 bool Core::copy_due() const {
   if (used_.size() < 2 || copies_end_ > synced_end_) return false;
-  if (used_.size() <= options_.copy_forward_segments && !statistics_.no_space) return false;
+  if (used_.size() <= options_.copy_forward_segments && !needs_room()) return false;
   const Segment& front = *used_.front();
   LiveCount live = index_.live(front.life());
   return !live.dead() && live.bytes <= options_.segment_bytes / kCopyParts &&

@@ -174,6 +174,7 @@ class OpenJournal : public Journal {
     return core->scrub(suspend, bytes_per_second);
   }
   bool has_room() override { return core_->has_room(); }
+  void set_short_of_room(bool is_short) override { core_->set_short_of_room(is_short); }
   void set_memory(Memory memory) override { core_->set_memory(std::move(memory)); }
   void defer_headers() override { core_->defer_headers(); }
   const Statistics& statistics() const override { return core_->statistics(); }

@@ -131,6 +131,8 @@ class Journal {
 
   // False while the disk is too full for another segment; asking makes the journal try again soon.
   virtual bool has_room() = 0;
+  // While true, released segments are freed without further appends, and none is kept for reuse.
+  virtual void set_short_of_room(bool /*is_short*/) {}
 
   virtual const Statistics& statistics() const = 0;
 

@@ -34,6 +34,7 @@
 #include "kahuna/main/protection.h"
 #include "kahuna/node/node.h"
 #include "kahuna/partition/state_machine.h"
+#include "net/posix_volume.h"
 #include "net/sockets.h"
 
 namespace kahuna {
@@ -92,6 +93,19 @@ node::OpenFrontend etcd_front(const cli::ServerOptions& options,
     etcd.advertise.host = etcd.listen.host;
   }
   return gateway::etcd::open_etcd(std::move(etcd));
+}
+
+// On a small volume the logs and the events leave most of the room to the keys.
+void fit_to_volume(node::Options& options, uint64_t bytes_per_loop) {
+  if (bytes_per_loop == 0) return;
+  constexpr size_t kSegmentBytesMin = size_t{9} << 20;  // holds the largest frame of a peer
+  const size_t share = std::max<uint64_t>(bytes_per_loop / 32 >> 20, 1) << 20;
+  const size_t segments = options.log_keep_total_bytes / options.journal.segment_bytes + 1;
+  options.journal.segment_bytes = std::clamp(share, kSegmentBytesMin, options.journal.segment_bytes);
+  options.log_keep_total_bytes =
+      std::min({options.log_keep_total_bytes, 4 * share, segments * options.journal.segment_bytes});
+  for (size_t* bytes : {&options.flush_bytes, &options.save_bytes, &options.event_bytes})
+    *bytes = std::min(*bytes, share);
 }
 
 node::Options node_options(const cli::ServerOptions& options, const cli::Advertised& advertised,
@@ -160,6 +174,8 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   if (options.reads == "lease") result.raft.reads = raft::Reads::kLease;
   result.raft.clock_drift_ppm_max = options.clock_drift_ppm_max;
   result.flush_bytes = std::min(options.flush_bytes, memory.unflushed_log);
+  result.disk_reserve_bytes = options.disk_reserve_bytes;
+  fit_to_volume(result, net::volume_bytes(options.data) / options.loops);
   result.log_keep_bytes = options.log_keep_bytes;
   result.snapshot_bytes_per_second = options.snapshot_bytes_per_second;
   result.scrub_bytes_per_second = options.scrub_bytes_per_second;
@@ -277,8 +293,16 @@ class Server {
         log_.info("disk-has-room", {{"text", "the disk has room again: this node takes writes"}});
       else
         log_.warn("disk-full",
-                  {{"text", "the disk is full: this node takes no writes until there is room"},
+                  {{"text", "the disk is full: nodes with room lead in place of this one; enlarge "
+                            "the disk, remove other files, or delete keys"},
                    {"reason", std::string(why)}});
+    };
+    options.on_disk_hung = [this](bool is_hung) {
+      if (is_hung)
+        log_.warn("disk-hung", {{"text", "the disk does not respond: this node counts for no "
+                                         "majority; stop no other node, and check the device"}});
+      else
+        log_.info("disk-responds", {{"text", "the disk responds again"}});
     };
     options.on_damage = [this](std::string_view text) {
       log_.warn("disk-damage", {{"text", std::string(text)}});

@@ -144,7 +144,7 @@ NodeStatus NodeImpl::status() {
   status.waiting = options_.joins && identity_ && !identity_->founding();
   status.loops = loops();
   status.memory_bytes = options_.memory_bytes;
-  status.disk_full = shards_.is_disk_full();
+  disk_.describe(status);
   status.wall_ms = host_.clock->wall().nanos() / 1'000'000;
   status.segment_bytes = options_.journal.segment_bytes;
   operations_.describe(status);

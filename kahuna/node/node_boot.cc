@@ -8,6 +8,7 @@
 namespace kahuna::node {
 
 Result<> NodeImpl::boot(Suspend s) {
+  disk_.make_room_to_start(s);
   ASSIGN_OR_RETURN(identity_, Identity::load(s, host_, options_.name, loops(), longest_promise()));
   if (identity_->removed()) return fail(was_removed(options_.name));
   // An address that is in use is found out before logs and engine are opened, which leaves
@@ -119,6 +120,7 @@ Result<> NodeImpl::start_groups(Suspend s) {
   shards_.begin();
   peers_.begin();
   placing_->on_meta();
+  disk_.open(*engine_);
   scrubber_.open(fibers_, options_.scrub_interval);
   return {};
 }

@@ -13,6 +13,12 @@ constexpr Duration kStoreRetry = Duration::seconds(1);
 
 }  // namespace
 
+void NodeImpl::on_disk_health(DiskHealth health) {
+  shards_.set_disk_health(health);
+  mirror_.set_active(health.is_stalled);
+  placing_->on_shape();
+}
+
 // --- a damaged engine ---
 
 // If other replicas exist, a damaged engine is rebuilt from its intact partitions.

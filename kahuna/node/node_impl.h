@@ -8,8 +8,10 @@
 #include "kahuna/node/clock/horizon.h"
 #include "kahuna/node/clock/oracle.h"
 #include "kahuna/node/cluster/partition_map.h"
+#include "kahuna/node/disk_monitor.h"
 #include "kahuna/node/loops/local_meta.h"
 #include "kahuna/node/loops/shards.h"
+#include "kahuna/node/meta_mirror.h"
 #include "kahuna/node/node.h"
 #include "kahuna/node/operations/operations.h"
 #include "kahuna/node/peers/peers.h"
@@ -143,6 +145,7 @@ class NodeImpl final : public Node,
   // The disk (node_disk.cc).
   Result<> open_engine(Suspend s);
   void on_engine_damaged(Error reason);
+  void on_disk_health(DiskHealth health);
   // No other node has what this one's engine holds, or not all of it: members that came to one that
   // was alone begin with nothing, and perhaps never start.
   bool is_alone() const;
@@ -195,6 +198,8 @@ class NodeImpl final : public Node,
   const std::unique_ptr<Placing> placing_ = Placing::create(
       {host_, options_, identity_, meta_, map_, shards_, service_, serving_.router, peers_});
   Operations operations_{host_, options_, meta_, service_, serving_.router, *shared_.quotas};
+  MetaMirror mirror_{*host_.clock, service_, map_, gate_.directory, [this] { on_map(); }};
+  DiskMonitor disk_{host_, options_, [this](DiskHealth health) { on_disk_health(health); }};
   std::unique_ptr<Listener> listener_;
   OtherLoops other_loops_{serving_, shards_, peers_, map_};
 };

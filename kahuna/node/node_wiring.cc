@@ -57,9 +57,8 @@ void NodeImpl::subscribe() {
     event.is_engine_damaged ? on_engine_damaged(event.reason) : stop(event.reason);
   });
   events_.subscribe<DamageNotice>([this](const auto& event) { on_damage(event.text); });
-  events_.subscribe<DiskFull>([this](const auto& event) {
-    if (options_.on_disk_full) options_.on_disk_full(event.why);
-  });
+  events_.subscribe<DiskFull>([this](const auto& event) { disk_.on_refusal(event.why); });
+  events_.subscribe<DiskStalled>([this](const auto& event) { disk_.on_stall(event.is_stalled); });
   events_.subscribe<SlowDiskNotice>([this](const auto& event) {
     placing_->on_slow_disk();
     if (options_.on_slow_disk) options_.on_slow_disk(event.text);

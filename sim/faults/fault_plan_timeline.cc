@@ -365,8 +365,8 @@ bool FaultPlan::apply_to_device(FaultKind kind, RandomStream& random, std::strin
             [this, handle] { points_->let_go(kHearsNothing, handle.index); });
       break;
     case FaultKind::kFullDisk:
-      disk.set_full(true);
-      later(world_.now() + length, [&disk] { disk.set_full(false); });
+      random.chance(1, 2) ? disk.set_full(true) : disk.fill(true);
+      later(world_.now() + length, [&disk] { disk.set_full(false), disk.fill(false); });
       break;
     case FaultKind::kSyncError: disk.fail_next_sync(); return true;
     case FaultKind::kClockStep:
@@ -445,6 +445,7 @@ void FaultPlan::heal_device(size_t node) {
   disk.slow_until(TrueTime(), 1);
   disk.stall_until(TrueTime());
   disk.set_full(false);
+  disk.fill(false);
   disk.forgive_next_sync();
   disk.misdirect_none();
   disk.profile().read_error = disk.profile().write_error = disk.profile().sync_error = 0;

@@ -179,12 +179,25 @@ Result<size_t> SimDisk::write(Inode& file, uint64_t offset, ByteView bytes) {
   uint64_t wanted = 0;
   for (size_t i = first; i <= last; ++i)
     wanted += i >= file.pages.size() || !file.pages[i].allocated;
-  if (wanted > 0 && (full_ || (used_pages_ + wanted) * kPageBytes > profile_.capacity_bytes)) {
+  if (wanted > 0 && wanted * kPageBytes > space().free_bytes) {
     ++counters_.full;
     return fail(ErrorCode::kNoSpace, "no space left for " + file.path);
   }
   if (!misdirect_ || !misdirected(file, offset, bytes)) store(file, offset, bytes);
   return bytes.size();
+}
+
+VolumeSpace SimDisk::space() const {
+  const uint64_t total = profile_.capacity_bytes;
+  const uint64_t taken = full_ ? total : used_bytes() + foreign_bytes_ + reserved_bytes_;
+  return {total, total - std::min(total, taken), reserved_bytes_};
+}
+
+Result<> SimDisk::set_reserve(uint64_t bytes) {
+  const bool fits = bytes <= reserved_bytes_ + space().free_bytes;
+  reserved_bytes_ = fits ? bytes : 0;
+  if (!fits) return fail(ErrorCode::kNoSpace, "no space left for the reserve");
+  return {};
 }
 
 void SimDisk::store(Inode& file, uint64_t offset, ByteView bytes) {

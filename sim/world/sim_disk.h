@@ -33,6 +33,7 @@
 #include <vector>
 
 #include "runtime/host.h"
+#include "runtime/volume.h"
 #include "sim/world/world_kernel.h"
 
 namespace kahuna::sim {
@@ -139,6 +140,16 @@ class SimDisk {
   void stall_until(TrueTime until) { stall_until_ = until; }
   // No more space than used now, until false.
   void set_full(bool full) { full_ = full; }
+  // Another program takes all free room once, or gives it back.
+  void fill(bool is_filled) {
+    foreign_bytes_ = is_filled ? foreign_bytes_ + space().free_bytes : 0;
+  }
+  // As in runtime/volume.h.
+  VolumeSpace space() const;
+  Result<> set_reserve(uint64_t bytes);
+  // Until then no worker returns: the store's reads and writes hang, while the journal goes on.
+  void stall_workers_until(TrueTime until) { workers_stall_until_ = until; }
+  TrueTime workers_stall_until() const { return workers_stall_until_; }
   // The next sync fails.
   void fail_next_sync() { fail_next_sync_ = true; }
   // False: it has failed meanwhile.
@@ -198,7 +209,8 @@ class SimDisk {
   uint64_t used_pages_ = 0;
   uint64_t dirty_inodes_ = 0;
   std::vector<std::byte*> free_pages_;
-  TrueTime slow_until_, stall_until_;
+  uint64_t foreign_bytes_ = 0, reserved_bytes_ = 0;
+  TrueTime slow_until_, stall_until_, workers_stall_until_;
   uint32_t slow_factor_ = 1;
   bool full_ = false, fail_next_sync_ = false;
   std::string fault_prefix_;

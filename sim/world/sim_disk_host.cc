@@ -81,6 +81,17 @@ void SimDiskHost::list(std::string dir, ListDone done) {
   op.done = std::move(done);
 }
 
+void SimDiskHost::measure(std::string, Callback<void(Result<VolumeSpace>)> done) {
+  name_operation(Kind::kVolume, {}, {},
+                 [this, done = std::move(done)](Result<>) mutable { done(disk_.space()); });
+}
+
+void SimDiskHost::reserve(uint64_t bytes, Done done) {
+  name_operation(Kind::kVolume, {}, {}, [this, bytes, done = std::move(done)](Result<>) mutable {
+    done(disk_.set_reserve(bytes));
+  });
+}
+
 std::string SimDiskHost::native_path(std::string_view path) const {
   return "/sim/" + name_ + (path.empty() ? "" : "/") + std::string(path);
 }
@@ -206,6 +217,7 @@ void SimDiskHost::finish_name(Operation& op) {
     case Kind::kMakeDir: result = disk_.make_dir(op.bytes); break;
     case Kind::kSyncDir: result = disk_.sync_dir(op.bytes); break;
     case Kind::kRemove: result = disk_.remove(op.bytes); break;
+    case Kind::kVolume: break;
     default: UNREACHABLE("not a name operation");
   }
   std::get<Done>(op.done)(std::move(result));

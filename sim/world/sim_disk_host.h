@@ -19,7 +19,7 @@ namespace kahuna::sim {
 
 class SimFile;
 
-class SimDiskHost final : public Disk {
+class SimDiskHost final : public Disk, public Volume {
  public:
   SimDiskHost(Kernel& kernel, SimDisk& disk, uint32_t node, std::string node_name,
               uint64_t incarnation);
@@ -33,6 +33,10 @@ class SimDiskHost final : public Disk {
   void make_dir(std::string path, Done done) override;
   void sync_dir(std::string path, Done done) override;
   std::string native_path(std::string_view path) const override;
+  Volume* volume() override { return this; }
+  void measure(std::string dir, Callback<void(Result<VolumeSpace>)> done) override;
+  void reserve(uint64_t bytes, Done done) override;
+  const SimDisk& device() const { return disk_; }
 
   // Runs the completion of an operation that is due; `input` is its kDisk event.
   void complete(const Event& input);
@@ -59,7 +63,8 @@ class SimDiskHost final : public Disk {
     kRemove,
     kList,
     kMakeDir,
-    kSyncDir
+    kSyncDir,
+    kVolume
   };
   struct Operation {
     Kind kind = Kind::kFree;

@@ -73,7 +73,8 @@ void Process::run(Callback<void()> work, Callback<void()> done) {
     free_offloaded_.pop_back();
   }
   offloaded_[slot] = {std::move(work), std::move(done)};
-  kernel_.schedule(kernel_.now + draw(random_, profile_.offload_min, profile_.offload_max),
+  const TrueTime begins = std::max(kernel_.now, disk_.device().workers_stall_until());
+  kernel_.schedule(begins + draw(random_, profile_.offload_min, profile_.offload_max),
                    {EventKind::kOffload, node_, slot, id_});
 }
 

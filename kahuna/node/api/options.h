@@ -113,7 +113,10 @@ struct Options {
   // The spare places are for nodes, and for connections before their handshake.
   size_t sessions_max = 20'000;
   size_t sessions_spare = 32;
-  // The disk is full and the node refuses writes, with the reason; "": it accepts them again. May be empty.
+  // Limit of the room that is kept for compactions (../disk_monitor.h); 0: there is no reserve.
+  uint64_t disk_reserve_bytes = uint64_t{1} << 30;
+  std::function<void(bool is_hung)> on_disk_hung;  // may be empty
+  // The disk is full, with the reason; "": it has room again. May be empty.
   std::function<void(std::string_view why)> on_disk_full;
   // The disk has lost data, or the loss is repaired. May be empty.
   std::function<void(std::string_view text)> on_damage;

@@ -72,6 +72,10 @@ struct StorageFailed {
   Error reason;
   bool is_engine_damaged = false;
 };
+// Of one loop (replica/stall_detector.h).
+struct DiskStalled {
+  bool is_stalled = false;
+};
 // These three carry a sentence for the node's log.
 struct DiskFull {
   std::string why;  // empty: the disk has room again
@@ -87,7 +91,7 @@ using ReplicaEvent =
     std::variant<LeaderChanged, MetaServing, MetaApplied, MapRecordWritten, LeaseExpired,
                  LockExpired, AbandonedTransaction, CollectionWritten, RangeChanged, SplitSaved,
                  PartitionFrozen, PartitionAbsorbed, ShapeChanged, StorageFailed, DiskFull,
-                 DamageNotice, SlowDiskNotice>;
+                 DiskStalled, DamageNotice, SlowDiskNotice>;
 
 class ReplicaEvents {
  public:

@@ -95,6 +95,7 @@ bool Placer::refresh() {
   if (!orders) return false;
   orders_ = *std::move(orders);
   std::vector<NodeId> up = parts_.peers.connected();
+  std::erase_if(up, [this](NodeId node) { return parts_.shards.disk_health(node).is_stalled; });
   up.push_back(parts_.identity->node());
   if (census_.update_members(parts_.peers.roster(), up)) plan_soon();
   return true;

@@ -7,7 +7,7 @@ namespace kahuna::node {
 
 struct Condition {
   std::string zone;
-  bool takes_replicas = false;  // false: its disk is full, or it is stopping
+  bool takes_replicas = false;  // false: its disk is full or stalled, or it is stopping
   bool takes_leaders = false;   // false: its disk was slow lately
   friend bool operator==(const Condition&, const Condition&) = default;
 };

@@ -36,7 +36,8 @@ void Reporter::on_stopping() {
 
 Condition Reporter::condition() const {
   return {.zone = parts_.options.zone,
-          .takes_replicas = !is_stopping_ && !parts_.shards.is_disk_full(),
+          .takes_replicas =
+              !is_stopping_ && parts_.shards.disk_health(parts_.identity->node()).rank() == 0,
           .takes_leaders = parts_.host.clock->now() >= slow_until_};
 }
 

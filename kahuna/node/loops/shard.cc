@@ -175,6 +175,9 @@ void Shard::take(ToShard batch) {
 
 void Shard::receive(NodeId peer, const wire::PeerBatch& batch) {
   if (!has_begun_) return;
+  if (!view_of(batch.packed()).empty() || batch.messages() || batch.heartbeats() ||
+      batch.heartbeat_replies())
+    groups_->disk_policy().note_peer(peer, DiskHealth::of_rank(batch.disk()));
   auto is_ours = [&](uint64_t group) { return is_here(PartitionId(group)); };
   for (PackedReader packed(as_bytes(view_of(batch.packed()))); packed.next();)
     if (is_ours(packed.group().value())) groups_->receive(packed.message(peer, self_));
@@ -263,6 +266,7 @@ void Shard::messages_sent() {
 }
 
 void Shard::ship(Outbox& outbox) {
+  outbox.messages.disk_rank = groups_->disk_policy().health().rank();
   high_water_.observe(groups_->proposer().high_water());
   links_.peers->send_frame(outbox.peer, outbox.messages.finish(self_, outbox.peer, high_water_.marks()));
   outbox.messages.clear();

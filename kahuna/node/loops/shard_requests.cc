@@ -145,7 +145,11 @@ void Shard::on_read(Token token, Result<> granted) {
     answer = request.script ? plan_in_turn(*request.script, state, host_, request.query.now)
                             : read_applied(state, request);
   };
-  if (!groups_->disk_reads().attempt(request.misses, read, [this, token] { read_again(token); })) {
+  const auto on_fetched = [this, token, id = request.partition] {
+    if (groups_->reads().end_fetch(id, token)) read_again(token);
+  };
+  if (!groups_->disk_reads().attempt(request.misses, read, on_fetched)) {
+    groups_->reads().begin_fetch(request.partition, token);
     reading_[static_cast<uint32_t>(token)] = std::move(request);
     return;
   }

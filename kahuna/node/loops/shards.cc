@@ -217,6 +217,15 @@ void Shards::set_level(SemanticLevel level) {
     to(loop).calls.push_back([level](Shard& shard) { shard.set_level(level); });
 }
 
+DiskHealth Shards::disk_health(NodeId node) const {
+  return started_ ? near_->groups()->disk_policy().health_of(node) : DiskHealth();
+}
+
+void Shards::set_disk_health(DiskHealth health) {
+  for (size_t loop = 0; loop < loops(); ++loop)
+    on_loop(loop, [health](Shard& shard) { shard.groups()->disk_policy().set_health(health); });
+}
+
 void Shards::set_horizon(Timestamp horizon) {
   near_->set_horizon(horizon);
   for (size_t loop = 1; loop < loops(); ++loop)

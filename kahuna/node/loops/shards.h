@@ -79,7 +79,9 @@ class Shards final : public MainLoop {
   // Of all the loops that answer in time, the home loop first.
   void collect_status(Callback<void(std::vector<LoopStatus>)> done);
   LoopStatus home_status() const { return near_->status(); }
-  bool is_disk_full() const { return full_loops_ > 0; }
+  // Of this node, or of a peer as the main loop knows it.
+  DiskHealth disk_health(NodeId node) const;
+  void set_disk_health(DiskHealth health);
   size_t loops() const { return cells_.size(); }
 
   // Meta's, which is on the home loop; and of other loops for observers that share the thread of

@@ -180,6 +180,11 @@ void EventLog::trim(PartitionId partition, Log& log, size_t bytes) {
   trimmed_.insert(partition);
 }
 
+void EventLog::answer_all() {
+  for (const auto& [id, watcher] : watchers_) due_.insert(id);
+  notify_watchers();
+}
+
 void EventLog::notify_watchers() {
   while (!due_.empty()) answer(*due_.begin());
 }

@@ -81,6 +81,7 @@ class EventLog {
   void watch(uint64_t id, WatchQuery query, Done done);
   // Answers the watch at once, if it waits.
   void answer_now(uint64_t id);
+  void answer_all();
 
   // --- the copy in the engine (event_log_rows.cc) ---
   // Precedes begin(). Rows that cannot be read become a gap.

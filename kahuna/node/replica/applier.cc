@@ -116,6 +116,7 @@ bool Applier::apply_one(Group& group, const raft::Entry& entry) {
   const bool was_frozen = group.state.is_frozen();
   auto reply = group.state.apply(entry);
   if (!reply) {
+    saver_.await_batch();
     reply.error().code == ErrorCode::kInUse ? log_.retry_soon()
                                             : groups_.engine_failed(reply.error());
     return false;

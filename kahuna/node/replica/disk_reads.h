@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "kahuna/engine/cached_reads.h"
+#include "kahuna/node/replica/stall_detector.h"
 #include "runtime/host.h"
 #include "runtime/timer.h"
 
@@ -18,7 +19,10 @@ class DiskReads {
   // A read that has missed so often waits for the disk, because the caches cannot hold its rows.
   static constexpr uint8_t kMissesMax = 12;
 
-  explicit DiskReads(Host& host) : workers_(host.readers ? *host.readers : *host.offload) {}
+  DiskReads(Host& host, StallDetector& stalls)
+      : workers_(host.readers ? *host.readers : *host.offload),
+        clock_(*host.clock),
+        stalls_(stalls) {}
 
   // Calls `read`. False: it has missed, so its result is void and it must have changed nothing. `again` then runs
   // in a later turn, unless the loop ends. `misses` starts at 0, and the caller keeps it for the next attempt.
@@ -54,13 +58,18 @@ class DiskReads {
     fetches_ += fetches.size();
     auto left =
         std::make_shared<std::pair<size_t, Callback<void()>>>(fetches.size(), std::move(done));
+    stalls_.begin(clock_.now());
     for (auto& each : fetches)
-      workers_.run(std::move(each), lifetime_.guard([left] {
-        if (--left->first == 0) left->second();
+      workers_.run(std::move(each), lifetime_.guard([this, left, since = clock_.now()] {
+        if (--left->first > 0) return;
+        stalls_.end(since);
+        left->second();
       }));
   }
 
   Offload& workers_;
+  Clock& clock_;
+  StallDetector& stalls_;
   uint64_t fetches_ = 0, waits_ = 0;
   Lifetime lifetime_;
 };

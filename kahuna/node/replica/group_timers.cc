@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kahuna/node/replica/disk_policy.h"
 #include "kahuna/node/replica/maintenance.h"
 #include "kahuna/node/replica/read_index.h"
 #include "kahuna/node/replica/reconfigurer.h"
@@ -17,8 +18,9 @@ constexpr size_t kCampaignsPerTurn = 64;  // see also Options::campaign_pace
 Time GroupTimers::deadline_of(const Group& group) const {
   if (members_.is_resting(group)) return Time::max();
   const Time deadline = group.replica.deadline();
-  return group.replica.role() == raft::Role::kLeader ? std::min(deadline, group.expires_at)
-                                                     : std::max(deadline, group.campaign_at);
+  if (group.replica.role() == raft::Role::kLeader) return std::min(deadline, group.expires_at);
+  if (deadline == Time::max()) return deadline;
+  return std::max(deadline + disk_policy_.campaign_delay(), group.campaign_at);
 }
 
 void GroupTimers::arm(Group& group) {

@@ -34,6 +34,8 @@ Groups::Groups(Host& host, Hooks& hooks, journal::Journal& journal, engine::Engi
            groups_,
            events_,
            disk_,
+           stalls_,
+           disk_policy_,
            disk_reads_,
            std::make_shared<partition::HeadPool>(
                partition::HeadPool::Limits{options.limits.heads_max, options.cache_bytes}),
@@ -70,7 +72,10 @@ Groups::Groups(Host& host, Hooks& hooks, journal::Journal& journal, engine::Engi
             part == DiskWatch::Part::kEngine ? saver_.retry_full_disk() : log_.retry_full_disk();
           },
           [this](std::string_view why) { hooks_.publish(DiskFull{std::string(why)}); }),
-      disk_reads_(host_),
+      stalls_(*host_.clock, options_.raft.election_timeout_max,
+              [this] { disk_policy_.report_stall(); }),
+      disk_policy_(all_),
+      disk_reads_(host_, stalls_),
       log_(all_),
       applier_(all_),
       saver_(all_),
@@ -195,7 +200,8 @@ void Groups::receive(raft::Message message) {
   if (!group->claim && members_.placement_of(group->id).absorbed) return;
   const bool brings_entries =
       message.kind == raft::MessageKind::kAppend && !message.entries.empty();
-  if (brings_entries && FAULT_POINT(entries_are_lost)) return;
+  if (brings_entries && (FAULT_POINT(entries_are_lost) || !disk_policy_.takes_entries(*group)))
+    return;
   if (group->stages.size() > 0 && message.kind == raft::MessageKind::kAppendReply &&
       !message.rejected)
     group->stages.reached(Stage::kFollowed, message.match.index, host_.clock->now(),
@@ -230,7 +236,7 @@ void Groups::watch(uint64_t id, WatchQuery query, EventLog::Done done) {
   for (auto& [partition, part] : query.parts)
     if (const Group* group = groups_.find(partition);
         group && group->replica.role() != raft::Role::kLeader)
-      part.is_led &= !group->install && !disk_.is_full();
+      part.is_led &= !group->install && !disk_policy_.health().is_stalled;
   events_.watch(id, std::move(query), std::move(done));
 }
 
@@ -280,10 +286,15 @@ void Groups::process_group(Group& group) {
     }
     if (ready.lost_leadership) step_down(group);
     streams_.keep_members(group.replica);
-    for (ReplicaId to : ready.snapshots_due)
+    for (ReplicaId to : ready.snapshots_due) {
+      if (disk_policy_.health_of(to.node).is_stalled) {
+        group.replica.snapshot_ended(to, group.replica.term());
+        continue;
+      }
       streams_.want({group.state.descriptor(), group.replica.status().self, to,
                      group.replica.term(), group.applied, group.state.horizon(),
                      group.young_until});
+    }
     reads_.on_ready(group, ready);
     group.trim = std::max(group.trim, ready.trim);
     if (groups_.stopped()) return;
@@ -311,6 +322,7 @@ void Groups::process_group(Group& group) {
     timers_.arm_quiet_probe();
   if (group.faulty || group.state_lost) look_at_damage(group);
   if (observer_) observer_->on_step(group.replica);
+  disk_policy_.after_step(group);
   log_.transfer_if_slow(group);
   transfers_.after_step(group);
   ephemeral_.resume_if_still_leader(group);
@@ -326,6 +338,7 @@ void Groups::step_down(Group& group) {
   splits_.end(group, fail(lost));
   ephemeral_.close(group, lost);
   group.expiry.end();
+  if (disk_policy_.health().is_stalled) events_.answer_all();
   streams_.leadership_lost(group.id);
 }
 

@@ -33,6 +33,7 @@
 #include <vector>
 
 #include "kahuna/node/replica/applier.h"
+#include "kahuna/node/replica/disk_policy.h"
 #include "kahuna/node/replica/ephemeral_stores.h"
 #include "kahuna/node/replica/group_timers.h"
 #include "kahuna/node/replica/leader_transfer.h"
@@ -77,6 +78,7 @@ class Groups final : private SnapshotStreams::Hooks {
   Proposer& proposer() { return proposer_; }
   ReadIndex& reads() { return reads_; }
   EphemeralStores& ephemeral() { return ephemeral_; }
+  DiskPolicy& disk_policy() { return disk_policy_; }
   DiskReads& disk_reads() { return disk_reads_; }
   EventLog& events() { return events_; }
   StateSaver& saver() { return saver_; }
@@ -137,6 +139,8 @@ class Groups final : private SnapshotStreams::Hooks {
   GroupTable groups_;
   SnapshotStreams streams_;
   DiskWatch disk_;
+  StallDetector stalls_;
+  DiskPolicy disk_policy_;
   DiskReads disk_reads_;
   LogWriter log_;
   Applier applier_;

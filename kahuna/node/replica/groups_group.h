@@ -3,6 +3,7 @@
 
 #include <deque>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -68,6 +69,7 @@ struct Group {
     Token token;
   };
   std::vector<WaitingRead> reads;  // confirmed, waiting for the state to catch up
+  std::set<Token> fetching_reads;  // granted, and waiting for DiskReads
   struct Awaited {
     Token token;
     std::string key;  // of the keyspace

@@ -17,6 +17,7 @@
 namespace kahuna::node {
 
 class Applier;
+class DiskPolicy;
 class EphemeralStores;
 class GroupTimers;
 class LeaderTransfer;
@@ -42,6 +43,8 @@ struct GroupsPart {
   GroupTable& groups_;
   EventLog& events_;
   DiskWatch& disk_;
+  StallDetector& stalls_;
+  DiskPolicy& disk_policy_;
   DiskReads& disk_reads_;
   const std::shared_ptr<partition::HeadPool> heads_;
   SnapshotStreams& streams_;

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "kahuna/node/api/meta.h"
+#include "kahuna/node/replica/applier.h"
+#include "kahuna/node/replica/disk_policy.h"
 #include "kahuna/node/replica/ephemeral_stores.h"
 #include "kahuna/node/replica/maintenance.h"
 #include "kahuna/node/replica/proposer.h"
@@ -17,6 +19,8 @@ Result<> LeaderTransfer::transfer(PartitionId id, NodeId to, Token token) {
   if (groups_.stopped()) return fail(ErrorCode::kUnavailable, "this node is stopping");
   if (group->split_or_merge || (group->begins_ephemeral && !group->ephemeral))
     return fail(ErrorCode::kUnavailable, "the partition is busy; try again in a moment");
+  if (disk_policy_.health_of(to).rank() > disk_policy_.health().rank())
+    return fail(ErrorCode::kUnavailable, "that node's disk is full or hung; see 'kahuna status'");
   const auto start = [this, group, to, token]() -> Result<> {
     RETURN_IF_ERROR(hand_overs_.ask(group->replica, host_.clock->now(), to, token));
     host_.clock->call_at(
@@ -31,6 +35,16 @@ Result<> LeaderTransfer::transfer(PartitionId id, NodeId to, Token token) {
     groups_.touch(*group);
   });
   return {};
+}
+
+bool LeaderTransfer::leave_bad_disk(Group& group, ReplicaId to, bool is_stalled) {
+  // The oracle can close its window only after the reply to its last write (clock/oracle.h, ORC3).
+  if (group.id == kMetaPartition && applier_.owes_replies()) return false;
+  const bool is_busy = group.split_or_merge || group.ephemeral_transfer ||
+                       (group.begins_ephemeral && !group.ephemeral);
+  if (is_busy && !is_stalled) return false;
+  if (group.ephemeral && !is_busy) ephemeral_.write_to_log_at_once(group);
+  return begin(group, to).has_value();
 }
 
 void LeaderTransfer::hand_over(Callback<void()> done) {

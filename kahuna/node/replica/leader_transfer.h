@@ -22,6 +22,9 @@ class LeaderTransfer : GroupsPart {
   Result<> begin(Group& group, ReplicaId to) {
     return hand_overs_.begin(group.replica, host_.clock->now(), to);
   }
+  // As begin(), after it has logged the ephemeral store without a wait for the disk. False: the
+  // group is busy. A stalled disk would never end that work, so then only replies delay it.
+  bool leave_bad_disk(Group& group, ReplicaId to, bool is_stalled);
   void after_step(Group& group) {
     const bool is_logging = group.ephemeral_transfer && group.ephemeral_transfer->then;
     if (hand_overs_.active() && !is_logging) hand_overs_.look(group.replica, host_.clock->now());

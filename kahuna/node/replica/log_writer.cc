@@ -5,6 +5,7 @@
 
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/replica/applier.h"
+#include "kahuna/node/replica/disk_policy.h"
 #include "kahuna/node/replica/ephemeral_stores.h"
 #include "kahuna/node/replica/leader_transfer.h"
 #include "kahuna/node/replica/split_merge.h"
@@ -21,6 +22,7 @@ void LogWriter::retry_full_disk() {
   const auto is_stalled = [](const auto& group) { return !group->stalled_persists.empty(); };
   if (journal_.has_room() && std::ranges::none_of(groups_, is_stalled))
     disk_.found_room(DiskWatch::Part::kJournal);
+  disk_policy_.report_stall();
 }
 
 void LogWriter::persist(Group& group, const raft::Persist& persist) {
@@ -39,6 +41,7 @@ void LogWriter::persist(Group& group, const raft::Persist& persist) {
               on_persisted(partition, id, last, now);
             }));
   if (queued) {
+    stalls_.begin(now);
     group.journaled_hard_state = persist.hard_state;
     if (!persist.entries.empty()) group.journaled = last;
     group.stages.reached(Stage::kQueued, last, now, groups_.counters.stages);
@@ -51,6 +54,7 @@ void LogWriter::persist(Group& group, const raft::Persist& persist) {
   group.stalled_persists.push_back(persist);
   if (queued.error().code == ErrorCode::kNoSpace)
     disk_.found_full(DiskWatch::Part::kJournal, queued.error().text);
+  disk_policy_.report_stall();
   retry_soon();
 }
 
@@ -62,6 +66,7 @@ void LogWriter::retry_soon() {
 void LogWriter::on_persisted(PartitionId id, raft::WriteId write, Index last, Time began) {
   Group* group = groups_.find(id);
   const Time now = host_.clock->now();
+  stalls_.end(began);
   groups_.counters.syncs.note(now - began);
   group->stages.reached(Stage::kWriting, last, journal_.statistics().batch_began,
                         groups_.counters.stages);
@@ -128,10 +133,13 @@ void LogWriter::cut_journal(Group& group, raft::LogPosition position, bool held,
 void LogWriter::release_flushed() {
   uint64_t total = 0;
   for (const auto& group : groups_) total += group->replica.log_bytes();
+  uint64_t total_max = options_.log_keep_total_bytes;
+  if (disk_policy_.health().is_full)
+    total_max = std::min<uint64_t>(total_max, options_.journal.segment_bytes / 8);
   // Beyond the loop's limit, each log keeps the same part of itself.
   const auto keep_of = [&](const Group& group) {
-    if (total <= options_.log_keep_total_bytes) return uint64_t{options_.log_keep_bytes};
-    const double part = double(options_.log_keep_total_bytes) / double(total);
+    if (total <= total_max) return uint64_t{options_.log_keep_bytes};
+    const double part = double(total_max) / double(total);
     return std::min<uint64_t>(options_.log_keep_bytes,
                               uint64_t(part * double(group.replica.log_bytes())));
   };

@@ -123,7 +123,8 @@ bool Maintenance::stamp(Group& group) {
   const LogTime now = proposer_.log_time(group);
   if (now == group.last_stamp) return true;
   const partition::Command nothing{.kind = partition::kExpire, .body = partition::expiry_of({})};
-  const bool can_write = !groups_.stopped() && !disk_.is_full() && group.stalled_persists.empty();
+  const bool can_write = !groups_.stopped() && !disk_.is_full(DiskWatch::Part::kJournal) &&
+                         group.stalled_persists.empty();
   if (!can_write ||
       !group.replica.propose(host_.clock->now(), raft::EntryKind::kCommand,
                              partition::encode(nothing, now), proposer_.level_of(group))) {

@@ -5,6 +5,7 @@
 
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/api/timeline_record.h"
+#include "kahuna/node/replica/disk_policy.h"
 #include "kahuna/node/replica/ephemeral_stores.h"
 #include "kahuna/node/replica/group_timers.h"
 #include "kahuna/node/replica/maintenance.h"
@@ -67,11 +68,10 @@ Result<> Proposer::propose(PartitionId id, const partition::Command& command, To
   Group* group = groups_.find(id);
   if (!group) return fail(ErrorCode::kWrongPartition, "this node does not host the partition");
   if (groups_.stopped()) return fail(ErrorCode::kUnavailable, "this node is stopping");
-  if (disk_.is_full())
-    return fail(ErrorCode::kNoSpace, "the disk of node '" + options_.name +
-                                         "' is full: it takes no writes until there "
-                                         "is room (reads go on); free some space there");
-  if (!group->stalled_persists.empty() && !is_urgent(*group, command))
+  if (group->replica.role() == raft::Role::kLeader && !is_urgent(*group, command))
+    RETURN_IF_ERROR(disk_policy_.admit(*group, command));
+  if (group->replica.role() == raft::Role::kLeader && !group->stalled_persists.empty() &&
+      !is_urgent(*group, command))
     return fail(ErrorCode::kOverloaded,
                 "the disk of node '" + options_.name + "' cannot keep up at the moment");
   if (MUTANT(condition_at_propose) && has_conditions(command))

@@ -43,7 +43,8 @@ Result<> ReadIndex::read(PartitionId id, Token token, Timestamp at, const partit
     timers_.wake(*group);
     return fail(ErrorCode::kNotLeader, "this node does not lead the partition");
   }
-  if (disk_.is_full() && !group->stalled_entries.empty() && !group->is_fetching)
+  if (disk_.is_full() && !group->stalled_entries.empty() && !group->is_fetching &&
+      !group->replica.transferring())
     return fail(ErrorCode::kNoSpace,
                 "the disk of node '" + options_.name +
                     "' is full: it could not apply all that was "
@@ -246,6 +247,13 @@ void ReadIndex::fail_snapshots(Group& group) {
       end_read(group, read.token,
                fail(ErrorCode::kNotLeader, "leadership was lost before all was applied"));
   }
+}
+
+void ReadIndex::fail_waiting(Group& group) {
+  std::set<Token> tokens = std::exchange(group.fetching_reads, {});
+  for (const auto& read : std::exchange(group.reads, {})) tokens.insert(read.token);
+  for (const Token token : tokens)
+    end_read(group, token, fail(ErrorCode::kNotLeader, "this node's disk does not respond"));
 }
 
 bool ReadIndex::await_revision(Group& group, Token token, const partition::Query& query) {

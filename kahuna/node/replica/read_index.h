@@ -51,6 +51,13 @@ class ReadIndex : GroupsPart {
   void release_reads(Group& group);
   // Leadership is lost, so the entries that snapshot reads wait for may never commit.
   void fail_snapshots(Group& group);
+  // A granted read waits for the disk. end_fetch() returns false if the read has failed meanwhile.
+  void begin_fetch(PartitionId id, Token token) { groups_.find(id)->fetching_reads.insert(token); }
+  bool end_fetch(PartitionId id, Token token) {
+    return groups_.find(id)->fetching_reads.erase(token) > 0;
+  }
+  // Fails the reads that wait for a stalled disk, so that they go to the leader.
+  void fail_waiting(Group& group);
 
  private:
   struct QueuedRead {

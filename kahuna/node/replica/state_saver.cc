@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kahuna/node/replica/applier.h"
+#include "kahuna/node/replica/disk_policy.h"
 #include "kahuna/node/replica/log_writer.h"
 #include "kahuna/node/replica/maintenance.h"
 #include "kahuna/node/replica/snapshot_installer.h"
@@ -20,6 +21,10 @@ constexpr size_t kSaveStepEntries = 1024;
 // Refused writes and a fault point add at most so many flushes to each regular one. Without a bound, the
 // engine would do little but compact.
 constexpr int64_t kExtraFlushes = 16;
+// A batch or a flush counts as stalled after so long, even if no entry waits for it.
+constexpr Duration kStoreTimeout = Duration::seconds(30);
+// Deleted values leave the disk only after a flush.
+constexpr Duration kFullFlushInterval = Duration::seconds(5);
 
 }  // namespace
 
@@ -34,7 +39,14 @@ bool StateSaver::states_due() const {
           unsaved_bytes_ >= options_.save_bytes || streams_.wants_save());
 }
 
+void StateSaver::await_batch() {
+  if (!batch_ || batch_due_ <= host_.clock->now()) return;
+  stalls_.end(batch_due_);
+  stalls_.begin(batch_due_ = host_.clock->now());
+}
+
 void StateSaver::consider_save() {
+  if (too_much_unsaved()) await_batch();
   if (!batch_ && (states_due() || !installer_.due().empty() || !save_first_.empty())) save();
 }
 
@@ -45,6 +57,8 @@ void StateSaver::save_first(Group& group) {
 
 void StateSaver::save() {
   CHECK(!batch_ && saving_.empty());
+  batch_due_ = host_.clock->now() + (too_much_unsaved() ? Duration() : kStoreTimeout);
+  stalls_.begin(batch_due_);
   batch_ = std::make_shared<engine::WriteBatch>();
   for (Group* group : std::exchange(save_first_, {})) {
     if (group->install) continue;
@@ -122,6 +136,7 @@ void StateSaver::on_saved(Result<> result) {
     return log_.retry_soon();
   }
   batch_.reset();
+  stalls_.end(batch_due_);
   std::vector<Group*> groups;
   groups.swap(saving_);
   for (Group* group : groups) group->state.saved();
@@ -147,6 +162,10 @@ void StateSaver::consider_flush() {
       engine_.unflushed_bytes() >= options_.flush_bytes ||
       (unflushed && host_.clock->now() >= extra_flush_from_ && FAULT_POINT(engine_flushes_early))) {
     start_flush();
+  } else if (unflushed && disk_policy_.health().is_full) {
+    const Time due = host_.clock->now() + std::min(options_.flush_interval, kFullFlushInterval);
+    if (due < flush_timer_.deadline())
+      flush_timer_.start_at(due, [this] { flush_with_all_events(); });
   } else if (unflushed && !flush_timer_.is_pending()) {
     flush_timer_.start_after(options_.flush_interval, [this] { flush_with_all_events(); });
   }
@@ -177,6 +196,7 @@ void StateSaver::flush_engine() {
     waiters.swap(flush_waiters_);
   }
   flushing_ = true;
+  stalls_.begin(flush_due_ = host_.clock->now() + kStoreTimeout);
   extra_flush_from_ = host_.clock->now() + options_.flush_interval / kExtraFlushes;
   engine_.flush(groups_.guard([this, waiters = std::move(waiters)](Result<> flushed) mutable {
     on_flushed(std::move(flushed));
@@ -187,6 +207,7 @@ void StateSaver::flush_engine() {
 
 void StateSaver::on_flushed(Result<> flushed) {
   flushing_ = false;
+  stalls_.end(flush_due_);
   if (flushed) {
     disk_.found_room(DiskWatch::Part::kEngine);
   } else if (flushed.error().code == ErrorCode::kNoSpace) {

@@ -28,6 +28,8 @@ class StateSaver : GroupsPart {
   // The group's state is being saved, or is discarded.
   void forget_unsaved(Group& group);
 
+  // Entries wait for the batch in progress, so its time counts towards a stall from now on.
+  void await_batch();
   void consider_save();
   // The next batch holds this group's state, and starts as soon as it can.
   void save_first(Group& group);
@@ -73,6 +75,7 @@ class StateSaver : GroupsPart {
   std::shared_ptr<engine::WriteBatch> batch_;  // null: no save is in progress
   bool save_refused_ = false;                  // batch_ waits for a retry
   bool save_derived_ = false;
+  Time batch_due_, flush_due_;  // for StallDetector
 
   Timer flush_timer_{*host_.clock}, flush_soon_timer_{*host_.clock};
   bool flush_wanted_ = false;

@@ -77,7 +77,9 @@ std::vector<NodeId> OtherLoop::possible_leaders(PartitionId partition, bool wide
   const auto is_wanted = [&](NodeId node) {
     return listed == routes_->replicas.end() || std::ranges::count(listed->second, node) > 0;
   };
-  if (!descriptor || (is_wanted(serving_.service.self()) && main_.range_owners.has(*descriptor)))
+  const bool is_stalled = shard_.groups() && shard_.groups()->disk_policy().health().is_stalled;
+  if (!descriptor ||
+      (!is_stalled && is_wanted(serving_.service.self()) && main_.range_owners.has(*descriptor)))
     return {};
   std::vector<NodeId> connected = links_.connected();
   if (!widely && std::ranges::any_of(connected, is_wanted))

@@ -204,7 +204,7 @@ ByteView PeerBatchBuilder::finish(NodeId from, NodeId to, HighWaterMarks heard) 
   b.Finish(wire::CreatePeerBatch(b, from.value(), to.value(), heard.stamp.value(), messages,
                                  heartbeats, replies, founding, founding_accepted_, parts,
                                  part_replies, roster, leaving_, gone, roster_revision_.value(),
-                                 moved, heard.version.value(), gone_spans, packed));
+                                 moved, heard.version.value(), gone_spans, packed, disk_rank));
   packed_.clear();
   messages_.clear();
   heartbeats_.clear();

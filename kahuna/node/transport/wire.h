@@ -74,6 +74,7 @@ class PeerBatchBuilder {
   void clear();
 
   bool packs_messages = false;  // from kPackedMessagesLevel on
+  uint8_t disk_rank = 0;        // of the sender's DiskHealth
 
  private:
   PackedWriter packed_;
