@@ -42,6 +42,12 @@ TEST(GrpcFrames, UnpacksGzipOnlyUpToTheLimit) {
   }
 }
 
+TEST(GrpcFrames, UnpacksAllMembersOfGzip) {
+  const std::string member = gzip_frame("abc").substr(frame_head(0).size());
+  EXPECT_EQ(gunzip({.bytes = member + member}).value().bytes, "abcabc");
+  EXPECT_FALSE(gunzip({.bytes = member + "rest"}));
+}
+
 TEST(GrpcFrames, RefusesDamagedGzipAndOtherCompressions) {
   for (const std::string& frame :
        {gzip_frame("abc", 1), std::string("\1\0\0\0\1a", 6), std::string("\2\0\0\0\0", 5)}) {

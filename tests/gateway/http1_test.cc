@@ -64,6 +64,7 @@ TEST(Http1, StreamsBothWaysInChunks) {
   caller.send("POST /stream HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\n3\r\nabc\r\n");
   world.host.settle();
   EXPECT_TRUE(caller.received.ends_with("\r\n\r\n3\r\nabc\r\n")) << caller.received;
+  EXPECT_TRUE(caller.received.contains("x-accel-buffering: no\r\n"));
   EXPECT_EQ(world.state.taken, 1u);
   caller.send("0\r\n\r\n");
   world.host.settle();

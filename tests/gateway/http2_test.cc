@@ -219,6 +219,29 @@ TEST(Http2, SlowRequestsEndAndQuietStreamsDoNot) {
   EXPECT_FALSE(client.replies[quiet].closed || client.closed);
 }
 
+TEST(Http2, AWaitingCallShowsLifeBeforeAProxyGivesUp) {
+  World world;
+  Http2Client client(world);
+  const int32_t call = client.ask("POST", "/late", "x", {{"content-type", "application/grpc"}});
+  const int32_t plain = client.ask("GET", "/late");
+  client.settle();
+  for (int i = 0; i < 4; ++i) {
+    const size_t writes = client.writes;
+    world.host.advance(kProxyTimeout / 2);
+    client.settle();
+    EXPECT_GT(client.writes, writes);
+    EXPECT_EQ(client.replies[call][":status"], "200");
+  }
+  EXPECT_EQ(client.replies[plain][":status"], "");
+  for (const auto& late : world.state.late) {
+    late->begin(200, {{"content-type", "application/grpc"}, {"kahuna-outcome", "not-applied"}});
+    late->end({{"grpc-status", "9"}});
+  }
+  client.settle();
+  EXPECT_EQ(client.replies[call]["kahuna-outcome"], "not-applied");
+  EXPECT_EQ(client.replies[call]["grpc-status"], "9");
+}
+
 TEST(Http2, AClientThatIsGoneIsNoticed) {
   World world;
   Http2Client client(world);

@@ -59,10 +59,14 @@ Result<Job> job_of_json(Action action, const http::Head& head, const std::string
 }
 
 Result<Job> job_of_protobuf(Action action, std::string_view body) {
-  const std::string_view message = body.substr(std::min(body.size(), grpc::frame_head(0).size()));
-  const grpc::Fields in(message);
-  if (!body.starts_with(grpc::frame_head(message.size())) || !in.is_valid())
-    return fail(ErrorCode::kInvalid, "the method takes one uncompressed protobuf message");
+  grpc::FrameReader reader;
+  reader.add(as_bytes(body));
+  ASSIGN_OR_RETURN(const std::optional<grpc::Message> message, reader.next());
+  const bool is_one = message && !message->is_cut && message->bytes.size() <= kBodyBytesMax &&
+                      reader.kept_bytes() == 0;
+  const grpc::Fields in(is_one ? std::string_view(message->bytes) : std::string_view());
+  if (!is_one || !in.is_valid())
+    return fail(ErrorCode::kInvalid, "the method takes one protobuf message of up to 16 KiB");
   return Job{action, in.text(1), in.text(2), in.number(3), in.flag(1)};
 }
 

@@ -1,7 +1,9 @@
 #include "kahuna/gateway/etcd/json_call.h"
 
 #include "kahuna/gateway/etcd/json.h"
+#include "kahuna/gateway/server/access_policy.h"
 #include "kahuna/text/writer.h"
+#include "net/codec/http/limits.h"
 #include "net/codec/http/url.h"
 
 namespace kahuna::gateway::etcd {
@@ -28,8 +30,18 @@ int http_status_of(Code code) {
 
 class JsonResponse final : public http::Response {
  public:
-  JsonResponse(const Method& method, std::shared_ptr<http::Response> response)
-      : method_(method), response_(std::move(response)) {}
+  JsonResponse(Clock& clock, const Method& method, std::shared_ptr<http::Response> response)
+      : method_(method), response_(std::move(response)), keep_alive_(clock) {}
+
+  // A blank before the next object keeps a proxy from ending the stream.
+  void keep_alive() {
+    keep_alive_.start_after(http::kKeepAliveInterval, [this] {
+      if (!is_open()) return;
+      begin_stream(200);
+      response_->send(" ");
+      keep_alive();
+    });
+  }
 
   // The status waits for the first message or error.
   void begin(int, http::Headers) override {}
@@ -48,6 +60,7 @@ class JsonResponse final : public http::Response {
       if (code != Code::kOk) respond_json(*response_, status, json_of({code, text}));
       return;
     }
+    keep_alive_.cancel();
     begin_stream(status);
     text::Object error;
     error.number("code", code)
@@ -71,6 +84,7 @@ class JsonResponse final : public http::Response {
 
   const Method& method_;
   const std::shared_ptr<http::Response> response_;
+  Timer keep_alive_;
   bool has_begun_ = false;
 };
 
@@ -117,9 +131,12 @@ class JsonRequest final : public http::Exchange {
 
 }  // namespace
 
-std::shared_ptr<http::Response> response_in_json(const Method& method,
+std::shared_ptr<http::Response> response_in_json(Clock& clock, const Method& method,
+                                                 const http::Head& head,
                                                  std::shared_ptr<http::Response> response) {
-  return std::make_shared<JsonResponse>(method, std::move(response));
+  auto json = std::make_shared<JsonResponse>(clock, method, std::move(response));
+  if (method.span == Span::kStream && http::is_proxied(head)) json->keep_alive();
+  return json;
 }
 
 std::unique_ptr<http::Exchange> request_in_json(CallPtr call,

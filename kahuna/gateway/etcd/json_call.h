@@ -6,7 +6,8 @@
 namespace kahuna::gateway::etcd {
 
 // Takes the frames and trailers of a grpc::Responder, and sends JSON to `response`.
-std::shared_ptr<http::Response> response_in_json(const Method& method,
+std::shared_ptr<http::Response> response_in_json(Clock& clock, const Method& method,
+                                                 const http::Head& head,
                                                  std::shared_ptr<http::Response> response);
 // Takes JSON, and hands frames to `frames`.
 std::unique_ptr<http::Exchange> request_in_json(CallPtr call,

@@ -60,7 +60,8 @@ class EtcdSite final : public http::Site {
                                             std::shared_ptr<http::Response> response) {
     Clock& clock = *context_.host.clock;
     auto responder = std::make_shared<grpc::Responder>(
-        clock, is_grpc ? std::move(response) : response_in_json(method, std::move(response)),
+        clock,
+        is_grpc ? std::move(response) : response_in_json(clock, method, head, std::move(response)),
         head.charge);
     // A short call ends by the frontend's own timeout, and needs no timer.
     if (method.span != Span::kShort)

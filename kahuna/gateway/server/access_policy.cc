@@ -40,20 +40,6 @@ bool is_health_probe(const Head& head) {
          first == "/grpc.health.v1.Health";
 }
 
-// A page cannot choose HTTP/1.0, nor set Via or Sec-Fetch-*. It can set the other headers of
-// proxies, so they count only if no browser sent the request, or a page with https did: a browser
-// sends Sec-Fetch-* to no other host name.
-bool is_proxied(const Head& head) {
-  if (head.version == 10 || !head["via"].empty()) return true;
-  bool is_forwarded = false, is_from_browser = head["user-agent"].starts_with("Mozilla/");
-  for (const Header& header : head.headers) {
-    const std::string& name = header.name;
-    is_forwarded |= name == "forwarded" || name == "x-real-ip" || name.starts_with("x-forwarded-");
-    is_from_browser |= name == "accept-language" || name == "origin";
-  }
-  return is_forwarded && (!is_from_browser || !head["sec-fetch-mode"].empty());
-}
-
 bool is_cross_origin(const Head& head) {
   const std::string_view site = head["sec-fetch-site"], origin = head["origin"];
   if (site == "cross-site" || site == "same-site")  // a link to the dashboard may be followed
@@ -190,6 +176,20 @@ class PolicySite final : public Site {
 };
 
 }  // namespace
+
+// A page cannot choose HTTP/1.0, nor set Via or Sec-Fetch-*. It can set the other headers of
+// proxies, so they count only if no browser sent the request, or a page with https did: a browser
+// sends Sec-Fetch-* to no other host name.
+bool is_proxied(const Head& head) {
+  if (head.version == 10 || !head["via"].empty()) return true;
+  bool is_forwarded = false, is_from_browser = head["user-agent"].starts_with("Mozilla/");
+  for (const Header& header : head.headers) {
+    const std::string& name = header.name;
+    is_forwarded |= name == "forwarded" || name == "x-real-ip" || name.starts_with("x-forwarded-");
+    is_from_browser |= name == "accept-language" || name == "origin";
+  }
+  return is_forwarded && (!is_from_browser || !head["sec-fetch-mode"].empty());
+}
 
 std::unique_ptr<Site> with_policy(std::unique_ptr<Site> site, AccessPolicy policy,
                                   node::Gate& gate) {

@@ -32,6 +32,9 @@ struct AccessPolicy {
   bool needs_certificate = false;
 };
 
+// Whether the request shows that a proxy has passed it on.
+bool is_proxied(const Head& head);
+
 // `gate` outlives the site.
 std::unique_ptr<Site> with_policy(std::unique_ptr<Site> site, AccessPolicy policy,
                                   node::Gate& gate);

@@ -53,7 +53,10 @@ Outcome acquire(Call& call) {
   if (is_anonymous && !call.channel.response().is_open()) release_unclaimed(call, options.owner);
   if (!grant) return fail(grant.error());
   if (grant->granted) return report_hold(call, options.owner, *grant);
-  return refuse(Code::kFailedPrecondition, "another owner holds the lock");
+  std::string text = "another owner holds the lock";
+  if (wait && options.wait < *wait)
+    text += "; the timeout of the call or of a proxy has shortened the wait";
+  return refuse(Code::kFailedPrecondition, std::move(text));
 }
 
 Outcome renew_hold(Call& call) {

@@ -5,6 +5,7 @@
 #include <map>
 #include <utility>
 
+#include "kahuna/gateway/server/access_policy.h"
 #include "kahuna/gateway/server/admission.h"
 #include "kahuna/gateway/v1/call.h"
 #include "kahuna/text/reader.h"
@@ -14,6 +15,8 @@
 
 namespace kahuna::gateway::v1 {
 namespace {
+
+constexpr const char* kTooLong = "the request has more than 4 MiB";
 
 struct Route {
   const Method& method;
@@ -28,6 +31,7 @@ struct Arrival {
   std::shared_ptr<Channel> channel;
   NodeClient::Settings settings;
   bool is_json = false;
+  bool is_gzip = false;
   std::string body;
 };
 
@@ -50,6 +54,12 @@ Result<> decode(Arrival& arrival) {
   MemoryCharge& charge = *arrival.settings.charge;
   const Shape& shape = arrival.route->request;
   std::string& body = arrival.body;
+  if (arrival.is_gzip) {
+    ASSIGN_OR_RETURN(grpc::Message message, grpc::gunzip({.bytes = std::move(body)}));
+    if (message.is_cut) return fail(ErrorCode::kInvalid, kTooLong);
+    RETURN_IF_ERROR(charge.take(http::kRequestCopies * message.bytes.size()));
+    body = std::move(message.bytes);
+  }
   if (arrival.is_json && !body.empty()) {
     RETURN_IF_ERROR(charge.take(text::Reader::memory_for(body, http::kItemBytes)));
     ASSIGN_OR_RETURN(body, json_to_protobuf(Schema::get().dialect(), body, shape));
@@ -126,8 +136,6 @@ class Receiver {
   const std::shared_ptr<Channel> channel_;
   Arrival arrival_;
 };
-
-constexpr const char* kTooLong = "the request has more than 4 MiB";
 
 class GrpcReceiver final : public grpc::Handler {
  public:
@@ -235,7 +243,8 @@ class ApiSite final : public http::Site {
       return nullptr;
     };
     const std::string_view type = head["content-type"].substr(0, head["content-type"].find(';'));
-    Arrival arrival{.is_json = type == "application/json"};
+    Arrival arrival{.is_json = type == "application/json",
+                    .is_gzip = head["content-encoding"] == "gzip"};
     const auto timeout = parse_connect_timeout(head["connect-timeout-ms"]);
     if (const Outcome read =
             read_head(head, "content-encoding", "connect-timeout-ms", timeout, arrival);
@@ -250,6 +259,9 @@ class ApiSite final : public http::Site {
       return reject(415, {Code::kInvalidArgument,
                           "the content type must be application/json or application/proto; with "
                           "curl, use --json. gRPC needs HTTP/2"});
+    // The status comes first in a response, so nothing can keep a proxy waiting for it.
+    if (!timeout && arrival.route->method.may_wait && http::is_proxied(head))
+      arrival.settings.deadline = shared_->host.clock->now() + http::kProxyTimeout;
     arrival.channel =
         connect_channel(std::move(response), arrival.is_json ? &arrival.route->response : nullptr);
     return std::make_unique<ConnectReceiver>(fibers_, shared_, std::move(arrival));
@@ -262,8 +274,9 @@ class ApiSite final : public http::Site {
     if (route == shared_->routes.end())
       return refuse(Code::kUnimplemented, "there is no such method; /v1/openapi.json lists them");
     arrival.route = &route->second;
-    if (const auto encoding = head[encoding_header]; !encoding.empty() && encoding != "identity")
-      return refuse(Code::kUnimplemented, "messages must not be compressed");
+    if (const auto encoding = head[encoding_header];
+        !encoding.empty() && encoding != "identity" && encoding != "gzip")
+      return refuse(Code::kUnimplemented, "messages may be compressed only with gzip");
     if (!timeout && !head[timeout_header].empty())
       return refuse(Code::kInvalidArgument, std::string(timeout_header) + " is malformed");
     arrival.settings = {.caller = head.admission ? head.admission->caller : nullptr,

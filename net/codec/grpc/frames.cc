@@ -11,9 +11,12 @@ namespace {
 constexpr size_t kHeadBytes = 5;
 constexpr size_t kKeptBytes = 1024;  // of an idle stream
 
+}  // namespace
+
 Result<Message> gunzip(Message packed) {
   constexpr int kGzipWindow = 16 + MAX_WBITS;
   constexpr size_t kStepBytes = 16 << 10;
+  if (packed.bytes.empty()) return packed;
   if (!packed.bytes.starts_with("\x1f\x8b"))
     return fail(ErrorCode::kInvalid,
                 "messages that are compressed with other than gzip are not supported");
@@ -25,22 +28,23 @@ Result<Message> gunzip(Message packed) {
   stream.avail_in = static_cast<uInt>(packed.bytes.size());
   Message message;
   int status = Z_OK;
-  while (status == Z_OK && stream.total_out <= kMessageBytesMax) {
-    message.bytes.resize(stream.total_out + kStepBytes);
-    stream.next_out = reinterpret_cast<Bytef*>(message.bytes.data() + stream.total_out);
+  size_t size = 0;
+  while (status == Z_OK && size <= kMessageBytesMax) {
+    message.bytes.resize(size + kStepBytes);
+    stream.next_out = reinterpret_cast<Bytef*>(message.bytes.data() + size);
     stream.avail_out = kStepBytes;
     status = inflate(&stream, Z_NO_FLUSH);
+    size += kStepBytes - stream.avail_out;
+    // gzip is a series of members (RFC 1952, 2.2).
+    if (status == Z_STREAM_END && stream.avail_in > 0) status = inflateReset(&stream);
   }
-  message.is_cut = stream.total_out > kMessageBytesMax;
-  message.bytes =
-      message.bytes.substr(0, message.is_cut ? FrameReader::kCutBytes : stream.total_out);
+  message.is_cut = size > kMessageBytesMax;
+  message.bytes = message.bytes.substr(0, message.is_cut ? FrameReader::kCutBytes : size);
   inflateEnd(&stream);
   if (!message.is_cut && status != Z_STREAM_END)
     return fail(ErrorCode::kInvalid, "the gzip of a message is damaged");
   return message;
 }
-
-}  // namespace
 
 void FrameReader::add(ByteView bytes) {
   const size_t skipped = std::min(to_skip_, bytes.size());

@@ -22,6 +22,9 @@ struct Message {
   bool is_cut = false;
 };
 
+// Stops at kMessageBytesMax, and then returns a message that is cut.
+Result<Message> gunzip(Message packed);
+
 class FrameReader {
  public:
   static constexpr size_t kCutBytes = 64;

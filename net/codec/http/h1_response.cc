@@ -70,6 +70,8 @@ void H1Response::begin(int status, Headers headers) {
   }
   const bool has_body = status != 204 && status != 304 && !is_head_request_;
   is_chunked_ = has_body && !has_length && !is_http10_;
+  // Without this header nginx holds a stream back until its buffer is full.
+  if (has_body && !has_length) text += "x-accel-buffering: no\r\n";
   if (is_chunked_) text += "transfer-encoding: chunked\r\n";
   closes_ |= protocol_->closing_ || (has_body && !has_length && is_http10_) ||
              (!protocol_->request_ended_ && !protocol_->reader_.has_whole_request());

@@ -146,6 +146,7 @@ void H2Protocol::open(H2Stream& stream) {
   }
   stream.response = std::make_shared<H2Response>(*this, stream);
   stream.is_head_request = head.method == "HEAD";
+  stream.is_grpc = head["content-type"].starts_with("application/grpc");
   if (stream.is_head_too_long)
     return refuse(stream, 431, "the headers have more than 32 KiB, or there are more than 100");
   if (!head.path.starts_with('/') && head.path != "*")
@@ -318,6 +319,8 @@ void H2Protocol::on_time() {
   }
   if (pinged_ == Time() && last_input_ + limits.ping_interval <= now) {
     pinged_ = now;
+    for (auto& [id, stream] : streams_)
+      if (stream->response) stream->response->keep_alive();
     nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, octets(kKeepAlivePing));
   }
 }

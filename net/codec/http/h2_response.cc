@@ -9,6 +9,11 @@
 namespace kahuna::gateway::http {
 
 void H2Response::begin(int status, Headers headers) {
+  if (stream_ && std::exchange(stream_->has_begun_early, false)) {
+    std::erase_if(headers, [](const Header& each) { return each.name.starts_with("content-"); });
+    stream_->trailers = std::move(headers);
+    return;
+  }
   if (!stream_ || stream_->status != 0) return;
   stream_->status = status;
   // The headers of gRPC are a call's metadata.
@@ -17,6 +22,12 @@ void H2Response::begin(int status, Headers headers) {
     headers.push_back({"date", protocol_->transport_.date()});
   stream_->headers = std::move(headers);
   protocol_->touch(*stream_);
+}
+
+void H2Response::keep_alive() {
+  if (!stream_ || !stream_->is_grpc || !stream_->request_ended || stream_->status != 0) return;
+  begin(200, {{"content-type", "application/grpc"}});
+  stream_->has_begun_early = true;
 }
 
 void H2Response::send(std::string_view bytes) {
@@ -33,6 +44,7 @@ void H2Response::send(std::string_view bytes) {
 
 void H2Response::end(Headers trailers) {
   if (!stream_ || std::exchange(stream_->has_ended, true)) return;
+  std::ranges::move(std::exchange(stream_->trailers, {}), std::back_inserter(trailers));
   // A client of gRPC may retry a call only if its status comes in the first and only frame.
   if (!stream_->is_submitted && stream_->body.empty())
     std::ranges::move(trailers, std::back_inserter(stream_->headers));

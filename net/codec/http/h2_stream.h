@@ -32,6 +32,8 @@ struct H2Stream {
   Time body_moved;               // when nghttp2 last took some of it, or it was last empty
   bool is_head_request = false;  // HEAD: no body follows
   bool is_submitted = false;     // nghttp2 has status and headers
+  bool is_grpc = false;
+  bool has_begun_early = false;  // by keep_alive(); the site's headers become trailers
   bool has_ended = false;
   bool is_open_ended = false;
   uint32_t reset_code = 0;  // not 0: the stream is reset, and the response is dropped
@@ -59,6 +61,9 @@ class H2Response final : public Response {
   void resume_body() override;
   void set_open_ended() override;
 
+  // Sends the headers of a gRPC call that still waits. Before the headers, nginx does not count a
+  // PING as a sign of life.
+  void keep_alive();
   // The stream is gone.
   void cut() { stream_ = nullptr; }
 

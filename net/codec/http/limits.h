@@ -19,6 +19,10 @@ inline constexpr size_t kHeadBytesMax = size_t{32} << 10, kHeadersMax = 100;
 // and the service. Each item of a request with many becomes a request of its own.
 inline constexpr size_t kRequestCopies = 4, kItemBytes = 1536, kFiberBytes = size_t{16} << 10;
 
+// By default nginx and most load balancers end a request after so much silence.
+inline constexpr Duration kProxyTimeout = Duration::seconds(60);
+inline constexpr Duration kKeepAliveInterval = Duration::seconds(20);
+
 struct Limits {
   // Connections at once. When there are more, idle ones make room; when none is idle, new clients
   // are refused. So many more connections are accepted, only to send that refusal.
@@ -42,8 +46,9 @@ struct Limits {
   // of many pages goes on for so long without output.
   Duration half_closed_timeout = Duration::seconds(10);
   // A silent client of HTTP/2 that has open requests is sent a PING, and must answer in time.
-  Duration ping_interval = Duration::seconds(60);
-  Duration ping_timeout = Duration::seconds(20);
+  // The PING also keeps a proxy from ending these requests.
+  Duration ping_interval = kKeepAliveInterval;
+  Duration ping_timeout = Duration::seconds(60);
 
   // Opens the account of a new connection in the node's memory budget. Empty: nothing is charged.
   std::function<CountedPtr<MemoryAccount>()> open_account;
