@@ -184,6 +184,7 @@ class Run {
       peace_ = TrueTime() + length;
     }
     whole_core_ = spec_.flag("heal-all", 50, 100);
+    has_bad_disk_ = spec_.flag("bad-disk", faults.empty() ? 80 : 0, 100);
     early_ = spec_.flag("faults-while-founding", 2, 100);
     ASSIGN_OR_RETURN(faults_, draw_faults(spec_, faults, http::is_drawn(state_.workload)));
     const bool is_large = cluster_options_.nodes > raft::kVotersMax;
@@ -404,7 +405,8 @@ class Run {
     await_work(kHealedOvertime);
     if (!going()) return;
     auto violation =
-        run_liveness(*world_, *cluster_, state_, core, world_options_.network.give_up_max);
+        run_liveness(*world_, *cluster_, state_, core, world_options_.network.give_up_max,
+                     whole_core_ && !keeps_cut ? bad_disks() : BadDisks::kNone);
     if (!violation && going() && restore_ && !keeps_cut && serves_all(*cluster_, core))
       violation = restore_->run(core);
     if (!violation || !going()) return;
@@ -418,6 +420,12 @@ class Run {
       return;
     }
     cluster_->report(violation->kind, violation->text);
+  }
+
+  BadDisks bad_disks() const {
+    if (!has_bad_disk_ || cluster_options_.older_programs > 0 || cluster_options_.sessions_spare > 0)
+      return BadDisks::kNone;
+    return cluster_options_.slow_disk.after == Duration() ? BadDisks::kAllButHungStores : BadDisks::kAll;
   }
 
   // Elections favour the nodes that reach all others, and then no request would cross the cut.
@@ -586,6 +594,7 @@ class Run {
   const Scenario* scenario_ = nullptr;
   std::string missed_, missed_state_;  // the step that the scenario did not reach; the nodes then
   bool whole_core_ = false;
+  bool has_bad_disk_ = false;  // in the second phase
   bool early_ = false;
   bool was_founded_ = false;  // when the faults began
   uint64_t written_ = 0;

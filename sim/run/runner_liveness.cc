@@ -10,6 +10,7 @@
 #include "runtime/check.h"
 #include "runtime/probe.h"
 #include "sim/checkers/checker_key.h"
+#include "sim/run/bad_disk.h"
 #include "sim/workloads/family.h"
 
 namespace kahuna::sim {
@@ -29,7 +30,7 @@ class Liveness {
         core_(core),
         patience_(kMinute + give_up_max) {}
 
-  std::optional<Violation> run() {
+  std::optional<Violation> run(BadDisks bad_disks) {
     cluster_.stop_clients();
     // Scripts have a timeout of their own, and a client's clock may be slow.
     const Duration longest = std::max(workload_.workload.timeout, client::Script().timeout);
@@ -76,10 +77,47 @@ class Liveness {
     }
     if (world_.stopped()) return std::nullopt;
     if (auto wrong = converge()) return wrong;
+    if (bad_disks != BadDisks::kNone && !world_.stopped() && can_lose_a_node()) {
+      if (auto wrong = serve_with_a_bad_disk(bad_disks)) return wrong;
+      if (!await([&] { return cluster_.all_booted(core_); })) return stalled("start");
+      if (auto wrong = converge()) return wrong;
+    }
     return !world_.stopped() && serves_all(cluster_, core_) ? drain() : std::nullopt;
   }
 
  private:
+  bool await(const std::function<bool()>& is_reached) {
+    return world_.run_until([&] { return cluster_.stuck() || is_reached(); },
+                            world_.now() + patience_) ||
+           world_.stopped();
+  }
+
+  bool can_lose_a_node() {
+    const auto votes = [&](size_t node) { return !cluster_.learns(node); };
+    return std::ranges::count_if(core_, votes) >= 3 && serves_all(cluster_, core_) &&
+           cluster_.can_spare_a_node() && !cluster_.is_harmed();
+  }
+
+  std::optional<Violation> serve_with_a_bad_disk(BadDisks kinds) {
+    SOMETIMES(sim_serves_with_a_bad_disk);
+    BadDisk disk(world_, cluster_, core_[world_.random("bad-disk").below(core_.size())],
+                 kinds == BadDisks::kAll);
+    const auto failure = [&](std::string_view what) {
+      return Violation{"disk", fmt::format("no {} completed within {} while {} (last error: {})\n{}",
+                                           what, to_string(patience_), disk.describe(), last_error_,
+                                           cluster_.describe())};
+    };
+    const std::vector<std::string> keys = cluster_.keys_in(partitions_);
+    if (keys.empty()) return std::nullopt;
+    disk.watch(workload_, keys.front());
+    if (!await([&] { return disk.has_watch_begun(); })) return failure("start of a watch");
+    if (!await([&] { return disk.has_given_way(); })) return failure("hand-over");
+    if (!perform(keys, true)) return failure("write");
+    if (!transact()) return failure("transaction");
+    if (!await([&] { return disk.has_event(); })) return failure("watch");
+    return std::nullopt;
+  }
+
   bool is_served(const std::string& key) const {
     return cluster_.reshapes() || std::ranges::binary_search(partitions_, cluster_.partition_of(key));
   }
@@ -296,8 +334,9 @@ bool serves_all(Cluster& cluster, const std::vector<size_t>& core) {
 }
 
 std::optional<Violation> run_liveness(World& world, Cluster& cluster, WorkloadState& workload,
-                                      const std::vector<size_t>& core, Duration give_up_max) {
-  return Liveness(world, cluster, workload, core, give_up_max).run();
+                                      const std::vector<size_t>& core, Duration give_up_max,
+                                      BadDisks bad_disks) {
+  return Liveness(world, cluster, workload, core, give_up_max).run(bad_disks);
 }
 
 }  // namespace kahuna::sim

@@ -32,12 +32,11 @@ void power_loss_after_release(Stage& s) {
 // A majority runs out of room: writes are refused, and taken again when there is some.
 void full_majority(Stage& s) {
   size_t lead = s.settle();
-  uint64_t full = s.probe("node_disk_is_full"), room = s.probe("node_disk_has_room_again");
+  const uint64_t room = s.probe("node_disk_has_room_again");
   std::vector<size_t> those = {lead, s.others(lead)[0]};
   for (size_t node : those) s.disk(node).set_full(true);
-  s.until(
-      "both find their disks full", [&] { return s.probe("node_disk_is_full") > full + 1; },
-      Duration::seconds(240));
+  s.must_hit("a write is refused", "full_disks_refuse_a_write");
+  s.until("a flush finds no room", [&] { return s.probe("node_disk_is_full") > 0; });
   s.run(Duration::seconds(1));
   const uint64_t done = s.writes_done();
   s.run(Duration::seconds(1));
@@ -187,7 +186,8 @@ constexpr Scenario kDiskScenarios[] = {
      "rate=1000,segment-bytes=131072,save-entries=16,flush-bytes=4096,flush-interval=200ms",
      "batching", power_loss_after_release},
     {"H-R28", "a majority's disks are full: writes are refused, and taken again when there is room",
-     "rate=1000,segment-bytes=131072,value-bytes-max=4000,save-entries=16,flush-bytes=100000",
+     "rate=1000,segment-bytes=131072,value-bytes-max=4000,save-entries=16,flush-bytes=100000,"
+     "mix.delete=0",
      "drift", full_majority},
     {"H-R28-stop", "a node whose engine has no room for more is asked to stop, and does",
      "engine=rocks,rate=500,value-bytes-max=1000,save-entries=1,flush-bytes=100000,flush-interval="

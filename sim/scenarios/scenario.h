@@ -348,6 +348,7 @@ std::span<const Scenario> read_scenarios();
 std::span<const Scenario> round_trip_scenarios();
 std::span<const Scenario> order_scenarios();
 std::span<const Scenario> disk_scenarios();
+std::span<const Scenario> bad_disk_scenarios();
 std::span<const Scenario> damage_scenarios();
 std::span<const Scenario> snapshot_scenarios();
 std::span<const Scenario> quiescence_scenarios();
