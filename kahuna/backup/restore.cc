@@ -4,6 +4,23 @@
 
 namespace kahuna::backup {
 
+namespace {
+
+// After a reset of the clock, the old cluster's backups sort behind all of the new one.
+Result<> check_newest_is_known(const Catalog& catalog, Timestamp now) {
+  constexpr uint64_t kLeadMsMax = 60'000;
+  const Stored& last = catalog.back();
+  if (txn::millis_of(last.summary.at) <= txn::millis_of(now) + kLeadMsMax) return {};
+  for (auto each = catalog.rbegin(); each != catalog.rend(); ++each)
+    if (each->flaw.empty() && each->summary.cluster != last.summary.cluster)
+      return fail(ErrorCode::kInvalid,
+                  "backup " + last.id + " is dated in the future, so backup " + each->id +
+                      " of another cluster may be newer; choose one with --backup");
+  return {};
+}
+
+}  // namespace
+
 Result<Chosen> choose_chain(const Source& source) {
   if (!storage_of(source.path, source.access)->is_directory(source.path)) {
     if (source.id.empty() && !source.moment) return Chosen{{{.path = source.path}}};
@@ -16,6 +33,7 @@ Result<Chosen> choose_chain(const Source& source) {
   if (!source.id.empty()) {
     ASSIGN_OR_RETURN(catalog, chain_of(catalog, source.id));
   }
+  if (!source.moment) RETURN_IF_ERROR(check_newest_is_known(catalog, source.now));
   // Snapshots are at even numbers, and that of a write shows it.
   const Timestamp moment(source.moment.value() + source.moment.value() % 2);
   for (auto each = catalog.rbegin(); each != catalog.rend(); ++each) {

@@ -13,6 +13,7 @@ struct Source {
   // 0: the newest backup. A time in the millisecond of a backup names that backup.
   Timestamp moment = {};
   Access access = {};
+  Timestamp now = kLatest;  // by this machine's clock
 };
 
 struct Chosen {

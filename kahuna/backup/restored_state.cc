@@ -35,6 +35,9 @@ RestoredState::RestoredState(Target target, Host& host) : target_(std::move(targ
 Result<> RestoredState::add(const partition::DumpPage& page,
                             const partition::DumpPage::Records& records, int64_t late_ms,
                             engine::WriteBatch& batch) {
+  if (target_.resets_clock && partition::millis_since_2025(now_) == 0)
+    return fail(ErrorCode::kInvalid,
+                "this machine's clock is before 2025; set it before you use --reset-clock");
   state_.first_token = std::max(state_.first_token, page.first_token);
   state_.ephemeral_begins = std::max<uint64_t>(
       state_.ephemeral_begins, partition::first_ephemeral_revision(page.ephemeral_begins).value());
@@ -54,6 +57,9 @@ Result<> RestoredState::add(const partition::DumpPage& page,
     }
     ASSIGN_OR_RETURN(const auto moved, moved_ahead(position, record));
     if (moved) record.value = *moved;
+    for (Timestamp* version : {&record.version, &record.created.version})
+      if (is_reset(*version) && !MUTANT(clock_reset_keeps_versions))
+        *version = Timestamp(now_.value() - 1);
     if (partition::is_record_of_users(position)) founded_.has_users = true;
     put_record(batch, position, record, kRestoredBase.index);
   }
@@ -63,15 +69,32 @@ Result<> RestoredState::add(const partition::DumpPage& page,
 
 Revision RestoredState::next_token(Revision in_backup) const {
   if (MUTANT(restore_repeats_tokens)) return in_backup;
-  return Revision(std::max(in_backup.value() + static_cast<int64_t>(target_.skipped_tokens),
-                           partition::token_floor_at(now_)));
+  // A token far above the floor stems from a restore with a clock in the future. It rises at the
+  // highest rate that a partition may average.
+  constexpr int64_t kUsedPerMilliMax = 256, kWeekMs = int64_t{7} * 86'400'000;
+  const int64_t floor = partition::token_floor_at(now_);
+  const int64_t margin = target_.resets_clock ? 0 : kWeekMs * partition::kTokensPerMilli;
+  const int64_t rise = in_backup.value() > floor + margin
+                           ? partition::millis_since_2025(now_) * kUsedPerMilliMax
+                           : 0;
+  return Revision(
+      std::max(in_backup.value() + rise + static_cast<int64_t>(target_.skipped_tokens), floor));
+}
+
+// The ephemeral tokens of a restored cluster follow its clock, also into the future.
+uint64_t RestoredState::next_ephemeral_token(Timestamp at) const {
+  using partition::token_floor_at;
+  auto last = static_cast<int64_t>(state_.ephemeral_begins);
+  if (last >= partition::kTokenFloorMin || !is_reset(at)) last = std::max(last, token_floor_at(at));
+  const int64_t rise = std::max<int64_t>(token_floor_at(now_) - token_floor_at(earliest(at)), 0);
+  return static_cast<uint64_t>(std::max(last + rise, token_floor_at(now_)));
 }
 
 Result<std::optional<std::string>> RestoredState::moved_ahead(std::string_view position,
                                                               const partition::RecordRow& record) {
   if (record.tombstone || MUTANT(restore_repeats_revisions)) return std::nullopt;
   if (record.fields.type == partition::kKeyspaceType && partition::is_keyspace_root(position))
-    return partition::restored_keyspace_root(record.value, record.version, now_);
+    return partition::restored_keyspace_root(record.value, earliest(record.version), now_);
   // The records of idempotency keys have the type of sequences, and a deadline.
   if (record.fields.type != partition::kSequenceType || record.fields.deadline) return std::nullopt;
   const std::string key = partition::key_of(position);
@@ -96,15 +119,14 @@ std::optional<std::string> RestoredState::skip_numbers(std::string_view name,
 const Founded& RestoredState::finish(Timestamp at, engine::WriteBatch& batch) {
   constexpr uint64_t kClockSkewMaxMs = 60'000;
   founded_.at = at;
+  if (!MUTANT(restore_repeats_ephemeral_tokens)) state_.ephemeral_begins = next_ephemeral_token(at);
+  if (is_reset(at)) at = founded_.reset_to = now_;
   founded_.is_clock_behind = txn::millis_of(at) > txn::millis_of(now_) + kClockSkewMaxMs;
   const Timestamp begins = std::max(at, now_);
   state_.log_time = kRestoredLogTime;
   state_.level = kCurrentSemanticLevel;
   state_.version = at;
   state_.first_token = next_token(state_.first_token);
-  if (!MUTANT(restore_repeats_ephemeral_tokens))
-    state_.ephemeral_begins =
-        std::max<uint64_t>(state_.ephemeral_begins, partition::token_floor_at(begins));
   std::string value;
   for (const auto& [key, time] : {std::pair(node::kTimelineKey, begins),
                                   {partition::kRestoredKey, begins},

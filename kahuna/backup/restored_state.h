@@ -3,7 +3,9 @@
 //   NC3 the logs begin above the founding index, so no replica takes an empty state for a start;
 //   NC4 records keep their versions. The timeline continues above them and the restore's time;
 //   NC5 fencing tokens and keyspace revisions continue at that time's floors
-//      (partition/restored.h).
+//      (partition/restored.h);
+//   NC6 a reset of the clock lowers all later versions to the restore's time. It lowers no token and
+//       no revision: those above their floor rise with the time, as the floor does.
 #pragma once
 
 #include "kahuna/engine/engine.h"
@@ -20,6 +22,7 @@ struct Target {
   size_t partitions = 16;
   uint64_t skipped_tokens = 0;   // the next fencing token of every lock rises by at least so much
   uint64_t skipped_numbers = 0;  // of every sequence that does not cycle
+  bool resets_clock = false;     // NC6
 
   std::string directory_of(const std::string& name) const {
     return founders.size() == 1 ? directory : directory + "/" + name;
@@ -32,6 +35,7 @@ struct Founded {
   uint64_t records = 0;
   bool has_users = false;
   bool is_clock_behind = false;  // this machine's clock is behind `at`: NC5 may fail
+  Timestamp reset_to = {};       // 0: the timeline continues above `at`
   // Sequences that may give out numbers again, and those that Target::skipped_numbers has used up.
   std::vector<std::string> repeating_sequences = {}, exhausted_sequences = {};
 };
@@ -55,6 +59,10 @@ class RestoredState {
                                                  const partition::RecordRow& record);
   std::optional<std::string> skip_numbers(std::string_view name, std::string_view value);
   Revision next_token(Revision in_backup) const;
+  uint64_t next_ephemeral_token(Timestamp at) const;
+  bool is_reset(Timestamp version) const { return target_.resets_clock && version > now_; }
+  // The earliest true time of a version. One from the future may be of any age.
+  Timestamp earliest(Timestamp version) const { return is_reset(version) ? Timestamp() : version; }
 
   const Target target_;
   Timestamp now_;              // no clock of the old cluster was ahead of it when the restore began

@@ -20,6 +20,8 @@ namespace {
 constexpr Duration kRestoreRetry = Duration::millis(300), kRestoreTimeout = Duration::seconds(300);
 constexpr std::string_view kRestoredName =
     "restored";  // of a hold, a keyspace, a sequence and a key
+// Before a reset, all machines' clocks go back so far.
+constexpr Duration kResetLead = Duration::seconds(200 * 86'400);
 constexpr std::array kChainKeys{"chain-a", "chain-b", "chain/a", "chain/b"};
 
 std::unexpected<Error> broken_promise(std::string text) {
@@ -104,7 +106,12 @@ class Restore::Operator {
           (found &&
            (found->value.value != expected->value || found->value.revision != expected->revision)))
         return broken_promise(fmt::format("key {} differs from its state at the backup", key));
+      if (found) RETURN_IF_ERROR(check_is_reset(found->value.version));
     }
+    RETURN_IF_ERROR(check_is_reset(retried<Timestamp>(s, [&] {
+      return await<Result<Timestamp>>(
+          s, [&](auto done) { client::now(*client_, std::nullopt, std::move(done)); });
+    })));
     const auto written = await<Result<client::WriteReply>>(
         s, [&](auto done) { old_client_->set(kRestoredName, "", {}, std::move(done)); });
     if (written) return broken_promise("a client of the old cluster writes to the restored one");
@@ -185,6 +192,13 @@ class Restore::Operator {
                      }));
     if (!grant.granted) return fail(ErrorCode::kInUse, fmt::format("{} is taken", name));
     return grant.token.value();
+  }
+
+  Result<> check_is_reset(Timestamp version) const {
+    const int64_t limit_ms = (host_.clock->wall() - kResetLead / 2).nanos() / 1'000'000;
+    if (!backup->resets_clock || static_cast<int64_t>(client::millis_of(version)) < limit_ms)
+      return {};
+    return broken_promise("a version lies in the future after a reset of the clock");
   }
 
   Result<> rises(const std::string& name, int64_t number) {
@@ -384,10 +398,16 @@ std::optional<Violation> Restore::run(std::vector<size_t> core) {
     MachineClock& clock = world_.clock(cluster_.handle(core[0]));
     // To an hour before 1970.
     clock.step_wall(Duration::nanos(-clock.wall(world_.now()).nanos()) - Duration::seconds(3600));
+  } else if (result && world_.random("clock-reset").chance(1, 2) &&
+             std::ranges::all_of(core, std::bind_front(&Restore::has_right_clock, this))) {
+    SOMETIMES(sim_restore_resets_the_clock);
+    for (const size_t node : core) world_.clock(cluster_.handle(node)).step_wall(kResetLead * -1);
+    operator_->backup->resets_clock = true;
   }
   if (result) result = restore_and_check(core);
   // A restore warns of a clock that is behind its backup, and a second one may then repeat tokens.
-  if (result && world_.random("restores").chance(1, 2) && has_right_clock(core[0]))
+  if (result && world_.random("restores").chance(1, 2) &&
+      (operator_->backup->resets_clock || has_right_clock(core[0])))
     result = restore_and_check(core);
   if (result || world_.stopped()) return std::nullopt;
   return Violation{"restore", result.error().text + "\n" + cluster_.describe()};

@@ -6,6 +6,7 @@
 //   - the chain has the same live records as a full backup at that moment;
 //   - keys have the values that reads of the old cluster showed at the backup's timestamp;
 //   - no fencing token, skipped number or revision of a keyspace is given out again, also by a second restore;
+//   - a reset takes the cluster's clock back to that of its machines;
 //   - clients and watch tokens of the old cluster get an error.
 //
 // The workloads do not run on the restored cluster, since their checkers know of no restore.
@@ -33,6 +34,7 @@ struct TakenBackup {
   BackupPages full;  // at the same timestamp
   std::map<std::string, std::optional<client::Value>> values;
   uint64_t skipped_numbers = 0;  // more than all clusters since the backup have given out
+  bool resets_clock = false;
 };
 
 // Writes the directories of a new cluster on these machines, on which no process runs (restore_store.cc).

@@ -121,10 +121,11 @@ Result<> write_restored_stores(World& world, Cluster& cluster, const std::vector
   const size_t partitions = world.random("restored-partitions").between(1, 5);
   std::optional<backup::RestoredState> state;
   world.in_turn(cluster.handle(founders[0]), [&] {
-    state.emplace(
-        backup::Target{
-            .directory = {}, .partitions = partitions, .skipped_numbers = backup.skipped_numbers},
-        processes[0]->host());
+    state.emplace(backup::Target{.directory = {},
+                                 .partitions = partitions,
+                                 .skipped_numbers = backup.skipped_numbers,
+                                 .resets_clock = backup.resets_clock},
+                  processes[0]->host());
   });
   CHECK(state.has_value());
   engine::WriteBatch rows;

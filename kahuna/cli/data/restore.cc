@@ -30,6 +30,10 @@ class Founder : public Verb {
         {"--skip-tokens", "fencing tokens to skip at least; they jump ahead without it too",
          &tokens_, false}};
   }
+  std::vector<Flag> flags() override {
+    return {{"--reset-clock", "take a cluster's clock that is ahead back to this machine's",
+             &target_.resets_clock}};
+  }
   Result<> check() override {
     if (target_.directory.empty()) return fail(ErrorCode::kInvalid, "--data names no directory");
     RETURN_IF_ERROR(
@@ -59,6 +63,7 @@ class Founder : public Verb {
     out.text("cluster", std::to_string(founded.cluster.value())).number("records", founded.records);
     out.values("repeating_sequences", founded.repeating_sequences);
     out.values("exhausted_sequences", founded.exhausted_sequences);
+    if (founded.reset_to) out.text("clock_reset_to", time_text(founded.reset_to));
     return out.append(version_fields(founded.at));
   }
   void print_starts(const backup::Founded& founded) const {
@@ -70,7 +75,13 @@ class Founder : public Verb {
     if (founded.is_clock_behind)
       console::print_error(
           "kahuna: warning: this machine's clock is behind the data, so tokens and revisions may "
-          "repeat. Set the clock, and write the new cluster again\n");
+          "repeat. Set the clock, and write the new cluster again. If this clock is right, the old "
+          "cluster's was ahead: add --reset-clock\n");
+    if (founded.reset_to)
+      console::print(
+          "the clock is reset: later writes are now dated {}; keep new backups apart from the old "
+          "ones\n",
+          time_text(founded.reset_to));
     if (!founded.repeating_sequences.empty())
       console::print_error(
           "kahuna: warning: these sequences may give out numbers again: {}. Move them ahead with "
@@ -149,11 +160,12 @@ class Restore final : public Founder {
   }
 
   int run(World& world, const ConnectOptions& connect) override {
+    const int64_t now_ms = world.host().clock->wall().nanos() / 1'000'000;
+    source_.now = client::timestamp_of(uint64_t(std::max<int64_t>(now_ms, 0)));
     if (!as_of_.empty()) {
       const Result<Moment> moment = read_moment("--as-of", as_of_);
       if (!moment) return failed(moment.error(), connect);
-      const int64_t ms = world.host().clock->wall().nanos() / 1'000'000 -
-                         moment->ago.value_or(Duration()).millis();
+      const int64_t ms = now_ms - moment->ago.value_or(Duration()).millis();
       source_.moment =
           moment->ago ? client::timestamp_of(uint64_t(std::max<int64_t>(ms, 0))) : moment->at;
       source_.moment = std::max(source_.moment, Timestamp(1));
@@ -194,9 +206,13 @@ class Recover final : public Founder {
     return {"survivors", "the data directories of all nodes that are left", &survivors_};
   }
   std::vector<Flag> flags() override {
-    return {{"--new-cluster", "required: the old cluster ends, and its latest writes may be lost",
-             &confirmed_},
-            {"--accept-loss", "go on even if no survivor has some ranges of keys", &accepts_loss_}};
+    std::vector<Flag> all = Founder::flags();
+    all.push_back({"--new-cluster",
+                   "required: the old cluster ends, and its latest writes may be lost",
+                   &confirmed_});
+    all.push_back(
+        {"--accept-loss", "go on even if no survivor has some ranges of keys", &accepts_loss_});
+    return all;
   }
   Result<> check() override {
     if (survivors_.empty() || survivors_.size() > 25)
