@@ -7,33 +7,16 @@
 #include "kahuna/cli/text.h"
 #include "kahuna/cli/verbs.h"
 #include "kahuna/console/output.h"
+#include "kahuna/node/api/conditions.h"
 
 namespace kahuna::cli {
 namespace {
 
 // What is out of the ordinary there.
-std::string note_of(const Json& status, const std::string& address, size_t leaderless) {
-  size_t stopped = 0, repairing = 0;
-  for (const Json& log : status["damaged"].items)
-    ++(log["stopped"].is_true() ? stopped : repairing);
+std::string note_of(const Json& status) {
   std::string note;
-  const auto add = [&](const std::string& text) { note += (note.empty() ? "" : "; ") + text; };
-  if (status["waiting"].is_true())
-    add("waits to be let into a cluster: kahuna members add " + address);
-  if (status["disk_full"].is_true()) add("disk full: takes no writes");
-  if (stopped > 0)
-    add(fmt::format("{} stopped: nodes that are up have lost what it takes; see docs/repair.md",
-                    stopped == 1 ? "1 partition has" : fmt::format("{} partitions have", stopped)));
-  if (repairing > 0)
-    add(fmt::format("repairing the logs of {} {}", repairing,
-                    repairing == 1 ? "partition" : "partitions"));
-  if (note.empty() && leaderless > 0)
-    add(fmt::format("{} {} without a leader", leaderless,
-                    leaderless == 1 ? "partition" : "partitions"));
-  for (const Json& peer : status["peers"].items)
-    if (!peer["relay"].text.empty())
-      add("reaches " + peer["name"].text + " only through " + peer["relay"].text);
-  if (status["drained"].is_true()) add("drained: takes no replicas");
+  for (const node::HealthCondition& each : node::conditions_in(status))
+    note += (note.empty() ? "" : " | ") + each.text + "; " + each.advice;
   return note;
 }
 
@@ -43,16 +26,14 @@ std::vector<std::string> row_of(const RollCall& call, const RollCall::Node& node
   const std::string name = member ? member->name : "?";
   if (!node.text) {
     const std::string more = member && member->is_up ? "; other nodes reach it" : "";
-    return {name, address, "unreachable", "", "", "", "", node.text.error().text + more};
+    return {name, address, "unreachable", "", "", "", "", "", node.text.error().text + more};
   }
   const Json& status = node.status;
   if (status.kind != Json::Kind::kObject)
-    return {name, address, "unreadable", "", "", "", "", "its status is no JSON object"};
-  size_t leads = 0, leaderless = 0;
-  for (const Json& partition : status["partitions"].items) {
+    return {name, address, "unreadable", "", "", "", "", "", "its status is no JSON object"};
+  size_t leads = 0;
+  for (const Json& partition : status["partitions"].items)
     leads += partition["role"].text == "leader";
-    leaderless += partition["leader"].text.empty() && !partition["passing"].is_true();
-  }
   size_t peers = 0;
   for (const Json& peer : status["peers"].items) peers += peer["connected"].is_true();
   const size_t hosted = status["partitions"].items.size();
@@ -63,7 +44,8 @@ std::vector<std::string> row_of(const RollCall& call, const RollCall::Node& node
           fmt::format("{} of {}", peers, status["peers"].items.size()),
           status["loops"].text,
           status["boot"].text,
-          note_of(status, address, leaderless)};
+          status["version"].text.empty() ? "older" : status["version"].text,
+          note_of(status)};
 }
 
 std::string json_of(const RollCall& call, const RollCall::Node& node) {
@@ -96,7 +78,7 @@ int run_verb(World& world, const ConnectOptions& connect, const StatusOptions&) 
     if (!node.text && status_of(node.text.error().code) == kRefused)
       return failed(node.text.error(), connect);
   std::vector<std::vector<std::string>> rows = {
-      {"NAME", "ADDRESS", "STATE", "LEADS", "PEERS", "LOOPS", "BOOT", "NOTE"}};
+      {"NAME", "ADDRESS", "STATE", "LEADS", "PEERS", "LOOPS", "BOOT", "VERSION", "NOTE"}};
   std::vector<std::string> json;
   for (const RollCall::Node& node : call.nodes) {
     rows.push_back(row_of(call, node));

@@ -18,6 +18,7 @@
 #include "kahuna/cli/data/backup_key.h"
 #include "kahuna/cli/log.h"
 #include "kahuna/cli/memory.h"
+#include "kahuna/cli/version.h"
 #include "kahuna/client/limits.h"
 #include "kahuna/engine/memory_engine.h"
 #include "kahuna/engine/rocks_engine.h"
@@ -149,6 +150,7 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
     log.info("backup", {{"id", taken->id}, {"bytes", std::to_string(taken->bytes)}});
   };
   result.history_interval = kHistoryInterval;
+  result.version = cli::version_text();
   result.measure_process = measure_process;
   measure_process();
   if (options.http)
@@ -278,7 +280,8 @@ class Server {
                            {"data", options_.data},
                            {"engine", options_.engine},
                            {"loops", std::to_string(options_.loops)},
-                           {"io", std::string(name_of(loop.backend()))}});
+                           {"io", std::string(name_of(loop.backend()))},
+                           {"version", std::string(cli::version_text())}});
     if (!advertised_.warning.empty()) log_.warn("address", {{"text", advertised_.warning}});
     world_.on_signal([this](int number) { on_signal(number); });
     started_ = world_.host().clock->now();

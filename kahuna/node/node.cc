@@ -138,6 +138,7 @@ void NodeImpl::flush_last() {
 NodeStatus NodeImpl::status() {
   NodeStatus status;
   status.name = options_.name;
+  status.version = options_.version;
   status.node = id();
   status.boot = boot();
   status.serving = started();
@@ -145,7 +146,7 @@ NodeStatus NodeImpl::status() {
   status.loops = loops();
   status.memory_bytes = options_.memory_bytes;
   disk_.describe(status);
-  status.wall_ms = host_.clock->wall().nanos() / 1'000'000;
+  status.wall_ms = service_.agreed_clock().wall().nanos() / 1'000'000;
   status.segment_bytes = options_.journal.segment_bytes;
   operations_.describe(status);
   if (identity_ && identity_->founding()) {
@@ -167,6 +168,7 @@ void NodeImpl::collect_status(Callback<void(const NodeStatus&)> done) {
     NodeStatus all = status();
     for (LoopStatus& part : parts) add_part(all, std::move(part));
     placing_->describe(all);
+    all.health = assess_health(all);
     done(all);
   }));
 }

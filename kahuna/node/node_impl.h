@@ -53,7 +53,7 @@ class NodeImpl final : public Node,
                   .members = [this] { return peers_.present(); },
                   .has_timeline = has_timeline()}),
         peers_(gate_.native_host(), *this, options_, identity_, meta_, shards_, service_),
-        oracle_(host_, shards_.home(), meta_, [this] { return peers_.wall(); },
+        oracle_(host_, shards_.home(), meta_, [this] { return peers_.update_wall(); },
                 [this] { return meta_.is_handing_over(); }),
         horizon_(host_, meta_, *this, options_.retention, options_.limits.revisions),
         reconciler_(host_, peers_, map_, shards_, serving_.router, options_, [this] { on_map(); }),
@@ -161,6 +161,7 @@ class NodeImpl final : public Node,
   void flush_last();
 
   NodeStatus status();
+  Health assess_health(const NodeStatus& status);  // node_health.cc
   void collect_status(Callback<void(const NodeStatus&)> done);
 
   Host& host_;
@@ -168,6 +169,7 @@ class NodeImpl final : public Node,
   Callback<void(Error)> on_fatal_;
   Lifetime lifetime_;
   bool failing_ = false;
+  bool knew_all_leaders_ = false;
   bool engine_damaged_ = false;
   bool renews_engine_ = false;  // noted in the directory
   bool only_copy_ = false;      // as noted in the directory

@@ -1,5 +1,7 @@
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include <algorithm>
 #include <map>
 #include <set>
 
@@ -7,6 +9,7 @@
 #include "kahuna/cli/expiry_text.h"
 #include "kahuna/cli/roll_call.h"
 #include "kahuna/client/keys.h"
+#include "kahuna/node/api/conditions.h"
 
 namespace kahuna::cli {
 namespace {
@@ -52,31 +55,51 @@ void examine_certificates(const Json& node, WallTime now, Findings& findings) {
                    findings);
 }
 
+// Scripts select findings by these names.
+std::string check_of(const std::string& condition) {
+  for (const auto& [word, check] : {std::pair("disk", "disk"),
+                                    {"clock", "time"},
+                                    {"quota", "quota"},
+                                    {"link", "network"},
+                                    {"leader", "leaders"},
+                                    {"repair", "damage"},
+                                    {"stopped", "damage"}})
+    if (condition.contains(word)) return check;
+  return "node";
+}
+
+void report_condition(const std::string& owner, const node::HealthCondition& condition,
+                      Findings& findings) {
+  if (condition.is_of_cluster &&
+      std::ranges::count(findings.all, condition.advice, &Findings::Finding::advice) > 0)
+    return;
+  findings.all.push_back(
+      {condition.is_problem ? Findings::Level::kProblem : Findings::Level::kWarning,
+       check_of(condition.name), (condition.is_of_cluster ? "" : owner + ": ") + condition.text,
+       condition.advice});
+}
+
+void examine_versions(const Statuses& nodes, Findings& findings) {
+  std::map<std::string, std::set<std::string>> names;
+  for (const auto& [number, node] : nodes) names[node["version"].text].insert(node["name"].text);
+  for (const auto& [version, its] : names)
+    findings.warn_if(names.size() > 1, "version",
+                     fmt::format("{} on {}", version.empty() ? "an older version" : version,
+                                 fmt::join(its, ", ")),
+                     "finish the upgrade or take it back, see docs/upgrades.md");
+}
+
 void examine_node(const Json& node, const std::set<std::string>& up, Findings& findings) {
   const std::string& name = node["name"].text;
-  const bool serves = node["serving"].is_true();
-  findings.fail_if(!serves, "node", name + (serves ? " serves" : " does not serve"),
-                   "its log names the reason as event=waiting or event=cut-off");
-  if (node["disk_full"].is_true())
-    findings.fail_if(true, "disk", "the disk of " + name + " is full", "free some space");
-  if (const size_t damaged = node["damaged"].items.size())
-    findings.fail_if(true, "damage", fmt::format("damaged logs on {}: {}", name, damaged),
-                     "start all nodes, and see docs/repair.md");
-  if (node["drained"].is_true())
-    findings.warn_if(true, "node", name + " is drained",
-                     "'kahuna drain " + name + " --undo' ends that");
+  if (node["serving"].is_true()) findings.fail_if(false, "node", name + " serves", "");
+  for (const auto& condition : node::conditions_in(node))
+    report_condition(name, condition, findings);
   for (const Json& peer : node["peers"].items)
     if (!peer["connected"].is_true() && up.contains(peer["name"].text))
       findings.fail_if(
           true, "network",
           name + " does not reach " + peer["name"].text + " at " + peer["address"].text,
           "check firewalls, certificates and --advertise");
-  for (const Json& peer : node["peers"].items)
-    if (!peer["relay"].text.empty())
-      findings.warn_if(true, "network",
-                       name + " reaches " + peer["name"].text + " at " + peer["address"].text +
-                           " only through " + peer["relay"].text,
-                       "check firewalls and the network between the two");
 }
 
 // False: some partitions cannot serve.
@@ -124,11 +147,14 @@ void examine_time(World& world, client::Client& client, Findings& findings) {
   if (!now)
     return findings.fail_if(true, "time", "the cluster issues no timestamp: " + now.error().text,
                             "read the log of the leader of partition 0");
-  const int64_t apart_ms = std::abs(static_cast<int64_t>(client::millis_of(*now)) -
-                                    world.host().clock->wall().nanos() / 1'000'000);
-  findings.warn_if(apart_ms > 10'000, "time",
-                   fmt::format("the cluster's clock and this machine's differ by {} ms", apart_ms),
-                   "synchronize the clocks of all machines");
+  const int64_t lead_ms = static_cast<int64_t>(client::millis_of(*now)) -
+                          (world.host().clock->wall().nanos() / 1'000'000);
+  const int64_t apart_ms = std::abs(lead_ms);
+  findings.warn_if(
+      apart_ms > 10'000, "time",
+      fmt::format("the cluster's clock and this machine's differ by {} ms", apart_ms),
+      std::string("synchronize the clocks of all machines") +
+          (lead_ms > 0 ? "; 'kahuna restore --reset-clock' takes a cluster's clock back" : ""));
 }
 
 }  // namespace
@@ -145,6 +171,11 @@ void examine_cluster(World& world, const ConnectOptions& connect, Findings& find
     return findings.fail_if(true, "cluster", "the nodes belong to different clusters",
                             "correct --endpoints, or stop the nodes of an earlier cluster");
   for (const auto& [number, node] : nodes) examine_node(node, up, findings);
+  examine_versions(nodes, findings);
+  // A node with a hung disk answers, but acknowledges no write.
+  for (const auto& [number, node] : nodes)
+    for (const auto& condition : node::conditions_in(node))
+      if (condition.name == "disk_hung") up.erase(node["name"].text);
   const WallTime now = world.host().clock->wall();
   for (const auto& [number, node] : nodes) examine_certificates(node, now, findings);
   if (connect.security.tls)

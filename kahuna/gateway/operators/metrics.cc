@@ -56,6 +56,20 @@ void add_certificates(Exposition& out, const node::NodeStatus& status) {
                {{"port", each.port}, {"kind", each.is_of_issuer ? "issuer" : "own"}});
 }
 
+void add_health(Exposition& out, const node::NodeStatus& status) {
+  out.family("kahuna_build_info", Kind::kGauge, "The version of this node's program; always 1.");
+  out.sample(1, {{"version", status.version}});
+  out.family("kahuna_condition", Kind::kGauge, "1: it holds; /readyz says what to do.");
+  for (const node::HealthCondition& each : node::evaluate_conditions(status.health))
+    out.sample(each.text.empty() ? 0 : 1, {{"condition", each.name}});
+  out.gauge("kahuna_clock_offset_seconds", "This machine's clock minus the members' time of day.",
+            static_cast<double>(status.health.clock_error_ms) / 1000);
+  if (status.disk_total_bytes == 0) return;
+  out.gauge("kahuna_disk_free_bytes", "Free room on the volume of the data.",
+            status.disk_free_bytes);
+  out.gauge("kahuna_disk_size_bytes", "Size of the volume of the data.", status.disk_total_bytes);
+}
+
 void add_partitions(Exposition& out, const node::NodeStatus& status) {
   size_t leader = 0, follower = 0, learner = 0, without = 0, damaged = 0;
   for (const node::LoopStatus& part : status.parts) {
@@ -185,8 +199,7 @@ std::string metrics_of(const node::NodeStatus& status, const MemoryBudget& budge
                  {"cluster", std::to_string(status.cluster.value())}});
   out.family("kahuna_serving", Kind::kGauge, "1: this node takes requests.");
   out.sample(status.serving ? 1 : 0);
-  out.family("kahuna_disk_full", Kind::kGauge,
-             "1: this node takes no writes, since its disk is full.");
+  out.family("kahuna_disk_full", Kind::kGauge, "1: the disk of this node is full.");
   out.sample(status.disk_full ? 1 : 0);
   out.family("kahuna_peer_connected", Kind::kGauge, "1: this node is connected to that one.");
   for (const node::NodeStatus::Peer& peer : status.peers)
@@ -214,6 +227,7 @@ std::string metrics_of(const node::NodeStatus& status, const MemoryBudget& budge
              "Times that a client had to wait, or was refused, for lack of room in that budget.");
   out.sample(budget.refusals());
   add_certificates(out, status);
+  add_health(out, status);
   add_partitions(out, status);
   add_writes(out, status);
   add_contention(out, status);

@@ -14,41 +14,11 @@ namespace {
 
 constexpr std::string_view kLivePath = "/livez", kReadyPath = "/readyz";
 
-// The names are etcd's. A node that answers passes the first check, which is that of liveness.
-constexpr std::string_view kAlive = "serializable_read", kHasLeaders = "linearizable_read",
-                           kIsMember = "non_learner", kIsUndamaged = "data_corruption",
-                           kHasSpace = "NOSPACE";
-constexpr std::array kAllChecks{kAlive, kHasLeaders, kIsMember, kIsUndamaged, kHasSpace};
+// A node that answers passes the check of liveness.
+constexpr std::string_view kAlive = "serializable_read";
+constexpr std::array kAllChecks{kAlive, node::kLeaderCheck, node::kMemberCheck, node::kDamageCheck,
+                                node::kSpaceCheck};
 using Checks = std::vector<std::string_view>;
-
-// A reason for clients to use another node.
-struct FailedCheck {
-  std::string_view check;
-  std::string reason;
-};
-
-std::vector<FailedCheck> failed_checks(const node::NodeStatus& status) {
-  std::vector<FailedCheck> all;
-  if (status.waiting)
-    all.push_back({kIsMember, "it is not in a cluster yet: a member must let it in"});
-  if (!status.serving)
-    all.push_back({kHasLeaders, "it is still starting, or its cluster is being founded"});
-  if (status.disk_full) all.push_back({kHasSpace, "its disk is full, and it takes no writes"});
-  size_t leaderless = 0;
-  for (const node::LoopStatus& part : status.parts) {
-    for (const node::ReplicaStatus& replica : part.replicas)
-      leaderless += !replica.raft.leader.node && !status.passing.contains(replica.raft.group);
-    for (const node::Damage& damage : part.damaged)
-      if (damage.stopped) all.push_back({kIsUndamaged, damage.text});
-  }
-  if (leaderless > 0)
-    all.push_back({kHasLeaders, std::to_string(leaderless) +
-                                    " partitions have no leader that it knows of: a majority of "
-                                    "their nodes may be down"});
-  if (status.serving && status.parts.size() < status.loops)
-    all.push_back({kHasLeaders, "a part of it did not say in time how it is"});
-  return all;
-}
 
 bool is_at_or_below(std::string_view path, std::string_view root) {
   return path.starts_with(root) && (path.size() == root.size() || path[root.size()] == '/');
@@ -61,25 +31,30 @@ void send_probe_text(http::Response& response, int status, std::string_view text
 
 void report_checks(http::Response& response, const Checks& checks, bool is_verbose,
                    const node::NodeStatus* status) {
-  const std::vector<FailedCheck> failed =
-      status != nullptr ? failed_checks(*status) : std::vector<FailedCheck>();
-  std::string list, reasons;
+  const auto conditions = node::conditions_of(status != nullptr ? status->health : node::Health());
+  std::string text;
+  bool passes_all = true;
   for (const std::string_view check : checks) {
-    const size_t before = reasons.size();
-    for (const FailedCheck& each : failed)
-      if (each.check == check) reasons += "- " + each.reason + "\n";
-    const bool passes = reasons.size() == before;
+    const bool passes = std::ranges::none_of(conditions, [&](const auto& each) {
+      return each.failed_check == check && (each.is_unready() || checks.size() == 1);
+    });
+    passes_all &= passes;
     if (is_verbose)
-      list.append(passes ? "[+]" : "[-]").append(check).append(passes ? " ok\n" : " failed\n");
+      text.append(passes ? "[+]" : "[-]").append(check).append(passes ? " ok\n" : " failed\n");
   }
-  if (status == nullptr || reasons.empty()) return send_probe_text(response, 200, list + "ok\n");
-  send_probe_text(response, 503, list + "node '" + status->name + "' is not ready:\n" + reasons);
+  text += passes_all ? "ok\n" : "node '" + status->name + "' is not ready:\n";
+  for (const node::HealthCondition& each : conditions)
+    text += "- " + each.text + "; " + each.advice + "\n";
+  if (is_verbose && status != nullptr && !status->version.empty())
+    text.insert(0, "version " + status->version + "\n");
+  send_probe_text(response, passes_all ? 200 : 503, text);
 }
 
 }  // namespace
 
 bool is_ready(const node::NodeStatus& status) {
-  return failed_checks(status).empty();
+  return std::ranges::none_of(node::conditions_of(status.health),
+                              &node::HealthCondition::is_unready);
 }
 
 bool is_probe(std::string_view path) {

@@ -30,7 +30,8 @@ void add_backups(Exposition& out, const node::NodeStatus& status) {
 }
 
 void add_quotas(Exposition& out, const node::Quotas& quotas) {
-  out.gauge("kahuna_quotas_full", "Prefixes and databases that refuse writes for their quotas.",
+  out.gauge("kahuna_quotas_full",
+            "Prefixes, databases and keyspaces that refuse writes for their quotas.",
             std::ranges::count_if(quotas.all, &node::Quota::is_full));
 }
 

@@ -1,5 +1,5 @@
 // The table of Redis commands, and the functions that execute them, grouped by source file.
-// Commands with an absolute time use the node's wall clock.
+// Commands with an absolute time use the members' time of day (node/api/agreed_clock.h).
 #pragma once
 
 #include <initializer_list>

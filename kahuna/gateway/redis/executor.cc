@@ -81,6 +81,13 @@ Result<Outcome> run_unit_at_leader(Suspend s, ServerContext& context, const Unit
 }  // namespace
 
 Result<Replies> submit(Suspend s, ServerContext& context, const Unit& unit, std::string_view key) {
+  // EXPIREAT needs the members' time of day, which a node knows once another one has answered.
+  node::Service& service = context.cluster.service;
+  if (!service.agreed_clock().is_set() &&
+      service.leader_of(node::kMetaPartition) != service.self()) {
+    node::Response now = context.cluster.call(s, {.command = {.kind = node::kTimestampRequest}});
+    if (!now.ok()) return fail(std::move(now.error));
+  }
   ASSIGN_OR_RETURN(Outcome outcome, run_unit_at_leader(s, context, unit, key));
   if (outcome.messages.empty()) return std::move(outcome.replies);
   ASSIGN_OR_RETURN(const std::vector<int64_t> receivers,

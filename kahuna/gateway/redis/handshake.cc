@@ -211,7 +211,7 @@ Reply command(Args args, Client& client) {
 
 Reply time(Args, Client& client) {
   constexpr int64_t kMicros = 1'000'000;
-  const int64_t now = client.context.cluster.host.clock->wall().nanos() / 1000;
+  const int64_t now = client.context.cluster.service.agreed_clock().wall().nanos() / 1000;
   return Reply::list({text(std::to_string(now / kMicros)), text(std::to_string(now % kMicros))});
 }
 

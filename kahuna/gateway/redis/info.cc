@@ -76,7 +76,7 @@ node::Latencies all_endings(const node::Meter::Operation& command) {
 }
 
 void add_server(InfoText& out, const ServerContext& context) {
-  const Clock& clock = *context.cluster.host.clock;
+  const Clock& clock = context.cluster.service.agreed_clock();
   const auto up = static_cast<uint64_t>((clock.now() - context.began).millis() / 1000);
   out.section("Server");
   out.line("redis_version", kRedisVersion);

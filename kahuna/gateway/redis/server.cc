@@ -33,7 +33,7 @@ ServerContext::ServerContext(Host& host, Fibers& fibers, node::Service& service,
                              const http::Limits& its_limits, std::shared_ptr<PortState> its_port)
     : cluster(host, fibers, service),
       port(std::move(its_port)),
-      commands(*host.clock),
+      commands(service.agreed_clock()),
       seen(host.random("redis reads").next()),
       limits(its_limits),
       began(host.clock->now()) {

@@ -41,7 +41,7 @@ class Requests {
 
   OperationId next_operation() { return ids_.next(service.watermark()); }
   Time deadline() const { return host.clock->now() + timeout_; }
-  int64_t wall_ms() const { return host.clock->wall().nanos() / 1'000'000; }
+  int64_t wall_ms() const { return service.agreed_clock().wall().nanos() / 1'000'000; }
 
   Host& host;
   Fibers& fibers;

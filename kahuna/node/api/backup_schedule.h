@@ -15,7 +15,7 @@ class Service;
 inline constexpr std::string_view kBackupScheduleSetting = "backup-schedule",
                                   kBackupStateSetting = "backup-state";
 
-// Times are milliseconds since 1970, by the wall clock of the node that wrote them; 0: never.
+// Times are milliseconds since 1970, by the members' time of day; 0: never.
 struct BackupSchedule {
   std::string target;  // a directory or s3://BUCKET/PREFIX; empty: there is no schedule
   uint64_t every_seconds = 0;

@@ -39,8 +39,9 @@ struct SlowDiskOptions {
 };
 
 struct Options {
-  std::string name;  // unique in the cluster; letters, digits, '-', '_', '.'
-  Address listen;    // native protocol: clients and peers
+  std::string name;     // unique in the cluster; letters, digits, '-', '_', '.'
+  Address listen;       // native protocol: clients and peers
+  std::string version;  // of the program; only shown
   // The address that this node advertises. None: its entry in `founders`, or else `listen`.
   std::optional<Address> advertise;
   // The same list on every founding node. After the founding its names are ignored. Its addresses are tried

@@ -21,7 +21,7 @@ std::string Quota::describe() const {
 
 Result<> Quotas::admit(std::string_view key) const {
   for (const Quota& quota : all)
-    if (quota.is_full && partition::lies_below(key, quota.name))
+    if (quota.is_full && !quota.is_of_keyspace && partition::lies_below(key, quota.name))
       return fail(ErrorCode::kTooLarge,
                   "the quota of " + placement::bytes_text(quota.bytes_max) + " for " +
                       quota.describe() +
@@ -36,7 +36,8 @@ uint64_t Quotas::of_keyspace(std::string_view name) const {
 }
 
 bool Quotas::has_full_prefix() const {
-  return std::ranges::any_of(all, &Quota::is_full);
+  return std::ranges::any_of(
+      all, [](const Quota& each) { return each.is_full && !each.is_of_keyspace; });
 }
 
 std::string encode(const Quotas& quotas) {
@@ -58,7 +59,7 @@ Result<Quotas> decode_quotas(std::string_view text) {
   for (const text::Reader& each : in.objects("quotas").value_or(std::vector<text::Reader>())) {
     const bool is_of_keyspace = each.truth("keyspace");
     quotas.all.push_back({is_of_keyspace, each.bytes("name").value_or(""), each.natural("bytes"),
-                          !is_of_keyspace && each.truth("full")});
+                          each.truth("full")});
   }
   if (!in.wrong().empty()) return fail(ErrorCode::kInvalid, in.wrong());
   return quotas;

@@ -18,7 +18,7 @@ struct Quota {
   bool is_of_keyspace = false;
   std::string name;
   uint64_t bytes_max = 0;
-  bool is_full = false;  // of a prefix; the leader of meta sets it (operations/quota_monitor.h)
+  bool is_full = false;  // the leader of meta sets it (operations/quota_monitor.h)
 
   // "the prefix 'a/' in database 3".
   std::string describe() const;

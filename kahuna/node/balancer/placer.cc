@@ -10,7 +10,7 @@ Placer::Placer(const Placing::Parts& parts, Term term)
       policy_(parts.options.placement),
       term_(term),
       began_(now()),
-      census_(*parts.host.clock, policy_, parts.map),
+      census_(parts.service.agreed_clock(), policy_, parts.map),
       ledger_(parts.meta, parts.host.random("placer", term.value()).next() | 1,
               [this](Callback<void()> apply) {
                 deliver([this, apply = std::move(apply)]() mutable {
@@ -201,7 +201,8 @@ void Placer::allocate_child_id(const partition::Descriptor& parent, bool pinned)
   Orders next = orders_;
   const PartitionId child = std::exchange(next.next_partition, next.next_partition.next());
   if (pinned && policy_.merge_bytes > 0)
-    next.pin(child, Pin::kStart, parts_.host.clock->wall(), policy_.merge_after * kStartPinFactor);
+    next.pin(child, Pin::kStart, parts_.service.agreed_clock().wall(),
+             policy_.merge_after * kStartPinFactor);
   ledger_.write(next, [this, parent, child, pinned] {
     Census::Observation* seen = census_.find(parent.id);
     if (!seen || seen->shape.descriptor != parent) return;

@@ -137,7 +137,8 @@ Result<NodeId> Placer::voter_named(const std::string& name) const {
 bool Placer::advance_pin(const PendingPtr& pending, Pin pin) {
   if (pending->is_pinned) return true;
   Orders next = orders_;
-  next.pin(*pending->command.partition, pin, parts_.host.clock->wall(), policy_.pace * kPinPaces);
+  next.pin(*pending->command.partition, pin, parts_.service.agreed_clock().wall(),
+           policy_.pace * kPinPaces);
   ledger_.write(next, [pending] { pending->is_pinned = true; });
   return false;
 }

@@ -142,7 +142,7 @@ void Shard::on_read(Token token, Result<> granted) {
     high_water_.observe({.stamp = state.last_stamp()});
   Result<ReadAnswer> answer;
   const auto read = [&] {
-    answer = request.script ? plan_in_turn(*request.script, state, host_, request.query.now)
+    answer = request.script ? plan_in_turn(*request.script, state, request.query.now)
                             : read_applied(state, request);
   };
   const auto on_fetched = [this, token, id = request.partition] {

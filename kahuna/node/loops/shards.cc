@@ -286,7 +286,8 @@ void Shards::hurry_watch(size_t loop, uint64_t id) {
 
 struct Shards::Collection {
   std::vector<LoopStatus> found;
-  size_t expected = 0;
+  size_t missing = 0;
+  Time began;
   Callback<void(std::vector<LoopStatus>)> done;
   void end() {
     if (done) std::exchange(done, nullptr)(std::move(found));
@@ -296,18 +297,25 @@ struct Shards::Collection {
 void Shards::collect_status(Callback<void(std::vector<LoopStatus>)> done) {
   auto collection = std::make_shared<Collection>();
   collection->found.push_back(near_->status());
-  collection->expected = loops();
+  collection->missing = loops() - 1;
+  collection->began = host_.clock->now();
   collection->done = std::move(done);
   if (loops() == 1 || !started_) return collection->end();
+  if (!oldest_collection_ || oldest_collection_->missing == 0) oldest_collection_ = collection;
   for (size_t loop = 1; loop < loops(); ++loop) {
     to(loop).calls.push_back([collection](Shard& shard) mutable {
       shard.answer([collection = std::move(collection), status = shard.status()]() mutable {
         collection->found.push_back(std::move(status));
-        if (collection->found.size() == collection->expected) collection->end();
+        if (--collection->missing == 0) collection->end();
       });
     });
   }
   host_.clock->call_at(host_.clock->now() + kStatusPatience, [collection] { collection->end(); });
+}
+
+Duration Shards::status_delay() const {
+  if (!oldest_collection_ || oldest_collection_->missing == 0) return {};
+  return host_.clock->now() - oldest_collection_->began;
 }
 
 void Shards::publish(ReplicaEvent event) {

@@ -78,6 +78,8 @@ class Shards final : public MainLoop {
   size_t loop_of(PartitionId partition) const { return layout_.loop_of(partition); }
   // Of all the loops that answer in time, the home loop first.
   void collect_status(Callback<void(std::vector<LoopStatus>)> done);
+  // The age of the oldest such request that some loop has not answered; zero: there is none.
+  Duration status_delay() const;
   LoopStatus home_status() const { return near_->status(); }
   // Of this node, or of a peer as the main loop knows it.
   DiskHealth disk_health(NodeId node) const;
@@ -119,6 +121,7 @@ class Shards final : public MainLoop {
   Layout layout_;
   bool started_ = false;
   size_t full_loops_ = 0;  // whose disk is full
+  std::shared_ptr<Collection> oldest_collection_;
   std::shared_ptr<MainLoopSink> sink_;
   std::vector<std::shared_ptr<ShardCell>> cells_;      // [0] stays empty
   std::vector<std::unique_ptr<ShardOutlet>> outlets_;  // [0] is null

@@ -179,6 +179,10 @@ std::string to_json(const NodeStatus& status) {
   out.list("damaged", std::move(damaged)).object("journal", written);
   out.number("at_ms", status.wall_ms).number("journal_bytes", j.segments * status.segment_bytes);
   out.number("store_bytes", store_bytes).list("requests", requests_json(status));
+  out.text("version", status.version);
+  out.raw("conditions", conditions_json(conditions_of(status.health)));
+  out.number("disk_free_bytes", status.disk_free_bytes);
+  out.number("disk_total_bytes", status.disk_total_bytes);
   out.values("sync_latencies", syncs.counts).raw("stages", stages_json(stages_of(status)));
   return out.take();
 }

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "kahuna/node/api/backup_schedule.h"
+#include "kahuna/node/api/conditions.h"
 #include "kahuna/node/api/meter.h"
 #include "kahuna/node/cluster/roster.h"
 #include "kahuna/node/loops/shard_batches.h"
@@ -27,7 +28,8 @@ struct NodeStatus {
     bool is_of_issuer = false;
     int64_t expires_at = 0;  // seconds since 1970
   };
-  std::string name;
+  std::string name, version;
+  Health health;
   NodeId node;
   uint64_t boot = 0;
   bool serving = false;

@@ -188,7 +188,7 @@ Result<> Ephemeral::make_room() {
 Result<ReadAnswer> Ephemeral::run(const ScriptTurn& script) {
   if (script.program->may_write_ephemeral) RETURN_IF_ERROR(make_room());
   ReadAnswer answer;
-  ASSIGN_OR_RETURN(answer.reply, run_in_turn(script, state_, host_, log_time_(),
+  ASSIGN_OR_RETURN(answer.reply, run_in_turn(script, state_, log_time_(),
                                              [this](const auto& commit) { return apply(commit); }));
   arm();
   return answer;

@@ -37,11 +37,11 @@ class TurnStore final : public script::Store {
   };
 
   // `records_reads`: the commit validates the reads, so they must not meet an intent.
-  TurnStore(partition::StateMachine& state, const Host& host, LogTime now, Timestamp heard,
+  TurnStore(partition::StateMachine& state, WallTime wall, LogTime now, Timestamp heard,
             bool records_reads)
       : state_(state),
         now_(now),
-        wall_ms_(host.clock->wall().nanos() / 1'000'000),
+        wall_ms_(wall.nanos() / 1'000'000),
         heard_(heard),
         records_reads_(records_reads) {}
 
@@ -215,7 +215,7 @@ Result<std::optional<Ended>> run(const ScriptTurn& turn, TurnStore& store) {
 }  // namespace
 
 Result<partition::Reply> run_in_turn(
-    const ScriptTurn& turn, partition::StateMachine& state, const Host& host, LogTime now,
+    const ScriptTurn& turn, partition::StateMachine& state, LogTime now,
     const std::function<Result<partition::Reply>(const partition::Command&)>& apply) {
   const script::Program& program = *turn.program;
   const bool may_write = program.may_write_ephemeral;
@@ -231,7 +231,7 @@ Result<partition::Reply> run_in_turn(
       }
       return reply;
     }
-  TurnStore store(state, host, now, std::max(turn.heard, state.last_version()),
+  TurnStore store(state, turn.wall, now, std::max(turn.heard, state.last_version()),
                   /*records_reads=*/false);
   ASSIGN_OR_RETURN(auto ended, run(turn, store));
   if (!ended) return partition::Reply{.outcome = partition::Outcome::kWaits};
@@ -253,8 +253,8 @@ Result<partition::Reply> run_in_turn(
 }
 
 Result<partition::Answer> plan_in_turn(const ScriptTurn& turn, partition::StateMachine& state,
-                                       const Host& host, LogTime now) {
-  TurnStore store(state, host, now, std::max(turn.heard, state.last_version()),
+                                       LogTime now) {
+  TurnStore store(state, turn.wall, now, std::max(turn.heard, state.last_version()),
                   /*records_reads=*/true);
   ASSIGN_OR_RETURN(auto ended, run(turn, store));
   partition::Answer answer;

@@ -10,7 +10,7 @@
 
 #include "kahuna/partition/kinds.h"
 #include "kahuna/script/settings.h"
-#include "runtime/host.h"
+#include "runtime/time.h"
 
 namespace kahuna::node {
 
@@ -24,6 +24,7 @@ struct ScriptTurn {
   std::string anchor;
   OperationId operation;
   Timestamp heard;
+  WallTime wall;
   bool again = false;
   bool has_receipt = false;  // its commit has another id, so that the node can run it again
 };
@@ -31,12 +32,12 @@ struct ScriptTurn {
 // Of ephemeral keys. The reply's body is scripts::Ran. Its outcome is kNotSet if that is provisional, and kWaits if
 // the script takes too long for one turn: then it has done nothing. `apply` carries out a commit.
 Result<partition::Reply> run_in_turn(
-    const ScriptTurn& turn, partition::StateMachine& state, const Host& host, LogTime now,
+    const ScriptTurn& turn, partition::StateMachine& state, LogTime now,
     const std::function<Result<partition::Reply>(const partition::Command&)>& apply);
 
 // Of persistent keys. The answer's reply is as above, and its body that of the `commit` which is to follow; empty: the
 // script has read nothing and writes nothing.
 Result<partition::Answer> plan_in_turn(const ScriptTurn& turn, partition::StateMachine& state,
-                                       const Host& host, LogTime now);
+                                       LogTime now);
 
 }  // namespace kahuna::node

@@ -2,7 +2,7 @@
 //
 //   BSC1 a node claims a backup by a conditional write of the state, and renews that claim. It cancels
 //        its backup before another node, which has seen no renewal for longer, may take over;
-//   BSC2 wall clocks decide only when a backup is due;
+//   BSC2 the members' time of day decides only when a backup is due;
 //   BSC3 the node of the last backup goes first, since it may have the parent in a local directory.
 //        A node that has failed goes last.
 #pragma once
@@ -33,7 +33,7 @@ class BackupScheduler {
   const BackupState& state() const { return state_; }
 
  private:
-  int64_t wall_ms() const { return host_.clock->wall().nanos() / 1'000'000; }
+  int64_t wall_ms() const { return service_.agreed_clock().wall().nanos() / 1'000'000; }
   bool is_due() const;
   Duration delay() const;
   void watch(Suspend s);

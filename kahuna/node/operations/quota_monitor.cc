@@ -30,6 +30,8 @@ void QuotaMonitor::update() {
     published_ = setting->revision;
     shared_.publish(decode_quotas(setting->value).value_or(Quotas()));
   }
+  if (keyspace_fibers_.live() == 0 && has_keyspaces())
+    keyspace_fibers_.spawn("keyspace quotas", [this](Suspend s) { watch_keyspaces(s); });
   if (fibers_.live() > 0 || !has_work()) return;
   fibers_.spawn("quotas", [this](Suspend s) {
     while (has_work()) {
@@ -41,6 +43,29 @@ void QuotaMonitor::update() {
       s.sleep_until(clock_.now() + pause);
     }
   });
+}
+
+bool QuotaMonitor::has_keyspaces() const {
+  return meta_.leads() && std::ranges::any_of(shared_.get()->all, &Quota::is_of_keyspace);
+}
+
+void QuotaMonitor::watch_keyspaces(Suspend s) {
+  constexpr Duration kKeyspaceInterval = Duration::seconds(1);
+  while (has_keyspaces()) {
+    s.sleep_until(clock_.now() + kKeyspaceInterval);
+    const Revision revision = published_;
+    const std::shared_ptr<const Quotas> before = shared_.get();
+    Quotas after = *before;
+    for (Quota& quota : after.all) {
+      if (!quota.is_of_keyspace) continue;
+      const UsageWalk walk{service_, router_, clock_.now() + kMeasureTimeout};
+      if (const auto status = walk.keyspace_status(s, quota.name))
+        quota.is_full = static_cast<uint64_t>(status->bytes) >= quota.bytes_max;
+    }
+    if (after.all == before->all) continue;
+    (void)settings_.replace(s, kQuotasSetting, revision, encode(after),
+                            clock_.now() + kMeasureTimeout);
+  }
 }
 
 bool QuotaMonitor::measure(Suspend s) {

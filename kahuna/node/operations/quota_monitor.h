@@ -1,10 +1,11 @@
 // Publishes the quotas of this node's replica of meta to its loops. On the leader of meta it also
-// measures their prefixes, and records which of them are full.
+// measures them, and records which of them are full.
 //
 //   QTA1 a prefix is full while its last measured bytes reach its quota. Writes that were admitted
 //        before a node has learnt that may pass the quota;
 //   QTA2 a prefix keeps its mark while it cannot be measured;
-//   QTA3 a cluster without such quotas sends no request.
+//   QTA3 a cluster without quotas sends no request;
+//   QTA4 a keyspace enforces its own quota, so its mark is only shown.
 #pragma once
 
 #include "kahuna/node/api/quotas.h"
@@ -23,7 +24,8 @@ class QuotaMonitor {
         router_(router),
         settings_(settings),
         shared_(shared),
-        fibers_(*host.clock, *host.scheduler) {}
+        fibers_(*host.clock, *host.scheduler),
+        keyspace_fibers_(*host.clock, *host.scheduler) {}
 
   // Meta has applied entries, or has another leader.
   void update();
@@ -32,8 +34,10 @@ class QuotaMonitor {
 
  private:
   bool has_work() const { return meta_.leads() && !prefixes_of(*shared_.get()).empty(); }
+  bool has_keyspaces() const;
   // False: it has no result.
   bool measure(Suspend s);
+  void watch_keyspaces(Suspend s);
 
   Clock& clock_;
   Meta& meta_;
@@ -43,6 +47,7 @@ class QuotaMonitor {
   SharedQuotas& shared_;
   Revision published_;
   Fibers fibers_;
+  Fibers keyspace_fibers_;
 };
 
 }  // namespace kahuna::node

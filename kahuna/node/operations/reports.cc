@@ -6,7 +6,6 @@
 #include "kahuna/node/api/reports.h"
 #include "kahuna/node/operations/quota_monitor.h"
 #include "kahuna/node/services/activity_report.h"
-#include "kahuna/partition/keyspaces.h"
 #include "kahuna/partition/lease.h"
 #include "kahuna/partition/redis_keys.h"
 #include "kahuna/placement/survey.h"
@@ -110,19 +109,6 @@ Result<std::string> partitions(Suspend s, const UsageWalk& walk) {
   return text::Object().list("partitions", std::move(list)).take();
 }
 
-Result<keyspace::Status> status_of_keyspace(Suspend s, const UsageWalk& walk,
-                                            const std::string& name) {
-  const keyspace::Request status{.what = keyspace::Request::What::kStatus};
-  Response response =
-      walk.router.call(s,
-                       {.command = {.kind = partition::kKeyspaceRead,
-                                    .key = std::string(keyspace::kNamePrefix) + name,
-                                    .body = keyspace::encode(status)}},
-                       walk.deadline);
-  if (!response.ok()) return fail(std::move(response.error));
-  return keyspace::decode_reply(response.body).value_or(keyspace::Reply()).status;
-}
-
 }  // namespace
 
 Reports::Reports(Host& host, Service& service, Router& router, const BackupScheduler& backups,
@@ -170,7 +156,7 @@ Result<std::string> Reports::make(Suspend s, const Request& request) {
   if (name != "backups") return fail(ErrorCode::kVersion, "this server has no such report");
   text::Object out;
   out.raw("schedule", encode(backups_.schedule())).raw("last", encode(backups_.state()));
-  return out.number("now_ms", clock_.wall().nanos() / 1'000'000).take();
+  return out.number("now_ms", service_.agreed_clock().wall().nanos() / 1'000'000).take();
 }
 
 Result<std::string> Reports::top(Suspend s, const text::Reader& parameters, bool hides_keyspaces) {
@@ -247,7 +233,7 @@ Result<std::string> Reports::quotas(Suspend s, const UsageWalk& walk) {
   for (const Quota& quota : quotas->all) {
     UsageRow used;
     if (quota.is_of_keyspace) {
-      ASSIGN_OR_RETURN(const keyspace::Status status, status_of_keyspace(s, walk, quota.name));
+      ASSIGN_OR_RETURN(const keyspace::Status status, walk.keyspace_status(s, quota.name));
       used = {.keys = static_cast<uint64_t>(status.keys),
               .bytes = static_cast<uint64_t>(status.bytes)};
     } else {

@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <map>
 
+#include "kahuna/keyspace/prefixes.h"
+#include "kahuna/partition/keyspaces.h"
+
 namespace kahuna::node {
 namespace {
 
@@ -128,6 +131,17 @@ Result<std::vector<UsageRow>> UsageWalk::try_prefixes(Suspend s,
   }
   if (!is_complete) return fail(ErrorCode::kUnavailable, "the partitions still count their keys");
   return sums;
+}
+
+Result<keyspace::Status> UsageWalk::keyspace_status(Suspend s, const std::string& name) const {
+  const keyspace::Request status{.what = keyspace::Request::What::kStatus};
+  Response response = router.call(s,
+                                  {.command = {.kind = partition::kKeyspaceRead,
+                                               .key = std::string(keyspace::kNamePrefix) + name,
+                                               .body = keyspace::encode(status)}},
+                                  deadline);
+  if (!response.ok()) return fail(std::move(response.error));
+  return keyspace::decode_reply(response.body).value_or(keyspace::Reply()).status;
 }
 
 }  // namespace kahuna::node

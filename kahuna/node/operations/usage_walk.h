@@ -3,6 +3,7 @@
 
 #include <vector>
 
+#include "kahuna/keyspace/messages.h"
 #include "kahuna/node/routing/router.h"
 #include "kahuna/partition/usage.h"
 
@@ -18,6 +19,7 @@ struct UsageWalk {
   // One row for each prefix. kUnavailable: a partition still counts, or has just been split or merged.
   Result<std::vector<partition::UsageRow>> try_prefixes(Suspend s,
                                                         std::vector<std::string> prefixes) const;
+  Result<keyspace::Status> keyspace_status(Suspend s, const std::string& name) const;
 
   Service& service;
   Router& router;

@@ -89,20 +89,11 @@ void Peers::on_down(Dialer& dialer) {
 void Peers::probe_peers() {
   for (auto& dialer : dialers_) dialer->probe(), dialer->requests->probe();
   resend_roster();
+  send_health();
   for (auto& dialer : dialers_) send_moved(*dialer);
   registry_.update();  // the level may have waited for a member that is gone by now
   hooks_.on_sign_of_life();
   consider_reach();
-}
-
-WallTime Peers::wall() const {
-  std::vector<Duration> ahead{Duration()};
-  for (const auto& [node, clock] : clocks_)
-    if (const RosterMember* m = member(node); m && m->state != MemberState::kRemoved)
-      ahead.push_back(clock);
-  const auto middle = ahead.begin() + static_cast<ptrdiff_t>((ahead.size() - 1) / 2);
-  std::nth_element(ahead.begin(), middle, ahead.end());
-  return host_.clock->wall() + *middle;
 }
 
 std::vector<NodeId> Peers::connected() const {

@@ -5,10 +5,12 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "kahuna/node/cluster/identity.h"
+#include "kahuna/node/cluster/member_clocks.h"
 #include "kahuna/node/cluster/membership.h"
 #include "kahuna/node/cluster/partition_map.h"
 #include "kahuna/node/cluster/registry.h"
@@ -80,8 +82,9 @@ class Peers final : public Forwarder,
   const Roster& roster() const;
   const RosterMember* member(NodeId node) const { return find_member(roster(), node); }
   Address address_of(const RosterMember& member) const;
-  // The median of the members' wall clocks, as far as they are known.
-  WallTime wall() const;
+  // Estimates the members' time of day, and publishes it to the loops (api/agreed_clock.h).
+  WallTime update_wall();
+  void describe(Health& health) const;
   std::vector<NodeId> connected() const;
   std::vector<NodeId> present() const;  // the members that are not removed, this node included
   // The address that this node announces.
@@ -165,6 +168,10 @@ class Peers final : public Forwarder,
   // Logs when a peer is reached through another relay than before, or directly again.
   void log_route(const Dialer& dialer);
 
+  // Clocks and disks (peers_health.cc).
+  void send_health();
+  void take_health(NodeId from, const wire::PeerBatch& batch);
+
   // Founding and joining (peers_founding.cc).
   void consider_founding();
   // This founder's directory is empty, and the cluster that sent `refusal` exists without it.
@@ -213,9 +220,10 @@ class Peers final : public Forwarder,
   Membership membership_;
   Departure departure_;
   Whereabouts whereabouts_;
+  MemberClocks clocks_{options_.sign_of_life_interval};
   std::map<NodeId, Address> last_places_;  // of members, as last logged
   std::map<NodeId, std::string> routes_;   // the relay of each peer, as last logged
-  std::map<NodeId, Duration> clocks_;      // how far each peer's clock is ahead
+  std::set<NodeId> full_disks_;            // as last reported
   Address listening_;                      // port 0: not yet
   flatbuffers::FlatBufferBuilder builder_{1024};
   std::unique_ptr<Joiner> joiner_;                // null unless joining

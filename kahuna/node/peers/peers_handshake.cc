@@ -91,8 +91,10 @@ CountedPtr<MemoryBudget> Peers::budget() const {
 }
 
 void Peers::hear(const Hello& hello) {
-  if (hello.role == wire::Role::Node && hello.wall.nanos() > 0)
-    clocks_[hello.node] = Duration::nanos(hello.wall.nanos() - host_.clock->wall().nanos());
+  if (hello.role != wire::Role::Client && hello.wall.nanos() > 0) {
+    clocks_.observe(hello.node, hello.wall, host_.clock->now());
+    update_wall();
+  }
   if (hello.role != wire::Role::Client || service_.credible(hello.watermark))
     service_.hear(hello.watermark);
 }
@@ -145,6 +147,7 @@ bool Peers::on_batch(NodeId from, const wire::PeerBatch& batch, ByteView bytes) 
       if (Dialer* dialer = dialer_of(from); dialer && batch.roster_revision() >= 0)
         dialer->roster = std::max(dialer->roster, Revision(batch.roster_revision()));
       take_moved(batch);
+      take_health(from, batch);
       if (batch.leaving()) on_leaving(from);
       if (batch.gone())
         for (uint64_t id : *batch.gone()) departure_.heard(PartitionId(id));
@@ -177,7 +180,7 @@ Result<> Peers::on_greeted(Dialer& dialer, const Hello& hello) {
   dialer.node = hello.node;
   dialer.level = hello.level;
   dialer.roster = hello.roster_revision;
-  service_.hear(hello.watermark);
+  hear(hello);
   note_address(hello, direct);
   hooks_.on_peers();
   if (dialer.for_requests()) return {};

@@ -26,6 +26,7 @@ Result<> Peers::open(Suspend suspend) {
 
 void Peers::begin() {
   signs_.begin(options_.sign_of_life_interval);
+  update_wall();
 }
 
 void Peers::on_meta_applied() {

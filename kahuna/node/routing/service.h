@@ -24,6 +24,7 @@
 #include <vector>
 
 #include "kahuna/node/api/activity.h"
+#include "kahuna/node/api/agreed_clock.h"
 #include "kahuna/node/api/handlers.h"
 #include "kahuna/node/api/high_water.h"
 #include "kahuna/node/api/interfaces.h"
@@ -152,6 +153,7 @@ class Service {
   size_t answer_bytes_max() const { return options_.answer_bytes_max; }
   const CountedPtr<MemoryBudget>& budget() const { return budget_; }
   size_t deadlines() const { return dated_; }
+  AgreedClock& agreed_clock() { return agreed_clock_; }
   Meter& meter() { return meter_; }
   Activity& activity() { return activity_; }
   const SharedQuotas& quotas() const { return *links_.quotas; }
@@ -253,6 +255,7 @@ class Service {
   const size_t loop_ = host_.loops ? host_.loops->self() : 0;
   Partitions& partitions_;
   HighWater& high_water_;
+  AgreedClock agreed_clock_{*host_.clock};
   Links links_;
   Handlers handlers_;
   FrontendChannel frontends_{handlers_};

@@ -209,6 +209,7 @@ class Run {
 ScriptStore::World store_of(const ScriptRunner& runner, const ScriptCall& call,
                             txn::Attempt& attempt) {
   return {.host = runner.host,
+          .agreed_clock = runner.agreed_clock,
           .durable = runner.durable,
           .ephemeral = runner.ephemeral,
           .attempt = attempt,

@@ -23,6 +23,7 @@ struct ScriptCall {
 
 struct ScriptRunner {
   Host& host;
+  const Clock& agreed_clock;
   RouterSender &durable, &ephemeral;
   script::Memory& memory;
   std::function<void(Suspend)> take_turns;  // lets other scripts run

@@ -18,6 +18,7 @@ class ScriptStore final : public script::Store {
  public:
   struct World {
     Host& host;
+    const Clock& agreed_clock;
     RouterSender &durable, &ephemeral;
     txn::Attempt& attempt;
     // True: the attempt covers ephemeral keys, and no others are read. False: reads of ephemeral keys are not
@@ -61,7 +62,7 @@ class ScriptStore final : public script::Store {
   Timestamp time_of(bool ephemeral, const Past& past) const;
   Result<txn::Reply> call(bool ephemeral, txn::Request request);
   Seen seen(const txn::Reply& reply) const;
-  int64_t now_ms() const { return world_.host.clock->wall().nanos() / 1'000'000; }
+  int64_t now_ms() const { return world_.agreed_clock.wall().nanos() / 1'000'000; }
 
   Suspend s_;
   const World world_;

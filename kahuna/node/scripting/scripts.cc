@@ -268,6 +268,7 @@ std::shared_ptr<const ScriptTurn> Scripts::turn_of(const Job& job) const {
                                                  .anchor = job.anchor,
                                                  .operation = job.request.command.operation,
                                                  .heard = job.request.command.heard,
+                                                 .wall = world_.service.agreed_clock().wall(),
                                                  .again = job.request.again,
                                                  .has_receipt = job.is_unit});
 }
@@ -425,6 +426,7 @@ Scripts::Context::Context(Scripts& scripts, const Job& job)
       ephemeral(scripts.new_sender(job, /*ephemeral=*/true)),
       memory(script::kMemoryMax, &scripts.memory_),
       runner{.host = scripts.world_.host,
+             .agreed_clock = scripts.world_.service.agreed_clock(),
              .durable = durable,
              .ephemeral = ephemeral,
              .memory = memory,

@@ -11,6 +11,7 @@
 #include "kahuna/partition/keyspaces.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/restored.h"
+#include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -245,7 +246,13 @@ Result<bool> Watches::is_foreign(const WatchQuery& query) {
   // A version names no cluster, and neither does a token of an earlier release.
   if (!meta_.state()) return false;
   ASSIGN_OR_RETURN(const auto restored, meta_.read(partition::kRestoredKey));
-  return restored && query.from < read_timestamp(restored->value);
+  if (!restored) return false;
+  // A restore that resets the clock leaves the old cluster's versions in the future.
+  constexpr int64_t kLeadMsMax = 60'000;
+  const int64_t now_ms = std::max(static_cast<int64_t>(txn::millis_of(service_.heard().version)),
+                                  service_.agreed_clock().wall().nanos() / 1'000'000);
+  return query.from < read_timestamp(restored->value) ||
+         static_cast<int64_t>(txn::millis_of(query.from)) > now_ms + kLeadMsMax;
 }
 
 // A read at the timestamp puts all later writes of the key above it. It needs no other partition.

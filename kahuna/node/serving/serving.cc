@@ -37,6 +37,7 @@ Serving::Serving(World its_world)
   serve_activity(world.host, service, lock_queues_);
   service.budget()->share(world.shared.memory);
   timestamps.share(world.shared.freshness);
+  service.agreed_clock().share(world.shared.clock_offset);
   world.shared.entries[service.loop()]->accept = [this](size_t place, uint16_t port, auto stream,
                                                         size_t full) {
     if (frontends_[place].ports) frontends_[place].ports->accept(port, std::move(stream), full);

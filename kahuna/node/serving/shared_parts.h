@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "kahuna/node/api/agreed_clock.h"
 #include "kahuna/node/api/freshness.h"
 #include "kahuna/node/api/high_water.h"
 #include "kahuna/node/api/quotas.h"
@@ -80,6 +81,8 @@ struct SharedParts {
   }
 
   HighWater high_water;
+  std::shared_ptr<AgreedClock::Offset> clock_offset =
+      std::make_shared<AgreedClock::Offset>(AgreedClock::kNoOffset);
   std::shared_ptr<Freshness> freshness = std::make_shared<Freshness>();
   std::shared_ptr<MemoryBudget::Totals> memory = std::make_shared<MemoryBudget::Totals>();
   std::shared_ptr<ProgramCache> programs = std::make_shared<ProgramCache>();

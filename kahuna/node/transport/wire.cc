@@ -49,6 +49,12 @@ std::string encode_hello(const Hello& h) {
   return {reinterpret_cast<const char*>(b.GetBufferPointer()), b.GetSize()};
 }
 
+// A time before 1970 has wrapped.
+WallTime decode_wall(uint64_t wall_us) {
+  if (wall_us > INT64_MAX) return WallTime::from_nanos(1);
+  return WallTime() + Duration::micros(std::min(static_cast<int64_t>(wall_us), INT64_MAX / 1000));
+}
+
 Result<Hello> decode_hello(ByteView bytes) {
   const wire::Hello* w = verified<wire::Hello>(bytes);
   if (!w) return fail(ErrorCode::kDamaged, "the greeting does not verify");
@@ -70,8 +76,7 @@ Result<Hello> decode_hello(ByteView bytes) {
   if (h.boots.empty()) h.boots.push_back({w->boot(), w->boot_nonce()});
   h.level = SemanticLevel(w->level());
   h.watermark = Watermark(w->watermark());
-  const auto wall = std::min<uint64_t>(w->wall_us(), INT64_MAX / 1000);
-  h.wall = WallTime::from_nanos(static_cast<int64_t>(wall) * 1000);
+  h.wall = decode_wall(w->wall_us());
   h.name = str(w->name());
   h.address = str(w->address());
   h.refused = str(w->refused());
@@ -145,6 +150,10 @@ void PeerBatchBuilder::set_roster_revision(Revision revision) {
   roster_revision_ = revision;
 }
 
+void PeerBatchBuilder::set_wall(WallTime wall) {
+  wall_us_ = static_cast<uint64_t>(std::max<int64_t>(wall.nanos() / 1000, 1));
+}
+
 void PeerBatchBuilder::set_leaving() {
   leaving_ = true;
 }
@@ -160,7 +169,8 @@ void PeerBatchBuilder::set_moved(std::vector<RosterMember> members) {
 bool PeerBatchBuilder::empty() const {
   return packed_.bytes().empty() && messages_.empty() && heartbeats_.empty() && replies_.empty() && parts_.empty() &&
          part_replies_.empty() && founding_.empty() && !founding_accepted_ && roster_.empty() &&
-         roster_revision_ == Revision() && !leaving_ && gone_.empty() && moved_.empty();
+         roster_revision_ == Revision() && !leaving_ && gone_.empty() && moved_.empty() &&
+         wall_us_ == 0;
 }
 
 ByteView PeerBatchBuilder::finish(NodeId from, NodeId to, HighWaterMarks heard) {
@@ -204,7 +214,8 @@ ByteView PeerBatchBuilder::finish(NodeId from, NodeId to, HighWaterMarks heard) 
   b.Finish(wire::CreatePeerBatch(b, from.value(), to.value(), heard.stamp.value(), messages,
                                  heartbeats, replies, founding, founding_accepted_, parts,
                                  part_replies, roster, leaving_, gone, roster_revision_.value(),
-                                 moved, heard.version.value(), gone_spans, packed, disk_rank));
+                                 moved, heard.version.value(), gone_spans, packed, disk_rank,
+                                 std::exchange(wall_us_, 0)));
   packed_.clear();
   messages_.clear();
   heartbeats_.clear();

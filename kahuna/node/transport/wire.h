@@ -54,6 +54,7 @@ struct Hello {
 
 std::string encode_hello(const Hello& hello);
 Result<Hello> decode_hello(ByteView bytes);
+WallTime decode_wall(uint64_t wall_us);
 
 // Collects one turn's messages to one peer.
 class PeerBatchBuilder {
@@ -65,6 +66,7 @@ class PeerBatchBuilder {
   void set_roster(std::string encoded);
   void set_roster_revision(Revision revision);
   void set_leaving();
+  void set_wall(WallTime wall);
   void add_gone(const partition::Descriptor& partition, uint64_t next_generation);
   void set_moved(std::vector<RosterMember> members);
   bool empty() const;
@@ -88,6 +90,7 @@ class PeerBatchBuilder {
   std::string roster_;
   Revision roster_revision_;
   bool leaving_ = false;
+  uint64_t wall_us_ = 0;
   std::vector<std::pair<partition::Descriptor, uint64_t>> gone_;
   std::vector<RosterMember> moved_;
 };

@@ -62,9 +62,10 @@ export function showOverview(summary: Summary): void {
     const leads = status?.partitions.filter((each) => each.role === "leader").length;
     const numbers = [status && `${leads} of ${status.partitions.length}${status.drained ? " (drained)" : ""}`,
       interval && count(sum([...interval.rates.values()])), interval && time(percentile(interval.syncs, summary.bounds_us, 0.99)),
-      status && bytes(status.store_bytes), status && bytes(status.journal_bytes ?? 0)];
+      status && bytes(status.store_bytes), status && bytes(status.journal_bytes ?? 0),
+      status?.disk_total_bytes ? bytes(status.disk_free_bytes ?? 0) : undefined];
     return row(cell(member.name), cell(member.state === "learner" ? `${state}, learner` : state, status ? "" : "problem"),
-      cell(member.address), ...numbers.map((text) => cell(text ?? "–", "number")));
+      cell(member.address), ...numbers.map((text) => cell(text ?? "–", "number")), cell(status ? status.version ?? "older" : "–"));
   }));
   showPartitions(statuses, members.map((member) => member.name));
 }

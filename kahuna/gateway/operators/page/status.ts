@@ -23,22 +23,30 @@ export interface Figures {
   store_bytes: number;
   journal_bytes: number;
 }
+export interface Condition {
+  condition: string;
+  scope: string;
+  text: string;
+  advice: string;
+}
 export interface Status extends Figures {
   name: string;
   node: string;
   serving: boolean;
-  disk_full: boolean;
+  version?: string;
+  conditions?: Condition[];
+  disk_free_bytes?: number;
+  disk_total_bytes?: number;
   cluster: string;
   members: { name: string; address: string; state: string }[];
   partitions: Partition[];
   cluster_partitions?: number;
   drained?: boolean;
-  damaged: { id: number; text: string }[];
 }
 export interface Summary {
   asked: string;
   bounds_us: number[];
-  nodes: { name: string; error?: string; status?: Status }[];
+  nodes: { name: string; error?: string; status?: Status; conditions?: Condition[] }[];
 }
 
 export function added(all: number[][]): number[] {
@@ -87,15 +95,17 @@ export function between(before: Figures | undefined, now: Figures): Interval | u
 
 export function alarms(summary: Summary): string[] {
   const all: string[] = [];
-  const led = new Set<number>();
+  const led = new Set<number>(), shown = new Set<string>();
   for (const node of summary.nodes) {
     if (!node.status) {
       all.push(`${node.name} does not answer: ${node.error ?? "no reason is known"}`);
       continue;
     }
-    if (!node.status.serving) all.push(`${node.name} does not serve yet`);
-    if (node.status.disk_full) all.push(`The disk of ${node.name} is full: it takes no writes`);
-    for (const damage of node.status.damaged) all.push(`${node.name}: ${damage.text}`);
+    for (const { condition, scope, text, advice } of node.status.conditions ?? node.conditions ?? []) {
+      if (scope === "node") all.push(`${node.name}: ${text}; ${advice}`);
+      else if (!shown.has(condition)) all.push(`Cluster: ${text}; ${advice}`);
+      shown.add(condition);
+    }
     for (const partition of node.status.partitions) if (partition.role === "leader") led.add(partition.id);
   }
   const known = new Set(summary.nodes.flatMap((node) => node.status?.partitions ?? [])
