@@ -70,9 +70,13 @@ void ClockWatch::compare_clocks() {
   if (bounds_.sound_until != Time::max()) return;
   const int64_t allowed_ns = bounds_.skew.nanos() + Duration::millis(10).nanos() +
                              (world_.now().nanos() / 1'000'000 * bounds_.drift_ppb / 1000);
-  for (size_t node = 0; node < cluster_.nodes(); ++node)
-    if (std::abs(world_.clock(cluster_.handle(node)).wall_error(world_.now()).nanos()) > allowed_ns)
-      bounds_.sound_until = compared_at_;
+  for (size_t node = 0; node < cluster_.nodes(); ++node) {
+    if (std::abs(world_.clock(cluster_.handle(node)).wall_error(world_.now()).nanos()) <=
+        allowed_ns)
+      continue;
+    if (!wrong_node_) wrong_node_ = node;
+    if (node != wrong_node_ || has_sole_voter_) bounds_.sound_until = compared_at_;
+  }
   compared_at_ = Time::from_nanos(world_.now().nanos());
 }
 
@@ -80,6 +84,7 @@ void ClockWatch::step(size_t, const raft::Replica& replica) {
   compare_clocks();
   if (replica.group() != node::kMetaPartition || replica.role() != raft::Role::kLeader) return;
   if (replica.term() < term_) return;
+  has_sole_voter_ |= replica.status().configuration->voters.size() == 1;
   if (term_ && replica.term() > term_) {
     // A successor has the whole log of the old leader, and an entry of its own.
     const bool is_planned = is_handing_over_ && replica.term() == term_.next() &&

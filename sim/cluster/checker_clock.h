@@ -1,6 +1,6 @@
 // Checks how far the cluster's clock is ahead of true time, by the versions that clients were given.
 // It may be 3 seconds ahead after meta has lost a leader, however often. A hand-over adds nothing.
-// The check ends at the first fault of a clock.
+// The wall clock of one machine may be wrong in any way. Other faults of clocks end the check.
 #pragma once
 
 #include <optional>
@@ -38,6 +38,8 @@ class ClockWatch final : public ClusterListener {
   Cluster& cluster_;
   ClockBounds bounds_;
   Time compared_at_;
+  std::optional<size_t> wrong_node_;  // the first whose clock was wrong
+  bool has_sole_voter_ = false;       // meta has had one, which may have no clock to compare with
   // The latest leader of meta, at its last step.
   Term term_;
   Index last_;

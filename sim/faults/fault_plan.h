@@ -72,6 +72,7 @@ enum class FaultKind : uint8_t {
   kCutLink,         // one link between two nodes is cut for the rest of the run
   kRestore,         // a backup is taken; the run ends with a restore from it (restore.h)
   kCutOff,          // once in a run, one node reaches only clients for 30 s
+  kWrongClock,      // the wall clock of one machine, always the same, goes wrong or is corrected
   // Always at work, at a rate.
   kDelay,      // latency tails
   kFrameLoss,  // single node-to-node frames
@@ -290,6 +291,7 @@ class FaultPlan {
   void restart_next();
   // Goes on with the rolling restart when a later incarnation serves, or at `until`.
   void await_restart(size_t node, uint64_t incarnation, TrueTime until);
+  bool set_wrong_clock(RandomStream& random, std::string& text);
   bool cut_link(RandomStream& random, std::string& text);
   bool forget(FaultKind kind, RandomStream& random, std::string& text);
   void stopped(size_t node, uint64_t incarnation, Duration down);
@@ -323,6 +325,8 @@ class FaultPlan {
   std::map<uint64_t, Links> blocks_;         // in force
   std::map<uint64_t, EventId> pending_;
   uint64_t next_id_ = 1;
+  std::optional<size_t> wrong_clock_;  // the node of kWrongClock
+  Duration wrong_by_;
   uint64_t cut_link_ = 0;           // in blocks_; 0: none
   std::vector<size_t> to_restart_;  // by the rolling restart, the next one last
   RandomStream restart_random_;

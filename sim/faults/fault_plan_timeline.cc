@@ -26,6 +26,7 @@ Pace pace_of(FaultKind kind) {
     case FaultKind::kReshape: return {Duration::millis(100), Duration::seconds(2)};
     case FaultKind::kRollingRestart: return {Duration::seconds(3), Duration::seconds(30)};
     case FaultKind::kCutLink:
+    case FaultKind::kWrongClock:
     case FaultKind::kRestore: return {Duration::seconds(1), Duration::seconds(10)};
     case FaultKind::kCutOff: return {Duration::seconds(2), Duration::seconds(4)};
     case FaultKind::kWipe:
@@ -173,6 +174,7 @@ bool FaultPlan::apply(FaultKind kind, RandomStream& random, std::string& text) {
   if (kind == FaultKind::kMembers) return target_.replace_member(random, text);
   if (kind == FaultKind::kReshape) return target_.reshape(random, text);
   if (kind == FaultKind::kCutLink) return cut_link(random, text);
+  if (kind == FaultKind::kWrongClock) return set_wrong_clock(random, text);
   if (kind == FaultKind::kRestore) return take_backup_ && take_backup_();
   if (kind == FaultKind::kRollingRestart) {
     if (is_restarting_) return false;
@@ -429,6 +431,20 @@ bool FaultPlan::apply_to_clock(FaultKind kind, size_t node, RandomStream& random
     }
     default: UNREACHABLE("not a fault of clocks");
   }
+}
+
+bool FaultPlan::set_wrong_clock(RandomStream& random, std::string& text) {
+  if (target_.nodes() < 3) return false;
+  if (!wrong_clock_) wrong_clock_ = world_.random("wrong-clock").below(target_.nodes());
+  // From 16 seconds to 17 years.
+  const Duration size = Duration::seconds(int64_t{16} << random.below(26));
+  const bool is_ahead = random.chance(1, 2);
+  const bool corrects = wrong_by_ != Duration() && random.chance(1, 2);
+  const Duration error = corrects ? Duration() : size * (is_ahead ? 1 : -1);
+  world_.clock(target_.handle(*wrong_clock_)).step_wall(error - std::exchange(wrong_by_, error));
+  text = node_name(*wrong_clock_) + " is " +
+         (corrects ? "corrected" : to_string(size) + (is_ahead ? " ahead" : " behind"));
+  return true;
 }
 
 void FaultPlan::thaw(size_t node) {

@@ -250,6 +250,39 @@ void the_clock_stays_near_the_wall_clock(Stage& s) {
   }
 }
 
+// Each round gives another machine the wrong clock, so its predecessor's correction must be known.
+void one_wrong_clock_moves_nothing(Stage& s) {
+  User user(s);
+  for (size_t wrong = 0; wrong < s.nodes() && s.going(); ++wrong) {
+    const size_t right = (wrong + 1) % s.nodes(), third = (wrong + 2) % s.nodes();
+    const auto check_under_each_leader = [&] {
+      for (const size_t leader : {wrong, right}) {
+        if (s.hosts(third, kMeta)) s.lead(leader, kMeta);
+        user.now();
+        s.run(40_s);
+        const auto millis = static_cast<int64_t>(client::millis_of(user.now()));
+        const int64_t lead_ms = millis - (s.clock(right).wall(s.now()).nanos() / 1'000'000);
+        s.must(fmt::format("the cluster's clock is right: {} ms ahead", lead_ms),
+               -1000 < lead_ms && lead_ms < 1000);
+      }
+    };
+    const Duration error = Duration::seconds(315'360'000) * (s.random().chance(2, 3) ? 1 : -1);
+    const bool third_is_down = s.random().chance(1, 2);
+    s.lead(s.random().chance(1, 2) ? wrong : right, kMeta);
+    if (third_is_down) s.crash(third);
+    s.clock(wrong).step_wall(error);
+    for (const size_t node : {wrong, right}) {
+      if (s.random().chance(1, 3)) continue;
+      s.crash(node);
+      s.start(node);
+    }
+    check_under_each_leader();
+    s.clock(wrong).step_wall(error * -1);
+    if (third_is_down) s.start(third);
+    check_under_each_leader();
+  }
+}
+
 void new_ephemeral_names_begin_at_zero(Stage& s) {
   User user(s);
   int used = 0;
@@ -302,6 +335,9 @@ constexpr Scenario kDeadlineScenarios[] = {
      "nodes=1,rate=1,slow-disk-after-ms=0", "", a_stop_of_the_only_node_adds_its_downtime},
     {"L-7", "hand-overs of meta do not move the cluster's clock, and crashes by one window at most",
      "rate=1,slow-disk-after-ms=0", "", the_clock_stays_near_the_wall_clock},
+    {"L-7-wrong",
+     "one wall clock that is ten years off, or is corrected, does not move the cluster's",
+     "rate=1,slow-disk-after-ms=0", "", one_wrong_clock_moves_nothing},
     {"L-8", "new ephemeral names begin at 0 after others were forgotten, under planned new leaders",
      "reshapes=on,rate=1,slow-disk-after-ms=0", "", new_ephemeral_names_begin_at_zero},
     {"L-8-disk", "a leader whose disk stalls passes on its ephemeral keys",
