@@ -29,7 +29,7 @@ THREADS, ROUNDS, KEYS = 24, 8, 24
 CONNECTIONS_MAX = 8  # of a thread
 OVERHEAD = BUDGET + THREADS * CONNECTIONS_MAX * (256 << 10)
 # /readyz waits a fixed time for the second event loop, which a loaded machine can delay for longer.
-LATE_LOOP = 503, b"node 'n1' is not ready:\n- a part of it did not say in time how it is\n"
+LATE_LOOP = b"an event loop has not answered"
 
 
 class Client:
@@ -243,7 +243,7 @@ def behave(node: SingleNode, small_get: list[bytes], number: int) -> None:
     """Small requests on every port, each of which must succeed."""
     value = b"value-%d" % number
     assert node.ask("GET", "/livez")[0] == 200
-    readiness = until("each loop reports in time", lambda: (got := node.ask("GET", "/readyz")) != LATE_LOOP and got)
+    readiness = until("each loop reports in time", lambda: LATE_LOOP not in (got := node.ask("GET", "/readyz"))[1] and got)
     assert readiness[0] == 200, readiness
     assert node.ask("PUT", "/v1/keys/small", value)[0] == 200
     assert node.ask("GET", "/v1/keys/small") == (200, value)

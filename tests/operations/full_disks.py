@@ -49,6 +49,7 @@ class FullDisks(WithNodes):
             self.done("put", f"junk/{number}", "-", feed=base64.b64encode(os.urandom(375_000)).decode())
         fill_disk(first)
         first.await_log("event=disk-full")
+        until("a balancer avoids it", lambda: "not ready:\n- disk full" in fetch(first.ports["http"], "/readyz")[1])
         first.kill()
         fill_disk(first)
         first.start()
@@ -64,6 +65,8 @@ class FullDisks(WithNodes):
         for node in self.founders[1:]:
             fill_disk(node)
         until("writes are refused", lambda: "no-space" in self.kahuna("put", "more", "1", "--timeout=300ms").stderr)
+        until("a balancer uses it again", lambda: fetch(first.ports["http"], "/readyz")[1].startswith("ok\n- disk full"))
+        self.assertEqual(fetch(first.ports["http"], "/readyz/NOSPACE")[0], 503)
         self.assertEqual(len(self.done("list", "junk/").splitlines()), 40)
         self.assertIn("ready", self.done("export", "ready"))
         self.done("backup", str(self.place / "saved"))
