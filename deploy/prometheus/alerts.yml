@@ -21,7 +21,48 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The disk of {{ $labels.instance }} is full"
-          description: "The node takes no writes until there is room."
+          description: "Enlarge the disk, remove other files, or delete keys."
+      - alert: KahunaDiskNearlyFull
+        expr: kahuna_condition{condition="disk_nearly_full"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is nearly full"
+          description: "Enlarge the disk, remove other files, or delete keys."
+      - alert: KahunaDiskHung
+        expr: kahuna_condition{condition="disk_hung"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} hangs"
+          description: "Stop no other node. Repair the disk, or replace this node."
+      - alert: KahunaLoopLate
+        expr: kahuna_condition{condition="loop_late"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "An event loop of {{ $labels.instance }} does not answer"
+          description: "Look for swapping and busy processors, or restart the node."
+      - alert: KahunaClockWrong
+        expr: kahuna_condition{condition="clock_wrong"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from the other members'"
+          description: "Synchronize the clocks before another one goes wrong."
+      - alert: KahunaClusterClockAhead
+        expr: max by (job) (kahuna_condition{condition="cluster_clock_ahead"}) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster's clock is ahead of its machines"
+          description: "kahuna doctor says how far. kahuna restore --reset-clock takes it back."
+      - alert: KahunaVersionsDiffer
+        expr: count by (job) (count by (job, version) (kahuna_build_info)) > 1
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: "The nodes run {{ $value }} versions"
+          description: "kahuna status names them. Finish the upgrade, or take it back."
       - alert: KahunaPartitionsLeaderless
         expr: kahuna_partitions_leaderless > 0
         for: 1m
@@ -90,5 +131,5 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} prefixes or databases refuse writes for their quotas"
+          summary: "{{ $value }} prefixes, databases or keyspaces refuse writes for their quotas"
           description: "kahuna quota list names them. Delete keys there, or raise the quota."
