@@ -102,8 +102,16 @@ Result<Opened> open_blocking(int dir_fd, const std::string& dir, const std::stri
   return opened;
 }
 
+// Whether `place` no longer names the open directory.
+bool has_moved(int dir_fd, const std::string& place) {
+  struct stat held, named;
+  if (stat(place.c_str(), &named) != 0) return errno == ENOENT || errno == ENOTDIR;
+  return fstat(dir_fd, &held) == 0 && (held.st_dev != named.st_dev || held.st_ino != named.st_ino);
+}
+
 Result<std::vector<std::string>> list_blocking(int dir_fd, const std::string& path,
                                                const std::string& place) {
+  if (path.empty() && has_moved(dir_fd, place)) return fail(file_error(ENOENT, "list", place));
   const int fd = openat(dir_fd, in_dir(path).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (fd < 0) return fail(file_error(errno, "list", place));
   DIR* dir = fdopendir(fd);

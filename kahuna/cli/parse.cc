@@ -297,6 +297,8 @@ Result<> declare_server(CLI::App& app, RawServer& raw, bool called, const Words&
   settings.add(
       "scrub-interval-s", raw.scrub_interval_s,
       "seconds from the end of one such search to the next; 0: only 'kahuna scrub' begins one");
+  settings.add_flag("hold-level", raw.hold_level,
+                    "the older version can come back until 'kahuna level release'");
   settings.add("retention-s", raw.retention_s,
                "seconds for which keys can be read as they were (--as-of); the same on all nodes");
   settings.add("revisions", raw.revisions,

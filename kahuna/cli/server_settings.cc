@@ -235,6 +235,7 @@ Result<ServerOptions> check_server(const RawServer& raw) {
   options.log_keep_bytes = raw.log_keep_mib << 20;
   options.snapshot_bytes_per_second = raw.snapshot_mib_per_second << 20;
   options.scrub_bytes_per_second = raw.scrub_mib_per_second << 20;
+  options.holds_level = raw.hold_level;
   options.scrub_interval = Duration::seconds(static_cast<int64_t>(raw.scrub_interval_s));
   options.retention = Duration::seconds(static_cast<int64_t>(raw.retention_s));
   options.revisions = static_cast<uint32_t>(raw.revisions);

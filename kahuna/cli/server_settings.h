@@ -27,6 +27,7 @@ struct RawServer {
            election_timeout_ms_max = 1'000, heartbeat_ms = 100, flush_mib = 64, log_keep_mib = 64,
            snapshot_mib_per_second = 16, scrub_mib_per_second = 16, scrub_interval_s = 86'400,
            disk_reserve_mib = 1024, retention_s = 600, revisions = 16;
+  bool hold_level = false;
   ServerSecurity security;
   std::string etcd, etcd_advertise;
   uint64_t etcd_history = 3600, etcd_progress_ms = 600'000, etcd_port_offset = 0;

@@ -181,6 +181,7 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   result.log_keep_bytes = options.log_keep_bytes;
   result.snapshot_bytes_per_second = options.snapshot_bytes_per_second;
   result.scrub_bytes_per_second = options.scrub_bytes_per_second;
+  result.holds_level = options.holds_level;
   result.scrub_interval = options.scrub_interval;
   result.retention = options.retention;
   result.limits.revisions = options.revisions;
@@ -333,6 +334,9 @@ class Server {
     };
     options.on_moved = [this](std::string_view text) {
       log_.info("member-moved", {{"text", std::string(text)}});
+    };
+    options.on_copy_refused = [this](std::string_view address, std::string_view text) {
+      log_.warn("copy-refused", {{"address", std::string(address)}, {"text", std::string(text)}});
     };
     options.on_relayed = [this](std::string_view peer, std::string_view relay) {
       if (relay.empty()) return log_.info("link-restored", {{"peer", std::string(peer)}});

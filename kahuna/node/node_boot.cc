@@ -17,6 +17,7 @@ Result<> NodeImpl::boot(Suspend s) {
   RETURN_IF_ERROR(once_free(s, [this] {
     return host_.network->listen(options_.listen, [](std::unique_ptr<Stream>) {});
   }));
+  RETURN_IF_ERROR(peers_.check_own_directory(s));
   ASSIGN_OR_RETURN(only_copy_, is_only_copy(s, *host_.disk));
   RETURN_IF_ERROR(open_engine(s));
   RETURN_IF_ERROR(open_journals(s));

@@ -35,6 +35,8 @@ export interface Hello {
   user: Buffer;
   secret: Buffer;
   loop: number;
+  progress: Buffer;
+  holdsLevel: boolean;
 }
 export const Hello = new Table<Hello>([
   ['protocol', 0, 'I', 0],
@@ -57,6 +59,8 @@ export const Hello = new Table<Hello>([
   ['user', 18, 'bytes', EMPTY],
   ['secret', 19, 'bytes', EMPTY],
   ['loop', 20, 'I', 0],
+  ['progress', 21, 'bytes', EMPTY],
+  ['holdsLevel', 22, '?', false],
 ]);
 
 export interface Request {

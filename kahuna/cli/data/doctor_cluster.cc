@@ -60,6 +60,7 @@ std::string check_of(const std::string& condition) {
   for (const auto& [word, check] : {std::pair("disk", "disk"),
                                     {"clock", "time"},
                                     {"quota", "quota"},
+                                    {"level", "version"},
                                     {"link", "network"},
                                     {"leader", "leaders"},
                                     {"repair", "damage"},

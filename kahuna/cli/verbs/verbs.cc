@@ -6,6 +6,7 @@
 #include "kahuna/cli/verbs/history.h"
 #include "kahuna/cli/verbs/hold.h"
 #include "kahuna/cli/verbs/lease.h"
+#include "kahuna/cli/verbs/level.h"
 #include "kahuna/cli/verbs/list.h"
 #include "kahuna/cli/verbs/lock.h"
 #include "kahuna/cli/verbs/locks.h"
@@ -28,7 +29,7 @@ std::vector<std::shared_ptr<Verb>> make_verbs() {
           script_verb(),     shell_verb(),  split_verb(),   merge_verb(),  drain_verb(),
           partitions_verb(), user_verb(),   role_verb(),    backup_verb(), restore_verb(),
           recover_verb(),    export_verb(), import_verb(),  doctor_verb(), keyspace_verb(),
-          top_verb(),        du_verb(),     quota_verb()};
+          top_verb(),        du_verb(),     quota_verb(),   level_verb()};
 }
 
 }  // namespace kahuna::cli

@@ -124,6 +124,15 @@ void add_other_conditions(const Health& health, ConditionList& list) {
   list.add(!relayed.empty(), {.name = "link_cut",
                               .text = relayed,
                               .advice = "check firewalls and the network between the nodes"});
+  list.add(!health.refused_copies.empty(),
+           {.name = "copy_refused",
+            .text = "refused an earlier copy of " + health.refused_copies,
+            .advice = "stop a clone, or replace a member that was rolled back (docs/repair.md)"});
+  list.add(health.held_level > 0,
+           {.name = "level_held",
+            .text = "the level is held at " + std::to_string(health.held_level),
+            .advice = "'kahuna level release' makes an upgrade final",
+            .is_of_cluster = true});
   list.add(health.is_drained, {.name = "drained",
                                .text = "drained: takes no replicas",
                                .advice = "'kahuna drain " + health.name + " --undo' ends that"});

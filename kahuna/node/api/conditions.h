@@ -37,6 +37,8 @@ struct Health {
   int64_t clock_error_ms = 0;   // this machine's clock minus the members' time of day
   int64_t cluster_lead_ms = 0;  // the latest version minus the members' time of day
   std::vector<std::pair<std::string, std::string>> relays;  // each peer with its relay
+  uint64_t held_level = 0;                                  // 0: the level is not held
+  std::string refused_copies;                               // of late: names and addresses
 };
 
 struct HealthCondition {

@@ -132,6 +132,10 @@ struct Options {
   std::function<void(std::string_view text)> on_placement;
   // A member has come back at another address. May be empty.
   std::function<void(std::string_view text)> on_moved;
+  // A clone or a reverted directory of a member was refused. May be empty.
+  std::function<void(std::string_view address, std::string_view text)> on_copy_refused;
+  // The cluster's level waits for an operator's release (cluster/registry.h, Y4).
+  bool holds_level = false;
   // A peer that this node cannot reach directly is dialed through a third node (relays.h).
   bool uses_relays = true;
   // This node reaches `peer` through `relay` now; "": directly again. May be empty.

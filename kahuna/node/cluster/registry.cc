@@ -3,13 +3,14 @@
 #include <algorithm>
 #include <charconv>
 
+#include "kahuna/node/cluster/progress_keeper.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
 namespace {
 
 constexpr const char* kFoundingKey = "__kahuna:founding";
-constexpr const char* kLevelKey = "__kahuna:level";
+constexpr std::string_view kHeldWord = " held", kReleasedWord = " released ";
 
 std::string boot_key(NodeId node) {
   return "__kahuna:boot/" + std::to_string(node.value());
@@ -35,6 +36,7 @@ void Registry::open(NodeId self, Boots boots, std::string founding, SemanticLeve
                     SemanticLevel known) {
   founding_ = std::move(founding);
   founded_ = std::max(founded, kFirstSemanticLevel);
+  own_level_ = known;
   ids_.emplace(host_, "registry");
   heard(self, std::move(boots), known);
 }
@@ -53,15 +55,28 @@ Result<> Registry::judge(NodeId node, const std::string& name, const Boots& boot
   if (!known)
     return fail(ErrorCode::kUnavailable,
                 "what is on record of node '" + name + "' cannot be read: " + known.error().text);
-  const bool stale = (met != heard_.end() && !can_have_been(boots, met->second.back())) ||
-                     (*known && !can_have_been(boots, **known)) || contradicts_log(node, boots);
-  if (!stale || MUTANT(earlier_boot_accepted)) return {};
+  const bool stale = (*known && !can_have_been(boots, **known)) || contradicts_log(node, boots);
+  const bool has_rival = met != heard_.end() && !can_have_been(boots, met->second.back());
+  if ((!stale && !has_rival) || MUTANT(earlier_boot_accepted)) return {};
   SOMETIMES(earlier_boot_refused);
-  return fail(
-      ErrorCode::kRolledBack,
-      "node '" + name +
-          "' does not know of the boot in which the cluster has last met it: its data directory "
-          "was rolled back or copied; start it on an empty directory, as a new node");
+  if (stale) return fail(earlier_copy(name));
+  // Either of the two may be the copy, so this refusal stops no node.
+  return fail(ErrorCode::kUnavailable, "another boot of node '" + name +
+                                           "' was met; one of the two runs on an earlier copy");
+}
+
+bool Registry::has_recorded_met(NodeId node) const {
+  const auto known = recorded(node);
+  return known && *known && (*known)->nonce == met(node).nonce;
+}
+
+bool Registry::met_contradicts_record(NodeId node) const {
+  const auto met = heard_.find(node);
+  if (met == heard_.end()) return false;
+  const auto known = recorded(node);
+  // A record with a higher number may be of a later boot of the same directory.
+  return known && *known && (*known)->number <= met->second.back().number &&
+         !can_have_been(met->second, **known);
 }
 
 bool Registry::contradicts_log(NodeId node, const Boots& boots) const {
@@ -84,31 +99,88 @@ Result<std::optional<Boot>> Registry::recorded(NodeId node) const {
   return record ? decode_boot(record->value) : std::nullopt;
 }
 
+partition::Command Registry::LevelRecord::command() const {
+  partition::Command command;
+  command.kind = partition::CommandKind::kSet;
+  command.key = kLevelKey;
+  command.value = std::to_string(level.value());
+  if (is_held)
+    command.value += kHeldWord;
+  else if (released > level)
+    command.value.append(kReleasedWord).append(std::to_string(released.value()));
+  command.conditions.if_revision = revision;
+  return command;
+}
+
+Result<Registry::LevelRecord> Registry::level_record() const {
+  ASSIGN_OR_RETURN(const std::optional<partition::Record> stored, meta_.read(kLevelKey));
+  if (!stored) return LevelRecord{.level = founded_};
+  const std::string& text = stored->value;
+  const auto level_at = [&](size_t at) {
+    uint64_t number = 0;
+    std::from_chars(text.data() + at, text.data() + text.size(), number);
+    return SemanticLevel(number);
+  };
+  return LevelRecord{
+      .level = std::max(founded_, level_at(0)),
+      .released = text.contains(kReleasedWord) ? level_at(text.rfind(' ') + 1) : SemanticLevel(),
+      .is_held = text.ends_with(kHeldWord),
+      .revision = stored->revision};
+}
+
 SemanticLevel Registry::level() const {
-  auto record = meta_.read(kLevelKey);
-  SemanticLevel level = founded_;
-  if (!record || !*record) return level;
-  const std::string& text = (*record)->value;
-  uint64_t number = 0;
-  if (std::from_chars(text.data(), text.data() + text.size(), number).ec == std::errc())
-    level = std::max(level, SemanticLevel(number));
-  return level;
+  const auto record = level_record();
+  return record ? record->level : founded_;
+}
+
+void Registry::set_wants_hold(NodeId node, bool wants) {
+  if (wants)
+    want_hold_.insert(node);
+  else
+    want_hold_.erase(node);
+}
+
+bool Registry::is_hold_wanted(const LevelRecord& record) const {
+  return !want_hold_.empty() && record.level >= record.released && record.level < own_level_;
+}
+
+bool Registry::is_held() const {
+  const auto record = level_record();
+  return record && (record->is_held || is_hold_wanted(*record));
+}
+
+Result<std::optional<partition::Command>> Registry::change_hold(std::string_view what) const {
+  if (what != "hold" && what != "release")
+    return fail(ErrorCode::kInvalid, "the level can be held or released");
+  if (!meta_.leads() || !meta_.state())
+    return fail(ErrorCode::kNotLeader, "this node does not lead the meta partition");
+  ASSIGN_OR_RETURN(LevelRecord record, level_record());
+  const bool holds = what == "hold";
+  if (holds == record.is_held && (holds || std::max(record.level, record.released) >= own_level_))
+    return std::nullopt;
+  record.is_held = holds;
+  record.released = own_level_;
+  return record.command();
 }
 
 Result<std::optional<partition::Command>> Registry::missing_level() {
-  const SemanticLevel next = level().next();
+  ASSIGN_OR_RETURN(LevelRecord record, level_record());
+  if (record.is_held) return std::nullopt;
+  if (is_hold_wanted(record) && !MUTANT(wanted_hold_ignored)) {
+    SOMETIMES(level_is_held);
+    record.is_held = true;
+    return record.command();
+  }
+  const SemanticLevel next = record.level.next();
   const std::vector<NodeId> members = hooks_.members();
   const bool all_know = std::all_of(members.begin(), members.end(), [&](NodeId node) {
     auto known = known_.find(node);
     return known != known_.end() && known->second >= next;
   });
   if (members.empty() || (!all_know && !MUTANT(level_rises_for_some))) return std::nullopt;
-  ASSIGN_OR_RETURN(std::optional<partition::Record> record, meta_.read(kLevelKey));
   SOMETIMES(level_rises);
-  partition::Command command;
-  command.key = kLevelKey;
-  command.value = std::to_string(next.value());
-  command.conditions.if_revision = record ? record->revision : Revision();
+  record.level = next;
+  partition::Command command = record.command();
   command.level = next;
   return command;
 }

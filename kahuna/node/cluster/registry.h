@@ -5,7 +5,8 @@
 //   __kahuna:roster        who belongs to the cluster now (roster.h): this class has the addresses
 //                          written there under which members have come back
 //   __kahuna:boot/<node>   the highest boot of that node that the cluster has met: "number nonce"
-//   __kahuna:level         the semantic level of the cluster, when it is above that of the founding
+//   __kahuna:level         the semantic level of the cluster, when it is above that of the founding or was
+//                          held: "8", "8 held", or "8 released 11". Older programs read the number alone
 //
 //   Y1 a recorded boot only grows;
 //   Y2 a node whose directory cannot have been through the recorded boot (identity.h,
@@ -14,6 +15,8 @@
 //   Y3 the level rises by one step at a time, when every member has greeted with a program that
 //      knows the next one, and never falls. The command that raises it is of the new level itself:
 //      a member that cannot follow stops, and applies nothing that it does not understand.
+//   Y4 a held level does not rise. A member that wants a hold says so in the handshake that Y3 waits for,
+//      so the leader records the hold first. A release overrides such members up to the level that it names.
 //
 // Every node judges by its own replica of meta, what its log holds beyond its state included: a
 // node that has just started may not know for long that a record is committed, and a record is
@@ -24,6 +27,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "kahuna/node/api/meta.h"
@@ -32,6 +36,8 @@
 #include "runtime/timer.h"
 
 namespace kahuna::node {
+
+inline constexpr const char* kLevelKey = "__kahuna:level";
 
 class Registry {
  public:
@@ -53,8 +59,8 @@ class Registry {
             SemanticLevel known = kCurrentSemanticLevel);
   // Met in a greeting, and judged. `known`: the highest level that its program knows.
   void heard(NodeId node, Boots boots, SemanticLevel known = kFirstSemanticLevel);
-  // kRolledBack: Y2. kUnavailable: what is on record cannot be read; ask again. `name` is for
-  // people.
+  // kRolledBack: Y2. kUnavailable: what is on record cannot be read, or this node has met a rival boot that is
+  // not on record; ask again. `name` is for people.
   Result<> judge(NodeId node, const std::string& name, const Boots& boots) const;
 
   // Something changed: leadership of meta was won, or a member has told another address.
@@ -69,8 +75,27 @@ class Registry {
   SemanticLevel level() const;
   // As recorded by this node's replica; nullopt when not yet.
   Result<std::optional<Boot>> recorded(NodeId node) const;
+  // Whether met() is the recorded boot, and whether it cannot have been through that one.
+  bool has_recorded_met(NodeId node) const;
+  bool met_contradicts_record(NodeId node) const;
+  // The boot that was met is of a copy.
+  void forget(NodeId node) { heard_.erase(node), known_.erase(node); }
+
+  // Y4. Call it before heard().
+  void set_wants_hold(NodeId node, bool wants);
+  bool is_held() const;
+  // The command for "hold" or "release"; nullopt: the record says so already.
+  Result<std::optional<partition::Command>> change_hold(std::string_view what) const;
 
  private:
+  struct LevelRecord {
+    SemanticLevel level, released;
+    bool is_held = false;
+    Revision revision;
+    partition::Command command() const;
+  };
+  Result<LevelRecord> level_record() const;
+  bool is_hold_wanted(const LevelRecord& record) const;
   bool contradicts_log(NodeId node, const Boots& boots) const;
   Result<std::optional<partition::Command>> missing();
   Result<std::optional<partition::Command>> missing_level();
@@ -87,6 +112,8 @@ class Registry {
   SemanticLevel founded_ = kFirstSemanticLevel;
   std::map<NodeId, Boots> heard_;
   std::map<NodeId, SemanticLevel> known_;  // by the programs that greeted last
+  SemanticLevel own_level_;                // of this program
+  std::set<NodeId> want_hold_;
   Watermark heard_stamp_;
   bool proposing_ = false;
   Timer timer_{*host_.clock};

@@ -27,6 +27,8 @@ class Whereabouts {
   void found(NodeId node, uint64_t boot, const Address& address);
   // An address from a node whose knowledge may be stale. It is tried last.
   void hint(NodeId node, const Address& address) { hints_[node] = address; }
+  // The address came from a copy of the member.
+  void forget(NodeId node) { advertised_.erase(node); }
 
   // The members that were found at another address than `roster` has, with that address and boot.
   std::vector<RosterMember> moves(const Roster& roster) const;

@@ -172,6 +172,7 @@ std::string to_json(const NodeStatus& status) {
   out.truth("disk_full", status.disk_full).number("loops", status.loops);
   out.text("cluster", std::to_string(status.cluster.value())).text("zone", status.zone);
   out.truth("drained", status.drained).number("cluster_partitions", status.cluster_partitions);
+  out.truth("level_held", status.health.held_level > 0);
   out.number("level", status.level.value()).number("watermark", status.watermark.value());
   out.number("in_flight", status.in_flight).number("sessions", status.sessions);
   out.list("peers", peers_json(status)).list("certificates", certificates_json(status));

@@ -24,15 +24,18 @@ Peers::Peers(Host& host, Hooks& hooks, const Options& options,
       membership_(meta, *this),
       departure_(host, *this) {
   service.links().peers = this;
-  service.handlers().add(
-      kMembersRequest, {.name = "members",
-                        .permission = partition::Permission::kMembers,
-                        .runs_on = Place::kMetaLeader,
-                        .effect = Effect::kWrites,
-                        .reads_meta = true,
-                        .serve = [this](Call&& call) {
-                          service_.write_meta(call, membership_.command(call.request.command.key));
-                        }});
+  service.handlers().add(kMembersRequest, {.name = "members",
+                                           .permission = partition::Permission::kMembers,
+                                           .runs_on = Place::kMetaLeader,
+                                           .effect = Effect::kWrites,
+                                           .reads_meta = true,
+                                           .serve = [this](Call&& call) {
+                                             const std::string& text = call.request.command.key;
+                                             service_.write_meta(
+                                                 call, text.starts_with("level ")
+                                                           ? registry_.change_hold(text.substr(6))
+                                                           : membership_.command(text));
+                                           }});
 }
 
 std::unique_ptr<Dialer> Peers::dial(const std::string& name,
@@ -88,6 +91,7 @@ void Peers::on_down(Dialer& dialer) {
 
 void Peers::probe_peers() {
   for (auto& dialer : dialers_) dialer->probe(), dialer->requests->probe();
+  progress_.on_interval();
   resend_roster();
   send_health();
   for (auto& dialer : dialers_) send_moved(*dialer);
@@ -125,6 +129,7 @@ PeerTable Peers::table() const {
   PeerTable table{.hello = own_hello(), .level = level_};
   table.hello.wall = {};
   table.hello.watermark = {};
+  table.hello.progress.clear();
   for (const RosterMember& m : roster().members) {
     const Dialer* dialer = dialer_of(m.node);
     const bool is_direct = dialer && dialer->up() && dialer->relay().empty();

@@ -13,6 +13,7 @@
 #include "kahuna/node/cluster/member_clocks.h"
 #include "kahuna/node/cluster/membership.h"
 #include "kahuna/node/cluster/partition_map.h"
+#include "kahuna/node/cluster/progress_keeper.h"
 #include "kahuna/node/cluster/registry.h"
 #include "kahuna/node/cluster/whereabouts.h"
 #include "kahuna/node/loops/shards.h"
@@ -34,6 +35,7 @@ class Peers final : public Forwarder,
                     public Arrivals::Handshakes,
                     public Dialer::Hooks,
                     public Registry::Hooks,
+                    public ProgressKeeper::Hooks,
                     public SignsOfLife::Hooks,
                     public Membership::Hooks,
                     public Departure::Hooks,
@@ -65,6 +67,8 @@ class Peers final : public Forwarder,
   ~Peers() override { lifetime_.end(); }
 
   // --- start-up ---
+  // The port is not open yet. kRolledBack: the directory is a copy.
+  Result<> check_own_directory(Suspend s);
   // The port is open: contacts the cluster that the node is to join, if any.
   void begin_joining();
   // The node has no cluster yet: contacts the other founders.
@@ -99,6 +103,8 @@ class Peers final : public Forwarder,
   // --- connections ---
   void listens_on(Address address) { listening_ = std::move(address); }
   Arrivals& arrivals() { return arrivals_; }
+  // Another loop has seen the watermark rise.
+  void on_traffic() { progress_.on_traffic(); }
   void send_frame(NodeId node, ByteView frame) override;
   Result<> forward(NodeId node, Token token, const Request& request) override;
   std::string address_of(NodeId node) const override {
@@ -111,7 +117,8 @@ class Peers final : public Forwarder,
   // Arrivals::Hooks, Arrivals::Handshakes (peers_handshake.cc)
   Hello own_hello() const override;
   Revision roster_revision() const override { return roster().revision; }
-  Result<> validate(const Hello& hello) const override;
+  Result<> admit(const Hello& hello) override { return admit_from(hello, nullptr); }
+  Result<> validate(const Hello& hello) const;
   Result<> judge_certificate(const Hello& hello, const codec::FrameConnection& connection) override;
   bool has_newer_members(const Hello& hello) const override;
   void on_node_connected(const Hello& hello) override;
@@ -172,6 +179,20 @@ class Peers final : public Forwarder,
   void send_health();
   void take_health(NodeId from, const wire::PeerBatch& batch);
 
+  // Clones and reverted directories, and ProgressKeeper::Hooks (peers_copies.cc).
+  size_t listening_peers() const override;
+  void on_progress() override;
+  void on_directory_lost(Error reason) override { hooks_.stop(std::move(reason)); }
+  void send_progress(Dialer& dialer);
+  void take_progress(std::string_view encoded);
+  void revoke_copies(const BootCounters& evidence);
+  void revoke(NodeId node);
+  // `dialer` is set if this node made the connection. kInUse: the sender may try again soon.
+  Result<> admit_from(const Hello& hello, const Dialer* dialer);
+  Result<> await_earlier_boot(const Hello& hello, const Dialer* finder);
+  void accept_boot(const Hello& hello);
+  void report_copy(const Hello& hello);
+
   // Founding and joining (peers_founding.cc).
   void consider_founding();
   // This founder's directory is empty, and the cluster that sent `refusal` exists without it.
@@ -220,6 +241,18 @@ class Peers final : public Forwarder,
   Membership membership_;
   Departure departure_;
   Whereabouts whereabouts_;
+  ProgressKeeper progress_{host_, *this};
+  struct Claim {
+    Time since;          // a new boot has called, and no dialer has reached the earlier one
+    uint64_t found = 0;  // the nonce of the boot that answers at the member's address
+  };
+  struct RefusedCopy {
+    std::string name;
+    Time shown_until;
+  };
+  std::map<NodeId, Claim> claims_;
+  std::map<NodeId, RefusedCopy> refused_copies_;
+  std::map<NodeId, BootCounters> ended_boots_;  // as the accepted boot reports them
   MemberClocks clocks_{options_.sign_of_life_interval};
   std::map<NodeId, Address> last_places_;  // of members, as last logged
   std::map<NodeId, std::string> routes_;   // the relay of each peer, as last logged

@@ -38,6 +38,10 @@ void Peers::take_moved(const wire::PeerBatch& batch) {
     const auto address = parse_address(m->address() ? m->address()->string_view() : "");
     if (!address) continue;
     const NodeId node(m->node());
+    // The sender may have met a clone.
+    if (const Dialer* dialer = dialer_of(node);
+        dialer && dialer->up() && registry_.met(node).number != m->boot())
+      continue;
     update_places(node, [&] { whereabouts_.found(node, m->boot(), *address); });
   }
 }

@@ -18,6 +18,8 @@ Hello Peers::own_hello() const {
   h.wall = host_.clock->wall();
   h.address = to_string(advertised());
   h.roster_revision = roster().revision;
+  h.holds_level = options_.holds_level;
+  h.progress = progress_.published().summary(h.node).encode();
   if (!is_founded()) return h;
   h.founded = true;
   h.cluster = identity_->founding()->cluster;
@@ -76,7 +78,11 @@ Result<> Peers::validate(const Hello& hello) const {
                                 [&](const Founder& f) { return f.name == hello.name; }))
     return fail(ErrorCode::kWrongCluster,
                 "node '" + hello.name + "' is not among this node's --founders");
-  return registry_.judge(hello.node, hello.name, hello.boots);
+  Result<> judged = registry_.judge(hello.node, hello.name, hello.boots);
+  const BootCounters ended = BootCounters::decode(hello.progress).ended(hello.node);
+  if (!progress_.published().disproves(ended, hello.node)) return judged;
+  SOMETIMES(copy_of_a_running_node_refused);
+  return fail(earlier_copy(hello.name));
 }
 
 bool Peers::has_newer_members(const Hello& hello) const {
@@ -128,7 +134,9 @@ void Peers::on_node_connected(const Hello& hello) {
   }
   note_address(hello, nullptr);
   // Record a new boot only on the connection whose end signals the end of the earlier boot.
-  if (hello.role == wire::Role::Node) registry_.heard(hello.node, hello.boots, hello.level);
+  if (hello.role == wire::Role::Node) accept_boot(hello);
+  for (const auto& dialer : dialers_)
+    if (dialer->member == hello.node && hello.role == wire::Role::Node) dialer->retry_now();
 }
 
 void Peers::on_node_gone(NodeId node, std::optional<uint64_t> boot) {
@@ -137,6 +145,7 @@ void Peers::on_node_gone(NodeId node, std::optional<uint64_t> boot) {
 }
 
 bool Peers::on_batch(NodeId from, const wire::PeerBatch& batch, ByteView bytes) {
+  if (progress_.is_copy()) return false;
   if (NodeId(batch.from()) == from && NodeId(batch.to()) == identity_->node()) {
     service_.hear(HighWaterMarks{Watermark(batch.watermark()), Timestamp(batch.heard())});
     if (batch.founding() && !is_founded()) on_offer(batch);
@@ -146,6 +155,8 @@ bool Peers::on_batch(NodeId from, const wire::PeerBatch& batch, ByteView bytes) 
           on_roster_received(from, *received);
       if (Dialer* dialer = dialer_of(from); dialer && batch.roster_revision() >= 0)
         dialer->roster = std::max(dialer->roster, Revision(batch.roster_revision()));
+      if (batch.progress()) take_progress(view_of(batch.progress()));
+      progress_.on_traffic();
       take_moved(batch);
       take_health(from, batch);
       if (batch.leaving()) on_leaving(from);
@@ -166,7 +177,7 @@ bool Peers::on_batch(NodeId from, const wire::PeerBatch& batch, ByteView bytes) 
 // --- outgoing connections ---
 
 Result<> Peers::on_greeted(Dialer& dialer, const Hello& hello) {
-  RETURN_IF_ERROR(validate(hello));
+  RETURN_IF_ERROR(admit_from(hello, &dialer));
   // An answer through a relay does not prove the dialer's address.
   const Dialer* direct = dialer.relay().empty() ? &dialer : nullptr;
   if (hello.role != wire::Role::Node || hello.name != dialer.name()) {
@@ -186,7 +197,7 @@ Result<> Peers::on_greeted(Dialer& dialer, const Hello& hello) {
   if (dialer.for_requests()) return {};
   log_route(dialer);
   cluster_exists_ |= hello.founded;
-  registry_.heard(hello.node, hello.boots, hello.level);
+  accept_boot(hello);
   // The dialer counts as up only after this returns.
   soon([this, name = dialer.name(), founded = hello.founded] {
     for (auto& d : dialers_) {
@@ -204,6 +215,13 @@ void Peers::on_refused(Dialer& dialer, const Hello& hello) {
   if (dialer.for_requests()) return;
   if (hello.refused_code == ErrorCode::kRemoved && !is_founded())
     return join_existing_cluster(hello);
+  // A refusal also shows which boot answers at the address.
+  if (hello.refused_code == ErrorCode::kInUse) (void)admit_from(hello, &dialer);
+  if (progress_.stop_if_disproved(BootCounters::decode(hello.progress))) return;
+  // The word of a copy stops no member.
+  if (const Result<> valid = validate(hello);
+      !valid && valid.error().code == ErrorCode::kRolledBack)
+    return;
   // The others remember what this directory has forgotten, or know of its removal.
   const bool knows = hello.roster_revision >= roster().revision;
   if (hello.refused_code == ErrorCode::kRolledBack ||

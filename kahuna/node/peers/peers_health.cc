@@ -52,6 +52,10 @@ void Peers::describe(Health& health) const {
   health.reaches_majority = reached > voters / 2;
   health.majority_has_room = with_room > voters / 2;
   health.address = to_string(advertised());
+  health.held_level = shards_.started() && registry_.is_held() ? level_.value() : 0;
+  for (const auto& [node, copy] : refused_copies_)
+    if (host_.clock->now() < copy.shown_until)
+      health.refused_copies += (health.refused_copies.empty() ? "" : ", ") + copy.name;
 }
 
 }  // namespace kahuna::node

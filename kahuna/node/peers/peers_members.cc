@@ -13,6 +13,7 @@ const Roster& Peers::roster() const {
 
 Result<> Peers::open(Suspend suspend) {
   const Founding& founding = *identity_->founding();
+  registry_.set_wants_hold(identity_->node(), options_.holds_level);
   registry_.open(identity_->node(), identity_->boots(), encode_founding(founding), founding.level,
                  options_.limits.level_max);
   auto recorded = registry_.recorded(identity_->node());
@@ -25,6 +26,7 @@ Result<> Peers::open(Suspend suspend) {
 }
 
 void Peers::begin() {
+  progress_.on_interval();
   signs_.begin(options_.sign_of_life_interval);
   update_wall();
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/node/cluster/progress_keeper.h"
 #include "kahuna/node/replica/range_owners.h"
 
 namespace kahuna::node {
@@ -91,6 +92,12 @@ bool OtherLoop::on_batch(NodeId from, const wire::PeerBatch& batch, ByteView byt
   if (NodeId(batch.from()) != from || NodeId(batch.to()) != serving_.service.self()) return true;
   serving_.service.hear(HighWaterMarks{Watermark(batch.watermark()), Timestamp(batch.heard())});
   serving_.siblings.deliver(from, batch, bytes);
+  const Time now = serving_.world.host.clock->now();
+  if (now >= next_report_ && reported_ != serving_.service.watermark()) {
+    reported_ = serving_.service.watermark();
+    next_report_ = now + ProgressKeeper::kPauseMin;
+    shard_.answer([report = main_.on_traffic] { report(); });
+  }
   return true;
 }
 

@@ -25,10 +25,11 @@ class OtherLoop final : private Arrivals::Hooks {
   struct Main {
     const Handlers& handlers;  // they do not change any more
     const RangeOwners& range_owners;
-    // The next two are used on the main loop only.
+    // The next three are used on the main loop only.
     Audit& audit;
     // Ends in on_status() with that token.
     std::function<void(Token)> collect_status;
+    std::function<void()> on_traffic;  // Peers::on_traffic()
   };
 
   OtherLoop(Host& host, const Options& options, SharedParts& shared, Shard& shard, Main main);
@@ -69,6 +70,8 @@ class OtherLoop final : private Arrivals::Hooks {
   Serving serving_;
   LoopLinks links_;
   Arrivals arrivals_;
+  Watermark reported_;  // by on_traffic
+  Time next_report_;
 };
 
 }  // namespace kahuna::node

@@ -25,7 +25,8 @@ void OtherLoops::build() {
     shards_.on_loop(
         loop, [cell = cells_[loop], &there = world.host.loops->host(loop), &world,
                main = OtherLoop::Main{serving_.service.handlers(), shards_.range_owners(),
-                                      serving_.gate.audit, collect_status}](Shard& shard) {
+                                      serving_.gate.audit, collect_status,
+                                      [this] { peers_.on_traffic(); }}](Shard& shard) {
           *cell = std::make_unique<OtherLoop>(there, world.options, world.shared, shard, main);
         });
   }

@@ -126,7 +126,7 @@ bool Arrivals::take(Session& session, codec::FrameKind kind, ByteView payload) {
 
 Result<> Arrivals::validate(const Hello& hello, const Hello& own, bool has_newer_members) {
   if (hello.role != wire::Role::Client && !has_newer_members)
-    RETURN_IF_ERROR(handshakes_->validate(hello));
+    RETURN_IF_ERROR(handshakes_->admit(hello));
   if (hello.role != wire::Role::Client && hello.loop != 0 &&
       links_.value() >= options_.loop_links_max)
     return fail(ErrorCode::kOverloaded,

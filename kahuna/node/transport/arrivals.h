@@ -42,7 +42,7 @@ class Arrivals final : public codec::FrameConnection::Owner {
     virtual Result<> judge_certificate(const Hello& hello,
                                        const codec::FrameConnection& connection) = 0;
     // Fails if the node is refused.
-    virtual Result<> validate(const Hello& hello) const = 0;
+    virtual Result<> admit(const Hello& hello) = 0;
     // Whether the sender is an unknown node with a newer member list.
     virtual bool has_newer_members(const Hello& hello) const = 0;
     // The node was accepted. Its earlier connection of the same role, if any, is closed next.

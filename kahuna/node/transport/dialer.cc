@@ -52,6 +52,11 @@ void Dialer::hang_up() {
   if (up_) drop("it is gone, as another connection to it tells");
 }
 
+void Dialer::retry_now() {
+  if (requests) requests->retry_now();
+  if (!connection_ && timer_.is_pending()) timer_.start_after(Duration(), [this] { connect(); });
+}
+
 void Dialer::look_at(std::vector<Address> addresses) {
   CHECK(!addresses.empty());
   if (addresses == addresses_) return;
@@ -188,7 +193,8 @@ void Dialer::on_frame(codec::FrameConnection&, codec::FrameKind kind, ByteView p
       hooks_.on_refused(*this, *hello);
       why = "it refuses: " + hello->refused;
     }
-    back_off_ = kSlowRetries;  // refused: no hurry to ask again
+    // Only the check of a new boot ends soon (peers/README.md, CPY3).
+    if (!hello || hello->refused_code != ErrorCode::kInUse) back_off_ = kSlowRetries;
   }
   drop(std::move(why));
 }

@@ -78,6 +78,8 @@ class Dialer final : public codec::FrameConnection::Owner {
   void probe();
   // The peer is gone, as another connection tells.
   void hang_up();
+  // The peer has given a sign of life: ends the pause before the next attempt.
+  void retry_now();
 
   NodeId node;                       // the peer, once known
   NodeId member;                     // who it must be; none: whoever has the name

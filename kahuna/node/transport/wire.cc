@@ -40,12 +40,13 @@ std::string encode_hello(const Hello& h) {
   for (const Boot& boot : h.boots) line.emplace_back(boot.number, boot.nonce);
   auto boots = b.CreateVectorOfStructs(line);
   const Boot boot = h.boots.empty() ? Boot() : h.boots.back();
+  const auto progress = bytes_in(b, h.progress);
   b.Finish(wire::CreateHello(b, kProtocolVersion, h.role, h.cluster.value(), h.node.value(),
                              boot.number, h.level.value(), h.watermark.value(), name, refused,
                              address, list, h.founded, boot.nonce,
                              static_cast<uint8_t>(h.refused_code), h.roster_revision.value(), boots,
                              h.hears_members, static_cast<uint64_t>(h.wall.nanos() / 1000),
-                             /*user=*/0, /*secret=*/0, h.loop));
+                             /*user=*/0, /*secret=*/0, h.loop, progress, h.holds_level));
   return {reinterpret_cast<const char*>(b.GetBufferPointer()), b.GetSize()};
 }
 
@@ -85,6 +86,8 @@ Result<Hello> decode_hello(ByteView bytes) {
   h.roster_revision = Revision(w->roster_revision());
   h.hears_members = w->hears_members();
   h.loop = w->loop();
+  h.progress = text_of(w->progress());
+  h.holds_level = w->holds_level();
   if (w->members())
     for (const auto* m : *w->members())
       h.members.push_back({NodeId(m->node()), str(m->name()), str(m->address())});
@@ -170,7 +173,7 @@ bool PeerBatchBuilder::empty() const {
   return packed_.bytes().empty() && messages_.empty() && heartbeats_.empty() && replies_.empty() && parts_.empty() &&
          part_replies_.empty() && founding_.empty() && !founding_accepted_ && roster_.empty() &&
          roster_revision_ == Revision() && !leaving_ && gone_.empty() && moved_.empty() &&
-         wall_us_ == 0;
+         wall_us_ == 0 && progress.empty();
 }
 
 ByteView PeerBatchBuilder::finish(NodeId from, NodeId to, HighWaterMarks heard) {
@@ -211,11 +214,13 @@ ByteView PeerBatchBuilder::finish(NodeId from, NodeId to, HighWaterMarks heard) 
   if (!founding_.empty())
     founding = b.CreateVector(reinterpret_cast<const uint8_t*>(founding_.data()), founding_.size());
   const auto packed = bytes_in(b, as_text(packed_.bytes()));
+  const auto counters = bytes_in(b, progress);
+  progress.clear();
   b.Finish(wire::CreatePeerBatch(b, from.value(), to.value(), heard.stamp.value(), messages,
                                  heartbeats, replies, founding, founding_accepted_, parts,
                                  part_replies, roster, leaving_, gone, roster_revision_.value(),
                                  moved, heard.version.value(), gone_spans, packed, disk_rank,
-                                 std::exchange(wall_us_, 0)));
+                                 std::exchange(wall_us_, 0), counters));
   packed_.clear();
   messages_.clear();
   heartbeats_.clear();

@@ -50,6 +50,8 @@ struct Hello {
   uint32_t loop = 0;  // above 0: a connection of that loop alone (serving/loop_links.h)
   std::vector<HelloMember> members;
   access::Credentials credentials;  // of a client; only decoded
+  std::string progress;             // of a node: encoded BootCounters
+  bool holds_level = false;         // Options::holds_level
 };
 
 std::string encode_hello(const Hello& hello);
@@ -77,6 +79,7 @@ class PeerBatchBuilder {
 
   bool packs_messages = false;  // from kPackedMessagesLevel on
   uint8_t disk_rank = 0;        // of the sender's DiskHealth
+  std::string progress;         // encoded BootCounters, for the next batch alone
 
  private:
   PackedWriter packed_;

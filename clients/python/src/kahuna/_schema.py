@@ -41,6 +41,8 @@ class Hello(Table):
     user: bytes = b""
     secret: bytes = b""
     loop: int = 0
+    progress: bytes = b""
+    holds_level: bool = False
     LAYOUT = (
         ("protocol", 0, "I"),
         ("role", 1, "B"),
@@ -62,6 +64,8 @@ class Hello(Table):
         ("user", 18, "bytes"),
         ("secret", 19, "bytes"),
         ("loop", 20, "I"),
+        ("progress", 21, "bytes"),
+        ("holds_level", 22, "?"),
     )
 
 

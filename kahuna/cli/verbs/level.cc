@@ -1,0 +1,87 @@
+#include "kahuna/cli/verbs/level.h"
+
+#include <algorithm>
+#include <cstdlib>
+
+#include "kahuna/cli/roll_call.h"
+#include "kahuna/cli/verb.h"
+#include "kahuna/console/output.h"
+
+namespace kahuna::cli {
+namespace {
+
+class LevelVerb final : public Verb {
+ public:
+  std::string_view name() const override { return "level"; }
+  std::string_view help() const override {
+    return "show the cluster's level, hold it so that an upgrade can be taken back, or release it";
+  }
+  bool is_about_keys() const override { return false; }
+  std::vector<Argument> arguments() override {
+    return {{"what", "show (the default) | hold | release", &what_, /*required=*/false}};
+  }
+  Result<> check() override {
+    if (what_.empty()) what_ = "show";
+    if (what_ == "show" || what_ == "hold" || what_ == "release") return {};
+    return fail(ErrorCode::kInvalid, "say what: kahuna level show | hold | release");
+  }
+
+  int run(World& world, const ConnectOptions& connect) override {
+    const auto client = make_client(world, connect);
+    const Result<> done =
+        what_ == "show" ? show(world, *client, connect) : change(world, *client, connect);
+    return done ? kSuccess : failed(done.error(), connect);
+  }
+
+ private:
+  static Result<> show(World& world, client::Client& client, const ConnectOptions& connect) {
+    const RollCall call = call_roll(world, client, connect.endpoints);
+    Error error(ErrorCode::kUnavailable, "no node of a cluster serves; see 'kahuna status'");
+    std::pair<uint64_t, bool> highest;  // a node may lag, or know no hold
+    for (const RollCall::Node& node : call.nodes) {
+      if (!node.text) error = node.text.error();
+      if (!node.status["serving"].is_true()) continue;
+      highest = std::max(highest, {std::strtoull(node.status["level"].text.c_str(), nullptr, 10),
+                                   node.status["level_held"].is_true()});
+    }
+    const auto [level, is_held] = highest;
+    if (level == 0) return fail(error);
+    if (connect.json)
+      print_json(Object().number("level", level).truth("held", is_held));
+    else
+      console::print("level {}, {}\n", level, is_held ? "held" : "not held");
+    return {};
+  }
+
+  Result<> change(World& world, client::Client& client, const ConnectOptions& connect) const {
+    const auto reply = ask<client::WriteReply>(world, client, [&](auto& asked, auto done) {
+      asked.members("level " + what_, std::nullopt, done);
+    });
+    if (!reply && reply.error().code == ErrorCode::kInvalid)
+      return fail(ErrorCode::kVersion,
+                  "the leader of partition 0 runs a version that knows no hold; " +
+                      std::string(what_ == "hold" ? "start the newer servers with --hold-level"
+                                                  : "upgrade all members first"));
+    if (!reply) return fail(reply.error());
+    if (!reply->done)
+      return fail(ErrorCode::kUnavailable,
+                  "the level or its hold has just changed; see 'kahuna level', and try again");
+    if (connect.json)
+      print_json(Object().truth("held", what_ == "hold"));
+    else if (what_ == "hold")
+      console::print("held: the level stays until 'kahuna level release'\n");
+    else
+      console::print("released: the level rises once all members know a higher one\n");
+    return {};
+  }
+
+  std::string what_;
+};
+
+}  // namespace
+
+std::shared_ptr<Verb> level_verb() {
+  return std::make_shared<LevelVerb>();
+}
+
+}  // namespace kahuna::cli

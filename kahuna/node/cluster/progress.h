@@ -1,0 +1,56 @@
+// Recognises an earlier copy of a data directory, also one that was taken while its node ran.
+//
+// Each boot has a counter, which its node raises in the directory and then announces. A later boot
+// reports the value at which the directory left each earlier one.
+//
+//   PRG1 a value is durable before any other node learns it. So a directory that left a boot below
+//        a known value is a copy;
+//   PRG2 an entry is true for ever, so nodes pass on the entries of others;
+//   PRG3 a missing entry proves nothing. Older programs keep none.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "runtime/ids.h"
+
+namespace kahuna::node {
+
+class BootCounters {
+ public:
+  struct Entry {
+    NodeId node;
+    uint64_t boot = 0;  // Boot::nonce
+    uint64_t count = 0;
+  };
+  static constexpr size_t kOwnBootsMax = 16, kPeerBootsMax = 4, kEntriesMax = 160;
+
+  // Bytes of a wrong length give an empty table.
+  static BootCounters decode(std::string_view bytes);
+  std::string encode() const;
+
+  // The owner of the directory begins a boot, and raises its counter.
+  void begin(NodeId self, uint64_t boot);
+  void advance(NodeId self);
+  // Records the entry of another node. The entry that rose longest ago makes room.
+  void observe(const Entry& entry);
+  // Observes the latest entry of each node but `self`.
+  void merge(const BootCounters& other, NodeId self);
+  void keep(const std::function<bool(NodeId)>& is_wanted);
+
+  // The latest entry of each node, and all entries of `owner`.
+  BootCounters summary(NodeId owner = {}) const;
+  // The entries of `owner` without its latest, whose counter still rises.
+  BootCounters ended(NodeId owner) const;
+  // An entry of `owner` here that is above the same boot in `claimed`: the proof of PRG1.
+  std::optional<Entry> disproves(const BootCounters& claimed, NodeId owner) const;
+
+ private:
+  std::vector<Entry> entries_;  // in the order in which they last rose
+};
+
+}  // namespace kahuna::node

@@ -1,0 +1,50 @@
+// The file "progress" of a data directory, which holds the counters of progress.h. Older programs
+// ignore it. Lives on the main loop.
+//
+// It has four slots of 4 KiB. A record goes to two of them, and the next record to the other two,
+// so neither a torn write nor one bad sector takes a counter back. A record is: u32 crc32c of the
+// rest, u16 length, u16 is_copy, u64 sequence, entries.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "kahuna/node/cluster/progress.h"
+#include "runtime/fiber.h"
+
+namespace kahuna::node {
+
+struct ProgressRecord {
+  uint64_t sequence = 0;  // 0: there is no record
+  bool is_copy = false;   // another node has proved it
+  BootCounters counters;
+};
+
+class ProgressFile {
+ public:
+  static constexpr const char* kName = "progress";
+  // The newest intact record in the file's bytes.
+  static ProgressRecord parse(std::string_view bytes);
+
+  explicit ProgressFile(Disk& disk) : disk_(disk) {}
+
+  // A missing or unreadable file has no record.
+  ProgressRecord load(Suspend s);
+  // False: the disk has refused it, and the caller may try again. An error is final: the sync has
+  // failed, or the file is not the one that this process wrote (kRolledBack).
+  Result<bool> store(Suspend s, const BootCounters& counters, bool is_copy);
+  // kRolledBack: the directory was moved, removed or replaced, or has lost a part since the last
+  // call. Open files hide that from the journal.
+  Result<> check_directory(Suspend s);
+
+ private:
+  Error taken_away(const std::string& how) const;
+
+  Disk& disk_;
+  uint64_t sequence_ = 0;           // of the last record
+  bool has_stored_ = false;         // in this boot
+  std::vector<std::string> parts_;  // of the directory, which must stay
+};
+
+}  // namespace kahuna::node
