@@ -70,6 +70,7 @@ class Cluster::Watcher final : public node::Observer {
     if (auto violation = cluster_.log_times_.applied(node_, group, entry, state.log_time()))
       cluster_.report("log-time", *violation);
     cluster_.deadlines_.applied(group, entry.index, state);
+    if (group == node::kMetaPartition) cluster_.check_level(entry);
     follow_lineage(group, entry, state);
     if (auto wrong = retries_.on_apply(entry, state)) cluster_.report("lineage", *wrong);
     report_carried(group, carried_.on_apply(entry, const_cast<partition::StateMachine&>(state)));
@@ -197,6 +198,7 @@ Cluster::Cluster(World& world, ClusterOptions options, WorkloadState& workload)
 }
 
 Cluster::~Cluster() {
+  for (size_t i = 0; i < clones_.size(); ++i) end_clone(i);
   for (size_t i = 0; i < slots_.size(); ++i) crash(i, CrashKind::kProcess);
   close_clients();
 }
@@ -252,7 +254,8 @@ void Cluster::restart(size_t node) {
   for (ClusterListener* listener : listeners_) listener->process(node, true);
   slot.stopping = false;
   // A cluster that was founded by newer programs takes in no older one.
-  slot.is_older = !is_upgraded_ && !slot.joins && slot.starts <= options_.older_programs;
+  slot.is_older = !is_upgraded_ && !slot.joins &&
+                  (is_downgraded_ || slot.starts <= options_.older_programs);
   Host& host = world_.start(slot.handle, draw_loops(node));
   applies_.restarted(node);
   lineage_.restarted(node);
@@ -478,6 +481,7 @@ void Cluster::finish_upgrade() {
 
 void Cluster::calm_down() {
   calm_ = true;
+  for (size_t i = 0; i < clones_.size(); ++i) end_clone(i);
   RandomStream promoting = world_.random("promoting");
   for (size_t node = 0; node < slots_.size(); ++node) {
     const Slot& slot = slots_[node];

@@ -104,6 +104,7 @@ struct ClusterOptions {
   // Older members serve only registers, so a run with other workloads upgrades them. A lost member
   // would hold the cluster's level down, so no disk is harmed until the level has risen.
   bool upgrades = false;
+  bool holds_level = false;  // newer programs start with --hold-level
   // What damage may hit (fault_atlas.h).
   FaultAtlas::Mode atlas = FaultAtlas::Mode::kNodes;
   bool distrust_tears = false;  // of the journal
@@ -274,6 +275,14 @@ class Cluster final : public FaultTarget {
   void upgrade() { is_upgraded_ = true; }
   // After upgrade(): kills and starts the nodes that still run an older one.
   void finish_upgrade();
+  // Every later start is of the older program, until upgrade(). False: no hold is on record.
+  bool downgrade();
+  void release_level();
+  // Clones (cluster_copies.cc). A clone restarts until calm_down(), and must never take part in a
+  // partition. `keeps_address`: it advertises the address of its original.
+  bool clone(RandomStream& dice, std::string& text) override;
+  void add_clone(size_t node, const DiskImage& image, const std::vector<size_t>& unreachable,
+                 bool keeps_address);
   // The first phase is over: no crashes of the cluster's own any more.
   void calm_down();
 
@@ -399,10 +408,19 @@ class Cluster final : public FaultTarget {
     uint64_t crashes = 0;
     std::optional<DiskImage> image;  // of an earlier boot,
     uint64_t image_boot = 0;         // this one
+    std::optional<DiskImage> snapshot;  // taken while it ran
     bool booted_once = false;
     bool is_older = false;     // the last start was of an older program
     bool begins_anew = false;  // its operator is about to give it an empty directory
     bool began_anew = false;
+  };
+  struct Clone {
+    size_t original = 0;
+    NodeHandle handle;
+    bool keeps_address = false;
+    std::unique_ptr<node::Observer> checker;
+    std::unique_ptr<SimSyncFileSystem> files;
+    std::unique_ptr<node::Node> node;
   };
   struct ClientSlot {
     NodeHandle handle;
@@ -412,6 +430,12 @@ class Cluster final : public FaultTarget {
   static constexpr uint16_t kPort = 2073;  // where the founders listen
 
   node::Options node_options(size_t node);
+  node::OpenEngine engine_on(SimSyncFileSystem* files, engine::Pace pace) const;
+  // Takes a snapshot if there is none. True: all other members can prove that it is outdated.
+  bool has_outdated_snapshot(size_t node);
+  void start_clone(size_t number);
+  void end_clone(size_t number);
+  void check_level(const raft::Entry& entry);  // of meta
   node::OpenEngine fill_disk_of_a_salvage(size_t node, node::OpenEngine open);
   size_t draw_loops(size_t node) const;
   Duration draw_election_timeout(size_t node) const;
@@ -477,6 +501,7 @@ class Cluster final : public FaultTarget {
   Lineage lineage_;
   std::vector<Slot> slots_;
   std::vector<ClientSlot> clients_;
+  std::vector<Clone> clones_;
   raft::InvariantChecker invariants_;
   AppliedEntries applies_;
   LogTimes log_times_;
@@ -493,6 +518,7 @@ class Cluster final : public FaultTarget {
   size_t crashes_reshaping_ = 0;                                                   // left
   bool calm_ = false;
   bool is_upgraded_ = false;
+  bool is_hold_recorded_ = false, is_downgraded_ = false, is_released_ = false;
   std::vector<node::Founder> restored_;  // the founders after refound()
   bool members_changed_ = false;
   bool moved_ = false;   // some node is at another address than it was founded with

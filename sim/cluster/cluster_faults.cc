@@ -239,6 +239,13 @@ bool Cluster::may_forget(size_t node, FaultKind kind) {
       if (!each.booted_once && !(each.node && each.node->booted())) return false;
     return atlas_.take_memory(node);
   }
+  if (!clones_.empty()) return false;  // the node would forget what it knows of them
+  if ((!slot.image || imaging_.chance(1, 2)) && has_outdated_snapshot(node)) {
+    if (!atlas_.take_memory(node)) return false;
+    SOMETIMES(sim_node_returns_with_a_snapshot);
+    slot.image = slot.snapshot;
+    return true;
+  }
   if (!slot.image) return false;
   for (size_t other = 0; other < slots_.size(); ++other) {
     if (other == node) continue;

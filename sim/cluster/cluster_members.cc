@@ -245,6 +245,7 @@ void Cluster::empty_directory(size_t node) {
   Slot& slot = slots_[node];
   world_.disk(slot.handle).wipe();
   slot.image.reset();
+  slot.snapshot.reset();
   slot.id = NodeId();
   slot.directory_starts = 0;
 }

@@ -138,6 +138,7 @@ ClusterOptions draw_cluster(Spec& spec) {
   if (spec.flag("stops-promptly", 0, 100)) o.stop_max = Duration::seconds(8);
   o.restart_max = spec.duration_log("restart-max", Duration::millis(60), Duration::seconds(5));
   o.older_programs = spec.pick("older-programs", {{0, 85}, {1, 10}, {2, 5}});
+  o.holds_level = spec.flag("holds-level", 1, 3);
   o.event_bytes = spec.pick("event-bytes", {{size_t{64} << 20, 3}, {20'000, 1}});
   o.retention =
       spec.duration_log("retention", Duration::millis(500), Duration::seconds(100));
@@ -342,6 +343,7 @@ node::Options Cluster::node_options(size_t node) {
   o.limits.heads_max = options_.heads_max;
   o.limits.index_step = options_.index_step;
   if (slots_[node].is_older) o.limits.level_max = kFirstSemanticLevel;
+  o.holds_level = options_.holds_level && !slots_[node].is_older;
   o.journal.pending_bytes_max = options_.journal_pending_bytes;
   o.journal.recovery_bytes_max = options_.recovery_bytes;
   o.loop_frame_bytes_max = options_.loop_frame_bytes;
@@ -393,24 +395,7 @@ node::Options Cluster::node_options(size_t node) {
   };
   if (options_.sessions_spare > 0)
     o.sessions_max = 2 * slots_.size() + clients_.size() + options_.sessions_spare;
-  if (options_.engine == EngineKind::kRocks) {
-    engine::RocksOptions rocks;
-    rocks.pace = flush_pace(node);
-    rocks.simulated = slots_[node].files.get();
-    rocks.block_cache_bytes = size_t{1} << 20;
-    rocks.garbage_bytes_min = 256;
-    rocks.write_buffer_bytes = std::max<size_t>(options_.flush_bytes * 4, 256 * 1024);
-    rocks.table_bytes = size_t{8} << 10;  // a level of several files, although a run writes little
-    o.open_engine = [rocks](Suspend s, Host& host, Fibers& fibers, const std::string& dir) mutable {
-      rocks.dir = dir;
-      return engine::open_rocks_engine(s, host, fibers, rocks);
-    };
-  } else {
-    o.open_engine = [pace = flush_pace(node)](Suspend s, Host& host, Fibers& fibers,
-                                              const std::string& dir) {
-      return engine::open_memory_engine(s, host, fibers, dir, pace);
-    };
-  }
+  o.open_engine = engine_on(slots_[node].files.get(), flush_pace(node));
   if (!calm_ && world_.random("salvages", uint64_t{node} << 32 | slots_[node].starts).chance(1, 2))
     o.open_engine = fill_disk_of_a_salvage(node, std::move(o.open_engine));
   o.open_engine = [this, node, open = std::move(o.open_engine)](
@@ -420,6 +405,25 @@ node::Options Cluster::node_options(size_t node) {
     return opened;
   };
   return o;
+}
+
+node::OpenEngine Cluster::engine_on(SimSyncFileSystem* files, engine::Pace pace) const {
+  if (options_.engine == EngineKind::kRocks) {
+    engine::RocksOptions rocks;
+    rocks.pace = pace;
+    rocks.simulated = files;
+    rocks.block_cache_bytes = size_t{1} << 20;
+    rocks.garbage_bytes_min = 256;
+    rocks.write_buffer_bytes = std::max<size_t>(options_.flush_bytes * 4, 256 * 1024);
+    rocks.table_bytes = size_t{8} << 10;  // a level of several files, although a run writes little
+    return [rocks](Suspend s, Host& host, Fibers& fibers, const std::string& dir) mutable {
+      rocks.dir = dir;
+      return engine::open_rocks_engine(s, host, fibers, rocks);
+    };
+  }
+  return [pace](Suspend s, Host& host, Fibers& fibers, const std::string& dir) {
+    return engine::open_memory_engine(s, host, fibers, dir, pace);
+  };
 }
 
 engine::Pace Cluster::flush_pace(size_t node) const {

@@ -46,6 +46,7 @@ constexpr std::string_view kNames[kFaultKinds] = {"crash",
                                                   "restore",
                                                   "cut-off",
                                                   "wrong-clock",
+                                                  "clone",
                                                   "delay",
                                                   "frame-loss",
                                                   "frame-duplication",
@@ -116,6 +117,7 @@ Result<FaultSet> draw_faults(Spec& spec, std::string_view faults, bool has_http_
     auto kind = static_cast<FaultKind>(i);
     uint32_t percent = chosen->chance_percent;
     if (is_grave(kind)) percent /= 3;
+    if (kind == FaultKind::kClone) percent /= 2;    // it runs more nodes
     if (kind == FaultKind::kRestore) percent /= 3;  // its backup reads all records
     if (kind == FaultKind::kCutOff && percent > 0) percent = has_http_watches ? 70 : percent / 5;
     // In-code points are off in a fifth of the seeds that have faults, whatever the level.

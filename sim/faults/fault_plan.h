@@ -65,7 +65,7 @@ enum class FaultKind : uint8_t {
   kLatent,       // a sector of a journal or an engine cannot be read any more
   kMisdirect,    // a write goes to another place
   kWipe,         // a machine loses power and returns with an empty disk
-  kRollBack,     // ... with its disk as it was in an earlier boot
+  kRollBack,     // ... with its disk as it was in an earlier boot, or earlier in this one
   kMembers,      // a member is removed, and another one joins in its place
   kReshape,      // an operator wishes for a split, a merge or a move
   kRollingRestart,  // all nodes are stopped and started, each when the last one serves again
@@ -73,6 +73,7 @@ enum class FaultKind : uint8_t {
   kRestore,         // a backup is taken; the run ends with a restore from it (restore.h)
   kCutOff,          // once in a run, one node reaches only clients for 30 s
   kWrongClock,      // the wall clock of one machine, always the same, goes wrong or is corrected
+  kClone,           // a snapshot of a running node's disk boots on another machine
   // Always at work, at a rate.
   kDelay,      // latency tails
   kFrameLoss,  // single node-to-node frames
@@ -138,6 +139,8 @@ class FaultTarget {
   virtual bool replace_member(RandomStream& dice, std::string& text) = 0;
   // Sends a wish for a split, a merge or a move; `dice` says which.
   virtual bool reshape(RandomStream& dice, std::string& text) = 0;
+  // Takes a snapshot of a node, or starts a clone from an earlier one. True: a clone has started.
+  virtual bool clone(RandomStream& /*dice*/, std::string& /*text*/) { return false; }
   // Starts one; called only when none runs.
   virtual void restart(size_t node) = 0;
   // kRot, kLatent, kMisdirect: what was durable on the node's disk is damaged, now or (kMisdirect)

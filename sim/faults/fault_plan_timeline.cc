@@ -25,6 +25,7 @@ Pace pace_of(FaultKind kind) {
     case FaultKind::kMisdirect: return {Duration::seconds(1), Duration::seconds(30)};
     case FaultKind::kReshape: return {Duration::millis(100), Duration::seconds(2)};
     case FaultKind::kRollingRestart: return {Duration::seconds(3), Duration::seconds(30)};
+    case FaultKind::kClone: return {Duration::millis(500), Duration::seconds(4)};
     case FaultKind::kCutLink:
     case FaultKind::kWrongClock:
     case FaultKind::kRestore: return {Duration::seconds(1), Duration::seconds(10)};
@@ -173,6 +174,7 @@ bool FaultPlan::apply(FaultKind kind, RandomStream& random, std::string& text) {
   if (kind == FaultKind::kMoveLeader) return target_.move_leader(random, text);
   if (kind == FaultKind::kMembers) return target_.replace_member(random, text);
   if (kind == FaultKind::kReshape) return target_.reshape(random, text);
+  if (kind == FaultKind::kClone) return target_.clone(random, text);
   if (kind == FaultKind::kCutLink) return cut_link(random, text);
   if (kind == FaultKind::kWrongClock) return set_wrong_clock(random, text);
   if (kind == FaultKind::kRestore) return take_backup_ && take_backup_();

@@ -200,6 +200,7 @@ class Run {
     if (cluster_options_.older_programs > 0) records_share = 0;
     cluster_options_.upgrades = !scenario_ && cluster_options_.older_programs > 0 &&
                                 state_.workload.total() > state_.workload.mix.total();
+    if (!scenario_ && !cluster_options_.upgrades) cluster_options_.holds_level = false;
     if (faults == "off") cluster_options_.reshapes.crashes = 0;
     // Leases rest on the bound; without them clocks may do what they like.
     FaultLimits limits;
@@ -297,6 +298,7 @@ class Run {
       if (!going()) return;
     }
     if (cluster_options_.upgrades) upgrade(std::min(upgrade_after_, time_));
+    if (cluster_options_.upgrades && cluster_options_.holds_level) go_back_and_release();
     TrueTime end = world_->now() + time_;
     run_until(end);
     await_work(kOvertime);
@@ -319,6 +321,15 @@ class Run {
     // The rolling restart leaves out a node that is paused.
     run_until(world_->now() + Duration::seconds(1) * static_cast<int64_t>(cluster_->nodes()));
     if (going()) cluster_->finish_upgrade();
+  }
+
+  void go_back_and_release() {
+    run_until(world_->now() + Duration::seconds(2));
+    if (going() && cluster_->downgrade()) {
+      plan_->restart_all(world_->random("downgrade"));
+      upgrade(Duration::seconds(2) * static_cast<int64_t>(cluster_->nodes()));
+    }
+    if (going()) cluster_->release_level();
   }
 
   // A scenario proves its own steps.

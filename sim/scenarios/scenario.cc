@@ -457,7 +457,7 @@ std::vector<Scenario> scenarios() {
                     lease_scenarios(), time_scenarios(), away_scenarios(), members_scenarios(),
                      deadline_scenarios(),
                      split_scenarios(), merge_scenarios(), balance_scenarios(),
-                     addresses_scenarios(), learners_scenarios(), slow_scenarios(), bad_disk_scenarios(),
+                     addresses_scenarios(), copy_scenarios(), learners_scenarios(), slow_scenarios(), bad_disk_scenarios(),
                      journal_scenarios(), upgrade_scenarios(), transaction_scenarios()})
     all.insert(all.end(), part.begin(), part.end());
   for (auto part : {link_scenarios(), redis_scenarios(), order_scenarios(), operator_scenarios(),

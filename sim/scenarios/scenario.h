@@ -228,6 +228,16 @@ class Stage final : private ClusterListener {
   void roll_back(size_t node, const DiskImage& image) {
     if (going()) cluster_.roll_back(node, image);
   }
+  void clone(size_t node, const DiskImage& image, const std::vector<size_t>& unreachable,
+             bool keeps_address = false) {
+    if (going()) cluster_.add_clone(node, image, unreachable, keeps_address);
+  }
+  // The programs of later starts, and the held level: see Cluster.
+  void upgrade() { cluster_.upgrade(); }
+  bool downgrade() { return cluster_.downgrade(); }
+  void release_level() {
+    if (going()) cluster_.release_level();
+  }
   // For clients of the scenario's own: `task` runs at once, on the judge's machine.
   void as_client(const std::function<void(Host&)>& task) {
     world_.in_turn(cluster_.judge_handle(), [&] { task(world_.host(cluster_.judge_handle())); });
@@ -323,7 +333,7 @@ inline constexpr std::string_view kScenarioSpec =
     "answer-bytes-max=16777216,vacancies=0,flushes-take-time=off,older-programs=0,counters=0,"
     "redis=0,etcd=0,usage=0,"
     "rest=0,grpc=0,"
-    "relays=off,"
+    "relays=off,holds-level=off,"
     "secure=off,door=native,locks=0,sequences=0,ephemerals=0,watches=0,"
     "bank=0,append=0,skew=0,counter=0,inserts=0,order=0,append-si=0,scripts=0,"
     "reshapes=off,fault.reshape=off,replicas=0,thin-partitions=on,zones=0,balances=off,"
@@ -358,6 +368,7 @@ std::span<const Scenario> deadline_scenarios();
 std::span<const Scenario> away_scenarios();
 std::span<const Scenario> members_scenarios();
 std::span<const Scenario> addresses_scenarios();
+std::span<const Scenario> copy_scenarios();
 std::span<const Scenario> link_scenarios();
 std::span<const Scenario> redis_scenarios();
 std::span<const Scenario> operator_scenarios();

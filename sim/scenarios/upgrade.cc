@@ -42,12 +42,36 @@ void older_member_is_sent_a_state(Stage& s) {
   s.writes_go_on("clients write");
 }
 
+void taken_back_under_a_hold(Stage& s) {
+  const auto restart_all = [&] {
+    for (size_t node = 0; node < s.nodes(); ++node) {
+      s.restart(node);
+      s.writes_go_on("clients write");
+    }
+    s.settle();
+    s.run(Duration::seconds(3));
+  };
+  s.settle();
+  restart_all();
+  s.must("the hold is on record", s.downgrade());
+  restart_all();
+  s.upgrade();
+  restart_all();
+  s.must("the level waits for its release", s.probe("level_rises") == 0);
+  s.release_level();
+  s.must("the level rises to the top, though all nodes still ask for a hold",
+         [&] { return s.state(0, kMeta) && s.state(0, kMeta)->level() == kCurrentSemanticLevel; });
+  s.writes_go_on("clients write");
+}
+
 constexpr Scenario kUpgradeScenarios[] = {
     {"U-1", "members are started with a newer program one by one, and then the level rises",
      "older-programs=1", "", replaced_one_by_one},
     {"U-2", "a newer program sends its state to an older one",
      "older-programs=2,log-keep-bytes=1000,log-keep-entries=5,flush-interval=200ms,save-entries=1",
      "", older_member_is_sent_a_state},
+    {"U-hold", "all members are upgraded under a hold, go back, and are upgraded for good",
+     "older-programs=1,holds-level=on", "", taken_back_under_a_hold},
 };
 
 }  // namespace

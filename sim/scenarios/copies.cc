@@ -1,0 +1,83 @@
+// Clones of members, and nodes that return with a snapshot that was taken while they ran.
+#include "sim/scenarios/scenario.h"
+
+namespace kahuna::sim {
+namespace {
+
+void all_are_cloned(Stage& s) {
+  s.settle();
+  for (size_t node = 0; node < s.nodes(); ++node) s.clone(node, s.image(node), {});
+  s.must("the clones find their originals",
+         [&] { return s.probe("clone_finds_its_original") > 2; });
+  s.run(Duration::seconds(5));
+  s.writes_go_on("the originals serve");
+}
+
+// The original's disk stalls, so no counter shows that the clone is one.
+void clone_is_up_to_date(Stage& s) {
+  const size_t original = s.others(s.settle())[0];
+  s.disk(original).stall_until(s.now() + Duration::seconds(10));
+  s.run(Duration::millis(500));
+  s.clone(original, s.image(original), {original}, /*keeps_address=*/s.random().chance(1, 2));
+  s.must_hit("the clone gives up", "sim_clone_gives_up");
+  s.writes_go_on("the originals serve");
+  s.settle();
+}
+
+// One member of five is cut off before the snapshot, and accepts the clone for lack of better news.
+void clone_reaches_a_cut_off_member(Stage& s) {
+  const size_t original = s.settle();
+  const size_t cut_off = s.others(original)[0];
+  s.run(Duration::seconds(1));
+  s.isolate(cut_off);
+  s.run(Duration::seconds(3));
+  const uint64_t moves = s.probe("member_found_elsewhere");
+  s.clone(original, s.image(original), s.others(cut_off));
+  s.until("the member accepts it", [&] { return s.probe("member_found_elsewhere") > moves; });
+  s.heal();
+  s.must_hit("the member returns to the original", "accepted_copy_is_revoked");
+  s.writes_go_on("the originals serve");
+  s.settle();
+}
+
+// Only the leader knows of the later counters. It restarts before it meets the copy, and is down
+// when the copy meets the third node.
+void reverted_within_its_boot(Stage& s) {
+  const size_t leader = s.settle();
+  const size_t reverted = s.others(leader)[0], behind = s.others(leader)[1];
+  s.crash(behind);
+  const DiskImage snapshot = s.image(reverted);
+  s.writes_go_on("two nodes acknowledge writes");
+  s.run(Duration::seconds(6));
+  s.crash(reverted);
+  s.crash(leader);
+  s.roll_back(reverted, snapshot);
+  s.start(leader);
+  s.start(reverted);
+  s.must("the copy stops", [&] { return !s.up(reverted); });
+  s.crash(leader);
+  const uint64_t refusals = s.probe("sim_clone_gives_up");
+  s.start(behind);
+  s.clone(reverted, s.image(reverted), {});
+  s.must("its directory stays refused", [&] { return s.probe("sim_clone_gives_up") > refusals; });
+  s.start(leader);
+  s.writes_go_on("the two that forgot nothing serve");
+}
+
+constexpr Scenario kCopyScenarios[] = {
+    {"M-clones", "all members are cloned at once", "", "drift", all_are_cloned},
+    {"M-fresh-clone", "a clone lacks nothing, and does not reach its original", "", "drift",
+     clone_is_up_to_date},
+    {"M-clone-aside", "a clone reaches only a member that is cut off", "nodes=5", "drift",
+     clone_reaches_a_cut_off_member, false, "accepted_copy_is_revoked"},
+    {"M-revert", "a node returns with a snapshot that was taken while it ran", "", "drift",
+     reverted_within_its_boot},
+};
+
+}  // namespace
+
+std::span<const Scenario> copy_scenarios() {
+  return kCopyScenarios;
+}
+
+}  // namespace kahuna::sim
