@@ -82,7 +82,7 @@ Result<> Survivor::save(partition::StateMachine& state) {
 Result<> Survivor::replay(const partition::Descriptor& descriptor) {
   ASSIGN_OR_RETURN(auto state, partition::StateMachine::open(store_->engine(), descriptor));
   const journal::RecoveredGroup& log = logs_[descriptor.id];
-  if (!log.faulty.empty()) ++damaged_logs_;
+  if (!log.faulty.empty() || log.hard_state.is_uncertain) ++damaged_logs_;
   for (const raft::Entry& entry : log.entries) {
     const raft::LogPosition last = state.applied().index ? state.applied() : raft::kFoundingBase;
     if (entry.index <= last.index) continue;

@@ -27,7 +27,7 @@ size_t record_bytes_max(size_t segment_bytes) {
 StateItem with_hard_state(StateItem state, const raft::HardState& hard) {
   state.term = hard.term.value();
   state.vote_node = hard.vote.node.value();
-  state.vote_incarnation = hard.vote.incarnation;
+  state.vote_incarnation = hard.vote.incarnation | (hard.is_uncertain ? kUncertainBit : 0);
   return state;
 }
 bool same_hard_state(const StateItem& a, const StateItem& b) {
@@ -103,7 +103,7 @@ Result<> Core::append(PartitionId id, const raft::Persist& persist, Callback<voi
   CHECK_GE(state.term, group.queued.term);
   if (state.term == group.queued.term && group.queued.vote_node != 0) {
     CHECK_EQ(state.vote_node, group.queued.vote_node);  // R6: one vote per term
-    CHECK_EQ(state.vote_incarnation, group.queued.vote_incarnation);
+    CHECK_EQ(state.vote_incarnation | kUncertainBit, group.queued.vote_incarnation | kUncertainBit);
   }
   const uint64_t commit = std::max(state.commit, persist.commit.value());
   state.commit = std::min(commit, std::max(state.commit, vouched(group, persist)));
@@ -116,7 +116,7 @@ Result<> Core::append(PartitionId id, const raft::Persist& persist, Callback<voi
   if (MUTANT(hard_state_not_written)) state = with_hard_state(state, {});
   group.queued = state;
   if (state_due) queue_state(group);
-  if (vote_due) vote_end_ = queue_end_;
+  if (vote_due) votes_.push_back(queue_end_);
   if (!persist.entries.empty()) queue_entries(group, persist.entries, persist.restored);
   if (commit > group.queued.commit) {
     group.queued.commit = commit;
@@ -217,7 +217,7 @@ void Core::flush() {
   if (flight_.active || closed_ || fatal_) return;
   if (!blocked_) {
     queue_release_marks();
-    if (!queue_.empty()) {
+    if (!queue_.empty() || !votes_.empty()) {
       const size_t chunk = next_chunk();
       if (make_room(chunk)) {
         statistics_.batch_began = host_.clock->now();
@@ -245,7 +245,7 @@ void Core::relieve() {
     append_state(marks, state);
   }
   const bool front_dead = used_.size() > 1 && index_.live(used_.front()->life()).dead();
-  if (marks.empty() && !front_dead) return;
+  if (marks.empty() && !front_dead && (votes_.empty() || votes_.front() > synced_end_)) return;
   builder_.plan(marks, used_.back()->header);
   if (!used_.back()->fits(builder_.body_bytes(), builder_.header_bytes())) return;
   SOMETIMES(journal_relieves_full_disk);
@@ -278,6 +278,9 @@ void Core::launch(MutableByteView records, uint64_t end) {
   statistics_.bytes += builder_.body_bytes() + builder_.header_bytes();
   flight_.writing_body = true;
   flight_.awaits_headers = awaits_headers(*flight_.segment);
+  // Recovery bounds a garbled batch by the unwritten unit below its header (format.md).
+  const uint32_t unit = flight_.segment->header.unit;
+  flight_.holds_headers = builder_.header_bytes() > unit || flight_.segment->room() < unit;
   write_body();
   if (flight_.awaits_headers) {
     host_.clock->cancel(std::exchange(headers_timer_, 0));
@@ -297,7 +300,7 @@ bool Core::awaits_headers(const Segment& segment) const {
   if (FAULT_POINT(journal_awaits_a_header)) return true;
   const uint64_t first = segment.first_batch + (segment.header.for_seal ? 1 : 0);
   return (flight_.number <= first && !MUTANT(first_header_deferred)) ||
-         (vote_end_ > synced_end_ && !MUTANT(header_of_a_vote_deferred)) ||
+         (!votes_.empty() && !MUTANT(header_of_a_vote_deferred)) ||
          headers_.bytes() > kDeferredBytesMax;
 }
 
@@ -356,6 +359,7 @@ void Core::write_headers() {
 }
 
 void Core::write_headers_if_due() {
+  if (flight_.writing_body && flight_.holds_headers) return;
   if (!closed_ && !fatal_ && headers_timer_ == 0 && !headers_.empty() && !headers_.is_writing())
     write_headers();
 }
@@ -394,6 +398,8 @@ void Core::written(bool body, uint32_t unit, Result<size_t> result) {
 
 void Core::synced() {
   flight_.active = false;
+  const uint64_t followed = MUTANT(vote_in_the_last_batch) ? flight_.end : synced_end_;
+  while (!votes_.empty() && votes_.front() <= followed) votes_.pop_front();
   synced_end_ = flight_.end;
   ++statistics_.batches;
   index_.apply(builder_.items(), flight_.segment->life());
@@ -418,14 +424,16 @@ void Core::synced() {
   if (freed || copy_due()) wake_maintenance();
   run_waiters(synced_end_);
   if (closed_) return;
-  if (!waiters_.empty() && waiters_.front().begin < synced_end_) {
+  if (!waiters_.empty() && waiters_.front().begin < synced_end_ &&
+      waiters_.front().position > synced_end_) {
     SOMETIMES(journal_append_spans_batches);
     (void)FAULT_POINT(journal_is_between_batches_of_an_append);  // a crash may strike here
   }
-  if (!queue_.empty() || needs_room()) schedule();
+  if (!queue_.empty() || !votes_.empty() || needs_room()) schedule();
 }
 
 void Core::run_waiters(uint64_t up_to) {
+  if (!votes_.empty()) up_to = std::min(up_to, votes_.front() - 1);
   while (!closed_ && !fatal_ && !waiters_.empty() && waiters_.front().position <= up_to) {
     Callback<void()> done = std::move(waiters_.front().done);
     waiters_.pop_front();

@@ -67,6 +67,7 @@ class Core : public std::enable_shared_from_this<Core> {
     size_t body_done = 0;                   // bytes written
     bool writing_body = false;
     bool awaits_headers = false;  // it is synced when its header and all before it are
+    bool holds_headers = false;  // no header write begins before the body is durable
   };
 
   // --- start (core_start.cc) ---
@@ -154,7 +155,7 @@ class Core : public std::enable_shared_from_this<Core> {
   HeaderQueue headers_;
   TimerId headers_timer_ = 0;  // armed while headers wait, until they are due
   bool defers_headers_ = false;  // new segments have format 2
-  uint64_t vote_end_ = 0;        // queue position after the last change of a term or vote
+  std::deque<uint64_t> votes_;   // queue positions after new terms and votes that wait for J5
   uint64_t next_batch_ = 1;
 
   std::deque<SegmentPtr> used_;       // ascending life; back() is being written

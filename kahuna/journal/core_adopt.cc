@@ -81,9 +81,11 @@ void Core::queue_faulty(GroupIndex& group, const std::vector<raft::TailEntry>& t
       continue;
     }
     size_t end = at + 1;
-    while (end < tail.size() && tail[end].lost && tail[end].entry.term == entry.term) ++end;
+    while (end < tail.size() && tail[end].lost && tail[end].entry.term == entry.term &&
+           tail[end].may_be_torn == tail[at].may_be_torn)
+      ++end;
     append_faulty(queue_, group.queued.group, entry.term.value(), entry.index.value(),
-                  tail[end - 1].entry.index.value());
+                  tail[end - 1].entry.index.value(), tail[at].may_be_torn);
     at = end;
   }
   queue_end_ += queue_.size() - before;

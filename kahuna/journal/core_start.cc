@@ -104,10 +104,12 @@ Result<> Core::write_seal(Suspend suspend, Recovery& found) {
   next_batch_ = found.seal_batch + 1;
   RETURN_IF_ERROR(
       write_part(suspend, segment, builder_.body_offset(), builder_.body(), builder_.body_bytes()));
+  RETURN_IF_ERROR(sync_segment(suspend, segment));  // a power loss garbles at most one of the two
   RETURN_IF_ERROR(write_part(suspend, segment, builder_.header_offset(), builder_.header(),
                              builder_.header_bytes()));
   RETURN_IF_ERROR(sync_segment(suspend, segment));
   ++statistics_.batches;
+  if (found.garbled) replaced_.push_back(found.garbled);
   // While the seal is the last batch, what it replaces stays.
   if (found.last->first_batch == 0) replaced_.push_back(found.last);
   return {};

@@ -310,9 +310,10 @@ void append_entry(std::vector<std::byte>& out, RecordType type, uint64_t group,
 }
 
 void append_faulty(std::vector<std::byte>& out, uint64_t group, uint64_t term, uint64_t first,
-                   uint64_t last) {
+                   uint64_t last, bool may_be_torn) {
   FaultyTailRecord tail{last};
   RecordHead head;
+  head.kind = may_be_torn;
   head.length = sizeof(tail);
   head.group = group;
   head.type = static_cast<uint8_t>(RecordType::kFaulty);

@@ -160,6 +160,8 @@ struct StateItem {
   friend bool operator==(const StateItem&, const StateItem&) = default;
 };
 static_assert(sizeof(StateItem) == 48);
+// In vote_incarnation: raft::HardState::is_uncertain.
+inline constexpr uint64_t kUncertainBit = uint64_t{1} << 63;
 
 // Consecutive entries of one group and term.
 struct RangeItem {
@@ -214,7 +216,7 @@ struct RecordHead {
   uint32_t length = 0;  // payload bytes
   uint64_t group = 0;
   uint8_t type = 0;  // RecordType
-  uint8_t kind = 0;  // raft::EntryKind
+  uint8_t kind = 0;  // raft::EntryKind; kFaulty: 1 if the entries may be torn
   uint16_t reserved = 0;
   uint32_t level = 0;
   uint64_t term = 0;
@@ -238,7 +240,7 @@ void append_state(std::vector<std::byte>& out, const StateItem& item);
 void append_entry(std::vector<std::byte>& out, RecordType type, uint64_t group,
                   const raft::Entry& entry);
 void append_faulty(std::vector<std::byte>& out, uint64_t group, uint64_t term, uint64_t first,
-                   uint64_t last);
+                   uint64_t last, bool may_be_torn = false);
 
 // One record as it lies in a body (or in the queue, with its checksum not yet set).
 struct Record {

@@ -79,6 +79,14 @@ class SegmentImage {
     }
     return !header_.for_seal || !MUTANT(lost_seal_passed_over);
   }
+  // The header zone shows no more than one batch from `header_end` downwards.
+  bool has_one_header_at_most(uint64_t header_end) const {
+    return is_unwritten(header_end - kSectorBytes) ||
+           is_unwritten(header_end - header_.unit - kSectorBytes);
+  }
+  bool is_unwritten(uint64_t offset) const {
+    return sector_at(offset).state == SectorState::kUnwritten;
+  }
   bool only_seals() const { return batch_min_ != 0 && !other_than_seals_; }
   // Links of the highest batch here that still tells them.
   const std::optional<BatchLinks>& links() const { return links_; }

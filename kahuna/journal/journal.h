@@ -6,10 +6,12 @@
 //   J1 a completion reported by append() means: the body of its batch was synced, and so was that
 //      of every batch before it. Their headers were too, unless they are deferred;
 //   J2 what recovery returns for a group is exactly a prefix of what was appended to it, at least
-//      up to the last reported completion, or it says what is damaged (an error, or `faulty`):
-//      never less, silently;
+//      up to the last reported completion, or it says what is damaged (an error, `faulty`, or
+//      `hard_state.is_uncertain`): never less, silently;
 //   J3 a released record is never returned unless it is above the released index again;
-//   J4 a sync or write error is final: on_fatal is called and nothing is acknowledged afterwards.
+//   J4 a sync or write error is final: on_fatal is called and nothing is acknowledged afterwards;
+//   J5 a new term or vote is reported only after a later batch is synced. So the last batch, which
+//      a power loss may garble, never holds one that was acknowledged.
 #pragma once
 
 #include <cstdint>

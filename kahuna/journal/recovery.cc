@@ -14,6 +14,10 @@
 namespace kahuna::journal {
 namespace {
 
+constexpr const char* kAdvice =
+    "; nothing was changed. Keep this directory. If the other nodes serve all partitions, replace "
+    "this node; otherwise restore a backup (docs/repair.md)";
+
 // What the first pass learns of one segment.
 struct Survey {
   SegmentPtr segment;
@@ -43,6 +47,7 @@ class Recoverer {
     RETURN_IF_ERROR(open_files());
     RETURN_IF_ERROR(survey());
     RETURN_IF_ERROR(drop_torn_seals());
+    RETURN_IF_ERROR(check_next_segment());
     RETURN_IF_ERROR(choose_start());
     RETURN_IF_ERROR(walk());
     plan_seal();
@@ -59,10 +64,13 @@ class Recoverer {
     return is_misdirected(life, batch + 1) && !MUTANT(misdirected_batch_never_begun);
   }
   Result<> drop_torn_seals();
+  Result<> check_next_segment();
   Result<> choose_start();
   Result<> walk();
   Result<> walk_segment(const Survey& survey, uint64_t cut);
   Result<> judge_last(const SegmentImage& image, const Segment& segment, const Judgement& last);
+  Result<> accept_garbled(const SegmentImage& image, const Segment& segment, uint64_t body_at,
+                          uint64_t header_end, uint64_t batch);
   std::unexpected<Error> lost_without_trace(const Segment& segment, uint64_t offset,
                                             uint64_t batch) const;
   void apply_held();
@@ -83,6 +91,9 @@ class Recoverer {
   uint64_t next_ = 1;                                // the batch that comes next
   std::optional<Held> held_;
   std::optional<HeaderItems> faulty_;  // of the last batch, when its body is lost
+  bool may_be_torn_ = false;           // ... and a power loss explains that
+  bool is_uncertain_ = false;          // a last batch has neither body nor header
+  SegmentPtr traceless_;               // the newest segment whose first batch has neither
   // The newest batch that some seal held which was passed over although it had been synced; 0:
   // none.
   uint64_t lost_seal_ = 0;
@@ -138,30 +149,37 @@ Result<ImagePtr> Recoverer::image_of(const SegmentPtr& segment) {
 }
 
 Result<> Recoverer::survey() {
-  SegmentPtr traceless;
   for (const SegmentPtr& segment : segments_) {
     ASSIGN_OR_RETURN(ImagePtr image, image_of(segment));
     foreign_.insert(image->foreign().begin(), image->foreign().end());
     if (image->batch_min() == 0) {
-      if (image->lost_first()) traceless = segment;
+      if (image->lost_first()) traceless_ = segment;
       out_.free.push_back(segment);
       continue;
     }
-    traceless.reset();  // whatever it held, a later batch is here
     chain_.push_back(
         {segment, image->batch_min(), image->batch_max(), image->only_seals(), image->links()});
   }
-  // Nor is one that shows nothing but a piece of its first batch at a wrong place.
+  // A segment may show nothing but a piece of its first batch at a wrong place.
   const uint32_t newest = chain_.empty() ? 0 : chain_.back().segment->life();
   for (const SegmentPtr& segment : out_.free)
     if (segment->life() > newest && !segment->header.for_seal && is_misdirected(segment->life(), 0))
-      traceless = segment;
-  if (!traceless) return {};
+      return lost_without_trace(*segment, kBodyZone, chain_.empty() ? 1 : chain_.back().batch_max + 1);
+  return {};
+}
+
+// The last batch may be the first of a segment.
+Result<> Recoverer::check_next_segment() {
+  if (!traceless_ || (!chain_.empty() && chain_.back().segment->life() > traceless_->life()))
+    return {};
   SOMETIMES(journal_first_batch_without_trace);
-  return fail(ErrorCode::kDamaged,
-              "journal: " + place_text(*traceless, kBodyZone) +
-                  " has lost a batch, body and header, which was perhaps acknowledged; nothing was "
-                  "changed; remove this replica's data and let it rejoin");
+  ASSIGN_OR_RETURN(ImagePtr image, image_of(traceless_));
+  RETURN_IF_ERROR(accept_garbled(*image, *traceless_, kBodyZone, traceless_->header.bytes,
+                                 chain_.empty() ? 1 : chain_.back().batch_max + 1));
+  if (chain_.empty()) return {};
+  std::erase(out_.free, traceless_);
+  out_.garbled = traceless_;
+  return {};
 }
 
 // Whether a sector of that batch, or of a later one of that life, was found where it does not
@@ -185,7 +203,7 @@ Result<> Recoverer::drop_torn_seals() {
     if (seal.body_good) return {};
     const bool nothing_behind =
         !is_misdirected_after(last.segment->life(), last.batch_min) &&
-        (seal.unwritten ||
+        (seal.unwritten || (!seal.header_good && image->is_unwritten(end - kSectorBytes)) ||
          (seal.body_bytes > 0 &&
           image->judge(last.batch_min + 1, kBodyZone + seal.body_bytes, end - seal.header_bytes)
               .unwritten));
@@ -210,8 +228,7 @@ Result<> Recoverer::choose_start() {
   if (chain_.empty() && lost_seal_ == 0) return {};
   if (chain_.empty())
     return fail(ErrorCode::kDamaged, "journal: batch " + std::to_string(lost_seal_) +
-                                         " and all before it are lost; nothing was changed; remove "
-                                         "this replica's data and let it rejoin");
+                                         " and all before it are lost" + kAdvice);
   std::optional<BatchLinks> links;
   // The start only moves forward, so the farthest is the newest.
   for (const Survey& survey : chain_)
@@ -286,8 +303,7 @@ Result<> Recoverer::walk_segment(const Survey& survey, uint64_t cut) {
     } else if (later) {
       return fail(ErrorCode::kDamaged,
                   "journal damaged below what was synced: " + where +
-                      " has lost both body and header; nothing was changed; remove this replica's "
-                      "data and let it rejoin");
+                      " has lost both body and header" + kAdvice);
     } else {
       return judge_last(*image, segment, batch);
     }
@@ -317,10 +333,11 @@ Result<> Recoverer::judge_last(const SegmentImage& image, const Segment& segment
     if (!torn && header_end >= body_at + 2 * kSectorBytes &&
         !image.judge(next_ + 1, body_at, header_end).unwritten) {
       SOMETIMES(journal_nothing_left_behind_a_faulty_body);
-      return lost_without_trace(segment, body_at, next_ + 1);
+      RETURN_IF_ERROR(accept_garbled(image, segment, body_at, header_end, next_ + 1));
     }
     SOMETIMES(journal_faulty_body);
     faulty_ = last.items;
+    may_be_torn_ = !misdirected;
     return {};
   }
   // A disk that may lose a write has perhaps lost the header, and then the body rotted.
@@ -330,15 +347,25 @@ Result<> Recoverer::judge_last(const SegmentImage& image, const Segment& segment
     if (last.seen) SOMETIMES(journal_torn_batch);
     return {};
   }
-  return lost_without_trace(segment, segment.body_next, next_);
+  return accept_garbled(image, segment, segment.body_next, segment.header_low, next_);
+}
+
+// A power loss garbles one batch at most. The loss of more may include an acknowledged vote.
+Result<> Recoverer::accept_garbled(const SegmentImage& image, const Segment& segment,
+                                   uint64_t body_at, uint64_t header_end, uint64_t batch) {
+  if (is_misdirected(segment.life(), batch) || !image.has_one_header_at_most(header_end) ||
+      MUTANT(garbled_batch_stops_the_node))
+    return lost_without_trace(segment, body_at, batch);
+  SOMETIMES(journal_garbled_last_batch);
+  is_uncertain_ = true;
+  return {};
 }
 
 std::unexpected<Error> Recoverer::lost_without_trace(const Segment& segment, uint64_t offset,
                                                      uint64_t batch) const {
   return fail(ErrorCode::kDamaged,
               "journal: " + place_text(segment, offset) + " batch " + std::to_string(batch) +
-                  " has lost both body and header, and was perhaps acknowledged; nothing was "
-                  "changed; remove this replica's data and let it rejoin");
+                  " has lost both body and header, and was perhaps acknowledged" + kAdvice);
 }
 
 // Decides what the seal says, and applies it.
@@ -351,10 +378,10 @@ void Recoverer::plan_seal() {
       // A batch was begun after the newest good one, which was therefore synced.
       apply_held();
       out_.seal_batch = next_;
-      if (faulty_) out_.seal_records = out_.replay.faulty_records(*faulty_);
+      if (faulty_) out_.seal_records = out_.replay.faulty_records(*faulty_, may_be_torn_);
     } else {
       Segment& segment = *held_->segment;
-      out_.may_go_on = held_->whole && held_->segment == out_.last;
+      out_.may_go_on = held_->whole && held_->segment == out_.last && !is_uncertain_;
       out_.body_next = segment.body_next;
       out_.header_low = segment.header_low;
       segment.body_next -= held_->body_bytes;
@@ -365,6 +392,11 @@ void Recoverer::plan_seal() {
       held_.reset();
     }
     out_.replay.apply_body(out_.seal_records, out_.next_life);
+    if (is_uncertain_) {
+      const std::vector<std::byte> marks = out_.replay.uncertain_records();
+      out_.replay.apply_body(marks, out_.next_life);
+      out_.seal_records.insert(out_.seal_records.end(), marks.begin(), marks.end());
+    }
   }
   for (const Survey& survey : chain_) {
     if (survey.segment->first_batch != 0)

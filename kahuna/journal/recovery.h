@@ -22,6 +22,7 @@ struct Recovery {
   // than the last batch is synced.
   std::vector<SegmentPtr> superseded;
   SegmentPtr last;                     // the one written last; null in an empty journal
+  SegmentPtr garbled;                  // behind `last`; it shows only a garbled first batch
   std::vector<std::string> leftovers;  // names of unfinished files, to be removed
   uint32_t next_life = 1, next_file = 1;
   bool defers_headers = false;  // some segment has format 2

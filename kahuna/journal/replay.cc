@@ -43,6 +43,8 @@ void Replay::apply(const Record& record, uint32_t life) {
       range.last = faulty_last_of(record);
       group.log.erase(group.log.lower_bound(index), group.log.end());
       placeholders(group, range, life, 0);
+      for (auto slot = group.log.lower_bound(index); slot != group.log.end(); ++slot)
+        slot->second.may_be_torn = record.head.kind != 0;
       return;
     }
     case RecordType::kCarried: return;
@@ -102,12 +104,22 @@ void Replay::apply_damaged(const HeaderItems& items, uint32_t life, const std::s
   for (const StateItem& state : items.states) apply_state(state, life);
 }
 
-std::vector<std::byte> Replay::faulty_records(const HeaderItems& items) const {
+std::vector<std::byte> Replay::faulty_records(const HeaderItems& items, bool may_be_torn) const {
   std::vector<std::byte> out;
   for (const RangeItem& range : items.ranges)
     if (static_cast<RecordType>(range.type) != RecordType::kCopied)
-      append_faulty(out, range.group, range.term, range.first, range.last);
+      append_faulty(out, range.group, range.term, range.first, range.last, may_be_torn);
   for (const StateItem& state : items.states) append_state(out, state);
+  return out;
+}
+
+std::vector<std::byte> Replay::uncertain_records() const {
+  std::vector<std::byte> out;
+  for (const auto& [id, group] : groups_) {
+    StateItem state = group.state;
+    state.vote_incarnation |= kUncertainBit;
+    if (state.term != 0 && state != group.state) append_state(out, state);
+  }
   return out;
 }
 
@@ -131,7 +143,9 @@ std::map<PartitionId, RecoveredGroup> Replay::groups() const {
   for (const auto& [id, group] : groups_) {
     RecoveredGroup& to = out[PartitionId(id)];
     to.hard_state.term = Term(group.state.term);
-    to.hard_state.vote = {NodeId(group.state.vote_node), group.state.vote_incarnation};
+    to.hard_state.vote = {NodeId(group.state.vote_node),
+                          group.state.vote_incarnation & ~kUncertainBit};
+    to.hard_state.is_uncertain = (group.state.vote_incarnation & kUncertainBit) != 0;
     to.commit = Index(group.state.commit);
     to.released = Index(group.state.released);
     uint32_t told = 0;
@@ -142,7 +156,7 @@ std::map<PartitionId, RecoveredGroup> Replay::groups() const {
       }
       SOMETIMES(journal_faulty_tail);
       if (!slot.lost) SOMETIMES(journal_intact_behind_damage);
-      to.faulty.push_back({slot.entry, slot.lost});
+      to.faulty.push_back({slot.entry, slot.lost, slot.may_be_torn});
       if (slot.lost && slot.where != told && to.damage.size() < kDamageTextMax)
         to.damage += (to.damage.empty() ? "" : ", ") + places_[told = slot.where];
     }

@@ -25,7 +25,10 @@ class Replay {
   void apply_damaged(const HeaderItems& items, uint32_t life, const std::string& where);
   // A lost last body: states count, entries are faulty. Returns the records that say so, for the
   // seal. What it copied forward is skipped: the originals are still there.
-  std::vector<std::byte> faulty_records(const HeaderItems& items) const;
+  std::vector<std::byte> faulty_records(const HeaderItems& items, bool may_be_torn) const;
+  // A last batch without body and header may have had entries of any group. Returns the records
+  // that mark all groups as uncertain, for the seal.
+  std::vector<std::byte> uncertain_records() const;
 
   // kDamaged when a group's log has a hole.
   Result<> check() const;
@@ -43,6 +46,7 @@ class Replay {
     uint32_t life = 0;
     uint64_t bytes = 0;
     uint32_t where = 0;  // into places_, when lost
+    bool may_be_torn = false;
   };
   struct Group {
     StateItem state;

@@ -40,6 +40,7 @@ void Replica::on_election_timeout(Time now) {
   }
   leader_ = ReplicaId();
   leader_contact_valid_ = false;
+  consider_tail_torn();
   if ((retired_ && !is_single()) ||
       (!configurations_.may_lead(self_) && !MUTANT(removed_campaigns))) {
     if (role_ != Role::kFollower) become_follower(now, hard_state_.term, ReplicaId());
@@ -91,7 +92,7 @@ void Replica::start_pre_vote(Time now) {
   role_ = Role::kPreCandidate;
   quiescence_.quiet = false;
   votes_ = self_bit();
-  refusals_ = 0;
+  refusals_ = uncertainty_.votes = 0;
   asked_at_ = now;
   votes_requested_ = false;
   rearm_election_timer(now);
@@ -100,6 +101,7 @@ void Replica::start_pre_vote(Time now) {
     Message& message = send(MessageKind::kPreVote, members_[slot]);
     message.term = hard_state_.term.next();
     message.prev = log_.last();
+    message.match.term = uncertainty_.led;
   }
 }
 
@@ -107,7 +109,7 @@ void Replica::start_election(Time now) {
   CHECK(role_ != Role::kLeader);
   role_ = Role::kCandidate;
   quiescence_.quiet = false;
-  hard_state_ = {hard_state_.term.next(), self_};
+  hard_state_ = {hard_state_.term.next(), self_, hard_state_.is_uncertain};
   leader_ = ReplicaId();
   matched_ = commit_;
   acknowledged_ = Index();
@@ -115,7 +117,7 @@ void Replica::start_election(Time now) {
   vote_owed_ = false;
   if (!MUTANT(mark_outlives_its_candidacy)) marked_ = false;
   votes_ = 0;
-  refusals_ = 0;
+  refusals_ = uncertainty_.votes = 0;
   votes_requested_ = false;
   rearm_election_timer(now);
   send_vote_if_durable(now);
@@ -127,7 +129,8 @@ void Replica::send_vote_if_durable(Time now) {
   if (vote_owed_ && (durable || MUTANT(vote_not_persisted))) {
     CHECK(bool(hard_state_.vote));
     vote_owed_ = false;
-    send(MessageKind::kVoteReply, hard_state_.vote);
+    send_grant(MessageKind::kVoteReply, hard_state_.vote, hard_state_.term,
+               uncertainty_.owes_uncertain_vote);
   }
   if (role_ != Role::kCandidate || votes_requested_) return;
   if (!durable && !MUTANT(candidate_counts_unsynced_vote)) return;
@@ -138,6 +141,7 @@ void Replica::send_vote_if_durable(Time now) {
     if (slot == self_slot_ || !members_.votes(slot)) continue;
     Message& message = send(MessageKind::kVote, members_[slot]);
     message.prev = log_.last();
+    message.match.term = uncertainty_.led;
     message.transfer = marked_;
   }
   if (is_single()) become_leader(now);
@@ -164,10 +168,11 @@ void Replica::handle_pre_vote(Time now, const Message& message) {
     if (granted) rearm_election_timer(now);
   }
   if (fresh) SOMETIMES(raft_refuses_pre_vote_for_fresh_leader);
-  Message& reply = send(MessageKind::kPreVoteReply, message.from);
-  reply.rejected = !granted;
-  if (granted) reply.term = message.term;
-  if (!granted && !fresh) offer_log(message);
+  if (granted)
+    return send_grant(MessageKind::kPreVoteReply, message.from, message.term,
+                      is_uncertain_about(message));
+  send(MessageKind::kPreVoteReply, message.from).rejected = true;
+  if (!fresh) offer_log(message);
 }
 
 void Replica::handle_vote(Time now, const Message& message) {
@@ -183,6 +188,7 @@ void Replica::handle_vote(Time now, const Message& message) {
   }
   hard_state_.vote = message.from;
   vote_owed_ = true;
+  uncertainty_.owes_uncertain_vote = is_uncertain_about(message);
   if (stateless_) SOMETIMES(raft_votes_without_a_state);
   if (role_ != Role::kFollower) become_follower(now, hard_state_.term, ReplicaId());
   rearm_election_timer(now);
@@ -208,7 +214,8 @@ void Replica::handle_vote_reply(Time now, const Message& message) {
   if (pre_vote && (role_ != Role::kPreCandidate || message.term != hard_state_.term.next())) return;
   if (!pre_vote && (role_ != Role::kCandidate || !votes_requested_)) return;
   votes_ |= MemberSet{1} << slot_of(message.from);
-  if (!members_.is_quorum(votes_)) return;
+  if (message.match.term) uncertainty_.votes |= MemberSet{1} << slot_of(message.from);
+  if (!has_won()) return;
   if (pre_vote) {
     start_election(now);
   } else {

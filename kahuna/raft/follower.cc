@@ -67,6 +67,10 @@ void Replica::handle_heartbeat(Time now, const Message& message) {
   if (!follow(now, message.from)) return;
   set_commit(std::min(message.commit, MUTANT(commit_beyond_match) ? log_.last().index : matched_));
   set_trim(message.trim);
+  if (hard_state_.is_uncertain) {
+    ask_for_leader_end();
+    consider_certainty();
+  }
   if (message.unanswered) return;
   Message& reply = send(MessageKind::kHeartbeatReply, message.from);
   reply.round = message.round;

@@ -108,7 +108,13 @@ InvariantChecker::Violation InvariantChecker::check(const Replica& replica, Grou
   if (auto bad = check_handed_over(shadow, now)) return bad;
   if (!first_look) {
     if (auto bad = check_hard_state(shadow, now, restarted)) return bad;
-    if (restarted) {
+    if (restarted && now.hard_state.is_uncertain) {
+      Index index = shadow.status.base.index;
+      for (const Term term : shadow.terms)
+        if ((index = index.next()) <= shadow.status.durable && replica.term_at(index) != term)
+          shadow.garbled.insert({index, term});
+      for (const auto& [lost, term] : shadow.lost) shadow.garbled.insert({lost, term});
+    } else if (restarted) {
       if (auto bad = check_survived(shadow, replica)) return bad;
     } else if (now.commit < shadow.status.commit) {
       return violation(
@@ -189,7 +195,8 @@ InvariantChecker::Violation InvariantChecker::check_quiet(const Group& group, co
     return violation("R14", now, "is quiet under " + text(now.leader) + ", who does not lead");
   if (now.role != Role::kLeader) return std::nullopt;
   for (const auto& [id, shadow] : group.shadows) {
-    if (!shadow.known || !now.configuration->contains(id) || shadow.status.promised.index >= last)
+    if (!shadow.known || !now.configuration->contains(id) || shadow.status.promised.index >= last ||
+        shadow.status.hard_state.is_uncertain)
       continue;
     return violation("R14", now,
                      "is quiet at " + text(now.last) + " though the log of " + text(id) +
@@ -368,6 +375,7 @@ bool InvariantChecker::durable_on_quorum(const Group& group, LogPosition positio
     // What it acknowledged before the damage was durable when it did.
     auto lost = shadow.lost.find(position.index);
     if (lost != shadow.lost.end() && lost->second == position.term) copies.insert(id);
+    if (shadow.garbled.contains(position)) copies.insert(id);
     if (status.durable < position.index) continue;
     if (position.index <= status.base.index ||
         shadow.terms[position.index.value() - status.base.index.value() - 1] == position.term)
@@ -444,7 +452,8 @@ void InvariantChecker::prune(Group& group, const Configuration& configuration) {
 }
 
 InvariantChecker::Violation InvariantChecker::sent(const Message& message) {
-  bool vote = message.kind == MessageKind::kVoteReply && !message.rejected;
+  bool vote =
+      message.kind == MessageKind::kVoteReply && (!message.rejected || uncertain_vote_in(message));
   bool acknowledgement = message.kind == MessageKind::kAppendReply && !message.rejected;
   bool candidacy = message.kind == MessageKind::kVote;
   if (message.kind == MessageKind::kTimeoutNow) {

@@ -36,6 +36,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -84,6 +85,7 @@ class InvariantChecker {
     std::deque<Term> terms;  // of (status.base, status.last]
     // Perhaps acknowledged before the disk lost it, and not durable again.
     std::map<Index, Term> lost;
+    std::set<LogPosition> garbled;  // durable once, and gone with a last write (uncertainty.h)
     std::map<Term, ReplicaId> votes_told;
     Term term_told;           // by a vote, a candidacy or an acknowledgement
     LogPosition handed_over;  // the last it told another to take over: its last index, its term

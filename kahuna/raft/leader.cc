@@ -25,6 +25,12 @@ void Replica::become_leader(Time now) {
   CHECK(hard_state_.vote == self_);
   if (MUTANT(faulty_campaigns)) tail_.clear();
   CHECK(tail_.empty());
+  if (!has_certain_quorum()) {
+    SOMETIMES(raft_elected_by_uncertain_votes);
+    uncertainty_.took_as_torn = true;
+  }
+  hard_state_.is_uncertain = false;
+  uncertainty_.led = hard_state_.term;
   role_ = Role::kLeader;
   leader_ = self_;
   votes_requested_ = false;

@@ -139,6 +139,7 @@ void Replica::send_fetch(ReplicaId to) {
 // Whether this log, as it was before any damage here, never had that entry, for all that is known.
 bool Replica::never_had(LogPosition position) const {
   if (position.index <= log_.base().index) return MUTANT(compacted_counts_as_never_had);
+  if (hard_state_.is_uncertain) return false;
   if (MUTANT(lost_counts_as_never_had)) return log_.term_at(position.index) != position.term;
   return promised_term_at(position.index) != position.term;
 }
@@ -152,6 +153,10 @@ void Replica::handle_fetch(Time now, const Message& message) {
   LogPosition wanted{first, message.prev.term};
   Message& reply = send(MessageKind::kFetchReply, message.from);
   reply.match = message.match;
+  if (!last) {
+    if (role_ == Role::kLeader) reply.commit = log_.last().index;
+    return;
+  }
   if (never_had(wanted)) {
     reply.prev = message.prev;
     reply.rejected = durability_.hard_state().term == hard_state_.term;
@@ -240,6 +245,7 @@ bool Replica::drop_overruled(Time now, const Message& offer) {
 }
 
 void Replica::handle_fetch_reply(Time now, Message& message) {
+  if (!message.match.index && message.entries.empty()) return note_leader_end(message);
   if (take_offer(now, message) || tail_.empty()) return;
   start_over_if_moved();
   bool filled = false;

@@ -35,7 +35,7 @@
 // A minority is not enough, and nor is "everybody has answered, and none is intact": of three
 // replicas one that never had the entry and two whose disks have lost it are exactly what is left
 // of an entry that was acknowledged to a client. To go on without it would be a lie. The group
-// waits, and says why.
+// waits, and says why. Only a tail that a power loss may have torn is an exception (uncertainty.h).
 //
 // Configurations. The tail may hold changes of members whose content is lost; (c) goes by the
 // configuration before it. That is enough: (i, t) is committed at the latest with the first change
@@ -67,7 +67,7 @@
 //
 //   T1 it begins right behind the log's last entry, and its first entry is lost; or it is empty;
 //   T2 it is contiguous, and terms never decrease along log and tail;
-//   T3 its last position never moves back but for one of the three reasons above.
+//   T3 its last position never moves back but for the reasons above.
 #pragma once
 
 #include <cstddef>
@@ -88,6 +88,7 @@ class FaultyTail {
 
   bool empty() const { return entries_.empty(); }
   size_t lost() const { return lost_; }
+  bool may_be_torn() const { return !empty() && entries_.front().may_be_torn; }
   // Of a tail that is not empty.
   LogPosition first() const { return entries_.front().position(); }
   LogPosition last() const { return entries_.back().position(); }

@@ -119,7 +119,7 @@ Replica::Replica(Options options, PartitionId group, ReplicaId self, Recovered r
   // a state. No vote of that term can have been told: it would have been durable first.
   if (const Term seen = std::max(promised().term, recovered.seen); seen > hard_state_.term) {
     SOMETIMES(raft_term_from_log);
-    hard_state_ = {seen, ReplicaId()};
+    hard_state_ = {seen, ReplicaId(), hard_state_.is_uncertain};
   }
   tail_term_ = hard_state_.term;
   promise_at_start(now, recovered);
@@ -169,6 +169,11 @@ void Replica::take(Time now, Message message) {
   }
   if (message.kind == MessageKind::kFetch) return handle_fetch(now, message);
   if (message.kind == MessageKind::kFetchReply) return handle_fetch_reply(now, message);
+  if (const Term term = uncertain_vote_in(message)) {
+    if (term.value() >= kCounterMax) return;
+    message.term = term;
+    message.rejected = false;
+  }
   bool prospective = message.kind == MessageKind::kPreVote ||
                      (message.kind == MessageKind::kPreVoteReply && !message.rejected);
   if (message.term > hard_state_.term && !prospective) {
@@ -233,7 +238,7 @@ void Replica::become_follower(Time now, Term term, ReplicaId leader) {
   bool led = role_ == Role::kLeader;
   bool was_quiet = std::exchange(quiescence_.quiet, false);
   if (term > hard_state_.term) {
-    hard_state_ = {term, ReplicaId()};
+    hard_state_ = {term, ReplicaId(), hard_state_.is_uncertain};
     vote_owed_ = false;
     matched_ = commit_;  // every later leader has what is committed
     acknowledged_ = Index();
@@ -305,6 +310,7 @@ void Replica::persisted(Time now, WriteId up_to) {
   if (role_ != Role::kLeader) {
     if (leader_ && std::min(matched_, durability_.index()) > acknowledged_) reply_owed_ = true;
     send_vote_if_durable(now);
+    if (hard_state_.is_uncertain) consider_certainty();
   } else {
     advance_commit(now);
     advance_trim();

@@ -49,7 +49,8 @@
 // and neither applies nor campaigns.
 //
 // Damage. Recovery may know the identity of entries whose content the disk has lost: raft/repair.h
-// says what such a replica does and does not do, and how it gets them back.
+// says what such a replica does and does not do, and how it gets them back. raft/uncertainty.h
+// covers a last write of which not even that is known.
 //
 // Members. Who belongs to the group is an entry like others (configuration.h), in force from when
 // it is appended. change() proposes one; a joint one is left by itself once it is committed. A
@@ -80,6 +81,7 @@
 #include "kahuna/raft/repair.h"
 #include "kahuna/raft/transfer.h"
 #include "kahuna/raft/types.h"
+#include "kahuna/raft/uncertainty.h"
 #include "runtime/error.h"
 #include "runtime/random.h"
 #include "runtime/time.h"
@@ -311,7 +313,12 @@ class Replica {
   Term term() const;
   ReplicaId leader() const;
   // Nothing of the log waits for repair, and what was repaired is durable.
-  bool is_whole() const { return tail_.empty() && durability_.index() >= restored_; }
+  bool is_whole() const {
+    return tail_.empty() && durability_.index() >= restored_ && !hard_state_.is_uncertain &&
+           !durability_.hard_state().is_uncertain;
+  }
+  // No voter had the content of a garbled last write, so the group went on without it.
+  bool took_as_torn() const { return uncertainty_.took_as_torn; }
   const FaultyTail& tail() const { return tail_; }
   // Leader: what that follower called durable and matching; zero when that is not known.
   Index matched(ReplicaId follower) const;
@@ -439,6 +446,16 @@ class Replica {
   void consider_discarding();
   void handle_fetch_reply(Time now, Message& message);
 
+  // After a garbled last write (uncertainty.cc).
+  bool is_uncertain_about(const Message& candidacy) const;
+  void send_grant(MessageKind kind, ReplicaId to, Term term, bool is_uncertain);
+  bool has_certain_quorum() const;
+  bool has_won() const;
+  void ask_for_leader_end();
+  void note_leader_end(const Message& reply);
+  void consider_certainty();
+  void consider_tail_torn();
+
   // Leading (leader.cc).
   void become_leader(Time now);
   void on_heartbeat_timeout(Time now);
@@ -486,6 +503,7 @@ class Replica {
     uint32_t never_had_later = 0;  // in a term after tail_term_
   };
   FetchAnswers answers_;
+  Uncertainty uncertainty_;
 
   // Persistence.
   Durability durability_;

@@ -37,7 +37,8 @@ struct LogPosition {
 // One entry of the end of a log that begins with damage (raft/repair.h).
 struct TailEntry {
   Entry entry;
-  bool lost = false;  // only index and term are known
+  bool lost = false;         // only index and term are known
+  bool may_be_torn = false;  // lost with the last write before a crash (raft/uncertainty.h)
   LogPosition position() const { return {entry.index, entry.term}; }
 };
 
@@ -45,6 +46,7 @@ struct TailEntry {
 struct HardState {
   Term term;
   ReplicaId vote;
+  bool is_uncertain = false;  // the log may lack acknowledged entries (raft/uncertainty.h)
   friend constexpr auto operator<=>(HardState, HardState) = default;
 };
 
@@ -84,6 +86,7 @@ struct Message {
   LogPosition prev;
   // kAppend, kHeartbeat: the leader's commit index (in kHeartbeat at most what the receiver has).
   // kHeartbeatReply, accepted: the sender's log up to here, durable or not, matches the leader's.
+  // kFetchReply, of a leader: its last index.
   Index commit;
   // kAppend, kHeartbeat: every replica holds the log up to here durably; it may be released.
   Index trim;
@@ -103,6 +106,8 @@ struct Message {
   // kAppendReply, rejected: the highest position worth trying next (hint), with its term.
   // kFetch: the last position wanted. kFetchReply, unasked: the last position of the sender's log,
   // lost entries included.
+  // With index 0 (raft/uncertainty.h): in kPreVote and kVote, the last term that the sender led; in
+  // their rejected replies, the term of an uncertain vote; in kFetch and its reply, a request's id.
   LogPosition match;
   // In every reply. kFetchReply: the sender's log never had the first that was wanted, and `term`
   // is durable there.

@@ -281,7 +281,15 @@ void Cluster::crash(size_t node, CrashKind kind) {
   if (!world_.running(slot.handle)) return;
   const uint64_t boot = slot.node ? slot.node->boot() : 0;
   slot.booted_once |= slot.node && slot.node->booted();
+  // A garbled write beside a node that never returns would be a second failure.
+  SimDisk& disk = world_.disk(slot.handle);
+  disk.set_garbles(options_.garbles_pages && kind == CrashKind::kPower && !calm_ &&
+                   std::ranges::none_of(slots_, [](const Slot& each) {
+                     return each.lost || each.frozen || each.damaged;
+                   }) && (!members_changed_ || members_settled()));
   world_.crash(slot.handle, kind, [&] { slot.node.reset(); });
+  disk.set_garbles(false);
+  slot.was_garbled = disk.counters().pages_garbled > 0;
   for (ClusterListener* listener : listeners_) listener->process(node, false);
   slot.watcher.reset();
   slot.files.reset();

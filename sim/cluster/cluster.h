@@ -107,6 +107,7 @@ struct ClusterOptions {
   bool holds_level = false;  // newer programs start with --hold-level
   // What damage may hit (fault_atlas.h).
   FaultAtlas::Mode atlas = FaultAtlas::Mode::kNodes;
+  bool garbles_pages = false;   // at power losses
   bool distrust_tears = false;  // of the journal
   // Images of disks are kept, so that a node may return with an earlier one.
   bool keep_images = false;
@@ -259,7 +260,7 @@ class Cluster final : public FaultTarget {
   // node that was wiped or rolled back may refuse to boot, or wait.
   bool damage(size_t node, bool newest = false);
   // Both copies of the newest batch; some bits of the engine's files.
-  bool lose_newest(size_t node);
+  bool lose_newest(size_t node, uint64_t batches = 1);
   // The body of a batch with this entry rots; the node may run. False: none was found.
   bool lose_entry(size_t node, PartitionId partition, raft::LogPosition entry);
   // Its journals, which somebody removes.
@@ -362,6 +363,8 @@ class Cluster final : public FaultTarget {
   bool forgot(size_t node) const { return slots_[node].forgot; }
   // The plan has damaged what a node cannot start without, noticed or not.
   bool is_damaged() const;
+  // Some node has not yet repaired a garbled write, for which it may need all other voters.
+  bool has_garbled_log() const;
   // Some disk has lost anything at all.
   bool is_harmed() const;
   // Some node says that damage keeps it from serving: it refused to start, or a log or a state of
@@ -389,6 +392,7 @@ class Cluster final : public FaultTarget {
     bool forgot =
         false;  // ... so that it has forgotten what it promised: whatever it says, it may not serve
     bool engine_damaged = false;
+    bool was_garbled = false;
     std::vector<std::string> damage_told;  // by the node, all of it
     NodeId id;                             // of its directory; none when not known yet
     bool joins = false;                    // it is no founder

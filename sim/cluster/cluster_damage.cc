@@ -149,7 +149,13 @@ std::string text_of(const Place& place) {
 std::optional<std::string> damage_journal(SimDisk& disk, RandomStream& random,
                                           const JournalDamage& damage) {
   Sectors found = look_at_one(disk, random);
-  // Rot in a newest batch without a header stops the node. The batch before it can be repaired.
+  if (damage.spares_newest) {
+    found.tail.clear();
+    std::erase_if(found.bodies, [&](const Place& place) {
+      return place.batch + kPageBytes / journal::kSectorBytes >= found.newest;
+    });
+  }
+  // Only a header identifies the lost entries, and the newest batch may have none yet.
   if (damage.newest && !damage.even_without_header && !found.tail.empty() &&
       !ranges_of(disk, found, found.tail.front())) {
     found.tail.clear();
@@ -182,13 +188,13 @@ std::optional<std::string> damage_journal(SimDisk& disk, RandomStream& random,
   return text_of(place);
 }
 
-bool lose_newest_batch(SimDisk& disk, RandomStream& random) {
+bool lose_newest_batch(SimDisk& disk, RandomStream& random, uint64_t batches) {
   Sectors found = look_at_one(disk, random);
   for (const Place& place : found.headers) found.newest = std::max(found.newest, place.batch);
   bool any = false;
   for (const auto* places : {&found.bodies, &found.headers})
     for (const Place& place : *places)
-      if (place.batch == found.newest)
+      if (place.batch + batches > found.newest)
         any |=
             disk.rot(place.path, place.offset + random.below(journal::kSectorPayload)).has_value();
   return any;

@@ -24,8 +24,10 @@ struct JournalDamage {
   Damage how = Damage::kAny;
   // Always the body of the newest batch.
   bool newest = false;
-  // With `newest`: also if its header is not written yet. The node then refuses to start.
+  // With `newest`: also if its header is not written yet. Its replicas are then uncertain.
   bool even_without_header = false;
+  // Never a page with the body of the last durable batch.
+  bool spares_newest = false;
   // Given: a bit of the body of a batch whose header is whole and says which entries are lost with
   // it; only when this agrees to lose them.
   std::function<bool(const std::vector<journal::RangeItem>&)> may_lose;
@@ -37,8 +39,8 @@ struct JournalDamage {
 std::optional<std::string> damage_journal(SimDisk& disk, RandomStream& random,
                                           const JournalDamage& damage = {});
 
-// A bit flips in every sector of the newest batch, body and header. False when there is none.
-bool lose_newest_batch(SimDisk& disk, RandomStream& random);
+// A bit flips in every sector of the newest batches, body and header. False when there is none.
+bool lose_newest_batch(SimDisk& disk, RandomStream& random, uint64_t batches);
 
 // Removes the files of all journals, for good.
 void remove_journals(SimDisk& disk);

@@ -57,7 +57,10 @@ void Cluster::rot_newest_batch(size_t node) {
 
 std::optional<std::string> Cluster::damage_journal_of(size_t node, Damage how, RandomStream& dice) {
   Slot& slot = slots_[node];
-  JournalDamage damage{.how = how};
+  // The guarantees do not cover a last write that rots on all replicas that have it.
+  JournalDamage damage{.how = how,
+                       .spares_newest = node + 1 != options_.rots &&
+                                        (atlas_.mode() == FaultAtlas::Mode::kOff || reshapes())};
   if (atlas_.mode() == FaultAtlas::Mode::kPlaces)
     damage.may_lose = [&](const auto& ranges) { return atlas_.take_entries(node, ranges); };
   else if (!atlas_.take(node))
@@ -165,10 +168,10 @@ bool Cluster::lose_entry(size_t node, PartitionId partition, raft::LogPosition e
   return false;
 }
 
-bool Cluster::lose_newest(size_t node) {
+bool Cluster::lose_newest(size_t node, uint64_t batches) {
   Slot& slot = slots_[node];
   CHECK(!world_.running(slot.handle));
-  if (!lose_newest_batch(world_.disk(slot.handle), random_)) return false;
+  if (!lose_newest_batch(world_.disk(slot.handle), random_, batches)) return false;
   slot.damaged = true;
   ++rotten_;
   return true;
@@ -293,6 +296,17 @@ bool Cluster::is_damaged() const {
   return std::any_of(slots_.begin(), slots_.end(), [](const Slot& slot) { return slot.damaged; });
 }
 
+bool Cluster::has_garbled_log() const {
+  for (size_t node = 0; node < slots_.size(); ++node) {
+    const Slot& slot = slots_[node];
+    if (!slot.was_garbled || slot.vacant) continue;
+    if (!slot.node || !slot.node->booted()) return true;
+    for (const PartitionId id : lineage_.living())
+      if (replica(node, id) && !replica(node, id)->is_whole() && belongs(node, id)) return true;
+  }
+  return false;
+}
+
 bool Cluster::is_harmed() const {
   // A journal that distrusts tears counts a torn write as lost.
   for (size_t node = 0; node < slots_.size() && options_.distrust_tears; ++node)
@@ -347,7 +361,7 @@ bool Cluster::beyond_repair(PartitionId id, const std::vector<size_t>& nodes) co
     const raft::Replica* replica = slots_[node].node ? slots_[node].node->replica(id) : nullptr;
     if (!replica) continue;
     replicas.push_back(replica);
-    if (replica->tail().empty() && !replica->status().stateless) whole.push_back(replica);
+    if (replica->is_whole() && !replica->status().stateless) whole.push_back(replica);
   }
   if (can_elect(whole) || (reshapes() && !is_harmed())) return false;
   auto has = [](const raft::Replica& replica, raft::LogPosition position) {
@@ -368,7 +382,12 @@ bool Cluster::beyond_repair(PartitionId id, const std::vector<size_t>& nodes) co
       SOMETIMES(sim_state_beyond_repair);
       return true;
     }
-    if (tail.empty()) continue;
+    // An uncertain vote counts only together with that of the lost node.
+    if (status.hard_state.is_uncertain && std::ranges::any_of(slots_, &Slot::lost)) return true;
+    // A tail that all replicas lack is taken as torn.
+    if (tail.empty() || (tail.may_be_torn() && replicas.size() == slots_.size() &&
+                         std::ranges::none_of(slots_, &Slot::lost)))
+      continue;
     for (Index i = tail.first().index; i <= tail.last().index; i = i.next()) {
       raft::LogPosition lost{i, *tail.term_at(i)};
       if (!tail.intact_at(i) && std::none_of(replicas.begin(), replicas.end(),

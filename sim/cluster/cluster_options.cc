@@ -106,6 +106,7 @@ ClusterOptions draw_cluster(Spec& spec) {
   if (atlas == "places") o.atlas = FaultAtlas::Mode::kPlaces;
   if (atlas == "off") o.atlas = FaultAtlas::Mode::kOff;
   o.distrust_tears = spec.flag("distrust-tears", 10, 100);
+  o.garbles_pages = spec.flag("garbled-pages", 50, 100);
   bool rots = spec.flag("rot-journal", 16, 100);
   o.rots = spec.number("rot-journal-node", 1, o.nodes);
   o.rots_at = spec.pick("rot-journal-crash", {{0, 3}, {1, 2}, {4, 1}});

@@ -74,6 +74,7 @@ std::string Cluster::draw_busy_key(RandomStream& dice) const {
 }
 
 bool Cluster::can_spare_a_node() const {
+  if (has_garbled_log()) return false;
   if (!reshapes()) return true;
   const auto is_safe = [](const raft::Configuration& members) {
     return members.voters.size() >= kSafeVoters &&

@@ -460,7 +460,7 @@ class Run {
     // Those left out may be the members of a group; one whose disk is damaged may yet refuse to
     // start.
     bool all = whole_core_ || cluster_->members_changed() || cluster_->applied_entries() == 0 ||
-               cluster_->is_damaged();
+               cluster_->is_damaged() || cluster_->has_garbled_log();
     if (cluster_->reshapes()) {  // each group must keep a quorum
       all |= !cluster_->can_spare_a_node() || cluster_->is_harmed();
       quorum = std::max(quorum, nodes.size() - 1);

@@ -169,9 +169,10 @@ void rolled_back_and_all_restart(Stage& s) {
   roll_back(s, 0, true);
 }
 
-// Both copies of a batch rot on a node that is down, and with them its latest term and vote, for
+// Both copies of two batches rot on a node that is down, and with them its latest term and vote, for
 // all it knows. It does not vote by what is left.
 void vote_is_lost(Stage& s) {
+  s.await_headers();
   uint64_t refused = s.probe("sim_damaged_node_refuses_to_boot");
   size_t lead = s.settle();
   size_t node = s.others(lead)[s.random().below(2)];
@@ -179,7 +180,7 @@ void vote_is_lost(Stage& s) {
   for (int round = 0; round < 10 && !refuses() && s.going(); ++round) {
     s.run(Duration::millis(500));
     s.crash(node);
-    s.lose_newest(node);
+    s.lose_newest(node, 2);
     s.start(node);
     s.happens(refuses, Duration::seconds(5));
   }
@@ -421,14 +422,13 @@ void all_copies_are_lost(Stage& s) {
     s.crash(behind);
     s.until("entries are committed that one replica never had",
             [&] { return s.leads(lead) && s.commit(other) > had + 5; });
-    s.until("both have written the same", [&] {
-      const raft::Status one = s.status(lead), two = s.status(other);
-      return one.last == two.last && one.durable == one.last.index &&
-             two.durable == two.last.index && two.commit < two.last.index;
-    });
+    const raft::LogPosition entry = s.status(other).last;
+    for (int batch = 0; batch < 2; ++batch) {
+      const uint64_t last = s.last(lead);
+      s.until("a later batch follows on both", [&] { return s.commit(lead) > last; });
+    }
     for (size_t node : {other, lead}) s.crash(node);
-    for (size_t node : {other, lead})
-      for (int i = 0; i < 8; ++i) s.damage_newest(node);
+    for (size_t node : {other, lead}) s.lose_entry(node, 1, entry);
     for (size_t node : {other, lead, behind}) s.start(node);
     s.until("they are back", [&] { return s.hosts(other) && s.hosts(lead) && s.hosts(behind); });
     if (s.whole(other) || s.whole(lead)) {

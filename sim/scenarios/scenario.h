@@ -196,7 +196,7 @@ class Stage final : private ClusterListener {
   }
   SimDisk& disk(size_t node) { return world_.disk(cluster_.handle(node)); }
   MachineClock& clock(size_t node) { return world_.clock(cluster_.handle(node)); }
-  // From now on every batch is synced with its header. Otherwise damage_newest() may stop a node for good.
+  // From now on every batch is synced with its header.
   void await_headers() {
     for (size_t node = 0; node < nodes(); ++node) hold("journal_awaits_a_header", node);
   }
@@ -205,8 +205,8 @@ class Stage final : private ClusterListener {
     if (going()) cluster_.damage(node, true);
   }
   // ... both copies of its newest batch; of its engine, some bits.
-  void lose_newest(size_t node) {
-    if (going()) cluster_.lose_newest(node);
+  void lose_newest(size_t node, uint64_t batches = 1) {
+    if (going()) cluster_.lose_newest(node, batches);
   }
   // ... all of its journals.
   void lose_journals(size_t node) {
@@ -324,6 +324,7 @@ struct Scenario {
 inline constexpr std::string_view kScenarioSpec =
     "nodes=3,groups=1,rate=100,clients=3,processes=10,keys=5,mix.set=40,mix.get=40,blank-percent=0,"
     "value-bytes-max=200,faults-while-founding=off,rot-journal=off,atlas=nodes,distrust-tears=off,"
+    "garbled-pages=off,"
     "judge-hurries=off,joins-wait=off,crash-installing=off,scrub-interval-ms=0,time=2s,"
     "net.place=rack,raft-pace-percent=100,lulls=off,in-flight-max=65536,founding-disturbed=off,"
     "journal-batch-bytes=4194304,copy-forward-segments=3,"
@@ -375,6 +376,7 @@ std::span<const Scenario> operator_scenarios();
 std::span<const Scenario> learners_scenarios();
 std::span<const Scenario> slow_scenarios();
 std::span<const Scenario> journal_scenarios();
+std::span<const Scenario> power_loss_scenarios();
 std::span<const Scenario> split_scenarios();
 std::span<const Scenario> merge_scenarios();
 std::span<const Scenario> balance_scenarios();

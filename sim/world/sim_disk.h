@@ -10,7 +10,8 @@
 // slow or fail; a read that failed by chance succeeds at the latest when asked the third time, for
 // what never does is damage (lose_sector). A disk may be full. A write may be misdirected: it is
 // reported done, and synced, while the sectors it was meant for keep what they held and others,
-// durably, get its content.
+// durably, get its content. With set_garbles(), a power loss may leave random bytes in the sectors
+// of a page that were being written.
 //
 // 1. A sector is durable or has its last durable content remembered (Page::floor).
 // 2. Durable bytes never change but by later writes, or by rot(), lose_sector(), misdirect(),
@@ -62,7 +63,7 @@ struct DiskCounters {
   uint64_t reads = 0, writes = 0, syncs = 0, bytes_written = 0, sync_failures = 0;
   uint64_t sectors_lost = 0, sectors_kept = 0, names_lost = 0, full = 0;
   uint64_t read_errors = 0, write_errors = 0, short_transfers = 0;
-  uint64_t misdirected = 0;
+  uint64_t misdirected = 0, pages_garbled = 0;
 };
 
 enum class CrashKind : uint8_t {
@@ -150,6 +151,8 @@ class SimDisk {
   // Until then no worker returns: the store's reads and writes hang, while the journal goes on.
   void stall_workers_until(TrueTime until) { workers_stall_until_ = until; }
   TrueTime workers_stall_until() const { return workers_stall_until_; }
+  // Only for crashes that are power losses.
+  void set_garbles(bool garbles) { garbles_ = garbles; }
   // The next sync fails.
   void fail_next_sync() { fail_next_sync_ = true; }
   // False: it has failed meanwhile.
@@ -213,6 +216,7 @@ class SimDisk {
   TrueTime slow_until_, stall_until_, workers_stall_until_;
   uint32_t slow_factor_ = 1;
   bool full_ = false, fail_next_sync_ = false;
+  bool garbles_ = false;
   std::string fault_prefix_;
   struct Misdirect {
     RandomStream random;

@@ -131,7 +131,7 @@ void SimDisk::tear(Inode& file, uint64_t offset, ByteView bytes) {
     uint64_t at = offset + done;
     size_t step =
         std::min(bytes.size() - done, kSectorBytes - static_cast<size_t>(at % kSectorBytes));
-    if (crash_random_.chance(1, 2)) store(file, at, bytes.subspan(done, step));
+    if (garbles_ || crash_random_.chance(1, 2)) store(file, at, bytes.subspan(done, step));
     done += step;
   }
 }
@@ -149,8 +149,19 @@ void SimDisk::settle(Inode& file, PerMillion keep) {
   std::sort(file.dirty_pages.begin(), file.dirty_pages.end());
   for (uint32_t number : file.dirty_pages) {
     Page& page = file.pages[number];
+    const bool is_garbled = garbles_ && !file.poisoned && page.data && crash_random_.chance(2, 3);
+    counters_.pages_garbled += is_garbled;
     for (size_t s = 0; s < kPageSectors; ++s) {
       if (!(page.dirty >> s & 1)) continue;
+      // An append leaves the durable part of its first sector as it is.
+      const uint64_t at = number * kPageBytes + s * kSectorBytes;
+      if (is_garbled && (at >= file.durable_size || at + kSectorBytes <= file.durable_size)) {
+        for (size_t word = 0; word < kSectorBytes; word += sizeof(uint64_t)) {
+          const uint64_t noise = crash_random_.next();
+          std::memcpy(page.data + s * kSectorBytes + word, &noise, sizeof(noise));
+        }
+        continue;
+      }
       if (happens(crash_random_, keep)) {
         ++counters_.sectors_kept;
         continue;

@@ -92,8 +92,9 @@ Groups::Groups(Host& host, Hooks& hooks, journal::Journal& journal, engine::Engi
 void Groups::start() {
   groups_.is_started = true;
   maintenance_.size_cache();
+  report_garbled_write();
   for (auto& group : groups_) {
-    if (group->faulty) report_damage(*group);
+    if (!group->replica.tail().empty()) report_damage(*group);
     if (observer_ && !group->install && !group->replica.status().stateless)
       observer_->on_state(self_, group->id, group->state);
     groups_.touch(*group);

@@ -113,6 +113,7 @@ class Groups final : private SnapshotStreams::Hooks {
   void process_group(Group& group);
   void step_down(Group& group);
   void report_damage(Group& group);
+  void report_garbled_write();
   void report_repaired(Group& group);
   // A log with damage, after a step.
   void look_at_damage(Group& group);

@@ -2,6 +2,7 @@
 // replica's, kahuna/raft/repair.h).
 #include "kahuna/node/replica/groups.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "kahuna/node/replica/reconfigurer.h"
@@ -17,9 +18,14 @@ constexpr std::string_view kNoHolder =
     "no node leads from which to fetch it: start the nodes that are down, or give one that has it "
     "its disk back; when all have lost it, restore a backup";
 
+constexpr std::string_view kAwaitsVoters =
+    "the partition serves nothing until its other replicas show whether that write was "
+    "acknowledged: start the nodes that are down. If they are gone, see `kahuna recover`";
+
 // Nobody leads, and what is lost may be why.
 bool is_stopped(const raft::Status& status) {
-  return !status.leader.node && (status.lost_with_most || status.stateless);
+  return !status.leader.node &&
+         (status.lost_with_most || status.stateless || status.hard_state.is_uncertain);
 }
 
 std::string nowhere(const raft::Status& status) {
@@ -39,12 +45,27 @@ void Groups::report_damage(Group& group) {
                    ", perhaps acknowledged ones; they are fetched from the other replicas"});
 }
 
+void Groups::report_garbled_write() {
+  const auto count = std::ranges::count_if(groups_, [](const auto& group) {
+    return group->claim && group->replica.status().hard_state.is_uncertain;
+  });
+  if (count == 0) return;
+  hooks_.publish(DamageNotice{
+      "the last write to the log of node '" + options_.name + "' is garbled. " +
+      std::to_string(count) +
+      " partitions compare their logs with their other replicas before they vote. After a power "
+      "loss, no action is needed; otherwise replace the disk"});
+}
+
 void Groups::report_repaired(Group& group) {
   SOMETIMES(replica_has_repaired_its_log);
   group.faulty = group.stop_told = false;
   group.stopped_since.reset();
   hooks_.publish(DamageNotice{"partition " + std::to_string(group.id.value()) + ": the log on node '" +
-                   options_.name + "' is whole again"});
+                   options_.name + "' is whole again" +
+                   (group.replica.took_as_torn()
+                        ? "; no other replica had more, so the garbled write is taken as torn"
+                        : "")});
 }
 
 // A majority with damage, or nobody with a state: nobody can lead, and what clients hear is that
@@ -54,7 +75,8 @@ void Groups::look_at_damage(Group& group) {
   if (group.faulty && group.replica.is_whole()) report_repaired(group);
   if (group.stop_told || (!group.faulty && !group.state_lost)) return;
   const raft::Status status = group.replica.status();
-  if (!is_stopped(status)) return group.stopped_since.reset();
+  if (!is_stopped(status) || (!group.claim && !group.state_lost && status.lost == 0))
+    return group.stopped_since.reset();
   const Time now = host_.clock->now();
   if (!group.stopped_since) group.stopped_since = now;
   if (now - *group.stopped_since < options_.raft.election_timeout_max * kStoppedTimeouts ||
@@ -62,13 +84,15 @@ void Groups::look_at_damage(Group& group) {
     return;
   group.stop_told = true;
   std::string text = "partition " + std::to_string(group.id.value()) + ": ";
-  if (status.lost_with_most) {
+  if (status.lost_with_most && status.lost > 0) {
     SOMETIMES(damage_is_on_a_majority);
     text += "of the " + std::to_string(status.lost) + " entries that node '" + options_.name +
             "' has lost behind entry " + std::to_string(status.last.index.value()) + ", " +
             nowhere(status) +
             "; the partition serves nothing until one that has it is back: start the nodes that "
             "are down, or give one its disk back";
+  } else if (!group.state_lost && status.hard_state.is_uncertain) {
+    text += "the last write of node '" + options_.name + "' is garbled; " + std::string(kAwaitsVoters);
   } else {
     SOMETIMES(lost_state_is_nowhere);
     text += "the state on node '" + options_.name + "' is lost, and " + std::string(kNoHolder);
@@ -84,7 +108,10 @@ std::vector<Damage> Groups::damaged() const {
     // Others may lead since it was told.
     const bool stopped = group->stop_told && is_stopped(status);
     std::string text;
-    if (group->faulty) {
+    if (status.lost == 0 && status.hard_state.is_uncertain) {
+      text = "the last write to the log is garbled; " +
+             std::string(stopped ? kAwaitsVoters : "comparing the log with the other replicas");
+    } else if (group->faulty) {
       text = "repairing " + std::to_string(status.lost) + " entries of the log behind entry " +
              std::to_string(status.last.index.value());
       if (status.lost_asked > 0) text += "; " + nowhere(status);
