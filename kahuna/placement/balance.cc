@@ -74,7 +74,7 @@ class Balancer {
       // The margin keeps an error in the estimate of bytes from undoing the move.
       if (draft_.weight(*each) * 4 > gap * 3 && !MUTANT(balance_never_rests)) {
         if (may_split(*each) && (!coarse_ || each->bytes > coarse_->bytes)) coarse_ = each;
-      } else if (each->just_moved || !draft_.is_free(*each)) {
+      } else if (each->just_moved || !draft_.is_free(*each) || !draft_.may_copy(*each, to.id)) {
         waits_ = true;
       } else if (!best || gap_after(each) < gap_after(best)) {
         best = each;

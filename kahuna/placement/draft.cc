@@ -1,12 +1,17 @@
 #include "kahuna/placement/draft.h"
 
+#include "runtime/probe.h"
+
 namespace kahuna::placement {
 namespace {
 
-bool copies_much(const Partition& partition, const Nodes& nodes) {
+bool copies_much(const Partition& partition, NodeId to) {
   // Every member has meta already.
-  return !partition.is_meta() && partition.bytes > kLightBytes &&
-         !std::ranges::includes(partition.voters, nodes);
+  return !partition.is_meta() && partition.bytes > kLightBytes && !has(partition.voters, to);
+}
+
+bool is_light(const Partition& partition, const Nodes& nodes) {
+  return std::ranges::none_of(nodes, [&](NodeId to) { return copies_much(partition, to); });
 }
 
 }  // namespace
@@ -15,10 +20,7 @@ Draft::Draft(const View& its_view, const Policy& its_policy) : view(its_view), p
   uint64_t bytes = 0, replicas = 0;
   for (const Partition& each : view.partitions) {
     in_place_steps_ += each.busy && each.leader;
-    if (each.moving && each.leader && !each.overdue) {
-      ++moves_;
-      copies_ += copies_much(each, each.wanted);
-    }
+    if (each.moving && each.leader && !each.overdue) note_move(each, each.wanted);
     if (each.is_meta()) continue;
     bytes += each.bytes * each.wanted.size();
     replicas += each.wanted.size();
@@ -55,16 +57,30 @@ size_t Draft::zone_mates(const Member& member, const Nodes& nodes) const {
   }));
 }
 
+bool Draft::may_copy(const Partition& partition, NodeId to) const {
+  return !copies_much(partition, to) || std::ranges::none_of(copies_, [&](const Copy& copy) {
+    return copy.partition != partition.id &&
+           (copy.from == partition.leader || copy.to == to || MUTANT(one_copy_in_the_cluster));
+  });
+}
+
+void Draft::note_move(const Partition& partition, const Nodes& nodes) {
+  light_moves_ += is_light(partition, nodes);
+  for (const NodeId to : nodes)
+    if (copies_much(partition, to)) copies_.push_back({partition.id, partition.leader, to});
+}
+
 bool Draft::place(const Partition& partition, const Nodes& nodes, std::string reason, bool on_all) {
-  // A move that changes its target keeps its turn.
-  const bool has_turn = partition.moving && !partition.overdue;
-  const bool moves = !has_turn && nodes != partition.wanted;
-  const bool copies = nodes != partition.wanted && copies_much(partition, nodes) &&
-                      !(has_turn && copies_much(partition, partition.wanted));
-  if ((moves && moves_ >= kMovesMax) || (copies && copies_ > 0) || steps.size() >= 4 * kMovesMax)
-    return false;
-  moves_ += moves;
-  copies_ += copies;
+  if (steps.size() >= 4 * kMovesMax) return false;
+  if (nodes != partition.wanted) {
+    // A move that changes its target keeps its turn.
+    const bool has_turn = partition.moving && !partition.overdue;
+    const bool is_copying = has_turn && !is_light(partition, partition.wanted);
+    const auto may_begin = [&](NodeId to) { return is_copying || may_copy(partition, to); };
+    if (!has_turn && light_moves_ >= kMovesMax && is_light(partition, nodes)) return false;
+    if (!std::ranges::all_of(nodes, may_begin)) return false;
+    note_move(partition, nodes);
+  }
   for (const NodeId node : partition.wanted) loads_[node] -= weight(partition);
   for (const NodeId node : nodes) loads_[node] += weight(partition);
   take(partition);

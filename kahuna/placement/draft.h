@@ -28,7 +28,9 @@ class Draft {
   bool is_free(const Partition& partition) const {
     return partition.is_steady() && !taken_.contains(partition.id);
   }
-  bool has_moves() const { return moves_ > 0; }
+  bool has_moves() const { return light_moves_ > 0 || !copies_.empty(); }
+  // Neither the partition's leader nor that member is busy with another copy (PL2).
+  bool may_copy(const Partition& partition, NodeId to) const;
   bool has_in_place_steps() const { return in_place_steps_ > 0; }
 
   // Each of these adds a step, or returns false because too much is under way.
@@ -44,11 +46,18 @@ class Draft {
   std::vector<Step> steps;
 
  private:
+  struct Copy {
+    PartitionId partition;
+    NodeId from, to;
+  };
+  void note_move(const Partition& partition, const Nodes& nodes);
+
+  std::vector<Copy> copies_;
   std::map<NodeId, const Member*> members_;
   std::map<NodeId, uint64_t> loads_;
   std::set<PartitionId> taken_;
   uint64_t padding_ = 1, mean_weight_ = 1;
-  size_t moves_ = 0, copies_ = 0, in_place_steps_ = 0, splits_ = 0;
+  size_t light_moves_ = 0, in_place_steps_ = 0, splits_ = 0;
 };
 
 inline bool is_open(const Member& member) {

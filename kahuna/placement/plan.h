@@ -1,7 +1,8 @@
 // The planner: computes the next steps that repair and balance the placement of partitions.
 //
 //   PL1 a plan has at most one step for a partition, and each step has a reason;
-//   PL2 one partition is copied at a time, beside moves of at most kLightBytes: kMovesMax in all;
+//   PL2 a member sends one partition and receives one at a time. Beside these copies run at most
+//      kMovesMax moves that copy no more than kLightBytes;
 //   PL3 no step leaves a partition with fewer replicas than both its factor and its present number;
 //   PL4 a move for balance narrows the gap between two members, and never lessens the spread over
 //      zones. So moves end while the data stays as it is;

@@ -27,6 +27,13 @@ size_t replicas_for(const Partition& partition, size_t members, size_t undrained
   return std::min({members, kMetaVotersMax, std::max(undrained, partition.factor)});
 }
 
+bool is_endangered(const Draft& draft, const Partition& partition) {
+  return partition.wanted.size() < partition.factor ||
+         std::ranges::any_of(
+             partition.wanted,
+             [&](NodeId node) { return draft.member(node)->presence == Presence::kLost; });
+}
+
 Nodes choose_members(const Draft& draft, const Partition& partition, size_t count) {
   const auto is_fine = [&](NodeId node) {
     const Member& its = *draft.member(node);
@@ -34,13 +41,16 @@ Nodes choose_members(const Draft& draft, const Partition& partition, size_t coun
   };
   if (partition.wanted.size() == count && std::ranges::all_of(partition.wanted, is_fine))
     return partition.wanted;
+  // Such a copy does not wait for the emptiest member.
+  const bool is_urgent = partition.moving || is_endangered(draft, partition);
   Nodes chosen;
   const auto rank = [&](const Member& each) {
     return std::tuple(has(chosen, each.id) ? Fitness::kNone : fitness(each, partition),
                       partition.keeps_replicas ? 0 : draft.zone_mates(each, chosen),
                       !has(partition.wanted, each.id), each.presence,
                       !has(partition.voters, each.id),
-                      partition.is_meta() && each.id != partition.leader, draft.load(each.id));
+                      partition.is_meta() && each.id != partition.leader,
+                      is_urgent && !draft.may_copy(partition, each.id), draft.load(each.id));
   };
   while (chosen.size() < count) {
     const Member& best = *std::ranges::min_element(draft.view.members, {}, rank);
@@ -95,16 +105,10 @@ bool repair_partition(Draft& draft, const Partition& partition, size_t undrained
 
 bool repair(Draft& draft) {
   const auto undrained = size_t(std::ranges::count(draft.view.members, false, &Member::drained));
-  const auto is_endangered = [&](const Partition& partition) {
-    return partition.wanted.size() < partition.factor ||
-           std::ranges::any_of(
-               partition.wanted,
-               [&](NodeId node) { return draft.member(node)->presence == Presence::kLost; });
-  };
   bool is_in_place = true;
   for (const bool endangered : {true, false})
     for (const Partition& each : draft.view.partitions)
-      if (each.leader && is_endangered(each) == endangered &&
+      if (each.leader && is_endangered(draft, each) == endangered &&
           repair_partition(draft, each, undrained))
         is_in_place = false;
   return is_in_place;

@@ -1,4 +1,4 @@
-// Many nodes join three that hold partitions of uneven sizes.
+// Many nodes join three that hold partitions of uneven sizes, or replace the replicas of a dead one.
 #include <algorithm>
 
 #include "sim/scenarios/scenario.h"
@@ -45,6 +45,77 @@ void spread_over_new_nodes(Stage& s, size_t buckets, int seconds) {
   s.must("nothing moves in the last sixth of the time", last_move <= seconds - seconds / 6);
 }
 
+constexpr uint64_t kCopyBytesPerSecond = 65536;  // as in KAHUNA_REPAIR_SPEC
+
+struct RepairProgress {
+  size_t left = 0;
+  bool has_begun = false;
+};
+
+RepairProgress progress_of_repair(const Stage& s, uint64_t groups, NodeId dead) {
+  RepairProgress progress;
+  for (uint64_t group = 1; group <= groups; ++group) {
+    const auto leader = s.leader(group);
+    const auto members = leader ? s.status(*leader, group).configuration : nullptr;
+    progress.has_begun |= members && !members->learners.empty();
+    progress.left += !members || s.votes(dead, group) || members->voters.size() < 3;
+  }
+  return progress;
+}
+
+void await_balance(Stage& s) {
+  for (uint64_t moves = UINT64_MAX; s.going() && moves != s.reshape_counts().moves;) {
+    moves = s.reshape_counts().moves;
+    s.run(Duration::seconds(12));
+  }
+}
+
+void replace_dead_node(Stage& s, uint64_t groups, int64_t speedup_min) {
+  for (size_t node = 0; node < s.nodes(); ++node)
+    if (s.vacant(node)) s.add(node);
+  await_balance(s);
+  std::map<uint64_t, std::string> buckets;
+  for (size_t i = 0; buckets.size() < groups && s.going(); ++i) {
+    const std::string bucket = "bulk" + std::to_string(i) + "/";
+    buckets.emplace(s.owner(bucket + "k"), bucket);
+  }
+  for (const auto& [group, bucket] : buckets) s.fill(bucket, 20, size_t{16} << 10);
+  await_balance(s);
+  const TrueTime calm = s.now();
+  s.run(Duration::seconds(10));
+  const Duration usual = s.write_latency(calm, 99);
+
+  const size_t victim = s.random().below(s.nodes());
+  const NodeId dead = s.member(victim);
+  const size_t replicas = progress_of_repair(s, groups, dead).left;
+  const auto serial =
+      Duration::millis(int64_t(s.record_bytes(victim) * 1000 / kCopyBytesPerSecond));
+  s.crash(victim);
+  const TrueTime end = s.now() + Duration::seconds(600);
+  const auto run_while = [&](const auto& condition) {
+    while (s.going() && s.now() < end && condition(progress_of_repair(s, groups, dead)))
+      s.run(Duration::millis(100));
+  };
+  run_while([](const RepairProgress& progress) { return !progress.has_begun; });
+  const TrueTime began = s.now();
+  run_while([](const RepairProgress& progress) { return progress.left > 0; });
+  const Duration taken = s.now() - began, meanwhile = s.write_latency(began, 99);
+  s.measured(std::to_string(replicas) + " replicas restored in " + to_string(taken) +
+             "; p99 of writes " + to_string(usual) + " before, " + to_string(meanwhile) +
+             " meanwhile");
+  s.must("the copies run in parallel", s.now() < end && taken * speedup_min <= serial);
+  s.must("p99 of writes at most doubles", meanwhile <= usual * 2);
+}
+
+// Partitions of 320 KiB take 5 s each. A dead node is replaced after 30 s.
+#define KAHUNA_REPAIR_SPEC                                                                    \
+  "reshapes=on,replicas=3,balances=on,placement-pace-ms=100,rate=100,keys=100,engine=memory," \
+  "loops=1,quiesce=late,campaign-pace-us=150,disk.kind=fast,segment-bytes=1048576,"           \
+  "flush-bytes=4194304,flush-interval=10s,snapshot-part-bytes=16384,"                         \
+  "snapshot-bytes-per-second=65536,journal-pending-bytes=67108864,"                           \
+  "operation-records-max=4096,timeouts-vary=off,sessions-spare=0,replace-clients=off,"        \
+  "joins-elsewhere=off,retention=5s,heal-all=on"
+
 // The nodes have the limits and the pace of a real server.
 #define KAHUNA_BALANCE_SPEC                                                                \
   "reshapes=on,replicas=3,balances=on,placement-pace-ms=1000,rate=0,value-bytes-max=4000," \
@@ -66,9 +137,21 @@ constexpr Scenario kBalanceScenarios[] = {
      false,
      {},
      /*is_long=*/true},
+    {"P-repair", "10 nodes restore the replicas of a dead one in parallel",
+     "nodes=10,vacancies=7,groups=40," KAHUNA_REPAIR_SPEC, "",
+     [](Stage& s) { replace_dead_node(s, 40, 2); }},
+    {"P-repair-24",
+     "24 nodes restore the replicas of a dead one five times as fast as one stream",
+     "nodes=24,vacancies=21,groups=384," KAHUNA_REPAIR_SPEC,
+     "",
+     [](Stage& s) { replace_dead_node(s, 384, 5); },
+     false,
+     {},
+     /*is_long=*/true},
 };
 
 #undef KAHUNA_BALANCE_SPEC
+#undef KAHUNA_REPAIR_SPEC
 
 }  // namespace
 

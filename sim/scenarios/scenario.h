@@ -278,6 +278,8 @@ class Stage final : private ClusterListener {
   void withhold_answers();
   // The judge's client sets these keys at once.
   void write(const std::vector<std::string>& keys);
+  // Sets so many keys with that prefix, outside the history.
+  void fill(const std::string& prefix, size_t keys, size_t value_bytes);
   // A line that the run prints before its result.
   void measured(const std::string& line) { measured_ += line + "\n"; }
   const std::string& measured() const { return measured_; }

@@ -53,6 +53,18 @@ void Stage::settle_partitions() {
     cluster_.report("placement", *wrong + "\n" + cluster_.describe());
 }
 
+void Stage::fill(const std::string& prefix, size_t keys, size_t value_bytes) {
+  if (!going()) return;
+  const auto open = std::make_shared<size_t>(keys);
+  const std::string value(value_bytes, 'v');
+  world_.in_turn(cluster_.judge_handle(), [&] {
+    for (size_t i = 0; i < keys; ++i)
+      cluster_.judge().client().set(prefix + std::to_string(i), value, {},
+                                    [open](const auto& reply) { *open -= reply.has_value(); });
+  });
+  prove("the keys are written", happens([&] { return *open == 0; }, Duration::seconds(60)));
+}
+
 void Stage::write(const std::vector<std::string>& keys) {
   if (!going()) return;
   const auto open = std::make_shared<size_t>(keys.size());

@@ -40,15 +40,20 @@ struct Model {
     if (!has(nodes, partition.leader)) partition.leader = nodes.front();
   }
 
-  // Returns whether the step copies much.
-  bool apply(const Step& step) {
+  void apply(const Step& step) {
     const auto its = std::ranges::find(view.partitions, step.partition, &Partition::id);
     ++counts[step.kind];
     if (step.kind == Kind::kPlace) {
       const Nodes before = its->voters;
+      const NodeId sender = its->leader;
       put(*its, step.nodes);
       EXPECT_GE(its->voters.size(), std::min(before.size(), its->factor));
-      return its->id && its->bytes > kLightBytes && !std::ranges::includes(before, its->voters);
+      if (!its->id || its->bytes <= kLightBytes || std::ranges::includes(before, its->voters))
+        return;
+      EXPECT_TRUE(senders.insert(sender).second);
+      for (const NodeId node : its->voters)
+        EXPECT_TRUE(has(before, node) || receivers.insert(node).second);
+      return;
     }
     if (step.kind == Kind::kLead) {
       EXPECT_TRUE(has(its->voters, step.nodes.at(0)));
@@ -64,7 +69,6 @@ struct Model {
       child.keeps_start = false;
       view.partitions.insert(std::next(its), child);
     }
-    return false;
   }
 
   void settle() {
@@ -72,13 +76,13 @@ struct Model {
       const std::vector<Step> steps = plan(view, policy);
       if (steps.empty()) return;
       std::set<PartitionId> touched;
-      size_t copies = 0;
+      senders = receivers = {};
+      ++rounds;
       for (const Step& step : steps) {
         ASSERT_TRUE(touched.insert(step.partition).second);
         ASSERT_FALSE(step.reason.empty());
-        copies += apply(step);
+        apply(step);
       }
-      ASSERT_LE(copies, 1u);
     }
     FAIL() << "steps never end: " << plan(view, policy).at(0).reason;
   }
@@ -104,6 +108,8 @@ struct Model {
                 .split_requests_per_second = 1000,
                 .merge_bytes = kMiB / 4};
   std::map<Kind, size_t> counts;
+  std::set<NodeId> senders, receivers;  // of large copies, in the present round
+  size_t rounds = 0;
 };
 
 TEST(Plan, DoesNothingUnderThePolicyThatIsOff) {
@@ -247,6 +253,22 @@ TEST(Plan, AThousandPartitionsSpreadOverTwentyFiveMembers) {
   model.settle();
   EXPECT_LE(model.bytes_ratio(), 1.2);
   EXPECT_LE(model.counts[Kind::kPlace], 3000u);
+}
+
+TEST(Plan, ManyMembersRepairTogetherBesideAnEmptyOne) {
+  for (size_t lost = 1; lost <= 24; lost += 5) {
+    Model model(24, 480, 300 * kMiB);
+    model.settle();
+    model.policy.balances = false;
+    model.view.members.push_back({NodeId(25), "n25"});
+    model.member(lost).presence = Presence::kLost;
+    for (Partition& each : model.view.partitions)
+      if (each.leader == NodeId(lost)) each.leader = each.voters[each.voters[0] == each.leader];
+    model.counts = {};
+    model.rounds = 0;
+    model.settle();
+    EXPECT_GE(model.counts[Kind::kPlace], 5 * model.rounds) << lost;
+  }
 }
 
 TEST(Plan, RandomClustersComeToRestInGoodOrder) {
