@@ -433,7 +433,7 @@ void Cluster::founded_without(size_t node) {
 void Cluster::judge_scrub(size_t node, std::string_view text) {
   const Slot& slot = slots_[node];
   if (!text.starts_with("the log:") && !text.starts_with("the store:")) return;
-  if (rotten_ == 0 && !slot.damaged && !slot.engine_damaged)
+  if (rotten_ == 0 && !slot.damaged && !slot.engine_damaged && !slot.was_garbled)
     report("scrub", fmt::format("{} finds damage where there is none: {}", slot.name, text));
 }
 
