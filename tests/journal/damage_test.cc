@@ -17,7 +17,7 @@ struct Newest {
   uint64_t batch = 0;
   std::vector<uint64_t> body, header;
 };
-Newest newest_batch(FakeDisk& disk) {
+Newest newest_batch(FakeDisk& disk, uint64_t below = UINT64_MAX) {
   Newest out;
   for (const std::string& name : disk.names()) {
     auto& bytes = *disk.bytes(name);
@@ -26,11 +26,16 @@ Newest newest_batch(FakeDisk& disk) {
     for (uint64_t at = journal::kBodyZone; at < bytes.size(); at += kSector) {
       auto sector = journal::inspect_sector(header->id, at, ByteView(bytes).subspan(at, kSector));
       if (sector.state != journal::SectorState::kWritten || sector.batch < out.batch) continue;
+      if (sector.batch >= below) continue;
       if (sector.batch > out.batch || name != out.file) out = {name, sector.batch, {}, {}};
       (sector.zone == journal::Zone::kBody ? out.body : out.header).push_back(at);
     }
   }
   return out;
+}
+// An empty batch follows one that begins a term.
+Newest batch_of_new_term(FakeDisk& disk) {
+  return newest_batch(disk, newest_batch(disk).batch);
 }
 void rot(FakeDisk& disk, const std::string& file, uint64_t at) {
   (*disk.bytes(file))[at] ^= std::byte{1};
@@ -60,7 +65,8 @@ TEST(JournalDamage, ARottenSealThatBeginsTheLogIsFaulty) {
   Harness h(35);
   h.expect_faulty = h.lost_acknowledged = true;
   open_ready(h);
-  add_and_settle(h, 1, 3);
+  add(h, 1, 3);
+  while (h.journal->statistics().batches == 0) h.machine->turn(), h.machine->complete_one();
   const std::string first = newest_batch(h.disk).file;
   h.kill();
   open_ready(h);
@@ -79,7 +85,7 @@ TEST(JournalDamage, WhatIsCopiedForwardAndNoLongerReadableKeepsItsSegment) {
   h.remembers = false;
   open_ready(h);
   add_and_settle(h, 3, 1);
-  const Newest idle = newest_batch(h.disk);
+  const Newest idle = batch_of_new_term(h.disk);
   add_and_settle(h, 1, 1, 3000);
   for (const auto* zone : {&idle.body, &idle.header})
     for (uint64_t at : *zone) h.disk.rot(idle.file, at + 100, std::byte{1});
@@ -116,7 +122,7 @@ TEST(JournalDamage, WhatALostBatchReplacedIsNotCopiedForward) {
     h.machine->settle();
     h.append(1, 3, 1, 100, true);  // entry 3 of term 2
     h.machine->settle();
-    const Newest replacing = newest_batch(h.disk);
+    const Newest replacing = batch_of_new_term(h.disk);
     for (uint64_t at : replacing.body) h.disk.rot(replacing.file, at + 100, std::byte{1});
     const uint64_t read = hits("journal_copies_from_disk");
     for (int i = 0; i < 300; ++i) {
@@ -140,7 +146,7 @@ TEST(JournalDamage, RottenLastBodyIsReportedAsFaultyUntilReplaced) {
   h.expect_faulty = h.lost_acknowledged = true;
   open_ready(h);
   add_and_settle(h, 1, 3);
-  h.vote(2);
+  begin_term(h, 2);
   add(h, 1, 2);
   h.machine->settle();
   h.kill();
@@ -150,7 +156,6 @@ TEST(JournalDamage, RottenLastBodyIsReportedAsFaultyUntilReplaced) {
   for (int i = 0; i < 3; ++i) {
     h.acked = whole;
     ASSERT_EQ(h.open(), "") << i;
-    // The votes of that batch survive in its header.
     EXPECT_EQ(h.live[2].hard_state.term, Term(1));
     EXPECT_EQ(h.live[1].log.size(), 3u);
     h.crash();
@@ -176,16 +181,43 @@ TEST(JournalDamage, RottenLastHeaderCostsNothing) {
   EXPECT_EQ(h.live[1].log.size(), 5u);
 }
 
-TEST(JournalDamage, BothCopiesOfTheLastBatchRottenStopsTheReplica) {
+void rot_batch(FakeDisk& disk, const Newest& batch) {
+  for (const auto* zone : {&batch.body, &batch.header})
+    for (uint64_t at : *zone) disk.rot(batch.file, at + 100, std::byte{1});
+}
+
+bool keeps_a_vote_without_the_last_batch() {
+  Harness h(22);
+  h.expect_faulty = true;
+  open_ready(h);
+  add_and_settle(h, 1, 3);
+  begin_term(h, 1);
+  h.kill();
+  rot_batch(h.disk, newest_batch(h.disk));
+  for (int open = 0; open < 3; ++open) {
+    if (h.open() != "" || !h.is_uncertain) return false;
+    add_and_settle(h, 2);
+    h.kill();
+  }
+  return true;
+}
+
+TEST(JournalDamage, AGarbledLastBatchCostsNoVoteAndLeavesAMarkThatLasts) {
+  EXPECT_TRUE(keeps_a_vote_without_the_last_batch());
+#ifdef KAHUNA_MUTANTS
+  set_active_mutant("vote_in_the_last_batch");
+  EXPECT_FALSE(keeps_a_vote_without_the_last_batch());
+  set_active_mutant("");
+#endif
+}
+
+TEST(JournalDamage, BothCopiesOfTheLastTwoBatchesRottenStopsTheReplica) {
   Harness h(22);
   open_ready(h);
   add_and_settle(h, 1, 3);
-  h.vote(1);
-  h.machine->settle();
+  begin_term(h, 1);
   h.kill();
-  Newest last = newest_batch(h.disk);
-  rot(h.disk, last.file, last.header[0] + 100);
-  rot(h.disk, last.file, last.body[0] + 100);
+  for (int batch = 0; batch < 2; ++batch) rot_batch(h.disk, newest_batch(h.disk));
   FakeDisk before = h.disk.clone();
   EXPECT_NE(h.open(), "");
   ASSERT_TRUE(h.open_error);
@@ -205,9 +237,9 @@ TEST(JournalDamage, TheFirstBatchOfASegmentIsMissedWithoutATrace) {
   ASSERT_EQ(first.body[0], journal::kBodyZone);
   for (size_t at : first.body) rot(h.disk, first.file, at + 60);
   for (size_t at : first.header) rot(h.disk, first.file, at + 60);
-  EXPECT_NE(h.open(), "");
-  ASSERT_TRUE(h.open_error);
-  EXPECT_EQ(h.open_error->code, ErrorCode::kDamaged);
+  h.expect_faulty = h.lost_acknowledged = true;
+  EXPECT_EQ(h.open(), "");
+  EXPECT_TRUE(h.is_uncertain);
 }
 
 TEST(JournalDamage, RottenBodyInsideCostsTheEntriesOfItsGroupsOnly) {
@@ -215,7 +247,7 @@ TEST(JournalDamage, RottenBodyInsideCostsTheEntriesOfItsGroupsOnly) {
   h.expect_faulty = h.lost_acknowledged = true;
   open_ready(h);
   add_and_settle(h, 7, 3);
-  Newest inside = newest_batch(h.disk);
+  Newest inside = batch_of_new_term(h.disk);
   add_and_settle(h, 1, 3);
   add_and_settle(h, 7, 2);
   h.kill();
@@ -246,7 +278,7 @@ TEST(JournalDamage, SaysWhereItLostWhat) {
   Harness h(33);
   open_ready(h);
   add_and_settle(h, 7, 3);
-  Newest inside = newest_batch(h.disk);
+  Newest inside = batch_of_new_term(h.disk);
   add_and_settle(h, 1, 3);
   h.kill();
   rot(h.disk, inside.file, inside.body[0] + 200);
@@ -259,7 +291,7 @@ TEST(JournalDamage, RotInWhatWasReleasedOrReplacedIsHarmless) {
   Harness h(24);
   open_ready(h);
   add_and_settle(h, 1, 3);
-  Newest released = newest_batch(h.disk);
+  Newest released = batch_of_new_term(h.disk);
   add_and_settle(h, 1, 3);
   Newest replaced = newest_batch(h.disk);
   h.append(1, 5, 4, 100, true);
@@ -369,12 +401,12 @@ TEST(JournalDamage, LostLastBodyIsFaultyWhenTearsAreNotTrusted) {
 }
 
 // The write of the last header was lost, and then the body rots. No tear leaves a corrupt sector.
-TEST(JournalDamage, RottenLastBodyWithoutAHeaderIsDamageWhenTearsAreNotTrusted) {
+TEST(JournalDamage, RottenLastBodyWithoutAHeaderIsUncertainWhenTearsAreNotTrusted) {
   for (bool distrust : {false, true}) {
     journal::Options options = Harness::small_options();
     options.distrust_tears = distrust;
     Harness h(37, options);
-    h.lost_acknowledged = true;
+    h.expect_faulty = h.lost_acknowledged = true;
     open_ready(h);
     for (int batch = 0; batch < 2; ++batch) add_and_settle(h, 1, 3);
     h.kill();
@@ -384,7 +416,7 @@ TEST(JournalDamage, RottenLastBodyWithoutAHeaderIsDamageWhenTearsAreNotTrusted) 
                   std::byte{0});
     rot(h.disk, last.file, last.body[0] + 100);
     (void)h.open();  // the model misses the entry that a trusting journal takes for torn
-    EXPECT_EQ(h.open_error.has_value(), distrust);
+    EXPECT_EQ(h.is_uncertain, distrust);
   }
 }
 

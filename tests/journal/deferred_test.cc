@@ -68,7 +68,7 @@ class JournalDeferred : public testing::TestWithParam<bool> {
     h_.vote(1);
     h_.machine->settle();
     const raft::HardState voted = h_.live[1].hard_state;
-    return survives_rot(3, 0, 3) && h_.live[1].hard_state == voted;
+    return survives_rot(4, 0, 3) && h_.live[1].hard_state == voted;
   }
   bool names_the_first_batch_of_a_segment() {
     h_.kill();
@@ -78,7 +78,7 @@ class JournalDeferred : public testing::TestWithParam<bool> {
   }
   bool reports_rot_in_the_newest_body() {
     add_batches(2);
-    return !survives_rot(0, 0, 1) && h_.open_error && h_.open_error->code == ErrorCode::kDamaged;
+    return survives_rot(0, 0, 0) && h_.is_uncertain;
   }
   journal::ScrubReport scrub() {
     journal::ScrubReport report;
@@ -132,7 +132,7 @@ TEST_P(JournalDeferred, TheHeadersNameTheEntriesOfManyRottenBodiesInARow) {
   EXPECT_TRUE(survives_rot(15, 0, 16));
 }
 
-TEST_P(JournalDeferred, RotInTheNewestBodyBeforeItsHeaderIsDamageAndNoTear) {
+TEST_P(JournalDeferred, RotInTheNewestBodyBeforeItsHeaderIsUncertainAndNoTear) {
   EXPECT_TRUE(reports_rot_in_the_newest_body());
 }
 

@@ -25,10 +25,11 @@ void FakeDisk::crash(RandomStream& random) {
     for (size_t sector : inode->dirty) {
       size_t at = sector * kSector;
       if (at >= inode->durable.size() || at >= inode->current.size() || inode->poisoned ||
-          random.chance(1, 2))
+          (!garbles && random.chance(1, 2)))
         continue;
       size_t n = std::min({kSector, inode->durable.size() - at, inode->current.size() - at});
       std::memcpy(inode->durable.data() + at, inode->current.data() + at, n);
+      if (garbles && random.chance(3, 4)) std::memset(inode->durable.data() + at, 0x5a, n);
     }
     inode->dirty.clear();
     inode->poisoned = false;
@@ -302,7 +303,7 @@ void Machine::abandon() {
   for (Operation& operation : operations_) {
     if (!operation.inode) continue;
     for (size_t at = 0; at < operation.bytes.size(); at += kSector)
-      if (random_.chance(1, 2))
+      if (disk_.garbles || random_.chance(1, 2))
         put(*operation.inode, operation.offset + at,
             operation.bytes.subspan(at, std::min(kSector, operation.bytes.size() - at)));
   }

@@ -112,6 +112,16 @@ bool Harness::open_partly(size_t steps) {
 
 std::string Harness::check_recovered(std::map<PartitionId, journal::RecoveredGroup> found) {
   ++recovered;
+  is_uncertain = false;
+  for (auto& [id, group] : found) {
+    if (!std::exchange(group.hard_state.is_uncertain, false)) continue;
+    if (!expect_faulty) return "group " + std::to_string(id.value()) + " is uncertain";
+    is_uncertain = true;
+    // The mark reports the loss of entries at the end, never that of a vote.
+    auto& log = acked[id.value()].log;
+    if (lost_acknowledged)
+      log.erase(log.upper_bound(group.released.value() + all_of(group).size()), log.end());
+  }
   auto differs = [&](const ModelState& state) -> std::string {
     for (const auto& [id, group] : found)
       if (!state.contains(id.value()) && (!group.entries.empty() || group.hard_state.term))

@@ -72,6 +72,7 @@ class Harness {
   bool defers_headers = false;     // each open is followed by Journal::defer_headers()
   bool remembers = true;           // the journal may have entries from memory()
   bool expect_faulty = false;      // faulty tails may be reported,
+  bool is_uncertain = false;       // the last open has marked a group so
   bool lost_acknowledged = false;  // even of acknowledged entries: the test damages the disk
 
   ModelState acked;           // state as of the last completion

@@ -50,6 +50,22 @@ TEST(JournalModel, ManySeedsOfAppendsAndCrashes) {
     EXPECT_TRUE(reached.contains(name)) << name;
 }
 
+TEST(JournalModel, PowerLossesThatGarblePagesNeverKeepItClosed) {
+  uint64_t uncertain = 0;
+  for (uint64_t seed = 1; seed <= seeds_to_run(300); ++seed) {
+    journal::Options options = Harness::small_options();
+    options.direct = seed % 3 > 0;
+    Harness harness(seed, options);
+    harness.expect_faulty = harness.disk.garbles = true;
+    harness.disk.short_transfers = seed % 7 == 0;
+    harness.defers_headers = seed % 5 > 0;
+    ASSERT_EQ(harness.run(random_commands(RandomStream(seed, "commands"), 200, seed % 2 == 1)), "")
+        << "seed " << seed;
+    uncertain += harness.is_uncertain;
+  }
+  EXPECT_GT(uncertain, 10u);
+}
+
 RC_GTEST_PROP(JournalModel, RecoversAPrefixOfWhatWasAppended, ()) {
   auto seed = *rc::gen::arbitrary<uint64_t>();
   auto raw = *rc::gen::container<std::vector<std::tuple<uint8_t, uint32_t, uint32_t>>>(

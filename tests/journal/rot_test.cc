@@ -30,7 +30,9 @@ void build(Harness& h, uint64_t seed) {
   h.machine->settle();
   // End on a batch that matters.
   uint64_t last = h.live[1].log.empty() ? h.live[1].released : h.live[1].log.rbegin()->first;
-  h.append(1, std::max<uint64_t>(last + 1, 2), 3, 300, true);
+  h.vote(1);
+  h.machine->settle();
+  h.append(1, std::max<uint64_t>(last + 1, 2), 3, 300, false);
   h.machine->settle();
   h.machine->advance(kHeaderDelay);
   h.machine->settle();

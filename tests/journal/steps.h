@@ -20,6 +20,11 @@ inline void add_and_settle(Harness& h, uint64_t group, size_t count = 1, size_t 
   add(h, group, count, bytes);
   h.machine->settle();
 }
+// The batch of the group's next entries then has no new term, and no empty batch follows it.
+inline void begin_term(Harness& h, uint64_t group) {
+  h.vote(group);
+  h.machine->settle();
+}
 // Opens and settles, so that a spare segment is ready.
 inline void open_ready(Harness& h) {
   ASSERT_EQ(h.open(), "");

@@ -45,6 +45,7 @@ const Mutant kMutants[] = {
     {"restore_drops_the_log", 5000},
     {"faulty_counts_as_never_had", 5000},
     {"faulty_counts_as_present", 1000},
+    {"uncertain_vote_counts", 20000},
     {"faulty_campaigns", 5000},
     {"repair_ignores_term", 20000},
     {"repaired_entries_cut_the_log", 20000},

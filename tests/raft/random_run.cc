@@ -25,6 +25,7 @@ struct Plan {
   uint64_t lose_percent = 0, duplicate_percent = 0;
   uint64_t rot_percent = 0;  // of restarts, before which the disk loses entries
   size_t loses_state = 0;  // a node whose engine is lost at restarts, and no other's log is damaged
+  bool garbles = false;      // last writes, in place of rot
   bool rot_everywhere = false;  // ... of a majority too: then safety alone is judged
   bool reorder = false, pump_at_once = false;
   size_t sleepy = 0;  // a node whose timers hardly ever fire; 0 = none
@@ -85,6 +86,7 @@ Plan draw_plan(RandomStream& random) {
   static constexpr int64_t kQuiesceMs[] = {0, 1, 1, 250};
   plan.options.quiesce_after = Duration::millis(kQuiesceMs[random.below(std::size(kQuiesceMs))]);
   if (random.chance(1, 2)) plan.idle = random.between(1, 8), plan.wake = random.below(8);
+  plan.garbles = plan.rot_percent == 0 && plan.steps % 2 == 0;
   return plan;
 }
 
@@ -269,7 +271,18 @@ class Run {
     size_t n = any_node();
     if (cluster_.alive(n) || !cluster_.node(n).present) return;
     if (random_.chance(plan_.rot_percent, 100)) rot(n);
+    if (plan_.garbles && random_.chance(1, 2)) garble(n);
     cluster_.restart(n);
+  }
+
+  // Any node may find its last write garbled. Only the first loses durable entries with it.
+  void garble(size_t n) {
+    Node& node = cluster_.node(n);
+    node.hard_state.is_uncertain = true;
+    if (n != 1 || plan_.voters < 3 || plan_.change > 0) return;
+    while (node.stored.size() > 1 && node.stored.back().index > node.commit &&
+           node.stored.back().kind != EntryKind::kBase && random_.chance(5, 6))
+      node.stored.pop_back();
   }
 
   // Loses entries of a node that is down: mostly the newest, and of each a minority of its copies.

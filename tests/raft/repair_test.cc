@@ -78,6 +78,36 @@ void settle_under_one(Cluster& cluster) {
   cluster.settle();
 }
 
+// Replica 2 has lost an acknowledged entry. True: it stays uncertain until it has the entry again.
+bool awaits_the_end_of_its_leader() {
+  Cluster cluster(3, Options(), 1);
+  settle_under_one(cluster);
+  cluster.crash(2);
+  cluster.node(2).stored.pop_back();
+  cluster.node(2).hard_state.is_uncertain = true;
+  cluster.restart(2);
+  cluster.timer(1);
+  for (int hop = 0; hop < 3; ++hop)
+    deliver_if(cluster, [](const Message& m) { return m.kind != MessageKind::kAppend; });
+  const bool has_waited = cluster.replica(2).status().hard_state.is_uncertain;
+  for (int beat = 0; beat < 10; ++beat) {
+    cluster.timer(1);
+    cluster.settle();
+  }
+  EXPECT_TRUE(cluster.replica(2).is_whole());
+  EXPECT_EQ(cluster.replica(2).status().last, (LogPosition{Index(3), Term(2)}));
+  return has_waited;
+}
+
+TEST(RaftRepair, AnUncertainReplicaCatchesUpWithoutAnElection) {
+  EXPECT_TRUE(awaits_the_end_of_its_leader());
+#ifdef KAHUNA_MUTANTS
+  set_active_mutant("certain_too_early");
+  EXPECT_FALSE(awaits_the_end_of_its_leader());
+  set_active_mutant("");
+#endif
+}
+
 // Of what was committed the log of 3, which has lost its state, holds everything, and 1 has a state
 // that it goes on from. But 1 ends with what it proposed when nobody heard it any more.
 TEST(RaftRepair, TheLogOfOneWithoutAStateOverrulesAStaleEnd) {
