@@ -13,7 +13,7 @@ bool is_whole_everywhere(const Stage& s) {
 }
 
 // Every third loss is followed by another one during the start.
-void all_lose_power(Stage& s) {
+void garble_all_nodes(Stage& s) {
   const auto lose_power = [&] {
     s.crash_while_writing(s.random().below(s.nodes()));
     for (size_t node = 0; node < s.nodes(); ++node) s.crash(node);
@@ -80,9 +80,9 @@ void leader_repairs(Stage& s) {
 
 constexpr Scenario kPowerLossScenarios[] = {
     {"J-power-all", "power losses garble pages on all nodes at once: all start, and lose nothing",
-     "rate=300,garbled-pages=on", "", all_lose_power},
+     "rate=300,garbled-pages=on", "", garble_all_nodes},
     {"J-power-one", "power losses garble pages of the only node: it starts, and loses nothing",
-     "nodes=1,rate=300,garbled-pages=on", "", all_lose_power},
+     "nodes=1,rate=300,garbled-pages=on", "", garble_all_nodes},
     {"J-garbled-waits", "an acknowledged batch looks torn: the partition waits for its other copy",
      "rate=30,loops=1", "", only_the_absent_node_knows},
     {"J-garbled-repair", "an acknowledged batch looks torn: the leader alone repairs it",
