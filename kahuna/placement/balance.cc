@@ -1,4 +1,4 @@
-// Moves replicas from full members to empty ones.
+// Moves replicas from full members to empty ones, and away from members that share too many.
 #include "kahuna/placement/draft.h"
 #include "runtime/probe.h"
 
@@ -7,6 +7,8 @@ namespace {
 
 // A member may hold so much of the mean, and of any other member's load.
 constexpr uint64_t kOfMeanPercent = 110, kOfOtherPercent = 115;
+// Two members may share twice the mean number of partitions, or so many.
+constexpr int64_t kSharedFloor = 4;
 
 class Balancer {
  public:
@@ -33,6 +35,7 @@ class Balancer {
     if (coarse_ && !waits_ && !draft_.has_moves() && !draft_.has_in_place_steps())
       draft_.send(
           {Step::Kind::kSplitBySize, coarse_->id, {}, "it was too large to even out the members"});
+    if (!waits_ && !coarse_) scatter();
   }
 
  private:
@@ -44,13 +47,19 @@ class Balancer {
            (more * 100 > mean_ * kOfMeanPercent && less < mean_);
   }
 
-  bool move_one() {
+  void sort_members() {
     std::ranges::stable_sort(members_, {}, [this](const Member* each) { return load(each); });
+  }
+
+  bool move_one() {
+    sort_members();
     for (auto from = members_.rbegin(); from != members_.rend(); ++from) {
       for (const Member* to : members_) {
         if (!is_uneven(load(*from), load(to))) break;
         if (!is_open(*to)) continue;
-        if (const Partition* best = choose(**from, *to)) return move(*best, **from, *to);
+        if (const Partition* best = choose(**from, *to))
+          return move(*best, **from, *to,
+                      "they held " + share(**from) + " and " + share(*to) + " of the mean");
       }
       // A move from a less full member might have to be compensated later.
       if (waits_) return false;
@@ -65,22 +74,64 @@ class Balancer {
       const uint64_t shift = 2 * draft_.weight(*each);
       return std::max(gap, shift) - std::min(gap, shift);
     };
+    // Among partitions of a similar size, the one whose move scatters the replicas most.
+    const auto rank = [&](const Partition* each) {
+      return std::pair(gap_after(each) / draft_.mean_weight(), -scatter_gain(*each, from, to));
+    };
     const Partition* best = nullptr;
     for (const Partition* each : movable_[from.id]) {
-      if (has(each->wanted, to.id) || !each->leader || each->overdue) continue;
-      if (from.zone != to.zone &&
-          draft_.zone_mates(to, each->wanted) > draft_.zone_mates(from, each->wanted))
-        continue;
+      if (!may_move(*each, from, to)) continue;
       // The margin keeps an error in the estimate of bytes from undoing the move.
       if (draft_.weight(*each) * 4 > gap * 3 && !MUTANT(balance_never_rests)) {
         if (may_split(*each) && (!coarse_ || each->bytes > coarse_->bytes)) coarse_ = each;
       } else if (each->just_moved || !draft_.is_free(*each) || !draft_.may_copy(*each, to.id)) {
         waits_ = true;
-      } else if (!best || gap_after(each) < gap_after(best)) {
+      } else if (!best || rank(each) < rank(best)) {
         best = each;
       }
     }
     return best;
+  }
+
+  bool may_move(const Partition& partition, const Member& from, const Member& to) const {
+    return !has(partition.wanted, to.id) && partition.leader && !partition.overdue &&
+           (from.zone == to.zone ||
+            draft_.zone_mates(to, partition.wanted) <= draft_.zone_mates(from, partition.wanted));
+  }
+
+  // Positive if the move lowers the sum of PL6.
+  int64_t scatter_gain(const Partition& partition, const Member& from, const Member& to) const {
+    return draft_.overlap(from.id, partition.wanted) - draft_.overlap(to.id, partition.wanted) +
+           draft_.shared(from.id, to.id) - int64_t(partition.wanted.size() - 1);
+  }
+
+  // Both halves of a split stay on the same members, so a cluster that grows evenly needs this.
+  void scatter() {
+    const int64_t shared_max = std::max(kSharedFloor, 2 * draft_.mean_shared());
+    for (const Member* from : std::vector(members_.rbegin(), members_.rend())) {
+      const auto is_too_close = [&](NodeId peer) { return draft_.shared(from->id, peer) > shared_max; };
+      for (const Partition* each : movable_[from->id]) {
+        if (each->just_moved || std::ranges::none_of(each->wanted, is_too_close)) continue;
+        const Member* to = draft_.is_free(*each) ? scatter_target(*each, *from) : nullptr;
+        if (!to) continue;
+        if (!move(*each, *from, *to, from->name + " shared too many partitions with one member"))
+          return;
+        sort_members();
+        break;
+      }
+    }
+  }
+
+  const Member* scatter_target(const Partition& partition, const Member& from) const {
+    const uint64_t weight = draft_.weight(partition);
+    const uint64_t least = std::min(load(members_.front()), load(&from) - weight);
+    for (const Member* to : members_) {
+      if (is_uneven(std::max(load(members_.back()), load(to) + weight), least)) break;
+      if (is_open(*to) && may_move(partition, from, *to) && draft_.may_copy(partition, to->id) &&
+          2 * scatter_gain(partition, from, *to) >= draft_.overlap(from.id, partition.wanted))
+        return to;
+    }
+    return nullptr;
   }
 
   // The halves must be too large to be merged again.
@@ -91,16 +142,17 @@ class Balancer {
                                        draft_.weight(partition) / 2});
   }
 
-  bool move(const Partition& partition, const Member& from, const Member& to) {
+  std::string share(const Member& member) const {
+    return std::to_string(load(&member) * 100 / std::max<uint64_t>(mean_, 1)) + "%";
+  }
+
+  bool move(const Partition& partition, const Member& from, const Member& to,
+            const std::string& cause) {
     Nodes nodes = partition.wanted;
     std::ranges::replace(nodes, from.id, to.id);
     std::ranges::sort(nodes);
-    const auto share = [this](const Member& member) {
-      return std::to_string(load(&member) * 100 / std::max<uint64_t>(mean_, 1)) + "%";
-    };
     return draft_.place(partition, nodes,
-                        "moved from " + from.name + " to " + to.name + ": they held " +
-                            share(from) + " and " + share(to) + " of the mean");
+                        "moved from " + from.name + " to " + to.name + ": " + cause);
   }
 
   Draft& draft_;

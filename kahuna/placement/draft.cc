@@ -22,6 +22,7 @@ Draft::Draft(const View& its_view, const Policy& its_policy) : view(its_view), p
     in_place_steps_ += each.busy && each.leader;
     if (each.moving && each.leader && !each.overdue) note_move(each, each.wanted);
     if (each.is_meta()) continue;
+    if (!each.recorded.empty()) count_pairs(each.wanted, 1);
     bytes += each.bytes * each.wanted.size();
     replicas += each.wanted.size();
   }
@@ -57,6 +58,31 @@ size_t Draft::zone_mates(const Member& member, const Nodes& nodes) const {
   }));
 }
 
+void Draft::count_pairs(const Nodes& nodes, int64_t change) {
+  for (const NodeId one : nodes)
+    for (const NodeId other : nodes)
+      if (one < other) shared_[{one, other}] += change;
+}
+
+int64_t Draft::shared(NodeId one, NodeId other) const {
+  const auto found = shared_.find(std::minmax(one, other));
+  return found == shared_.end() ? 0 : found->second;
+}
+
+int64_t Draft::mean_shared() const {
+  int64_t sum = 0;
+  for (const auto& [pair, count] : shared_) sum += count;
+  const int64_t open = std::max<int64_t>(std::ranges::count_if(view.members, is_open), 2);
+  const int64_t pairs = open * (open - 1) / 2;
+  return (sum + pairs - 1) / pairs;
+}
+
+int64_t Draft::overlap(NodeId node, const Nodes& nodes) const {
+  int64_t sum = 0;
+  for (const NodeId other : nodes) sum += shared(node, other);
+  return sum;
+}
+
 bool Draft::may_copy(const Partition& partition, NodeId to) const {
   return !copies_much(partition, to) || std::ranges::none_of(copies_, [&](const Copy& copy) {
     return copy.partition != partition.id &&
@@ -83,6 +109,8 @@ bool Draft::place(const Partition& partition, const Nodes& nodes, std::string re
   }
   for (const NodeId node : partition.wanted) loads_[node] -= weight(partition);
   for (const NodeId node : nodes) loads_[node] += weight(partition);
+  if (!partition.is_meta() && !partition.recorded.empty()) count_pairs(partition.wanted, -1);
+  if (!partition.is_meta() && !on_all) count_pairs(nodes, 1);
   take(partition);
   steps.push_back({Step::Kind::kPlace, partition.id, on_all ? Nodes() : nodes, std::move(reason)});
   return true;

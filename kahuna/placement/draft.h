@@ -24,6 +24,11 @@ class Draft {
   }
   uint64_t mean_weight() const { return mean_weight_; }
   uint64_t load(NodeId id) const { return loads_.at(id); }
+  // The number of partitions with replicas on both members, and its mean over all pairs.
+  int64_t shared(NodeId one, NodeId other) const;
+  int64_t mean_shared() const;
+  // The sum of shared() between `node` and the others of `nodes`.
+  int64_t overlap(NodeId node, const Nodes& nodes) const;
 
   bool is_free(const Partition& partition) const {
     return partition.is_steady() && !taken_.contains(partition.id);
@@ -51,7 +56,9 @@ class Draft {
     NodeId from, to;
   };
   void note_move(const Partition& partition, const Nodes& nodes);
+  void count_pairs(const Nodes& nodes, int64_t change);
 
+  std::map<std::pair<NodeId, NodeId>, int64_t> shared_;  // the lower id first
   std::vector<Copy> copies_;
   std::map<NodeId, const Member*> members_;
   std::map<NodeId, uint64_t> loads_;

@@ -6,7 +6,10 @@
 //   PL3 no step leaves a partition with fewer replicas than both its factor and its present number;
 //   PL4 a move for balance narrows the gap between two members, and never lessens the spread over
 //      zones. So moves end while the data stays as it is;
-//   PL5 factors, drains and zones come before balance.
+//   PL5 factors, drains and zones come before balance;
+//   PL6 in a balanced cluster, a replica leaves a member that shares too many partitions with one
+//      other member, since only such peers can send copies after its death. The move keeps the
+//      balance, and lowers the sum of the squares of those counts. So these moves end, too.
 #pragma once
 
 #include "kahuna/placement/policy.h"

@@ -258,6 +258,9 @@ TEST(Plan, AThousandPartitionsSpreadOverTwentyFiveMembers) {
 TEST(Plan, ManyMembersRepairTogetherBesideAnEmptyOne) {
   for (size_t lost = 1; lost <= 24; lost += 5) {
     Model model(24, 480, 300 * kMiB);
+    // Splits alone leave a few sets of members with all the same partitions.
+    for (uint64_t i = 1; i <= 480 && lost % 2 == 0; ++i)
+      model.put(model.at(i), ids({i % 8 + 1, i % 8 + 9, i % 8 + 17}));
     model.settle();
     model.policy.balances = false;
     model.view.members.push_back({NodeId(25), "n25"});
