@@ -7,7 +7,7 @@ namespace {
 
 // A member may hold so much of the mean, and of any other member's load.
 constexpr uint64_t kOfMeanPercent = 110, kOfOtherPercent = 115;
-// Two members may share twice the mean number of partitions, or so many.
+// Two members may share 1.5 times the mean number of partitions, or so many.
 constexpr int64_t kSharedFloor = 4;
 
 class Balancer {
@@ -107,9 +107,11 @@ class Balancer {
 
   // Both halves of a split stay on the same members, so a cluster that grows evenly needs this.
   void scatter() {
-    const int64_t shared_max = std::max(kSharedFloor, 2 * draft_.mean_shared());
+    const int64_t shared_max = std::max(kSharedFloor, 3 * draft_.mean_shared() / 2);
     for (const Member* from : std::vector(members_.rbegin(), members_.rend())) {
-      const auto is_too_close = [&](NodeId peer) { return draft_.shared(from->id, peer) > shared_max; };
+      const auto is_too_close = [&](NodeId peer) {
+        return draft_.shared(from->id, peer) > shared_max;
+      };
       for (const Partition* each : movable_[from->id]) {
         if (each->just_moved || std::ranges::none_of(each->wanted, is_too_close)) continue;
         const Member* to = draft_.is_free(*each) ? scatter_target(*each, *from) : nullptr;

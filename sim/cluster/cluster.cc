@@ -26,6 +26,7 @@ class Cluster::Watcher final : public node::Observer {
     if (auto wrong = cluster_.learners_.on_send(message)) cluster_.report("members", *wrong);
     bool promises = message.kind == raft::MessageKind::kVote ||
                     message.kind == raft::MessageKind::kTimeoutNow ||
+                    raft::uncertain_vote_in(message) ||
                     (!message.rejected && (message.kind == raft::MessageKind::kVoteReply ||
                                            message.kind == raft::MessageKind::kAppendReply));
     if (!promises) return;

@@ -84,9 +84,9 @@ constexpr Scenario kPowerLossScenarios[] = {
     {"J-power-one", "power losses garble pages of the only node: it starts, and loses nothing",
      "nodes=1,rate=300,garbled-pages=on", "", garble_all_nodes},
     {"J-garbled-waits", "an acknowledged batch looks torn: the partition waits for its other copy",
-     "rate=30,loops=1", "", only_the_absent_node_knows},
+     "rate=30,segment-bytes=1048576,loops=1", "", only_the_absent_node_knows},
     {"J-garbled-repair", "an acknowledged batch looks torn: the leader alone repairs it",
-     "rate=30,loops=1,disk.kind=fast", "", leader_repairs},
+     "rate=30,segment-bytes=1048576,loops=1,disk.kind=fast", "", leader_repairs},
 };
 
 }  // namespace

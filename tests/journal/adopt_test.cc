@@ -97,7 +97,9 @@ TEST(JournalAdopt, CarriesAFaultyTail) {
   ASSERT_EQ(h.open(), "");
   h.append(3, 2, 4, 300, false);
   h.machine->settle();
-  h.append(3, 6, 3, 300, true);
+  h.vote(3);
+  h.machine->settle();
+  h.append(3, 6, 3, 300, false);
   h.machine->settle();
   h.kill();
   // The first body sector of the newest batch rots.

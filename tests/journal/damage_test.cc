@@ -65,9 +65,11 @@ TEST(JournalDamage, ARottenSealThatBeginsTheLogIsFaulty) {
   Harness h(35);
   h.expect_faulty = h.lost_acknowledged = true;
   open_ready(h);
-  add(h, 1, 3);
-  while (h.journal->statistics().batches == 0) h.machine->turn(), h.machine->complete_one();
-  const std::string first = newest_batch(h.disk).file;
+  add_and_settle(h, 1, 3);
+  const Newest empty = newest_batch(h.disk);
+  const std::string first = empty.file;
+  for (uint64_t at : {empty.body[0], empty.header[0]})
+    std::fill_n(h.disk.bytes(first)->begin() + static_cast<ptrdiff_t>(at), kSector, std::byte{});
   h.kill();
   open_ready(h);
   h.kill();

@@ -52,7 +52,7 @@ class FakeDisk {
   int writes_until_error = -1;
   int writes_until_misdirected = -1;  // that write lands `misdirect_by` sectors off
   int64_t misdirect_by = 1;
-  bool garbles = false;  // a crash leaves noise in most of the sectors being written
+  bool garbles = false;        // a crash leaves noise in most of the sectors being written
   int writes_until_lost = -1;  // that write reports success and does nothing
   std::set<std::pair<std::string, size_t>> unreadable;           // (path, page of 4096)
   std::map<std::pair<std::string, size_t>, int> unreadable_for;  // ... for so many reads

@@ -37,14 +37,16 @@ TEST(Journal, OneThatIsGoneIsNotBegunAnew) {
 TEST(Journal, LoneAppendIsTwoDurableWrites) {
   Harness h(2);
   open_ready(h);
+  begin_term(h, 1);
+  const journal::Statistics before = h.journal->statistics();
   uint64_t writes = h.disk.writes, durable = h.disk.durable_writes, syncs = h.disk.syncs;
   add_and_settle(h, 1);
-  EXPECT_EQ(h.last_done, 1u);
+  EXPECT_EQ(h.last_done, 2u);
   EXPECT_EQ(h.disk.writes - writes, 2u);
   EXPECT_EQ(h.disk.durable_writes - durable, 2u);
   EXPECT_EQ(h.disk.syncs, syncs);
-  EXPECT_EQ(h.journal->statistics().batches, 1u);
-  EXPECT_EQ(h.journal->statistics().bytes, 2 * kSector);
+  EXPECT_EQ(h.journal->statistics().batches - before.batches, 1u);
+  EXPECT_EQ(h.journal->statistics().bytes - before.bytes, 2 * kSector);
 }
 
 TEST(Journal, AppendsOfOneTurnShareOneBatchAndLaterOnesTheNext) {
@@ -474,7 +476,7 @@ TEST(Journal, RestartsWithoutWritesDoNotAccumulateFiles) {
     i % 2 ? h.crash() : h.kill();
     ASSERT_EQ(h.open(), "");
     h.machine->settle();
-    EXPECT_LE(h.disk.names().size(), 4u);
+    EXPECT_LE(h.disk.names().size(), 5u);  // the entries, three seals and a spare
   }
   add_and_settle(h, 1);
   h.machine->settle();

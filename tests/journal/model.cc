@@ -63,6 +63,9 @@ void Harness::apply(ModelState& state, const Step& step) {
     join_tail(group);
     return;
   }
+  // A release has dropped the lost entries before it. The acknowledged state does not see releases.
+  for (const auto& [at, each] : group.tail)
+    if (at < index) group.log[at] = each.entry;
   if (group.log.empty()) group.released = std::max(group.released, index - 1);
   group.log.erase(group.log.lower_bound(index), group.log.end());
   group.tail.clear();
@@ -177,7 +180,7 @@ std::string Harness::check_recovered(std::map<PartitionId, journal::RecoveredGro
   std::string verdict = first;
   while (!verdict.empty() && used < pending.size()) {
     apply(state, pending[used++]);
-    verdict = differs(state);
+    if (std::string next = differs(state); next != verdict) first += "; then " + (verdict = next);
   }
   if (!verdict.empty()) return "matches no prefix; against what was acknowledged: " + first;
   // From here on, what was recovered is the truth.

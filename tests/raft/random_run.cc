@@ -25,7 +25,7 @@ struct Plan {
   uint64_t lose_percent = 0, duplicate_percent = 0;
   uint64_t rot_percent = 0;  // of restarts, before which the disk loses entries
   size_t loses_state = 0;  // a node whose engine is lost at restarts, and no other's log is damaged
-  bool garbles = false;      // last writes, in place of rot
+  bool garbles = false;    // last writes, in place of rot
   bool rot_everywhere = false;  // ... of a majority too: then safety alone is judged
   bool reorder = false, pump_at_once = false;
   size_t sleepy = 0;  // a node whose timers hardly ever fire; 0 = none
