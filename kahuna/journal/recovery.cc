@@ -249,7 +249,7 @@ Result<> Recoverer::choose_start() {
       next_ > kBatchMax)
     return fail(ErrorCode::kDamaged, "journal: the segment of life " +
                                          std::to_string(links->oldest_life) +
-                                         ", where its log begins, is missing");
+                                         ", where its log begins, is missing" + kAdvice);
   return {};
 }
 

@@ -6,6 +6,8 @@
 #include <array>
 #include <cstring>
 #include <map>
+#include <cstring>
+#include <map>
 
 #include "runtime/probe.h"
 #include "sim/world/sim_disk_inode.h"
@@ -28,6 +30,7 @@ struct Sectors {
   std::vector<Place> bodies;   // of every batch
   std::vector<Place> headers;  // of every batch
   std::vector<Place> heads;    // of segments
+  std::map<uint64_t, uint32_t> oldest_lives;  // by batch: the segment in which the log begins
 };
 
 std::optional<journal::SegmentHeader> header_of(Inode& file) {
@@ -53,6 +56,11 @@ void look(SimDisk& disk, const std::string& path, Sectors& found) {
     if (seen.state != journal::SectorState::kWritten || seen.zone != zone) return false;
     const Place place{path, offset, seen.batch};
     (zone == journal::Zone::kHeader ? found.headers : found.bodies).push_back(place);
+    if (zone == journal::Zone::kBody && seen.first) {
+      journal::Preamble preamble;
+      std::memcpy(&preamble, sector.data(), sizeof preamble);
+      found.oldest_lives[seen.batch] = preamble.oldest_life;
+    }
     if (zone == journal::Zone::kHeader || seen.batch < found.newest) return true;
     if (seen.batch > found.newest) found.tail.clear();
     found.newest = seen.batch;
@@ -191,6 +199,9 @@ std::optional<std::string> damage_journal(SimDisk& disk, RandomStream& random,
 bool lose_newest_batch(SimDisk& disk, RandomStream& random, uint64_t batches) {
   Sectors found = look_at_one(disk, random);
   for (const Place& place : found.headers) found.newest = std::max(found.newest, place.batch);
+  // A recycled segment proves that the batch was synced, so its loss resembles no power loss.
+  if (batches == 1 && found.oldest_lives[found.newest] != found.oldest_lives[found.newest - 1])
+    return false;
   bool any = false;
   for (const auto* places : {&found.bodies, &found.headers})
     for (const Place& place : *places)
