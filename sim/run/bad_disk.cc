@@ -53,6 +53,7 @@ bool BadDisk::has_given_way() const {
 
 void BadDisk::watch(const WorkloadState& workload, const std::string& key) {
   client::Options options{.endpoints = {cluster_.address(node_)},
+                          .timeout = Duration::seconds(60),
                           .entity = world_.random("bad-disk-client").next()};
   if (workload.authority) options.tls = workload.authority->context({.name = "root"});
   world_.in_turn(cluster_.judge_handle(), [&] {
@@ -63,7 +64,7 @@ void BadDisk::watch(const WorkloadState& workload, const std::string& key) {
           has_watch_begun_ = true;
           has_event_ |= !events.empty();
         },
-        [this](const Error&) { has_watch_begun_ = has_event_ = true; });
+        [this](const Error& error) { has_event_ |= error.code == ErrorCode::kTooOld; });
   });
 }
 

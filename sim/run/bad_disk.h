@@ -23,7 +23,7 @@ class BadDisk {
   // False: the disk is full, and its node still leads a partition.
   bool has_given_way() const;
 
-  // Watches the key at the node of the disk. An error counts as a response, and as an event.
+  // Watches the key at the node of the disk. An end as `compacted` counts as an event.
   void watch(const WorkloadState& workload, const std::string& key);
   bool has_watch_begun() const { return has_watch_begun_; }
   bool has_event() const { return has_event_; }
