@@ -139,6 +139,45 @@ TEST_F(RegistryTest, GoesOnWhenMetaForgetsItsOperationsAtOnce) {
   for (uint64_t node = 2; node < 9; ++node) EXPECT_TRUE(*registry_.recorded(NodeId(node)));
 }
 
+class RegistryHold : public RegistryTest {
+ protected:
+  void SetUp() override { open(partition::kOperationRecordsMax); }
+  std::vector<NodeId> members() const override { return {NodeId(1), NodeId(2)}; }
+  void upgrade_the_last_member(bool wants_hold) {
+    registry_.set_wants_hold(NodeId(2), wants_hold);
+    registry_.heard(NodeId(2), {{1, 21}}, kCurrentSemanticLevel);
+    registry_.update();
+    ASSERT_TRUE(turns_.settle());
+  }
+  void change(std::string_view what) {
+    auto command = registry_.change_hold(what);
+    ASSERT_TRUE(command && *command);
+    (*command)->operation = {7, 1, Watermark(1)};
+    ASSERT_TRUE(propose(**command, [this](auto) { registry_.update(); }));
+    ASSERT_TRUE(turns_.settle());
+  }
+};
+
+TEST_F(RegistryHold, OutlastsTheFlagThatAskedForIt) {
+  upgrade_the_last_member(/*wants_hold=*/true);
+  upgrade_the_last_member(/*wants_hold=*/false);
+  EXPECT_TRUE(registry_.is_held());
+  EXPECT_EQ(registry_.level(), kFirstSemanticLevel);
+}
+
+TEST_F(RegistryHold, NeedsNoFlag) {
+  change("hold");
+  upgrade_the_last_member(/*wants_hold=*/false);
+  EXPECT_EQ(registry_.level(), kFirstSemanticLevel);
+}
+
+TEST_F(RegistryHold, EndsWithAReleaseAlthoughTheFlagStays) {
+  upgrade_the_last_member(/*wants_hold=*/true);
+  change("release");
+  EXPECT_FALSE(registry_.is_held());
+  EXPECT_EQ(registry_.level(), kCurrentSemanticLevel);
+}
+
 class RegistryDamage : public RegistryTest {
  protected:
   // That of node 9.

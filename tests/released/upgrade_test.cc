@@ -130,7 +130,9 @@ class Upgrade : public ::testing::TestWithParam<std::string> {
   }
 
   Release release_{GetParam()};
-  Cluster cluster_{3, {"--partitions", "2", "--log-keep-mib", "0", "--flush-mib", "1"}};
+  const std::vector<std::string> flags_{"--partitions", "2", "--log-keep-mib", "0",
+                                        "--flush-mib",  "1"};
+  Cluster cluster_{3, flags_};
   std::unique_ptr<Caller> caller_;
   std::unique_ptr<RecordedLoad> load_;
 };
@@ -230,6 +232,29 @@ TEST_P(UpgradeWithFeatures, KeepsTimesToLiveLocksAndEphemeralKeys) {
     left_ms = now_left_ms;
   }
   EXPECT_EQ(json({"locks"})["locks"].items.at(0)["holders"].items.at(0)["owner"].text, owner);
+  expect_new_level_and_no_failure();
+}
+
+TEST_P(UpgradeWithFeatures, OfAllServersUnderAHoldCanBeTakenBack) {
+  const std::string level = cluster_.status(0)["level"].text;
+  std::vector<std::string> holding = flags_;
+  holding.emplace_back("--hold-level");
+  cluster_.set_flags(holding);
+  for (const size_t node : {0, 1, 2})
+    ASSERT_TRUE(replace(node, (node + 1) % 3)) << cluster_.log(node);
+  json({"put", "meanwhile", "kept", "--ttl", "1h"});
+
+  cluster_.set_flags(flags_);
+  for (const size_t node : {0, 1, 2})
+    ASSERT_TRUE(stop(node) && start(node, release_.binary(), (node + 1) % 3)) << cluster_.log(node);
+  EXPECT_EQ(json({"get", "meanwhile"})["value"].text, "kept");
+
+  for (const size_t node : {0, 1, 2})
+    ASSERT_TRUE(replace(node, (node + 1) % 3)) << cluster_.log(node);
+  const cli::Json shown = json({"level"});
+  EXPECT_TRUE(shown["held"].is_true());
+  EXPECT_EQ(shown["level"].text, level);
+  json({"level", "release"});
   expect_new_level_and_no_failure();
 }
 
