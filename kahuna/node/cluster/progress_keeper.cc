@@ -14,7 +14,8 @@ Error earlier_copy(const std::string& name) {
               "writes; if the current directory exists, run only that one; otherwise run 'kahuna "
               "members remove " +
               name +
-              "' and start the node on an empty directory (docs/repair.md#copies-of-a-directory)"};
+              "' and start the node on an empty directory; if no majority is left, keep all "
+              "directories for 'kahuna recover' (docs/repair.md#copies-of-a-directory)"};
 }
 
 Result<> ProgressKeeper::open(Suspend s, const Identity& identity, std::string name) {

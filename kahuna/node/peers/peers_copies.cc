@@ -32,7 +32,7 @@ Result<> Peers::check_own_directory(Suspend s) {
   progress_.mark_if_disproved(s, BootCounters::decode(there->progress));
   return fail(ErrorCode::kRolledBack,
               "member '" + options_.name + "' is running at " + to_string(old) +
-                  ", so this data directory is a clone of its own; to move the member, stop it "
+                  ", so this data directory is a clone; to move the member, stop it "
                   "and then copy its directory; to make another cluster from a copy, use 'kahuna "
                   "recover' (docs/repair.md#copies-of-a-directory)");
 }
