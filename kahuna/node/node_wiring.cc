@@ -2,6 +2,7 @@
 
 #include "kahuna/node/clock/clock_handlers.h"
 #include "kahuna/node/node_impl.h"
+#include "kahuna/node/routing/member_relay.h"
 
 namespace kahuna::node {
 
@@ -26,12 +27,12 @@ void NodeImpl::connect() {
                                            .runs_on = Place::kAnyNode,
                                            .serves_while_starting = true,
                                            .has_deadline = false,
-                                           .serve = status});
+                                           .serve = with_member_relay(service_, status)});
   service_.handlers().add(kScrubRequest, {.name = "scrub",
                                           .permission = partition::Permission::kScrub,
                                           .runs_on = Place::kAnyNode,
                                           .has_deadline = false,
-                                          .serve = scrub});
+                                          .serve = with_member_relay(service_, scrub)});
   subscribe();
 }
 

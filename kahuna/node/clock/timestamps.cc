@@ -93,7 +93,8 @@ void Timestamps::attempt() {
   request.timeout = kTimeout * (int64_t{1} << std::min<uint64_t>(failures_ / 2, kDoublingsMax));
   auto done = [this, question](Response&& response) { on_answer(question, response); };
   // After a failure another node may have better connections.
-  const std::vector<NodeId> peers = failures_ % 2 == 1 ? peers_() : std::vector<NodeId>();
+  std::vector<NodeId> peers = failures_ % 2 == 1 ? peers_() : std::vector<NodeId>();
+  std::erase_if(peers, [this](NodeId peer) { return service_.is_silent(peer); });
   if (peers.empty()) return service_.ask(std::move(request), std::move(done));
   SOMETIMES(timestamp_asked_by_way_of_another_node);
   service_.send_via(peers[random_.below(peers.size())], std::move(request), std::move(done));

@@ -29,13 +29,7 @@ Peers::Peers(Host& host, Hooks& hooks, const Options& options,
                                            .runs_on = Place::kMetaLeader,
                                            .effect = Effect::kWrites,
                                            .reads_meta = true,
-                                           .serve = [this](Call&& call) {
-                                             const std::string& text = call.request.command.key;
-                                             service_.write_meta(
-                                                 call, text.starts_with("level ")
-                                                           ? registry_.change_hold(text.substr(6))
-                                                           : membership_.command(text));
-                                           }});
+                                           .serve = std::bind_front(&Peers::serve_command, this)});
 }
 
 std::unique_ptr<Dialer> Peers::dial(const std::string& name,

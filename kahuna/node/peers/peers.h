@@ -203,6 +203,10 @@ class Peers final : public Forwarder,
   void offer_founding(Dialer& dialer);
 
   // Members (peers_members.cc).
+  void serve_command(Call&& call);
+  // "NUMBER NAME" of the node that waits at the address, for an operator who cannot reach it.
+  // Empty: that node belongs to a cluster.
+  Result<std::string> identify(Suspend s, const std::string& address);
   void send_roster(Dialer& dialer);
   void resend_roster();
   void on_roster_received(NodeId from, const Roster& roster);
@@ -269,6 +273,7 @@ class Peers final : public Forwarder,
   bool cut_off_ = false;                                       // ... and that was logged
   bool cluster_exists_ = false;                                // a founded peer has answered
   bool founding_now_ = false;                                  // found() was called
+  Fibers probes_{*host_.clock, *host_.scheduler};
 };
 
 }  // namespace kahuna::node

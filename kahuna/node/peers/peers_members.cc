@@ -1,6 +1,7 @@
 // Reactions to a change of the member list: for joining, leaving and remaining nodes.
 #include <algorithm>
 
+#include "kahuna/node/peers/hello_probe.h"
 #include "kahuna/node/peers/peers.h"
 #include "runtime/probe.h"
 
@@ -68,6 +69,32 @@ void Peers::on_roster() {
     for (auto& dialer : dialers_) send_roster(*dialer);
     arrivals_.notify_of_members();
   });
+}
+
+// --- commands ---
+
+void Peers::serve_command(Call&& call) {
+  constexpr std::string_view kLevelWord = "level ", kIdentifyWord = "identify ";
+  const std::string& text = call.request.command.key;
+  if (text.starts_with(kLevelWord))
+    return service_.write_meta(call, registry_.change_hold(text.substr(kLevelWord.size())));
+  if (!text.starts_with(kIdentifyWord)) return service_.write_meta(call, membership_.command(text));
+  probes_.spawn("identify", [this, address = text.substr(kIdentifyWord.size()),
+                             done = std::move(call.done)](Suspend s) mutable {
+    const Result<std::string> found = identify(s, address);
+    done(found ? Response{.answer = Answer::kDone, .value = *found}
+               : Response{.error = found.error()});
+  });
+}
+
+Result<std::string> Peers::identify(Suspend s, const std::string& address) {
+  ASSIGN_OR_RETURN(const Address parsed, parse_address(address));
+  // The handshake between members checks the certificate's name later.
+  const auto hello = probe_hello(
+      s, host_, parsed, [](const Hello& its, const auto&) { return static_cast<bool>(its.node); });
+  if (!hello) return fail(ErrorCode::kNotFound, "no node answers at " + address);
+  if (hello->founded) return std::string();
+  return std::to_string(hello->node.value()) + " " + hello->name;
 }
 
 // --- leaving ---

@@ -5,6 +5,7 @@
 #include "kahuna/keyspace/messages.h"
 #include "kahuna/node/routing/pieces.h"
 #include "runtime/probe.h"
+#include "runtime/retry_pause.h"
 
 namespace kahuna::node {
 namespace {
@@ -113,9 +114,7 @@ void Router::on_response(uint64_t number, Response&& response) {
   if (!response.ok() && !(is_misplaced && pending.request.regroups)) {
     const bool is_gone = is_misplaced && !service_.map()->find(pending.request.partition);
     pending.in_doubt |= may_have_run(code);
-    const auto half = static_cast<uint64_t>(pending.backoff.next().nanos() / 2);
-    const Time again =
-        host_.clock->now() + Duration::nanos(static_cast<int64_t>(half + random_.below(half + 1)));
+    const Time again = host_.clock->now() + retry_pause(pending.pauses++, code, random_);
     // An operation that is too old and has never run may take a new start watermark.
     // The id of an `own` request belongs to a client or a transaction, and others may have sent it.
     const bool is_reborn = code == ErrorCode::kTooOld && !pending.in_doubt &&

@@ -57,7 +57,7 @@ class Router {
     Time deadline;
     Callback<void(Response&&)> done;
     std::shared_ptr<MemoryCharge> charge;
-    Backoff backoff{kPauseMin, kPauseMax};
+    uint32_t pauses = 0;
     bool in_doubt = false;  // RTR2
   };
   class Attempt;

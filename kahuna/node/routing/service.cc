@@ -200,9 +200,14 @@ bool Service::is_served_here(Request& request, PartitionId id, size_t loop, Orig
 NodeId Service::leader_of(PartitionId partition) {
   if (!is_open()) return {};
   const NodeId leader = partitions_.leader_of(partition);
-  if (!leader) return hints_.guess(partition);
-  hints_.forget(partition);
-  return leader;
+  if (leader) {
+    hints_.forget(partition);
+    return leader;
+  }
+  const NodeId guess = hints_.guess(partition);
+  if (!is_silent(guess)) return guess;
+  hints_.miss(partition, guess, {});
+  return hints_.guess(partition);
 }
 
 void Service::note_answer(PartitionId partition, NodeId asked, const Response& response) {
@@ -251,8 +256,15 @@ void Service::send_via(NodeId node, const Request& request, Origin origin) {
   if (!is_open()) return refuse(origin, starting());
   const Token token = add(request, kMetaPartition, std::move(origin));
   pending_.find(token)->forwarded_to = node;
+  if (waits_in_vain(*pending_.find(token))) return stop_waiting(token);
+  silence_of(node).on_request();
   if (auto sent = links_.peers->forward(node, token, request); !sent)
     finish(token, {.error = std::move(sent.error())});
+}
+
+void Service::send_to_leader(PartitionId partition, NodeId leader, Request&& request,
+                             Callback<void(Response&&)> done) {
+  forward(request, partition, leader, Origin{make_counted<Once>(std::move(done)), 0});
 }
 
 void Service::send_to_loop(size_t loop, Request&& request, Callback<void(Response&&)> done) {
@@ -495,6 +507,7 @@ void Service::forward(Request& request, PartitionId id, NodeId leader, Origin or
   if (writes && !MUTANT(forwards_without_what_was_heard))
     request.command.heard = std::max(request.command.heard, high_water_.version());
   partitions_.wake(id);
+  silence_of(leader).on_request();
   auto sent = links_.peers->forward(leader, token, request);
   if (!sent) finish(token, {.error = std::move(sent.error()), .route = route_of(id)});
 }
@@ -505,6 +518,8 @@ void Service::on_response(Token token, Watermark watermark, Response&& response)
   hear({watermark, newest_version(response)});
   Pending* pending = pending_.find(token);
   if (!pending || !pending->forwarded_to) return;  // answered already, by its deadline
+  // The main loop's own errors for a request of this loop carry no watermark.
+  if (watermark || response.ok()) silence_of(pending->forwarded_to).on_heard();
   if (std::exchange(pending->to_leader, false))
     note_answer(pending->partition, pending->forwarded_to, response);
   // Without a replica here, the other node knows better.
@@ -520,32 +535,6 @@ void Service::finish_remote(Token token, Response&& response) {
   const bool reads = !pending.writes && !(handler && (handler->effect == Effect::kControls ||
                                                       (!handler->has_deadline && !pending.forwarded_to)));
   reads ? finish_read(token, std::move(response)) : finish(token, std::move(response));
-}
-
-void Service::on_node_down(NodeId node) {
-  for (Token token : pending_.tokens()) {
-    const Pending* pending = pending_.find(token);
-    if (!pending || pending->forwarded_to != node) continue;
-    SOMETIMES(peer_lost_with_requests_forwarded);
-    finish(token, {.error = {pending->writes ? ErrorCode::kUnknown : ErrorCode::kUnavailable,
-                             "the connection to the partition's leader broke before it "
-                             "answered"}});
-  }
-}
-
-void Service::on_leaders() {
-  for (Token token : pending_.tokens()) {
-    const Pending* pending = pending_.find(token);
-    if (!pending || !pending->to_leader) continue;
-    if (!pending->handler || !pending->handler->ends_with_leader) continue;
-    const PartitionId partition = pending->partition;
-    NodeId leader = partitions_.leader_of(partition);
-    if (!leader) leader = hints_.confirmed(partition);
-    if (!leader || pending->forwarded_to == leader) continue;
-    SOMETIMES(request_waits_at_a_former_leader);
-    finish(token, {.error = {ErrorCode::kUnknown, "the partition's leader changed meanwhile"},
-                   .route = route_of(partition)});
-  }
 }
 
 // Its command is proposed again when the intent that has refused it is out of the way.

@@ -12,7 +12,9 @@
 //   S7 a request for the child of a split waits a moment for its first leader, so that its client does not back off;
 //   S8 frontends may call any method at any time. Until open() every request but a status request
 //      ends with kUnavailable, every key lies in meta, and no partition has a leader or a route;
-//   S9 a request is served on the loop of its partition. Another loop passes it on as it is, and passes back its response.
+//   S9 a request is served on the loop of its partition. Another loop passes it on as it is, and passes back its response;
+//   S10 a request that waits at a silent node (net/codec/silence.h) ends once another leader is known.
+//      Without a replica here it ends at once, and the next attempts go to the other replicas.
 //
 // Each event loop has one. It knows no protocol: frontends turn theirs into requests (request.h).
 #pragma once
@@ -37,6 +39,7 @@
 #include "kahuna/node/routing/frontend_channel.h"
 #include "kahuna/node/routing/leader_hints.h"
 #include "kahuna/partition/map.h"
+#include "net/codec/silence.h"
 #include "runtime/counted.h"
 #include "runtime/probe.h"
 #include "runtime/timer.h"
@@ -87,6 +90,11 @@ class Service {
   void ask(Request&& request, Callback<void(Response&&)> done);
   // Has another node ask, as if a client had come to it.
   void send_via(NodeId node, Request&& request, Callback<void(Response&&)> done);
+  // Forwards the request to the node that leader_of() has named.
+  void send_to_leader(PartitionId partition, NodeId leader, Request&& request,
+                      Callback<void(Response&&)> done);
+  // The node has left a ping unanswered, and has sent no response since.
+  bool is_silent(NodeId node) const;
   // Has another loop of this node ask.
   void send_to_loop(size_t loop, Request&& request, Callback<void(Response&&)> done);
   // The two ends of LoopSender::send().
@@ -111,7 +119,7 @@ class Service {
   void on_response(Token token, Watermark watermark, Response&& response);
   // The connection broke on which everything went that was forwarded to that node.
   void on_node_down(NodeId node);
-  // Partitions have other leaders: requests that wait for locks at the former ones end. Looks at all that is
+  // Partitions have other leaders: requests that wait in vain at the former ones end. Looks at all that is
   // in flight.
   void on_leaders();
   // The map has changed, or that partition has another leader (S7).
@@ -251,6 +259,15 @@ class Service {
   void forget_ended();
   Error stopping() const;
 
+  // S10 (service_failover.cc).
+  codec::Silence& silence_of(NodeId node);
+  void ping(NodeId node);
+  void on_silent(NodeId node);
+  // Leaves out silent nodes, unless all are silent.
+  std::vector<NodeId> possible_leaders(PartitionId partition, bool widely) const;
+  bool waits_in_vain(const Pending& pending) const;
+  void stop_waiting(Token token);
+
   Host& host_;
   const size_t loop_ = host_.loops ? host_.loops->self() : 0;
   Partitions& partitions_;
@@ -262,9 +279,9 @@ class Service {
   const Options& options_;
   const CountedPtr<MemoryBudget> budget_ =
       make_counted<MemoryBudget>(options_.request_memory_bytes);
-  LeaderHints hints_{[this](PartitionId id, bool widely) {
-    return links_.possible_leaders ? links_.possible_leaders(id, widely) : std::vector<NodeId>();
-  }};
+  LeaderHints hints_{std::bind_front(&Service::possible_leaders, this)};
+  std::map<NodeId, codec::Silence> silences_;
+  Time next_wake_;  // on_silent() wakes no partitions before
   NodeId self_;
   const partition::Map* map_ = nullptr;  // none until open()
 

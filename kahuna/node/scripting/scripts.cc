@@ -106,7 +106,10 @@ void Scripts::fetch(const std::string& hash, Request&& request, Done done,
   };
   auto its = std::make_shared<Fetching>(Fetching{std::move(request), std::move(done), hash});
   world_.fibers.spawn("script text", [this, its, client = std::move(client)](Suspend s) {
-    for (const NodeId peer : world_.peers()) {
+    std::vector<NodeId> peers = world_.peers();
+    std::ranges::stable_partition(peers,
+                                  [this](NodeId peer) { return !world_.service.is_silent(peer); });
+    for (const NodeId peer : peers) {
       Request query;
       query.command.kind = kScriptRequest;
       query.command.body = make_body([&](auto& builder) {
@@ -167,17 +170,9 @@ void Scripts::begin(Request&& request, const std::string& hash, Program program,
 
   const std::optional<PartitionId> target = sole_partition_of(*job);
   const NodeId leader = target ? world_.service.leader_of(*target) : NodeId();
-  if (leader && leader != world_.self() && !job->request.forwarded) {
-    Request there = job->request;
-    there.forwarded = true;
-    return world_.service.send_via(leader, std::move(there),
-                                   [this, job, target, leader](Response&& response) {
-                                     world_.service.note_answer(*target, leader, response);
-                                     if (!response.route)
-                                       response.route = world_.service.route_of(*target);
-                                     job->done(std::move(response));
-                                   });
-  }
+  if (leader && leader != world_.self() && !job->request.forwarded)
+    return world_.service.send_to_leader(*target, leader, std::move(job->request),
+                                         std::move(job->done));
   if (target && leader == world_.self() && !world_.service.leads(*target) &&
       job->request.crossings == 0) {
     job->request.forwarded = true;
