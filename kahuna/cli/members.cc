@@ -9,6 +9,7 @@
 #include "kahuna/cli/text.h"
 #include "kahuna/cli/verbs.h"
 #include "kahuna/console/output.h"
+#include "schemas/kinds_generated.h"
 
 namespace kahuna::cli {
 namespace {
@@ -76,19 +77,32 @@ int list(World& world, client::Client& client, const ConnectOptions& connect) {
   return kSuccess;
 }
 
+// "NUMBER NAME" of the node at the address; empty if it belongs to a cluster. Behind a load balancer
+// only the members can reach it.
+Result<std::string> identify(World& world, client::Client& client, const Address& address) {
+  const auto text = ask<std::string>(world, client, [&](auto& c, auto done) { c.status(address, done); });
+  if (text) {
+    ASSIGN_OR_RETURN(const Json status, parse_json(*text));
+    return status["cluster"].text == "0" ? status["node"].text + " " + status["name"].text : "";
+  }
+  const client::Request request{.kind = static_cast<uint8_t>(wire::RequestKind::Members),
+                                .key = "identify " + to_string(address)};
+  const auto reply = ask<client::Reply>(world, client, [&](auto& c, auto done) { c.ask(request, done); });
+  if (reply) return reply->value;
+  if (status_of(reply.error().code) == kRefused) return fail(reply.error());
+  return fail(ErrorCode::kUnavailable,
+              "no node answers at " + to_string(address) + ": start it there with --join wait");
+}
+
 // The wish for a node that waits at that address to be asked for.
 Result<std::string> wish_to_add(World& world, client::Client& client,
                                 const MembersOptions& options) {
   ASSIGN_OR_RETURN(Address address, parse_address(options.name));
-  auto text = ask<std::string>(world, client, [&](auto& c, auto done) { c.status(address, done); });
-  if (!text)
-    return fail(ErrorCode::kUnavailable,
-                "no node answers at " + options.name + ": start it there with --join wait");
-  ASSIGN_OR_RETURN(Json status, parse_json(*text));
-  if (status["cluster"].text != "0")
+  ASSIGN_OR_RETURN(const std::string node, identify(world, client, address));
+  if (node.empty())
     return fail(ErrorCode::kInvalid,
                 "the node at " + options.name + " belongs to a cluster already");
-  return "join " + status["node"].text + " " + status["name"].text + " " + options.name +
+  return "join " + node + " " + options.name +
          (options.learner ? " learner" : " voter");
 }
 

@@ -9,7 +9,10 @@
 // C3 the watermark of every reply is remembered and sent with every later request, as is the highest
 //    version that was read or written: what this client writes next comes after it in every snapshot;
 // C4 leaders are learned from Response.route (ranges of positions) and asked directly the next time;
-// C5 at most `in_flight_max` operations; beyond it kOverloaded.
+// C5 at most `in_flight_max` operations; beyond it kOverloaded;
+// C6 requests leave a silent node (net/codec/silence.h) for one that answers, twice at most;
+// C7 one reachable endpoint is enough. While a connection works, a request waits 50 ms at most for
+//    another, and not at all for an address that has failed.
 #pragma once
 
 #include <cstdint>
@@ -89,7 +92,8 @@ class Client : public txn::Asks {
   // replicas follow. Not done: somebody else changed members at that moment.
   virtual void members(std::string_view wish, std::optional<Duration> timeout,
                        Callback<void(Result<WriteReply>)> done) = 0;
-  // Status of the node at one endpoint (not forwarded), JSON. Tried once: kUnavailable, kTimeout.
+  // Status of the node at one endpoint, JSON. Tried once: kUnavailable, kTimeout. Another node
+  // relays the request to a member that this client cannot reach.
   virtual void status(const Address& endpoint, Callback<void(Result<std::string>)> done) = 0;
 
   // Asks the node at that endpoint to read back what it has on its disk, if `node` is its name;

@@ -7,6 +7,7 @@
 #include "kahuna/partition/position.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
+#include "runtime/retry_pause.h"
 #include "schemas/kinds_generated.h"
 #include "schemas/tables.h"
 
@@ -148,8 +149,9 @@ Completion Dispatcher::release(Operation& operation) {
   operation.sequence = 0;
   operation.birth.reset();
   operation.attempt = 0;
-  operation.node = operation.avoid = kNoNode;
-  operation.hops = operation.pauses = 0;
+  operation.node = operation.avoid = operation.target = kNoNode;
+  operation.hops = operation.pauses = operation.moves = 0;
+  operation.has_relay_failed = false;
   operation.maybe_executed = false;
   operation.last_error.reset();
   return done;
@@ -257,7 +259,7 @@ void Dispatcher::ask_node(const Address& endpoint, wire::RequestKind kind, std::
   }
   Operation* operation = admit(kind, key, std::nullopt, std::move(done));
   if (!operation) return;
-  operation->node = node;
+  operation->target = node;
   dispatch(*operation);
 }
 
@@ -311,46 +313,12 @@ size_t Dispatcher::find_or_add_node(const Address& address) {
     if (stale == sessions_.end()) return kNoNode;
     index = static_cast<size_t>(stale - sessions_.begin());
     for (const auto& operation : operations_) {
-      if (operation->node == index) return kNoNode;
+      if (operation->node == index || operation->target == index) return kNoNode;
     }
     routes_.forget_node(index);
   }
   sessions_[index] = std::make_unique<Session>(host_, *this, index, address, options_);
   return index;
-}
-
-size_t Dispatcher::pick(const Operation& operation) {
-  if (operation.asks_a_node()) return operation.node;
-  const Time now = host_.clock->now();
-  const auto usable = [&](size_t node) {
-    return node != operation.avoid && !sessions_[node]->resting(now);
-  };
-  if (const auto node = routes_.find(operation.position)) {
-    if (usable(*node)) return *node;
-    routes_.forget(operation.position);
-  }
-  const size_t count = sessions_.size();
-  const auto first = [&](auto accepts) {
-    for (size_t k = 0; k < count; ++k) {
-      const size_t node = (home_ + k) % count;
-      if (usable(node) && accepts(sessions_[node]->state())) return node;
-    }
-    return kNoNode;
-  };
-  // One that was of no use is followed by the next, connected or not: several may be of no use, and
-  // yet be the only ones that are connected.
-  const bool next = operation.avoid < count && !MUTANT(client_prefers_the_connected);
-  if (next) home_ = (operation.avoid + 1) % count;
-  size_t node =
-      first([&](Session::State state) { return next || state == Session::State::kReady; });
-  if (node == kNoNode) node = first([](Session::State s) { return s != Session::State::kIdle; });
-  if (node == kNoNode) node = first([](Session::State) { return true; });
-  if (node != kNoNode) {
-    home_ = node;
-    return node;
-  }
-  const bool only_avoided = operation.avoid < count && !sessions_[operation.avoid]->resting(now);
-  return only_avoided ? operation.avoid : kNoNode;
 }
 
 Time Dispatcher::earliest_retry() const {
@@ -417,15 +385,14 @@ void Dispatcher::advance(uint64_t watermark) {
 // --- attempts --------------------------------------------------------------------------------
 
 void Dispatcher::dispatch(Operation& operation) {
-  const size_t node = pick(operation);
+  const size_t node = operation.asks_a_node() ? pick_for_target(operation) : pick(operation);
   if (node == kNoNode) return pause_until(operation, earliest_retry());
   Session& session = *sessions_[node];
   operation.node = node;
   if (session.ready()) return transmit(operation, session);
   if (session.state() == Session::State::kIdle) session.open();
   operation.state = Operation::State::kQueued;
-  // Connecting and greeting are each bounded by connect_timeout; this is the belt to those braces.
-  arm(operation, host_.clock->now() + options_.connect_timeout * 2 + options_.attempt_timeout);
+  arm(operation, host_.clock->now() + kRecheck);
 }
 
 void Dispatcher::transmit(Operation& operation, Session& session) {
@@ -446,30 +413,32 @@ void Dispatcher::transmit(Operation& operation, Session& session) {
   }
   operation.state = Operation::State::kSent;
   operation.sent_at = now;
-  arm(operation, now + std::min(operation.patience, options_.attempt_timeout));
+  arm(operation, now + std::min(operation.patience,
+                                session.is_responsive() ? options_.attempt_timeout : kRecheck));
 }
 
 void Dispatcher::elsewhere(Operation& operation) {
-  if (operation.asks_a_node()) {
-    // Asked once: its time is up.
-    operation.state = Operation::State::kPaused;
-    operation.deadline = host_.clock->now();
-    return arm(operation, operation.deadline);
-  }
+  if (operation.asks_a_node()) return on_target_failed(operation);
   operation.avoid = operation.node;
   if (++operation.hops > kHopsMax) return pause(operation);
   dispatch(operation);
 }
 
 void Dispatcher::pause(Operation& operation) {
-  pause_until(operation, host_.clock->now() + pause_length(operation.pauses++, random_));
+  const ErrorCode cause = operation.last_error ? operation.last_error->code : ErrorCode::kOk;
+  pause_until(operation, host_.clock->now() + retry_pause(operation.pauses++, cause, random_));
 }
 
 void Dispatcher::pause_until(Operation& operation, Time due) {
   operation.state = Operation::State::kPaused;
-  if (!operation.asks_a_node()) operation.node = kNoNode;
+  operation.node = kNoNode;
   operation.hops = 0;
   arm(operation, std::max(due, host_.clock->now() + kTimerGrain));
+}
+
+Error Dispatcher::unreachable(const Session& session, const Error& reason) {
+  return {ErrorCode::kUnavailable,
+          to_string(session.address()) + ": " + reason.text.substr(0, kErrorTextBytesMax)};
 }
 
 void Dispatcher::scatter(Session& session, const Error& reason) {
@@ -487,9 +456,7 @@ void Dispatcher::scatter(Session& session, const Error& reason) {
     // A node that refuses the handshake says more about the cause than an endpoint where none runs.
     const auto is_of_tls = [](const Error& error) { return error.text.contains("TLS"); };
     if (is_of_tls(reason) || !operation.last_error || !is_of_tls(*operation.last_error))
-      operation.last_error =
-          Error(ErrorCode::kUnavailable,
-                to_string(session.address()) + ": " + reason.text.substr(0, kErrorTextBytesMax));
+      operation.last_error = unreachable(session, reason);
     elsewhere(operation);
   }
 }
@@ -502,9 +469,11 @@ void Dispatcher::on_session_ready(Session& session, const wire::Hello& hello) {
   learn_members(hello);
   // Sending cannot complete an operation, nor lose the session, before this returns.
   for (const auto& operation : operations_) {
-    if (operation->state == Operation::State::kQueued && operation->node == session.index()) {
+    const bool is_queued = operation->state == Operation::State::kQueued;
+    if (is_queued && operation->node == session.index())
       transmit(*operation, session);
-    }
+    else if (is_queued || wants_to_move(*operation))
+      arm(*operation, host_.clock->now());
   }
 }
 
@@ -563,6 +532,14 @@ void Dispatcher::on_response(Session& session, const wire::Response& response) {
   const bool current = operation->state == Operation::State::kSent &&
                        operation->node == session.index() &&
                        request_id(*operation) == response.id();
+  if (operation->asks_a_node() && session.index() != operation->target) {
+    if (!current) return;
+    // An older node answers for itself, and does not repeat the address.
+    const auto code = static_cast<ErrorCode>(response.error());
+    if (code == ErrorCode::kOk ? text_of(response.body()) != operation->value
+                               : may_retry(code) != Retry::kNever)
+      return on_target_failed(*operation);
+  }
   if (response.error() != 0) {
     // An earlier attempt's "no" proves nothing about the present one.
     if (current) attempt_failed(*operation, response, learned);
@@ -657,14 +634,18 @@ std::optional<Error> Dispatcher::on_due(Operation& operation) {
   switch (operation.state) {
     case Operation::State::kFree: UNREACHABLE("a free operation is never due");
     case Operation::State::kPaused: dispatch(operation); return std::nullopt;
-    case Operation::State::kQueued: elsewhere(operation); return std::nullopt;
+    case Operation::State::kQueued:
+      operation.avoid = kNoNode;
+      dispatch(operation);
+      return std::nullopt;
     case Operation::State::kSent: break;
   }
+  if (wants_to_move(operation) && move_away(operation)) return std::nullopt;
   Session& session = *sessions_[operation.node];
   if (now - operation.sent_at < operation.patience && session.ready()) {
     session.await();
-    arm(operation,
-        std::min(now + options_.attempt_timeout, operation.sent_at + operation.patience));
+    const Duration interval = wants_to_move(operation) ? kRecheck : options_.attempt_timeout;
+    arm(operation, std::min(now + interval, operation.sent_at + operation.patience));
     return std::nullopt;
   }
   const Error reason(ErrorCode::kTimeout, "no answer within the attempt's time");

@@ -22,6 +22,8 @@ namespace kahuna::client {
 class Dispatcher final : public Client, public Session::Owner {
  public:
   static constexpr size_t kNodesMax = 64;  // sessions remembered
+  // An operation that waits for a connection chooses again at this interval.
+  static constexpr Duration kRecheck = Duration::millis(50);
 
   Dispatcher(const Host& host, Options options);
   ~Dispatcher() override;
@@ -55,6 +57,8 @@ class Dispatcher final : public Client, public Session::Owner {
   void on_members(Session& session, const wire::Hello& hello) override;
   void on_response(Session& session, const wire::Response& response) override;
   void on_session_lost(Session& session, Session::State was, const Error& reason) override;
+  bool is_awaited(const Session& session) const override;
+  void on_session_silent() override;
   ClusterId expected_cluster() const override { return cluster_; }
 
   // A fresh operation, or null after a refusal was posted to `done`.
@@ -79,8 +83,25 @@ class Dispatcher final : public Client, public Session::Owner {
   void lengthen_attempts(Operation& operation, Time now);
   void attempt_failed(Operation& operation, const wire::Response& response, bool route_learned);
 
-  // The node to try now, or kNoNode when every one must rest.
+  static Error unreachable(const Session& session, const Error& reason);
+
+  // The choice of a session (dispatcher_nodes.cc).
+  // The node to try now, or kNoNode when every one must rest. May open sessions.
   size_t pick(const Operation& operation);
+  size_t first_responsive() const;
+  size_t last_resort();
+  bool is_worth_waiting_for(const Session& session) const;
+  // Finds out in the background whether the session works again.
+  void probe(Session& session);
+  void open_balancers(bool wants_another);
+  bool wants_to_move(const Operation& operation) const;
+  // Sends the operation again on a responsive session. False: there is none yet.
+  bool move_away(Operation& operation);
+  // For a status or a scrub: its node, or a relay.
+  size_t pick_for_target(Operation& operation);
+  bool may_relay(const Operation& operation) const;
+  void on_target_failed(Operation& operation);
+
   Time earliest_retry() const;
   size_t find_or_add_node(const Address& address);
   bool learn_route(const wire::Route* route);

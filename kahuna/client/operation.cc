@@ -1,18 +1,8 @@
 #include "kahuna/client/operation.h"
 
-#include <algorithm>
-
 #include "runtime/probe.h"
 
 namespace kahuna::client {
-namespace {
-
-constexpr Duration kPauseMin = Duration::millis(5);
-constexpr Duration kPauseMax = Duration::millis(200);
-constexpr uint32_t kPauseDoublingsMax = 6;
-static_assert(kPauseMin.nanos() << kPauseDoublingsMax >= kPauseMax.nanos());
-
-}  // namespace
 
 void complete_with_error(Completion done, const Error& error) {
   std::visit(
@@ -60,13 +50,6 @@ Next judge(Operation& operation, ErrorCode code) {
   // A code from a newer server: nothing is known about what it means.
   if (operation.writes()) operation.maybe_executed = true;
   return Next::kFinish;
-}
-
-Duration pause_length(uint32_t pauses, RandomStream& random) {
-  const Duration longest = std::min(
-      Duration::nanos(kPauseMin.nanos() << std::min(pauses, kPauseDoublingsMax)), kPauseMax);
-  const auto half = static_cast<uint64_t>(longest.nanos() / 2);
-  return Duration::nanos(static_cast<int64_t>(half + random.below(half + 1)));
 }
 
 Error give_up(const Operation& operation, ErrorCode code, std::string_view why) {

@@ -55,7 +55,10 @@ struct Operation {
   Time sent_at;            // of the present attempt
   Duration patience;       // with each attempt
   uint8_t attempt = 0;     // number of the present attempt, modulo 256
-  size_t node = kNoNode;   // queued, sent: on that session. Status, scrub: the only one asked
+  size_t node = kNoNode;   // queued, sent: on that session
+  size_t target = kNoNode;  // status, scrub: the node in question; any other `node` relays
+  bool has_relay_failed = false;
+  uint32_t moves = 0;      // away from silent sessions
   size_t avoid = kNoNode;  // the node that failed us last
   uint32_t hops = 0;       // tries elsewhere since the last pause
   uint32_t pauses = 0;
@@ -83,9 +86,6 @@ enum class Next : uint8_t {
 
 // What an error answer to the present attempt means. `maybe_executed` is updated.
 Next judge(Operation& operation, ErrorCode code);
-
-// Pause number `pauses` (from 0): jittered, doubling, 5 ms to 200 ms.
-Duration pause_length(uint32_t pauses, RandomStream& random);
 
 // The error of an operation whose time is up or whose client closes; `code` when provably not done.
 Error give_up(const Operation& operation, ErrorCode code, std::string_view why);

@@ -29,6 +29,10 @@ Session::Session(const Host& host, Owner& owner, size_t index, Address address,
                   SOMETIMES(client_session_dead);
                   lose(Error(ErrorCode::kTimeout, to_string(address_) + " gives no sign of life"));
                 }),
+      silence_(*host.clock,
+               {.is_awaited = [this] { return owner_.is_awaited(*this); },
+                .ping = [this] { (void)connection_->send(codec::FrameKind::kPing, {}); },
+                .on_silent = [this] { owner_.on_session_silent(); }}),
       self_(std::make_shared<Session*>(this)) {}
 
 Session::~Session() {
@@ -38,12 +42,14 @@ Session::~Session() {
 
 void Session::enter(State state) {
   state_ = state;
+  silence_.reset(connect_time_);
   since_ = heard_ = host_.clock->now();
 }
 
 void Session::open() {
   CHECK_EQ(state_, State::kIdle);
   enter(State::kConnecting);
+  opened_at_ = since_;
   host_.network->connect(address_, options_.connect_timeout,
                          [self = self_](Result<std::unique_ptr<Stream>> stream) {
                            if (*self) (*self)->connected(std::move(stream));
@@ -53,6 +59,7 @@ void Session::open() {
 void Session::connected(Result<std::unique_ptr<Stream>> stream) {
   CHECK_EQ(state_, State::kConnecting);
   if (!stream) return lose(stream.error());
+  connect_time_ = host_.clock->now() - opened_at_;
   enter(State::kGreeting);
   if (options_.tls)
     stream = tls::as_client(host_, std::move(*stream), *options_.tls, address_.host);
@@ -108,6 +115,7 @@ void Session::rest() {
 
 void Session::lose(const Error& reason) {
   const State was = state_;
+  if (was != State::kReady) connect_error_ = reason;
   liveness_.end();
   connection_.reset();
   host_.clock->cancel(std::exchange(greeting_timer_, 0));
@@ -119,13 +127,16 @@ void Session::lose(const Error& reason) {
 Result<> Session::send(ByteView request) {
   CHECK_EQ(state_, State::kReady);
   Result<> sent = connection_->send(codec::FrameKind::kRequest, request);
-  if (!MUTANT(client_never_probes)) liveness_.on_use();
+  if (MUTANT(client_never_probes)) return sent;
+  liveness_.on_use();
+  if (!MUTANT(client_waits_for_a_silent_node)) silence_.on_request();
   return sent;
 }
 
 void Session::on_frame(codec::FrameConnection&, codec::FrameKind kind, ByteView payload) {
   heard_ = host_.clock->now();
   liveness_.on_heard();
+  kind == codec::FrameKind::kPong ? silence_.on_pong() : silence_.on_heard();
   if (state_ == State::kGreeting && kind == codec::FrameKind::kHello) return on_hello(payload);
   if (state_ == State::kReady && kind == codec::FrameKind::kResponse) {
     return on_response_frame(payload);
@@ -175,6 +186,8 @@ void Session::on_hello(ByteView payload) {
   if (!hello) return;
   host_.clock->cancel(std::exchange(greeting_timer_, 0));
   failures_ = 0;
+  connect_error_.reset();
+  connect_time_ = std::min(connect_time_, host_.clock->now() - since_);
   enter(State::kReady);
   liveness_.begin(*connection_);
   owner_.on_session_ready(*this, *hello);

@@ -7,6 +7,7 @@
 // growing).
 // 4. Its owner hears on_session_ready and on_session_lost in turn, never inside open() or drop().
 // 5. A ready session that gives no sign of life while it is used is lost (net/codec/liveness.h).
+//    Long before that it is silent (net/codec/silence.h).
 #pragma once
 
 #include <cstdint>
@@ -15,6 +16,7 @@
 #include "kahuna/client/client.h"
 #include "net/codec/frame.h"
 #include "net/codec/liveness.h"
+#include "net/codec/silence.h"
 #include "runtime/host.h"
 #include "runtime/ids.h"
 #include "schemas/wire_generated.h"
@@ -36,6 +38,9 @@ class Session final : public codec::FrameConnection::Owner {
     virtual void on_response(Session& session, const wire::Response& response) = 0;
     // Was connecting, greeting or ready (`was`); is idle now.
     virtual void on_session_lost(Session& session, State was, const Error& reason) = 0;
+    // Whether a request that was sent on it has no response yet.
+    virtual bool is_awaited(const Session& session) const = 0;
+    virtual void on_session_silent() = 0;
     virtual ClusterId expected_cluster() const = 0;  // 0: any
     virtual Watermark watermark() const = 0;
   };
@@ -56,6 +61,11 @@ class Session final : public codec::FrameConnection::Owner {
 
   State state() const { return state_; }
   bool ready() const { return state_ == State::kReady; }
+  bool is_responsive() const { return ready() && !silence_.is_silent(); }
+  // Why the last open() has failed; none once one has succeeded.
+  const std::optional<Error>& connect_error() const { return connect_error_; }
+  uint32_t failures() const { return failures_; }
+  Time opened_at() const { return opened_at_; }
   size_t index() const { return index_; }
   const Address& address() const { return address_; }
   // When the present state was entered, and when the peer was last heard of in it.
@@ -89,9 +99,12 @@ class Session final : public codec::FrameConnection::Owner {
   State state_ = State::kIdle;
   std::unique_ptr<codec::FrameConnection> connection_;
   codec::Liveness liveness_;  // while ready
+  codec::Silence silence_;    // likewise
+  std::optional<Error> connect_error_;
   TimerId greeting_timer_ = 0;
   uint32_t failures_ = 0;  // in a row, since it was last ready
-  Time since_, heard_, retry_at_;
+  Time opened_at_, since_, heard_, retry_at_;
+  Duration connect_time_;           // the first estimate of a round trip
   std::shared_ptr<Session*> self_;  // cleared by the destructor; for completions that outlive us
 };
 

@@ -92,7 +92,10 @@ void examine_versions(const Statuses& nodes, Findings& findings) {
 
 void examine_node(const Json& node, const std::set<std::string>& up, Findings& findings) {
   const std::string& name = node["name"].text;
-  if (node["serving"].is_true()) findings.fail_if(false, "node", name + " serves", "");
+  const std::string& relay = node["relayed_by"].text;
+  const std::string path =
+      relay.empty() ? "" : " (not reached at its own address, but through " + relay + ")";
+  if (node["serving"].is_true()) findings.fail_if(false, "node", name + " serves" + path, "");
   for (const auto& condition : node::conditions_in(node))
     report_condition(name, condition, findings);
   for (const Json& peer : node["peers"].items)
