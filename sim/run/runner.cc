@@ -185,6 +185,7 @@ class Run {
     }
     whole_core_ = spec_.flag("heal-all", 50, 100);
     has_bad_disk_ = spec_.flag("bad-disk", faults.empty() ? 80 : 0, 100);
+    has_silent_leader_ = spec_.flag("silent-leader", faults.empty() ? 80 : 0, 100);
     early_ = spec_.flag("faults-while-founding", 2, 100);
     ASSIGN_OR_RETURN(faults_, draw_faults(spec_, faults, http::is_drawn(state_.workload)));
     const bool is_large = cluster_options_.nodes > raft::kVotersMax;
@@ -417,7 +418,9 @@ class Run {
     if (!going()) return;
     auto violation =
         run_liveness(*world_, *cluster_, state_, core, world_options_.network.give_up_max,
-                     whole_core_ && !keeps_cut ? bad_disks() : BadDisks::kNone);
+                     whole_core_ && !keeps_cut ? bad_disks() : BadDisks::kNone,
+                     whole_core_ && !keeps_cut && has_silent_leader_ &&
+                         cluster_options_.sessions_spare == 0);
     if (!violation && going() && restore_ && !keeps_cut && serves_all(*cluster_, core))
       violation = restore_->run(core);
     if (!violation || !going()) return;
@@ -606,6 +609,7 @@ class Run {
   std::string missed_, missed_state_;  // the step that the scenario did not reach; the nodes then
   bool whole_core_ = false;
   bool has_bad_disk_ = false;  // in the second phase
+  bool has_silent_leader_ = false;  // likewise
   bool early_ = false;
   bool was_founded_ = false;  // when the faults began
   uint64_t written_ = 0;

@@ -11,6 +11,7 @@
 #include "runtime/probe.h"
 #include "sim/checkers/checker_key.h"
 #include "sim/run/bad_disk.h"
+#include "sim/run/silent_leader.h"
 #include "sim/workloads/family.h"
 
 namespace kahuna::sim {
@@ -30,7 +31,7 @@ class Liveness {
         core_(core),
         patience_(kMinute + give_up_max) {}
 
-  std::optional<Violation> run(BadDisks bad_disks) {
+  std::optional<Violation> run(BadDisks bad_disks, bool freezes_a_leader) {
     cluster_.stop_clients();
     // Scripts have a timeout of their own, and a client's clock may be slow.
     const Duration longest = std::max(workload_.workload.timeout, client::Script().timeout);
@@ -77,6 +78,8 @@ class Liveness {
     }
     if (world_.stopped()) return std::nullopt;
     if (auto wrong = converge()) return wrong;
+    if (freezes_a_leader && !world_.stopped() && can_lose_a_node())
+      if (auto wrong = serve_with_a_silent_leader()) return wrong;
     if (bad_disks != BadDisks::kNone && !world_.stopped() && can_lose_a_node()) {
       if (auto wrong = serve_with_a_bad_disk(bad_disks)) return wrong;
       if (!await([&] { return cluster_.all_booted(core_); })) return stalled("start");
@@ -96,6 +99,14 @@ class Liveness {
     const auto votes = [&](size_t node) { return !cluster_.learns(node); };
     return std::ranges::count_if(core_, votes) >= 3 && serves_all(cluster_, core_) &&
            cluster_.can_spare_a_node() && !cluster_.is_harmed();
+  }
+
+  std::optional<Violation> serve_with_a_silent_leader() {
+    const std::vector<std::string> keys = cluster_.keys_in(partitions_);
+    if (keys.empty()) return std::nullopt;
+    if (auto wrong = check_silent_leader(world_, cluster_, workload_, core_, keys.back()))
+      return wrong;
+    return converge();
   }
 
   std::optional<Violation> serve_with_a_bad_disk(BadDisks kinds) {
@@ -335,8 +346,8 @@ bool serves_all(Cluster& cluster, const std::vector<size_t>& core) {
 
 std::optional<Violation> run_liveness(World& world, Cluster& cluster, WorkloadState& workload,
                                       const std::vector<size_t>& core, Duration give_up_max,
-                                      BadDisks bad_disks) {
-  return Liveness(world, cluster, workload, core, give_up_max).run(bad_disks);
+                                      BadDisks bad_disks, bool freezes_a_leader) {
+  return Liveness(world, cluster, workload, core, give_up_max).run(bad_disks, freezes_a_leader);
 }
 
 }  // namespace kahuna::sim

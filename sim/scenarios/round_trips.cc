@@ -50,16 +50,6 @@ auto plan_of_puts(const std::vector<std::string>& keys) {
   };
 }
 
-// Stage::lead() needs a replica on every node.
-void lead_among_replicas(Stage& s, size_t node, uint64_t group) {
-  const auto leads = [&] { return s.leader(group) == node; };
-  for (int tries = 0; tries < 10 && s.going() && !leads(); ++tries) {
-    s.hand_over(group, node);
-    s.happens(leads, Duration::seconds(2));
-  }
-  s.prove(fmt::format("n{} leads partition {}", node + 1, group), leads());
-}
-
 // One column of the table. A native client sends to the leaders itself, a Redis client to its node.
 class TripTable {
  public:
@@ -68,7 +58,7 @@ class TripTable {
 
   void check() {
     for (uint64_t group = 0; group <= kTripGroups; ++group)
-      lead_among_replicas(s_, leader_for(group), group);
+      s_.lead_among_replicas(leader_for(group), group);
     for (const std::string& bucket : {a_, b_}) {
       std::string add = "SADD " + bucket + "set";
       for (int i = 0; i < 500; ++i) add += fmt::format(" member-{:032}", i);
@@ -184,7 +174,7 @@ void snapshot_at_a_deposed_leader(Stage& s, bool moves_meta) {
   s.until("another node leads", [&] { return s.leader_but(0).has_value(); });
   s.run(Duration::millis(100));
   s.prove("the key is written", clients.succeeds(clients.start(1, plan_of_puts({"trips/key"}))));
-  if (moves_meta) lead_among_replicas(s, 2, kMeta);
+  if (moves_meta) s.lead_among_replicas(2, kMeta);
   s.prove("the old leader has not stepped down", s.leads(0));
   const OwnClients::Outcome seen = clients.start(0, read);
   s.run(Duration::seconds(1));

@@ -260,6 +260,15 @@ void Stage::stop(size_t node) {
   cluster_.stop(node, [this, node] { cluster_.crash(node, CrashKind::kProcess); });
 }
 
+void Stage::lead_among_replicas(size_t node, uint64_t group) {
+  const auto is_led = [&] { return leader(group) == node; };
+  for (int tries = 0; tries < 10 && going() && !is_led(); ++tries) {
+    hand_over(group, node);
+    happens(is_led, Duration::seconds(2));
+  }
+  prove(fmt::format("n{} leads partition {}", node + 1, group), is_led());
+}
+
 void Stage::pause(size_t node) {
   if (!going() || !cluster_.up(node)) return;
   tell("pause " + world_.name(cluster_.handle(node)));
@@ -460,7 +469,7 @@ std::vector<Scenario> scenarios() {
                      addresses_scenarios(), copy_scenarios(), learners_scenarios(), slow_scenarios(), bad_disk_scenarios(),
                      journal_scenarios(), upgrade_scenarios(), transaction_scenarios()})
     all.insert(all.end(), part.begin(), part.end());
-  for (auto part : {link_scenarios(), redis_scenarios(), order_scenarios(), operator_scenarios(),
+  for (auto part : {link_scenarios(), silence_scenarios(), redis_scenarios(), order_scenarios(), operator_scenarios(),
                     round_trip_scenarios()})
     all.insert(all.end(), part.begin(), part.end());
   // H-R2 before H-R10.

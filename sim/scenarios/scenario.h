@@ -160,6 +160,8 @@ class Stage final : private ClusterListener {
   }
   // ... until it leads; meta and partition 1.
   void lead(size_t node, uint64_t group);
+  // Unlike lead(), it needs no replica on every node.
+  void lead_among_replicas(size_t node, uint64_t group);
   void lead_all(size_t node) {
     lead(node, 0);
     lead(node, 1);
@@ -373,6 +375,7 @@ std::span<const Scenario> members_scenarios();
 std::span<const Scenario> addresses_scenarios();
 std::span<const Scenario> copy_scenarios();
 std::span<const Scenario> link_scenarios();
+std::span<const Scenario> silence_scenarios();
 std::span<const Scenario> redis_scenarios();
 std::span<const Scenario> operator_scenarios();
 std::span<const Scenario> learners_scenarios();
