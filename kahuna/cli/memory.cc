@@ -25,9 +25,9 @@ uint64_t machine_memory_bytes(const std::string& root) {
   if (!(std::ifstream(root + "/proc/meminfo") >> word >> kib)) kib = kKibWithoutProc;
   uint64_t bytes = kib << 10;
   for (const ControlGroup& group : control_groups(root, "memory"))
-    bytes = std::min(
-        bytes, limit_in_file(group.directory +
-                             (group.is_second_version ? "/memory.max" : "/memory.limit_in_bytes")));
+    // Above memory.high the kernel throttles the process. The last file is that of version 1.
+    for (const char* file : {"/memory.max", "/memory.high", "/memory.limit_in_bytes"})
+      bytes = std::min(bytes, limit_in_file(group.directory + file));
   return bytes;
 }
 
