@@ -1,11 +1,17 @@
 #include "runtime/check.h"
 
+#include <atomic>
 #include <cstdio>
 #include <cstdlib>
 
 namespace kahuna {
 namespace {
 thread_local CheckContext context_ = nullptr;
+std::atomic<CheckWriter> check_writer_ = nullptr;
+}  // namespace
+
+void set_check_writer(CheckWriter writer) {
+  check_writer_ = writer;
 }
 
 void set_check_context(CheckContext context) {
@@ -14,10 +20,15 @@ void set_check_context(CheckContext context) {
 
 void check_failed(const char* file, int line, const char* condition, const std::string& operands) {
   std::string where = context_ ? context_() : std::string();
-  std::fprintf(stderr, "CHECK failed: %s%s%s%s at %s:%d%s%s\n", condition,
-               operands.empty() ? "" : " (", operands.c_str(), operands.empty() ? "" : ")", file,
-               line, where.empty() ? "" : " ", where.c_str());
-  std::fflush(stderr);
+  const std::string message =
+      std::string("CHECK failed: ") + condition + (operands.empty() ? "" : " (" + operands + ")") +
+      " at " + file + ":" + std::to_string(line) + (where.empty() ? "" : " " + where) + "\n";
+  if (const CheckWriter writer = check_writer_) {
+    writer(message);
+  } else {
+    std::fwrite(message.data(), 1, message.size(), stderr);
+    std::fflush(stderr);
+  }
   std::abort();
 }
 

@@ -14,6 +14,9 @@ namespace kahuna {
 // sets it. Must not allocate more than it needs and must not CHECK.
 using CheckContext = std::string (*)();
 void set_check_context(CheckContext context);
+// Takes the message in place of standard error, on all threads. Null removes it.
+using CheckWriter = void (*)(const std::string& message);
+void set_check_writer(CheckWriter writer);
 
 [[noreturn]] void check_failed(const char* file, int line, const char* condition,
                                const std::string& operands);

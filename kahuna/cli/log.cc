@@ -3,15 +3,15 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
-#include <cstdio>
 #include <ctime>
 
 #include "kahuna/cli/text.h"
 
 namespace kahuna::cli {
 
-Log::Log(const Clock& clock, std::string_view level)
+Log::Log(const Clock& clock, std::string_view level, Sink sink)
     : clock_(clock),
+      sink_(std::move(sink)),
       level_(level == "error"  ? Level::kError
              : level == "warn" ? Level::kWarn
                                : Level::kInfo) {}
@@ -32,8 +32,7 @@ std::string log_line(WallTime time, Level level, std::string_view event, Log::Fi
 
 void Log::write(Level level, std::string_view event, Fields fields) {
   if (level > level_) return;
-  const std::string line = log_line(clock_.wall(), level, event, fields) + "\n";
-  std::fwrite(line.data(), 1, line.size(), stderr);
+  sink_(log_line(clock_.wall(), level, event, fields) + "\n");
 }
 
 }  // namespace kahuna::cli

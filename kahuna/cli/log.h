@@ -1,6 +1,7 @@
-// A structured log to stderr: one line an event, "time=… level=… event=… key=value …".
+// A structured log: one line an event, "time=… level=… event=… key=value …".
 #pragma once
 
+#include <functional>
 #include <initializer_list>
 #include <string>
 #include <string_view>
@@ -15,8 +16,9 @@ enum class Level : uint8_t { kError, kWarn, kInfo };
 class Log {
  public:
   using Fields = std::initializer_list<std::pair<std::string_view, std::string>>;
+  using Sink = std::function<void(std::string line)>;
   // Events above `level` are dropped. `clock` outlives the log.
-  Log(const Clock& clock, std::string_view level);
+  Log(const Clock& clock, std::string_view level, Sink sink);
 
   void info(std::string_view event, Fields fields = {}) { write(Level::kInfo, event, fields); }
   void warn(std::string_view event, Fields fields = {}) { write(Level::kWarn, event, fields); }
@@ -26,6 +28,7 @@ class Log {
   void write(Level level, std::string_view event, Fields fields);
 
   const Clock& clock_;
+  Sink sink_;
   Level level_;
 };
 

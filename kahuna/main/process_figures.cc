@@ -1,6 +1,7 @@
 #include "kahuna/main/process_figures.h"
 
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <ctime>
@@ -16,6 +17,18 @@ double seconds_of(clockid_t clock) {
   return static_cast<double>(now.tv_sec) + (static_cast<double>(now.tv_nsec) / 1e9);
 }
 
+uint64_t count_open_files() {
+  // From Linux 6.2 on the size is the count, which saves the loop a long listing.
+  if (struct stat status{}; stat("/proc/self/fd", &status) == 0 && status.st_size > 0)
+    return status.st_size;
+  uint64_t count = 0;
+  std::error_code code;
+  for (std::filesystem::directory_iterator each("/proc/self/fd", code), end; !code && each != end;
+       each.increment(code))
+    ++count;
+  return count;
+}
+
 }  // namespace
 
 node::Options::Process measure_process() {
@@ -25,10 +38,7 @@ node::Options::Process measure_process() {
   const auto page_bytes = static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
   process.virtual_bytes *= page_bytes;
   process.resident_bytes *= page_bytes;
-  std::error_code code;
-  for (std::filesystem::directory_iterator each("/proc/self/fd", code), end; !code && each != end;
-       each.increment(code))
-    ++process.open_files;
+  process.open_files = count_open_files();
   if (rlimit limit{}; getrlimit(RLIMIT_NOFILE, &limit) == 0)
     process.open_files_max = limit.rlim_cur;
   return process;

@@ -1,16 +1,13 @@
 #include "kahuna/main/protection.h"
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <climits>
-#include <cstring>
 
 #include "kahuna/access/secrets.h"
 #include "kahuna/cli/expiry_text.h"
-#include "kahuna/console/output.h"
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/text/typed.h"
 #include "net/codec/tls_checks.h"
@@ -27,17 +24,6 @@ bool is_on_loopback(const Address& address) {
          });
 }
 
-// Opens the file each time, so that tools can rotate it by renaming it.
-Result<> append_to(const std::string& path, std::string_view text) {
-  const int file =
-      ::open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0600);
-  const bool written = file >= 0 && ::write(file, text.data(), text.size()) == std::ssize(text);
-  const int reason = errno;
-  if (file >= 0) ::close(file);
-  if (written) return {};
-  return fail(ErrorCode::kIo, "cannot write the audit log " + path + ": " + std::strerror(reason));
-}
-
 // A node both accepts and dials its peers.
 Result<> verify_for_both_sides(const tls::Context& own, const tls::Context& peer, WallTime now) {
   RETURN_IF_ERROR(tls::verify_as(own, tls::Side::kServer, peer, now));
@@ -52,10 +38,12 @@ std::string plain_http_refusal() {
 
 }  // namespace
 
-Protection::Protection(Host& host, const cli::ServerOptions& options, cli::Log& log)
+Protection::Protection(Host& host, const cli::ServerOptions& options, cli::Log& log,
+                       ServerOutput& output)
     : host_(host),
       options_(options),
       log_(log),
+      output_(output),
       native_{"native", options.listen, options.security.native},
       http_{"http", options.http, options.security.http},
       redis_{"redis", options.redis, options.security.redis},
@@ -63,7 +51,7 @@ Protection::Protection(Host& host, const cli::ServerOptions& options, cli::Log& 
 
 Result<> Protection::open() {
   const cli::ServerSecurity& settings = options_.security;
-  if (!settings.audit_log.empty()) RETURN_IF_ERROR(append_to(settings.audit_log, ""));
+  if (!settings.audit_log.empty()) RETURN_IF_ERROR(output_.open_audit_log(settings.audit_log));
   if (!settings.root_password_file.empty()) {
     ASSIGN_OR_RETURN(const std::string password,
                      cli::read_secret(settings.root_password_file, "Password of root"));
@@ -71,16 +59,18 @@ Result<> Protection::open() {
       log_.warn("root-password", {{"text", settings.root_password_file + ": " + flaw}});
     root_password_hash_ = access::hash_password(password);
   }
+  std::vector<Port*> secured;
   for (Port* port : {&native_, &http_, &redis_, &etcd_}) {
     if (!port->address) continue;
     if (!port->files.certificate.empty()) {
       port->context = std::make_shared<tls::Context>();
       RETURN_IF_ERROR(adopt(*port, cli::read_pem(port->files)));
       warn_of_expiry(*port);
-      look_later(*port);
+      secured.push_back(port);
     }
     warn_if_open(*port);
   }
+  if (!secured.empty()) look_later(secured);
   return {};
 }
 
@@ -177,15 +167,23 @@ Result<> Protection::check_for_peers(const Port& port, const tls::Context& conte
   return {};
 }
 
-void Protection::look_later(Port& port) {
-  host_.clock->call_at(host_.clock->now() + kLookInterval, [this, &port] {
-    const auto pem = std::make_shared<Result<tls::Pem>>();
-    host_.offload->run([pem, files = port.files] { *pem = cli::read_pem(files); },
-                       [this, &port, pem] {
-                         consider(port, *pem);
-                         warn_of_expiry(port);
-                         look_later(port);
-                       });
+// One job reads all files, so a hung file system takes only one thread from the store.
+void Protection::look_later(const std::vector<Port*>& ports) {
+  host_.clock->call_at(host_.clock->now() + kLookInterval, [this, ports] {
+    std::vector<cli::TlsFiles> files;
+    for (const Port* port : ports) files.push_back(port->files);
+    const auto pems = std::make_shared<std::vector<Result<tls::Pem>>>();
+    host_.offload->run(
+        [pems, files] {
+          for (const cli::TlsFiles& each : files) pems->push_back(cli::read_pem(each));
+        },
+        [this, ports, pems] {
+          for (size_t i = 0; i < ports.size(); ++i) {
+            consider(*ports[i], (*pems)[i]);
+            warn_of_expiry(*ports[i]);
+          }
+          look_later(ports);
+        });
   });
 }
 
@@ -234,8 +232,7 @@ void Protection::audit(const node::AuditLine& line) {
                                           {"from", line.from},
                                           {"text", line.text}}) +
                            "\n";
-  const std::string& path = options_.security.audit_log;
-  if (path.empty() || !append_to(path, text)) console::write_error(text);
+  output_.audit(text);
 }
 
 }  // namespace kahuna

@@ -9,6 +9,7 @@
 #include "kahuna/cli/options.h"
 #include "kahuna/gateway/server/access_policy.h"
 #include "kahuna/gateway/server/server.h"
+#include "kahuna/main/server_output.h"
 #include "kahuna/node/api/frontend.h"
 #include "kahuna/node/api/security.h"
 
@@ -19,7 +20,7 @@ class Protection {
   static constexpr Duration kLookInterval = Duration::seconds(1);
 
   // All arguments outlive it, and the loop does not run after its destruction.
-  Protection(Host& host, const cli::ServerOptions& options, cli::Log& log);
+  Protection(Host& host, const cli::ServerOptions& options, cli::Log& log, ServerOutput& output);
   // Reads the files; blocks. Warns of ports that other machines reach without TLS or users.
   Result<> open();
 
@@ -44,7 +45,7 @@ class Protection {
   Result<> adopt(Port& port, const Result<tls::Pem>& pem);
   Result<> check_for_peers(const Port& port, const tls::Context& context);
   gateway::http::AccessPolicy policy_of(const Port& port) const;
-  void look_later(Port& port);
+  void look_later(const std::vector<Port*>& ports);
   void consider(Port& port, const Result<tls::Pem>& pem);
   void warn_of_expiry(Port& port);
   void warn_if_open(const Port& port);
@@ -53,6 +54,7 @@ class Protection {
   Host& host_;
   const cli::ServerOptions& options_;
   cli::Log& log_;
+  ServerOutput& output_;
   Port native_, http_, redis_, etcd_;
   std::string root_password_hash_;
 };

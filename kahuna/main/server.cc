@@ -151,8 +151,6 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   };
   result.history_interval = kHistoryInterval;
   result.version = cli::version_text();
-  result.measure_process = measure_process;
-  measure_process();
   if (options.http)
     result.fronts.push_back(
         protection.around_http(gateway::http::open_http(*options.http, protection.around(site), limits)));
@@ -259,16 +257,17 @@ class Server {
         options_(options),
         advertised_(advertised),
         descriptors_(descriptors),
-        log_(*world.host().clock, options.log_level) {}
+        log_(*world.host().clock, options.log_level,
+             [this](std::string line) { output_.log(std::move(line)); }) {}
 
   int run() {
     if (const Result<> opened = protection_.open(); !opened) {
-      std::fprintf(stderr, "kahuna: %s\n", opened.error().text.c_str());
+      output_.log("kahuna: " + opened.error().text + "\n");
       return cli::kUsage;
     }
     const Result<backup::Access> backups = cli::read_backup_key(options_.backup_key_file);
     if (!backups) {
-      std::fprintf(stderr, "kahuna: --backup-key-file: %s\n", backups.error().text.c_str());
+      output_.log("kahuna: --backup-key-file: " + backups.error().text + "\n");
       return cli::kUsage;
     }
     const net::Loop& loop = world_.loop();
@@ -332,6 +331,12 @@ class Server {
                         " connections, and refuses further clients until some leave; a higher "
                         "limit of open files (ulimit -n, LimitNOFILE=) allows up to 20000"}});
     };
+    options.measure_process = [this] {
+      node::Options::Process process = measure_process();
+      process.dropped_log_lines = output_.dropped_lines();
+      return process;
+    };
+    measure_process();
     options.on_moved = [this](std::string_view text) {
       log_.info("member-moved", {{"text", std::string(text)}});
     };
@@ -379,11 +384,11 @@ class Server {
         log_.info("stopped", {{"signal", std::to_string(number)}});
         return cli::kSuccess;
       }
+      output_.flush();
       start_again();
     }
     log_.error("fatal", {{"code", std::string(name_of(fatal_->code))}, {"text", fatal_->text}});
-    std::fprintf(stderr, "kahuna: %s: %s\n", std::string(name_of(fatal_->code)).c_str(),
-                 fatal_->text.c_str());
+    output_.log("kahuna: " + std::string(name_of(fatal_->code)) + ": " + fatal_->text + "\n");
     return cli::kNegative;
   }
 
@@ -435,8 +440,9 @@ class Server {
   const cli::ServerOptions& options_;
   const cli::Advertised& advertised_;
   const Descriptors& descriptors_;
+  ServerOutput output_;
   cli::Log log_;
-  Protection protection_{world_.host(), options_, log_};
+  Protection protection_{world_.host(), options_, log_, output_};
   std::unique_ptr<node::Node> node_;
   std::optional<Error> fatal_;
   Time started_;

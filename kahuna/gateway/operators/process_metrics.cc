@@ -12,6 +12,9 @@ void add_process(Exposition& out, const node::Options::Process& process) {
   out.gauge("process_virtual_memory_bytes", "Virtual memory.", process.virtual_bytes);
   out.gauge("process_open_fds", "Open files.", process.open_files);
   out.gauge("process_max_fds", "The limit of open files.", process.open_files_max);
+  out.family("kahuna_log_lines_dropped_total", Exposition::Kind::kCounter,
+             "Lines that the log or the audit log has lost.");
+  out.sample(process.dropped_log_lines);
 }
 
 void add_backups(Exposition& out, const node::NodeStatus& status) {

@@ -150,6 +150,7 @@ struct Options {
   struct Process {
     double cpu_seconds = 0, start_seconds = 0;
     uint64_t resident_bytes = 0, virtual_bytes = 0, open_files = 0, open_files_max = 0;
+    uint64_t dropped_log_lines = 0;
   };
   std::function<Process()> measure_process;  // for metrics; may be empty
   // The frontend for clients of the native protocol. Empty: the node talks to nodes only.
