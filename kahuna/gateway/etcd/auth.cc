@@ -4,6 +4,7 @@
 
 #include "kahuna/access/secrets.h"
 #include "kahuna/gateway/etcd/methods.h"
+#include "kahuna/node/auth/gate.h"
 
 namespace kahuna::gateway::etcd {
 namespace {
@@ -204,12 +205,11 @@ void manage_accounts(Call& call) {
   if (!has_password) return edit_accounts(call.shared_from_this(), "");
   if (!fields.bytes(adds ? 4 : 3).empty() && fields.bytes(2).empty())
     return call.fail({Code::kUnimplemented, "kahuna: send the password, and not its hash"});
-  const auto hash = std::make_shared<std::string>();
-  call.context.host.offload->run(
-      [hash, password = fields.text(2)] { *hash = access::hash_password(password); },
-      call.context.guard([hash, weak = call.weak_from_this()] {
-        if (const CallPtr self = weak.lock()) edit_accounts(self, *hash);
-      }));
+  call.context.service.gate().passwords.hash(
+      call.from, fields.text(2), [weak = call.weak_from_this()](const Result<std::string>& hash) {
+        if (const CallPtr self = weak.lock())
+          hash ? edit_accounts(self, *hash) : self->fail(failure_of(hash.error()));
+      });
 }
 
 }  // namespace kahuna::gateway::etcd

@@ -54,10 +54,7 @@ bool check_account(Call& call, const std::string& name, const std::string& passw
     done();
   };
   node::Passwords& passwords = call.context.service.gate().passwords;
-  if (passwords.has_matched(user->second.password_hash, password))
-    on_checked(true);
-  else
-    passwords.check(user->second.password_hash, password, std::move(on_checked));
+  passwords.check(call.from, {name, user->second.password_hash, password}, std::move(on_checked));
   return true;
 }
 

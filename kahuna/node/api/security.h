@@ -5,6 +5,8 @@
 #include <memory>
 #include <string>
 
+#include "kahuna/node/api/password_cache.h"
+
 namespace kahuna::tls {
 class Context;
 }
@@ -24,6 +26,7 @@ struct Security {
   // Turns users on (kahuna/access/secrets.h makes it).
   std::string root_password_hash;
   std::function<void(const AuditLine&)> on_audit;  // may be empty
+  std::shared_ptr<PasswordCache> password_cache = std::make_shared<PasswordCache>();
 };
 
 }  // namespace kahuna::node

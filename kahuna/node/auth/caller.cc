@@ -23,13 +23,19 @@ access::Credentials bounded(const access::Credentials& credentials) {
   return {credentials.user.substr(0, access::kSecretBytesMax), std::move(secret)};
 }
 
+// An unknown user takes as long as a known one.
+Passwords::Claim claim_of(const Gate& gate, const access::Credentials& credentials,
+                          std::string_view hash) {
+  return {credentials.user, hash.empty() ? gate.root_password_hash() : hash, credentials.secret};
+}
+
 }  // namespace
 
 Caller::Caller(Gate& gate, std::string_view frontend, const Address& from, Certified certified,
                access::Credentials credentials)
     : gate_(gate),
       frontend_(frontend),
-      from_(from.host),
+      from_(from),
       certified_(std::move(certified)),
       credentials_(bounded(credentials)) {}
 
@@ -84,10 +90,11 @@ bool Caller::is_password_due() {
   const std::string_view hash = stored_hash();
   if (checked_hash_ == hash && (matches_ || gate_.now() < checked_at_ + kPasswordPause))
     return false;
-  if (hash.empty() || !gate_.passwords.has_matched(std::string(hash), credentials_.secret))
-    return true;
+  const std::optional<bool> matches =
+      gate_.passwords.remembered(claim_of(gate_, credentials_, hash));
+  if (!matches) return true;
   checked_hash_ = hash;
-  matches_ = true;
+  matches_ = *matches;
   return false;
 }
 
@@ -123,9 +130,8 @@ void Caller::sign_in(const CountedPtr<MemoryAccount>& account, Callback<void()> 
 void Caller::check_password(Callback<void()> done) {
   if (!is_password_due()) return done();
   const std::string hash(stored_hash());
-  // An unknown user takes as long as a known one.
   gate_.passwords.check(
-      hash.empty() ? gate_.root_password_hash() : hash, credentials_.secret,
+      from_, claim_of(gate_, credentials_, hash),
       [self = shared_from_this(), hash, done = std::move(done)](Result<bool> matches) mutable {
         self->checked_hash_ = hash;
         self->checked_at_ = self->gate_.now();
@@ -189,7 +195,7 @@ Result<> Caller::identify() {
     const char* means = credentials_.empty()        ? "certificate"
                         : credentials_.user.empty() ? "token"
                                                     : "password";
-    gate_.audit.write_sign_in({"signed-in", user_, frontend_, from_, means});
+    gate_.audit.write_sign_in({"signed-in", user_, frontend_, from_.host, means});
   }
   identified_ = directory.revision();
   return {};
@@ -295,14 +301,14 @@ std::unexpected<Error> Caller::lacks(Right right, const std::string& object) {
 
 std::unexpected<Error> Caller::refuse(Error error) {
   if (error.code != ErrorCode::kOverloaded)
-    gate_.audit.write_refusal({name_of(error.code), user_, frontend_, from_, error.text});
+    gate_.audit.write_refusal({name_of(error.code), user_, frontend_, from_.host, error.text});
   // Later users may allow it.
   if (!is_decidable()) return fail(Directory::not_current());
   return fail(std::move(error));
 }
 
 void Caller::note(std::string_view action, std::string text) const {
-  gate_.audit.write({action, user_, frontend_, from_, std::move(text)});
+  gate_.audit.write({action, user_, frontend_, from_.host, std::move(text)});
 }
 
 }  // namespace kahuna::node

@@ -93,7 +93,7 @@ class Caller : public std::enable_shared_from_this<Caller> {
 
   Gate& gate_;
   const std::string_view frontend_;
-  const std::string from_;
+  const Address from_;
   const Certified certified_;
   const access::Credentials credentials_;
   bool is_of_user_ = false;  // certified_ holds the name from of_user()

@@ -25,7 +25,7 @@ std::string forgery_in(const Hello& hello, const Certified& certified,
 Gate::Gate(Host& host, const Security& security, Meta* meta, Service& service,
            Directory::Connected connected)
     : audit(*host.clock, security),
-      passwords(*host.offload),
+      passwords(*host.offload, *security.password_cache),
       directory(host, meta, service, std::move(connected)),
       host_(host),
       security_(security),
