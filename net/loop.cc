@@ -193,6 +193,11 @@ void Loop::State::run_turn(Duration wait_max) {
   remote.clear();
   turn.run_timers();
   turn.run_posted();
+  if (turn.budget.has_waiting())
+    turn.budget.run_waiting([this] {
+      turn.run_posted();
+      return true;
+    });
   turn.run_deferred();
 }
 

@@ -44,6 +44,7 @@ void Turn::clear() {
   while (has_posted() || !timers_->empty()) {
     const auto posted = std::exchange(posted_, {});
     const auto deferred = std::exchange(deferred_, {});
+    const auto waiting = std::exchange(budget, {});
     const auto timers = std::exchange(timers_, std::make_unique<TimerQueue>());
   }
 }

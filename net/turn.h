@@ -32,11 +32,14 @@ class Turn final : public Clock, public Scheduler {
 
   // For the loop.
   static Time read_clock();
-  void begin() { now_ = read_clock(); }
+  void begin() {
+    now_ = read_clock();
+    budget.begin_turn();
+  }
   void run_timers() { timers_->run_due(now_); }
   void run_posted();
   void run_deferred();
-  bool has_posted() const { return !posted_.empty() || !deferred_.empty(); }
+  bool has_posted() const { return !posted_.empty() || !deferred_.empty() || budget.has_waiting(); }
   // Of the next timer; Time::max() when there is none.
   Time next_deadline() const { return timers_->next_deadline(); }
   // Drops everything that has not run.

@@ -45,7 +45,7 @@ class Suspend {
   // A callback that wakes this fiber: callable once, from the loop's thread, even after the fiber
   // or its Fibers is gone (then it does nothing).
   Callback<void()> waker();
-  // Lets other ready work run first.
+  // Lets other ready work run first. The turn may not end, so long work needs a Pacer (pacer.h).
   void yield();
   // Returns at or after `deadline`.
   void sleep_until(Time deadline);

@@ -13,7 +13,7 @@
 //    of this or a later turn.
 // 3. Every operation completes exactly once, unless the host is torn down first: then never.
 // 4. Buffers handed to an operation stay valid and untouched until it completes.
-// 5. Nothing here blocks; blocking work goes through Offload.
+// 5. Nothing here blocks; blocking work goes through Offload, and long computations use a Pacer.
 #pragma once
 
 #include <cstdint>
@@ -27,6 +27,7 @@
 #include "runtime/error.h"
 #include "runtime/random.h"
 #include "runtime/time.h"
+#include "runtime/work_budget.h"
 
 namespace kahuna {
 
@@ -53,6 +54,8 @@ class Scheduler {
   // Runs `task` at the end of this turn, FIFO, after every callback and posted task of the turn;
   // tasks deferred meanwhile run in the same turn. For flushing batches.
   virtual void defer(Callback<void()> task) = 0;
+
+  WorkBudget budget;
 };
 
 using IoDone = Callback<void(Result<size_t>)>;

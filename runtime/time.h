@@ -23,6 +23,7 @@ class Duration {
   constexpr int64_t micros() const { return ns_ / 1'000; }
   constexpr int64_t millis() const { return ns_ / 1'000'000; }
 
+  constexpr Duration& operator+=(Duration other) { return *this = *this + other; }
   friend constexpr auto operator<=>(Duration, Duration) = default;
   friend constexpr Duration operator+(Duration a, Duration b) { return Duration(a.ns_ + b.ns_); }
   friend constexpr Duration operator-(Duration a, Duration b) { return Duration(a.ns_ - b.ns_); }

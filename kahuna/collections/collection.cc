@@ -154,6 +154,7 @@ Result<> Collection::visit(uint64_t first, uint64_t count, Direction direction,
   if (first > size() || count > size() - first) return damaged();
   const bool is_forward = direction == Direction::kForward;
   if (is_flat_) {
+    RETURN_IF_ERROR(pages_.storage().spend(work_of_bytes(0) * static_cast<int64_t>(count)));
     for (uint64_t i = 0; i < count; ++i) {
       ASSIGN_OR_RETURN(const bool goes_on, visit(flat_[first + (is_forward ? i : count - 1 - i)]));
       if (!goes_on) break;
@@ -162,6 +163,7 @@ Result<> Collection::visit(uint64_t first, uint64_t count, Direction direction,
   }
   const auto visit_entry = [&](const Entry& entry) -> Result<bool> {
     ASSIGN_OR_RETURN(const Element element, read_ranked(type_, entry));
+    RETURN_IF_ERROR(pages_.storage().spend(work_of_bytes(element.name.size())));
     ASSIGN_OR_RETURN(const bool goes_on, visit(element));
     count = goes_on ? count - 1 : 0;
     return count > 0;
@@ -198,6 +200,7 @@ Result<std::vector<Item>> Collection::items(const std::function<Result<>(size_t)
 }
 
 Result<std::optional<Element>> Collection::find(std::string_view name) {
+  RETURN_IF_ERROR(pages_.storage().spend(work_of_bytes(name.size())));
   ASSIGN_OR_RETURN(const bool is_flat, stays_flat());
   if (is_flat) {
     const auto found = std::ranges::find(flat_, name, &Element::name);

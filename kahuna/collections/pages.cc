@@ -10,6 +10,7 @@ namespace {
 constexpr int kDrawsMax = 64;
 // A transaction counts about so much for a page, beside its bytes and its key.
 constexpr size_t kPerPageBytes = 140;
+constexpr Duration kPageChangeWork = Duration::nanos(400);
 
 }  // namespace
 
@@ -17,6 +18,7 @@ Result<std::string_view> Pages::read(uint64_t number, const Siblings& siblings) 
   std::string_view bytes;
   if (const auto found = dirty_.find(number); found != dirty_.end()) {
     bytes = found->second;
+    RETURN_IF_ERROR(storage_->spend(work_of_bytes(bytes.size())));
   } else if (tree_) {
     ASSIGN_OR_RETURN(bytes, storage_->read_child(key_, {*tree_, number}, siblings));
   }
@@ -25,6 +27,7 @@ Result<std::string_view> Pages::read(uint64_t number, const Siblings& siblings) 
 }
 
 Result<Pages::Page> Pages::take(uint64_t number, const Siblings& siblings) {
+  RETURN_IF_ERROR(storage_->spend(kPageChangeWork));
   if (const auto found = dirty_.find(number); found != dirty_.end() && !found->second.empty())
     return Page{number, std::exchange(found->second, {}), /*is_dirty=*/true};
   ASSIGN_OR_RETURN(const std::string_view bytes, read(number, siblings));

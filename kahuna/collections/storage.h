@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "runtime/error.h"
+#include "runtime/time.h"
 
 namespace kahuna::collections {
 
@@ -46,6 +47,22 @@ class Storage {
   virtual bool has_collections() const = 0;
   // For the ids of trees, and for commands that choose elements.
   virtual uint64_t random() = 0;
+  // Counts estimated processor time. Every loop whose length a client controls calls it. May
+  // suspend the fiber, and leaves views valid. An error ends the transaction.
+  virtual Result<> spend(Duration /*work*/) { return {}; }
 };
+
+// The work of copying or scanning so many bytes.
+constexpr Duration work_of_bytes(size_t bytes) {
+  return Duration::nanos(100 + static_cast<int64_t>(bytes / 4));
+}
+
+// A comparison for long sorts. A sort cannot stop halfway, so a later spend() reports the error.
+inline auto paced_less(Storage& storage) {
+  return [&storage](const auto& a, const auto& b) {
+    (void)storage.spend(Duration::nanos(30));
+    return a < b;
+  };
+}
 
 }  // namespace kahuna::collections

@@ -149,8 +149,9 @@ Result<bool> Machine::check_limits() {
     fail_at(line, "The script takes more than " + std::to_string(kStepsMax) + " steps");
     return false;
   }
+  const auto steps = static_cast<int64_t>(work() + kStepsBetweenPauses - pause_at_);
   pause_at_ = work() + kStepsBetweenPauses;
-  RETURN_IF_ERROR(commands_.pause());
+  RETURN_IF_ERROR(commands_.pause(kStepWork * steps));
   commands_.set_time(around_);
   return true;
 }

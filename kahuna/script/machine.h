@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "kahuna/script/program.h"
+#include "runtime/time.h"
 
 namespace kahuna::script {
 
@@ -19,6 +20,7 @@ inline constexpr size_t kMemoryMax = size_t{32} << 20;
 inline constexpr size_t kCallsMax = 200;  // of nested calls
 inline constexpr int64_t kSleepMsMax = 300'000;
 inline constexpr uint64_t kStepsBetweenPauses = 2'000;
+inline constexpr Duration kStepWork = Duration::nanos(25);  // estimated processor time
 // Of a script's reply, which a node sends in one frame of 8 MiB. Each value adds a fixed overhead.
 inline constexpr size_t kAnswerBytesMax = size_t{7} << 20;
 inline constexpr size_t kAnswerItemBytes = 64;
@@ -64,7 +66,7 @@ class Commands {
                                     std::span<const Value> values) = 0;
   virtual Result<> sleep(int64_t ms) = 0;
   // Called periodically, so that other work can run.
-  virtual Result<> pause() = 0;
+  virtual Result<> pause(Duration work) = 0;
   virtual void set_time(RunContext& around) = 0;
 };
 

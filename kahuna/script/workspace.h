@@ -44,7 +44,7 @@ class Store {
   virtual Result<int64_t> next(const std::string& sequence) = 0;
   virtual Result<> require(const std::string& lock, int64_t token) = 0;
   virtual Result<> sleep(int64_t ms) = 0;
-  virtual Result<> pause() = 0;
+  virtual Result<> pause(Duration work) = 0;
   virtual void set_time(RunContext& around) = 0;
 };
 
@@ -63,7 +63,7 @@ class Workspace final : public Commands {
   Result<Outcome> carry_out(const Command& command, const std::string& key,
                             std::span<const Value> values) override;
   Result<> sleep(int64_t ms) override { return store_.sleep(ms); }
-  Result<> pause() override { return store_.pause(); }
+  Result<> pause(Duration work) override { return store_.pause(work); }
   void set_time(RunContext& around) override {
     store_.set_time(around);
     now_ms_ = around.now_ms;

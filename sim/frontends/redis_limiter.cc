@@ -49,6 +49,14 @@ std::optional<std::string> check_counter(const std::vector<const Count*>& counts
   return std::nullopt;
 }
 
+// The script has more work than the world allows a turn (world_process.cc).
+void run_heavy_script(Suspend s, Caller& caller, uint64_t arrival, RandomStream& random) {
+  const std::array commands{Command{"EVAL", "for i = 1, 11e6 do end return 1", "0"}};
+  Call call = caller.begin(kHotKey, arrival, false);
+  const Value reply = caller.send(s, commands, random);
+  if (caller.end(call, reply) && reply.number != 1) caller.reject(call, commands[0], reply);
+}
+
 }  // namespace
 
 void Limiter::burst(Suspend s, uint64_t arrival, RandomStream& random) {
@@ -61,6 +69,8 @@ void Limiter::burst(Suspend s, uint64_t arrival, RandomStream& random) {
       for (uint64_t calls = its.between(1, 2); calls > 0; --calls)
         if (!caller_.pool.is_stopped()) increment(w, arrival, is_padded, its);
     });
+  if (caller_.transcript().counts.empty() && random.chance(1, 3))
+    return run_heavy_script(s, caller_, arrival, random);
   // Beside older members a script stays on its node.
   if (caller_.transcript().has_limiter_script || caller_.issuer.state().workload.has_older_members)
     return;

@@ -383,6 +383,30 @@ void endless_script(Stage& s) {
   must_answer(s, client, {"EXISTS endless", "INCR endless"}, "0 | 1");
 }
 
+// Each pipeline has more work than the world allows a turn (world_process.cc).
+void heavy_commands(Stage& s) {
+  s.settle();
+  const size_t node = s.random().below(3);
+  RedisConnection heavy(s, node), light(s, node);
+  must_answer(s, heavy, {"SETRANGE long 3999 a"}, "4000");
+  std::vector<std::string> transaction(100, "LCS long long LEN");
+  transaction.front() = "MULTI";
+  transaction.back() = "EXEC";
+  const std::vector<std::string> pipelines[] = {
+      transaction,
+      {R"(EVAL "for i = 1, 100 do redis.call('lcs', 'long', 'long') end return 4000" 0)"},
+      {R"(EVAL "local s = ('a'):rep(2^20) for i = 1, 60 do s:upper() end return 4000" 0)"}};
+  for (const std::vector<std::string>& commands : pipelines) {
+    const auto replies = std::make_shared<Replies>();
+    s.as_client([&](Host&) {
+      heavy.send(commands, [replies](Replies all) { *replies = std::move(all); });
+    });
+    must_answer(s, light, {"PING"}, "PONG");
+    s.must("the heavy command ends with its result",
+           [&] { return !replies->empty() && replies->back().ends_with("4000"); });
+  }
+}
+
 // The replies are too long for a receipt.
 void pops_while_leaders_move(Stage& s) {
   constexpr size_t kRounds = 12, kPops = 20;
@@ -455,6 +479,8 @@ constexpr Scenario kRedisScenarios[] = {
     {"R-8-setting", "a node misses the notice of a CONFIG SET, and then gets a subscription",
      kQuietRedis, "", setting_of_notifications_is_lost},
     {"R-9", "an endless Lua script ends without its writes", kQuietRedis, "", endless_script},
+    {"R-9-heavy", "heavy scripts and transactions share their loop", kQuietRedis, "",
+     heavy_commands},
     {"R-10", "leaders move while a Redis client pops long elements", kQuietRedis, "",
      pops_while_leaders_move},
     {"R-11", "commands that set the state of a Redis connection fail inside pipelines",

@@ -7,6 +7,9 @@
 
 namespace kahuna::sim {
 
+// A tenth of the shortest default election timeout.
+constexpr Duration kTurnWorkMax = Duration::millis(50);
+
 Process::Process(Kernel& kernel, SimNetwork& network, const SchedulerProfile& profile,
                  const Machine& machine, uint64_t incarnation, size_t loop)
     : kernel_(kernel),
@@ -141,6 +144,7 @@ void Process::run_turn(const Event* input) {
   // As if the time were taken before the inputs were, and the pause came in between.
   const bool before = std::exchange(woke_up_, false) && MUTANT(time_taken_before_inputs);
   clock_.begin_turn(before);
+  budget.begin_turn();
   if (input) run_input(*input);
   if (!inbox_.empty()) {
     std::vector<Event> inputs;
@@ -160,6 +164,11 @@ void Process::run_turn(const Event* input) {
     task.reset();
   }
   run_posted();
+  if (budget.has_waiting() && !dead_)
+    budget.run_waiting([this] {
+      run_posted();
+      return !dead_;
+    });
   for (size_t i = 0; i < deferred_.size() && !dead_; ++i) {
     Callback<void()> next = std::move(deferred_[i]);
     next();
@@ -170,7 +179,13 @@ void Process::run_turn(const Event* input) {
   }
   in_turn_ = false;
   clock_.end_turn();
-  if (!dead_ && !posted_.empty() && !turn_pending_) postpone_turn(Duration::micros(1));
+  const Duration work_without_yield = budget.in_turn();
+  CHECK_LE(work_without_yield.millis(), kTurnWorkMax.millis());
+  if (dead_ || turn_pending_) return;
+  if (budget.has_waiting() || work_without_yield >= WorkBudget::kSlice)
+    postpone_turn(work_without_yield);
+  else if (!posted_.empty())
+    postpone_turn(Duration::micros(1));
 }
 
 void Process::run_posted() {
@@ -236,6 +251,7 @@ void Process::bury() {
   auto deferred = std::move(deferred_);
   auto offloaded = std::move(offloaded_);
   auto arriving = std::move(arriving_);
+  std::exchange(budget, {});
   posted.clear();
   deferred.clear();
   offloaded.clear();

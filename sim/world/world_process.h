@@ -3,7 +3,8 @@
 //
 // A turn: inputs, then now() is sampled, then their callbacks, due timers, posted tasks, deferred
 // tasks, then what was written to streams is sent. By default every input has a turn of its own;
-// by draw a turn is postponed a little, and takes everything that arrived meanwhile.
+// by draw a turn is postponed a little, and takes everything that arrived meanwhile. Counted work
+// (runtime/work_budget.h) of a slice or more postpones the next turn by its length.
 //
 // A halted process is dead but still there: every call on its host does nothing, and nothing of it
 // runs any more. bury() then forgets what it had pending.

@@ -48,7 +48,7 @@ class MemoryStore final : public Store {
     if (now_ms <= deadline_ms) return {};
     return fail(ErrorCode::kTimeout, "the script's time is over");
   }
-  Result<> pause() override {
+  Result<> pause(Duration) override {
     if (++pauses <= pauses_max) return {};
     return fail(ErrorCode::kTimeout, "the script's time is over");
   }

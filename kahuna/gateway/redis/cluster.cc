@@ -13,11 +13,6 @@ Result<> Cluster::is_upgraded() const {
               "version that does");
 }
 
-void Cluster::take_turns(Suspend s) {
-  const Mutex::Guard guard(s, turn_);
-  s.yield();
-}
-
 Reply reply_of(const Error& error) {
   if (did_it_happen(error.code) == Happened::kUnknown &&
       !MUTANT(redis_denies_what_may_have_happened))

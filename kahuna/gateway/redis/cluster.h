@@ -24,13 +24,8 @@ class Cluster : public Requests {
 
   // kVersion: a member lacks databases, collections and messages.
   Result<> is_upgraded() const;
-  // Lets the loop serve others. Long commands continue one at a time, so their number does not matter.
-  void take_turns(Suspend s);
 
   RandomStream random = host.random("redis choices");
-
- private:
-  Mutex turn_;
 };
 
 Reply reply_of(const Error& error);

@@ -137,6 +137,7 @@ void Connection::advance() {
     has_progress = read();
     has_progress |= begin();
   }
+  if (entries_.empty()) work_ = {};
   if (!is_leaving_ || has_ended_ || !entries_.empty()) return;
   has_ended_ = true;
   transport_.finish(drops_input_);
@@ -225,11 +226,24 @@ bool Connection::begin() {
       SOMETIMES(redis_read_waits_for_its_client);
       break;  // flush() follows
     }
-    if (awaits_caller(entry)) break;
+    if (yields() || awaits_caller(entry)) break;
     any = true;
     start(entry);
   }
   return any;
+}
+
+bool Connection::yields() {
+  if (is_yielding_ || work_ < WorkBudget::kQuantum) return is_yielding_;
+  WorkBudget& budget = context_.cluster.host.scheduler->budget;
+  if (!budget.is_spent()) return false;
+  is_yielding_ = true;
+  budget.wait(work_, lifetime_.guard([this] {
+    is_yielding_ = false;
+    if (!has_ended_) begin();
+    transport_.request_flush();
+  }));
+  return true;
 }
 
 void Connection::start(const CountedPtr<Entry>& entry) {
@@ -400,11 +414,13 @@ void Connection::on_response(Entry& entry, node::Response&& response) {
   on_reply(entry, *reply);
 }
 
-void Connection::send(std::span<const Reply> replies) {
+size_t Connection::send(std::span<const Reply> replies) {
   context_.scratch.clear();
   for (const Reply& reply : replies) write(context_.scratch, reply, client_.version);
   transport_.write(context_.scratch);
+  const size_t bytes = context_.scratch.size();
   if (context_.scratch.capacity() > kRoomBytes) std::string().swap(context_.scratch);
+  return bytes;
 }
 
 void Connection::on_replies(Entry& entry, std::span<const Reply> replies) {
@@ -415,7 +431,11 @@ void Connection::on_replies(Entry& entry, std::span<const Reply> replies) {
   if (entry.state_command && !replies.empty()) on_state_reply(entry, replies[0]);
   --running_;
   if (&entry == entries_[first_].get()) {
-    send(replies);
+    // A local command, such as CLIENT LIST, has also formatted its reply.
+    const size_t weight = entry.command && entry.command->run_locally ? 16 : 1;
+    const Duration work = collections::work_of_bytes(weight * send(replies));
+    work_ += work;
+    context_.cluster.host.scheduler->budget.count(work);
     release(std::move(entries_[first_++]));
     retire();
   } else {

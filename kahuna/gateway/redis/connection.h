@@ -23,6 +23,7 @@
 #include "kahuna/gateway/redis/tasks.h"
 #include "kahuna/node/auth/caller.h"
 #include "net/codec/http/protocol.h"
+#include "runtime/timer.h"
 
 namespace kahuna::gateway::redis {
 
@@ -46,7 +47,8 @@ class Connection final : public http::Protocol, private Sender, private Subscrib
   void on_response(Entry& entry, node::Response&& response) override;
   void on_reply(Entry& entry, const Reply& reply) override { on_replies(entry, {&reply, 1}); }
   void on_replies(Entry& entry, std::span<const Reply> replies);
-  void send(std::span<const Reply> replies);
+  // Returns the bytes.
+  size_t send(std::span<const Reply> replies);
   bool is_leaving() const override { return is_leaving_ || input_ended_; }
   void end_at(Entry& entry) override;
   void notify_blocked();
@@ -60,6 +62,8 @@ class Connection final : public http::Protocol, private Sender, private Subscrib
   // These return whether they made progress.
   bool read();
   bool begin();
+  // True: the pipeline has had its share of this turn, and continues in a later one.
+  bool yields();
 
   void add(Reader::Found found);
   void validate(Entry& entry) const;
@@ -127,6 +131,8 @@ class Connection final : public http::Protocol, private Sender, private Subscrib
   size_t next_ = 0;   // that has not begun
   size_t waiting_bytes_ = 0, waiting_memory_ = 0, held_bytes_ = 0;
   size_t running_ = 0;
+  Duration work_;  // since the connection was last idle
+  bool is_yielding_ = false;
   size_t round_reads_max_ = kWaitingMax;
   bool was_round_partial_ = false;  // the last round left reads for the next
 
@@ -145,6 +151,7 @@ class Connection final : public http::Protocol, private Sender, private Subscrib
   bool has_ended_ = false;
   bool input_ended_ = false;  // the reader has all that the client will send
   Time half_closed_since_;    // then: the end of the input, or the start of a later command
+  Lifetime lifetime_;
 };
 
 }  // namespace kahuna::gateway::redis

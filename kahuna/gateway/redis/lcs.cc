@@ -1,5 +1,6 @@
 // LCS: the longest common subsequence of two strings.
 #include <algorithm>
+#include <array>
 #include <vector>
 
 #include "kahuna/gateway/redis/commands.h"
@@ -41,21 +42,44 @@ struct CommonRun {
   int64_t in_a = 0, in_b = 0, length = 0;
 };
 
+size_t lcs_row_words(std::string_view b) {
+  return (b.size() + 63) / 64;
+}
+
+// The usual table of lengths, with one bit for each cell, so that an addition computes 64 cells.
+// Bit j of row i is 0 if b[j] lengthens the subsequence of a[0, i) and b[0, j).
+std::vector<uint64_t> lcs_rows(std::string_view a, std::string_view b) {
+  const size_t words = lcs_row_words(b);
+  std::array<std::vector<uint64_t>, 256> places;  // in b, of each byte of a
+  for (const uint8_t byte : a) places[byte].resize(words);
+  for (size_t j = 0; j < b.size(); ++j)
+    if (auto& bits = places[static_cast<uint8_t>(b[j])]; !bits.empty())
+      bits[j / 64] |= uint64_t{1} << (j % 64);
+  std::vector<uint64_t> rows((a.size() + 1) * words, UINT64_MAX);
+  size_t at = 0;
+  for (const uint8_t byte : a) {
+    uint64_t carry = 0;
+    for (const uint64_t equal : places[byte]) {
+      const uint64_t above = rows[at];
+      const __uint128_t sum = __uint128_t{above} + (above & equal) + carry;
+      carry = static_cast<uint64_t>(sum >> 64);
+      rows[words + at++] = static_cast<uint64_t>(sum) | (above & ~equal);
+    }
+  }
+  return rows;
+}
+
 // The runs of one longest subsequence, the last one first.
 std::vector<CommonRun> common_runs(std::string_view a, std::string_view b) {
-  // The length for each pair of prefixes. It is at most the square root of kLcsCellsMax.
-  const size_t width = b.size() + 1;
-  std::vector<uint16_t> lengths((a.size() + 1) * width);
-  const auto at = [&](size_t i, size_t j) -> uint16_t& { return lengths[(i * width) + j]; };
-  for (size_t i = 1; i <= a.size(); ++i)
-    for (size_t j = 1; j <= b.size(); ++j)
-      at(i, j) = a[i - 1] == b[j - 1] ? static_cast<uint16_t>(at(i - 1, j - 1) + 1)
-                                      : std::max(at(i - 1, j), at(i, j - 1));
+  const std::vector<uint64_t> rows = lcs_rows(a, b);
+  const auto lengthens = [&](size_t i, size_t j) {
+    return (rows[(i * lcs_row_words(b)) + (j / 64)] >> (j % 64) & 1) == 0;
+  };
   std::vector<CommonRun> runs;
   bool is_in_run = false;
   for (size_t i = a.size(), j = b.size(); i > 0 && j > 0;) {
     if (a[i - 1] != b[j - 1]) {
-      at(i - 1, j) > at(i, j - 1) ? --i : --j;
+      lengthens(i, j - 1) ? --i : --j;
       is_in_run = false;
       continue;
     }
@@ -94,7 +118,9 @@ Result<Reply> lcs(Args args, Database& db) {
   if (cells > kLcsCellsMax)
     return Reply::error("ERR the strings are too long for LCS: their lengths may multiply to " +
                         std::to_string(kLcsCellsMax) + " at most");
-  RETURN_IF_ERROR(db.reserve(cells));
+  // The table lives only between two suspensions, so a loop has one at most.
+  const size_t steps = (cells / 64) + a.size() + second.seen.value.size();
+  RETURN_IF_ERROR(db.spend(Duration::nanos(4) * static_cast<int64_t>(steps)));
   const std::vector<CommonRun> runs = common_runs(a, second.seen.value);
   std::string common;
   for (auto run = runs.rbegin(); run != runs.rend(); ++run)

@@ -32,9 +32,15 @@ class Read final : public KeyRecorder {
   // Only a command that names a field many times returns more than the value holds.
   Result<> reserve(size_t bytes) override {
     reserved_ += bytes;
-    if (reserved_ <= kRequestBytesMax) return {};
+    if (reserved_ <= kRequestBytesMax) return spend(collections::work_of_bytes(bytes));
     needs_transaction = true;  // which charges for the reply
     return fail(ErrorCode::kTooLarge, "the reply is large");
+  }
+  Result<> spend(Duration work) override {
+    work_ += work;
+    if (work_ <= WorkBudget::kQuantum) return {};
+    needs_transaction = true;  // which can yield
+    return fail(ErrorCode::kTooLarge, "the command is slow");
   }
 
  private:
@@ -42,6 +48,7 @@ class Read final : public KeyRecorder {
   RandomStream& random_;
   Seen seen_;
   size_t reserved_ = 0;
+  Duration work_;
 };
 
 }  // namespace

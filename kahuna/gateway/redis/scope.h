@@ -20,7 +20,8 @@ struct Scope {
   const access::Grants* grants = nullptr;    // null: all rights
   std::vector<Message>* messages = nullptr;  // leave after the commit
   bool delays_others = false;                // other clients' units wait for this transaction
-  bool is_slow = false;                      // set by a script that has ended for that reason
+  bool is_slow = false;                      // set by a unit that has ended for that reason
+  Duration earlier_work = {};                // of the units ahead of it in the transaction
 };
 
 // Runs a command that has `run` or `run_in_scope` inside the scope's transaction.

@@ -8,6 +8,7 @@
 
 #include "kahuna/gateway/redis/context.h"
 #include "kahuna/gateway/redis/listing.h"
+#include "kahuna/gateway/redis/lua/limits.h"
 #include "kahuna/gateway/redis/lua/shebang.h"
 #include "kahuna/gateway/redis/scope.h"
 #include "kahuna/gateway/redis/text.h"
@@ -27,6 +28,7 @@ constexpr size_t kShaDigits = 40, kIdleInterpretersMax = 8;
 constexpr size_t kPausesInBatchMax = 20, kCallsInOnePause = 64;
 // A command that works on many bytes counts as several.
 constexpr size_t kBytesInOneCall = size_t{16} << 10;
+constexpr Duration kPauseWork = Duration::nanos(5 * lua::kStepsPerPause);
 
 using ScriptText = TextCache<std::string>::Text;
 
@@ -130,9 +132,11 @@ class ScriptHost final : public lua::Host {
       Client client{.context = scope_.context, .id = 0, .database = scope_.database};
       Reply reply = command->run_locally(args, client);
       scope_.database = client.database;
+      RETURN_IF_ERROR(scope_.txn->spend(collections::work_of_bytes(reply.text.size())));
       return reply;
     }
     Result<Reply> reply = run_inside(*command, args, scope_);
+    outer_.is_slow |= scope_.is_slow;
     calls_ += scope_.txn->release_reserved() / kBytesInOneCall;
     // The number of receivers is known only after the commit.
     if (reply && command->run_in_scope == publish) reply->number = 0;
@@ -150,8 +154,7 @@ class ScriptHost final : public lua::Host {
                                             std::to_string(kRequestTimeout.millis()) +
                                             " ms; nothing was done");
     if (bytes > memory_.bytes()) RETURN_IF_ERROR(memory_.take(bytes - memory_.bytes()));
-    cluster.take_turns(scope_.s);
-    return {};
+    return scope_.txn->spend(kPauseWork);
   }
 
   uint32_t random_seed() override { return static_cast<uint32_t>(scope_.txn->random()); }
@@ -196,6 +199,36 @@ class ScriptHost final : public lua::Host {
   size_t calls_ = 0, pauses_ = 0;
 };
 
+// Lets the compiler pause. Its work does not make a script slow, since it depends on the cache.
+class CompilerHost final : public lua::Host {
+ public:
+  explicit CompilerHost(Scope& scope)
+      : pacer_(scope.s), memory_((scope.txn ? scope.txn->charge() : *scope.s.charge()).account()) {}
+
+  Result<Reply> call(Args) override { return fail(ErrorCode::kInvalid, "no script runs"); }
+  std::optional<bool> may_call(Args) override { return std::nullopt; }
+  Result<> pause(size_t bytes) override {
+    if (bytes > memory_.bytes()) admitted = memory_.take(bytes - memory_.bytes());
+    pacer_.spend(kPauseWork);
+    return admitted;
+  }
+
+  Result<> admitted;
+
+ private:
+  Pacer pacer_;
+  MemoryCharge memory_;
+};
+
+// The error reply if the script does not compile.
+Result<std::optional<Reply>> compile_script(Scope& scope, const Borrowed& interpreter,
+                                            const lua::Script& script) {
+  CompilerHost host(scope);
+  std::optional<Reply> error = interpreter->compile(script, &host);
+  RETURN_IF_ERROR(host.admitted);
+  return error;
+}
+
 bool declares_no_writes(std::string_view text) {
   const Result<lua::Shebang> shebang = lua::parse_shebang(text);
   return shebang && shebang->no_writes;
@@ -205,7 +238,8 @@ Result<Reply> load_script(Scope& scope, std::string_view text) {
   const std::string sha = text::to_hex(sha1(text));
   if (!has_right_somewhere(scope, access::Right::kRead))
     return Reply::error("NOPERM SCRIPT LOAD needs a right on some key, and the user has none");
-  if (std::optional<Reply> error = Borrowed(scope.context)->compile({sha, text})) return *error;
+  ASSIGN_OR_RETURN(const auto error, compile_script(scope, Borrowed(scope.context), {sha, text}));
+  if (error) return *error;
   RETURN_IF_ERROR(store_script(scope, {sha, text}, /*is_loaded=*/true));
   return Reply::bulk(sha);
 }
@@ -255,10 +289,13 @@ Result<Reply> eval(Args args, Scope& scope) {
   }
   const lua::Script script{sha, by_hash ? std::string_view(*text) : args[1]};
   const Borrowed interpreter(scope.context);
-  if (!by_hash) {
-    if (std::optional<Reply> error = interpreter->compile(script)) return *error;
-    RETURN_IF_ERROR(store_script(scope, script, /*is_loaded=*/false));
-  }
+  ASSIGN_OR_RETURN(const auto error, compile_script(scope, interpreter, script));
+  if (error) return *error;
+  if (!by_hash) RETURN_IF_ERROR(store_script(scope, script, /*is_loaded=*/false));
+  // A run begins with a copy of the script's image, which grows with the text.
+  constexpr size_t kImageBytesMin = size_t{16} << 10;
+  RETURN_IF_ERROR(
+      scope.txn->spend(collections::work_of_bytes(kImageBytesMin + script.text.size())));
   ScriptHost host(scope, !name.ends_with("_ro") && !declares_no_writes(script.text));
   return interpreter->run(script, rest.first(keys), rest.subspan(keys), host);
 }

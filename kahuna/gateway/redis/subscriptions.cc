@@ -17,6 +17,17 @@ Reply push_of(std::initializer_list<std::string_view> parts) {
   return push;
 }
 
+// A delivery cannot yield, and a match can take the product of both lengths.
+Result<bool> fits_in_time(std::string_view pattern, std::string_view channel) {
+  constexpr Duration kMatchWorkMax = Duration::millis(20);
+  Duration done;
+  return fits(pattern, channel, [&](Duration work) -> Result<> {
+    done += work;
+    if (done <= kMatchWorkMax) return {};
+    return fail(ErrorCode::kTooLarge, "the pattern takes too long to match");
+  });
+}
+
 }  // namespace
 
 Subscriptions::Subscriptions(ServerContext& context) : context_(context), events_(context, *this) {
@@ -112,8 +123,15 @@ int64_t Subscriptions::deliver(std::string_view channel, std::string_view text) 
   };
   if (const auto found = channels_.find(channel); found != channels_.end())
     push(found->second, push_of({"message", channel, text}));
-  for (const auto& [pattern, subscribers] : patterns_)
-    if (fits(pattern, channel)) push(subscribers, push_of({"pmessage", pattern, channel, text}));
+  for (const auto& [pattern, subscribers] : patterns_) {
+    const Result<bool> is_wanted = fits_in_time(pattern, channel);
+    if (!is_wanted) {
+      // These subscribers may miss the message.
+      for (const auto& [id, subscriber] : subscribers) subscriber->disconnect();
+    } else if (*is_wanted) {
+      push(subscribers, push_of({"pmessage", pattern, channel, text}));
+    }
+  }
   return receivers;
 }
 

@@ -61,6 +61,10 @@ bool is_reversed(std::string_view first, std::string_view last) {
   return start < 0 && read_integer(last).value_or(0) < start;
 }
 
+Duration work_of_bits(Interval bits) {
+  return Duration::nanos(std::max<int64_t>(bits.end - bits.begin, 0) / 8);
+}
+
 }  // namespace
 
 Result<Reply> getrange(Args args, Database& db) {
@@ -120,6 +124,7 @@ Result<Reply> bitcount(Args args, Database& db) {
   if (auto refusal = read_bits(args.subspan(2), std::ssize(value), bits)) return *refusal;
   if (found.refusal) return *found.refusal;
   if (args.size() > 3 && is_reversed(args[2], args[3])) return Reply::integer(0);
+  RETURN_IF_ERROR(db.spend(work_of_bits(bits)));
   int64_t count = 0;
   for (int64_t at = bits.begin; at < bits.end;) {
     const bool is_whole = at % 8 == 0 && at + 8 <= bits.end;
@@ -139,6 +144,7 @@ Result<Reply> bitpos(Args args, Database& db) {
   if (auto refusal = read_bits(args.subspan(3), std::ssize(value), bits)) return *refusal;
   if (found.refusal) return *found.refusal;
   if (!found.seen.exists) return Reply::integer(-*bit);
+  RETURN_IF_ERROR(db.spend(work_of_bits(bits)));
   const char without = *bit == 0 ? '\xff' : '\0';
   for (int64_t at = bits.begin; at < bits.end;
        at = value[at / 8] == without ? (at | 7) + 1 : at + 1)

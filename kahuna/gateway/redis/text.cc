@@ -6,6 +6,7 @@
 #include <cmath>
 #include <cstdio>
 #include <cstdlib>
+#include <utility>
 
 namespace kahuna::gateway::redis {
 namespace {
@@ -120,10 +121,14 @@ std::string_view literal_prefix(std::string_view pattern) {
 }
 
 // Without recursion: a star that was passed takes one more character when what follows does not fit.
-bool fits(std::string_view pattern, std::string_view text) {
+Result<bool> fits(std::string_view pattern, std::string_view text, const Spend& spend) {
+  constexpr Duration kStepWork = Duration::nanos(2);
+  constexpr int64_t kStepsInPart = 256;
+  int64_t steps = 0;
   std::optional<std::string_view> behind_star;
   std::string_view left_there;
   while (true) {
+    if (++steps >= kStepsInPart) RETURN_IF_ERROR(spend(kStepWork * std::exchange(steps, 0)));
     if (pattern.starts_with('*')) {
       pattern.remove_prefix(1);
       behind_star = pattern;
@@ -136,7 +141,9 @@ bool fits(std::string_view pattern, std::string_view text) {
       const char wanted = pattern.front(), c = text.front();
       pattern.remove_prefix(1);
       if (wanted == '[') {
+        const char* set = pattern.data();
         is_same = take_set(pattern, c);
+        steps += pattern.data() - set;
       } else if (wanted == '\\' && !pattern.empty()) {
         is_same = pattern.front() == c;
         pattern.remove_prefix(1);
@@ -151,6 +158,10 @@ bool fits(std::string_view pattern, std::string_view text) {
     text = left_there;
     pattern = *behind_star;
   }
+}
+
+bool fits(std::string_view pattern, std::string_view text) {
+  return *fits(pattern, text, [](Duration) { return Result<>(); });
 }
 
 }  // namespace kahuna::gateway::redis

@@ -2,9 +2,13 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
+
+#include "runtime/error.h"
+#include "runtime/time.h"
 
 namespace kahuna::gateway::redis {
 
@@ -26,5 +30,9 @@ char take_escape(std::string_view& text);
 std::string_view literal_prefix(std::string_view pattern);
 // Whether a text fits a pattern of Redis: * ? [a-z] [^a] and \ before a character that means itself.
 bool fits(std::string_view pattern, std::string_view text);
+// The time can grow with the product of both lengths. This form reports its work in small parts,
+// and ends with the first error of `spend`.
+using Spend = std::function<Result<>(Duration work)>;
+Result<bool> fits(std::string_view pattern, std::string_view text, const Spend& spend);
 
 }  // namespace kahuna::gateway::redis

@@ -17,6 +17,9 @@ namespace {
 constexpr size_t kSinglePartitionKeysMax = 64, kBatchKeysMax = 1024;
 // Attempts that a transaction begins again because a key of its snapshot may have ended.
 constexpr size_t kEndingAttemptsMax = 3;
+// A unit with more work leaves its key's queue, and runs alone.
+constexpr Duration kQueuedWorkMax = Duration::millis(50);
+constexpr Duration kArgumentWork = Duration::nanos(200);
 
 // One attempt at the units of a batch.
 class SharedRun {
@@ -141,7 +144,8 @@ class SharedRun {
                   .context = context_,
                   .deadline = batch_.deadline(),
                   .txn = &db,
-                  .delays_others = batch_.is_queued()};
+                  .delays_others = batch_.is_queued(),
+                  .earlier_work = db.work()};
       Result<Outcome> outcome = run_unit(each->unit, scope);
       if (db.is_overtaken()) return End::kConflict;
       // The scripts of a pipeline each get their own time.
@@ -178,6 +182,11 @@ class SharedRun {
 }  // namespace
 
 Result<Reply> run_inside(const Command& command, Args args, Scope& scope) {
+  if (scope.delays_others && scope.txn->work() - scope.earlier_work > kQueuedWorkMax) {
+    scope.is_slow = true;
+    return fail(ErrorCode::kOverloaded, "the transaction is too slow for a batch");
+  }
+  RETURN_IF_ERROR(scope.txn->spend(kArgumentWork * std::ssize(args)));
   if (!command.run) return command.run_in_scope(args, scope);
   if (scope.database == 0) return command.run(args, *scope.txn);
   NumberedDatabase db(*scope.txn, scope.database);

@@ -82,6 +82,8 @@ Result<> TxnDatabase::prefetch(std::span<const std::string> keys) {
 }
 
 Result<> TxnDatabase::fetch_at_once(const std::vector<std::string_view>& keys) {
+  constexpr Duration kReadWork = Duration::micros(1);
+  pacer_.spend(kReadWork * std::ssize(keys));
   ASSIGN_OR_RETURN(auto seen, attempt_.look_all(s_, keys));
   for (size_t i = 0; i < keys.size(); ++i) RETURN_IF_ERROR(note_found(keys[i], std::move(seen[i])));
   return {};
@@ -119,13 +121,24 @@ Result<Database::Seen> TxnDatabase::lookup(std::string_view key) {
   Seen seen =
       slot.value ? Seen{.exists = true, .value = *slot.value, .ttl_ms = {}} : slot.found->seen;
   seen.ttl_ms = slot.sets_expiry || !slot.found ? slot.ttl_ms : slot.found->seen.ttl_ms;
+  RETURN_IF_ERROR(spend(collections::work_of_bytes(seen.value.size())));
   return seen;
+}
+
+Result<> TxnDatabase::spend(Duration work) {
+  pacer_.spend(work);
+  // With less work, the cluster has caused the delay, and the commit reports it.
+  constexpr Duration kLongWork = Duration::millis(10);
+  if (pacer_.done() < kLongWork || cluster_.host.clock->now() < deadline_) return {};
+  return fail(ErrorCode::kTooLarge, "the command, script or transaction did not end within " +
+                                        std::to_string(kRequestTimeout.millis()) +
+                                        " ms; nothing was done; do it in parts");
 }
 
 Result<> TxnDatabase::reserve(size_t bytes) {
   RETURN_IF_ERROR(charge_.take(kReplyCopies * bytes));
   reserved_ += bytes;
-  return {};
+  return spend(collections::work_of_bytes(bytes));
 }
 
 Result<> TxnDatabase::charge_for(const Reply& reply) {
@@ -139,6 +152,7 @@ size_t TxnDatabase::release_reserved() {
 }
 
 void TxnDatabase::set_value(Slot& slot, std::string_view value) {
+  pacer_.spend(collections::work_of_bytes(value.size()));
   const size_t before = slot.value ? slot.value->capacity() : 0;
   slot.value = value;
   charge_.add(slot.value->capacity() - before);
@@ -209,6 +223,7 @@ void TxnDatabase::write_value(std::string_view key, const Slot& slot) {
 }
 
 Result<> TxnDatabase::finish(size_t other_bytes) {
+  RETURN_IF_ERROR(spend({}));  // a command may have turned the timeout into its reply
   RETURN_IF_ERROR(admit_by_quotas());
   size_t keys = 0, bytes = other_bytes;
   for (const auto& [key, slot] : slots_) {

@@ -13,6 +13,7 @@
 #include "kahuna/gateway/redis/unit.h"
 #include "kahuna/txn/attempt.h"
 #include "runtime/memory_budget.h"
+#include "runtime/pacer.h"
 
 namespace kahuna::gateway::redis {
 
@@ -70,6 +71,8 @@ class TxnDatabase final : public Database {
   void remove_page(std::string_view key, collections::PageId id) override;
   bool has_collections() const override;
   uint64_t random() override { return asks_.draw(); }
+  Result<> spend(Duration work) override;
+  Duration work() const { return pacer_.done(); }
 
   // After each command. An error: the memory budget has no room for it.
   Result<> charge_for(const Reply& reply);
@@ -119,6 +122,7 @@ class TxnDatabase final : public Database {
   size_t finish_pages(const std::string& key, const Slot& slot);
 
   Suspend s_;
+  Pacer pacer_{s_};
   Cluster& cluster_;
   txn::Asks& asks_;
   txn::Attempt& attempt_;
@@ -171,6 +175,7 @@ class NumberedDatabase final : public Database {
   }
   bool has_collections() const override { return all_.has_collections(); }
   uint64_t random() override { return all_.random(); }
+  Result<> spend(Duration work) override { return all_.spend(work); }
 
  private:
   std::string name(std::string_view key) const;

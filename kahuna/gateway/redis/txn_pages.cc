@@ -19,7 +19,7 @@
 namespace kahuna::gateway::redis {
 namespace {
 
-constexpr size_t kPagesInOneTurn = 64;
+constexpr size_t kManyPages = 64;
 constexpr size_t kReadPagesBytesMax = size_t{8} << 20;
 constexpr size_t kAheadPerSibling = 16;
 // By the size of the key's largest page so far.
@@ -127,14 +127,14 @@ std::string_view TxnDatabase::keep_page(Slot& slot, collections::PageId id, std:
 Result<std::string_view> TxnDatabase::read_child(std::string_view key, collections::PageId id,
                                                  const collections::Siblings& siblings) {
   Slot& slot = slot_of(key);
+  pacer_.spend(collections::work_of_bytes(slot.largest_page));
   if (const auto known = slot.pages.find(id); known != slot.pages.end()) {
     if (std::exchange(known->second.is_unused, false)) --slot.pages_unused, ++slot.pages_used;
     return known->second.written ? *known->second.written : *known->second.stored;
   }
   if (!slot.found || partition::tree_of(slot.found->seen.value) != id.tree)
     return std::string_view();
-  if (++page_reads_ % kPagesInOneTurn == 0) cluster_.take_turns(s_);
-  if (page_reads_ + slot.pages_used >= kPagesInOneTurn && cluster_.host.clock->now() >= deadline_)
+  if (++page_reads_ + slot.pages_used >= kManyPages && cluster_.host.clock->now() >= deadline_)
     return fail(ErrorCode::kTooLarge,
                 "the command reads too much of a collection to end in time; ask for a part of it");
   if (!FAULT_POINT(redis_page_is_not_cached))

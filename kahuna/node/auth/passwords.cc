@@ -10,7 +10,7 @@
 namespace kahuna::node {
 namespace {
 
-// Unknown users share one hash. Without the name, a quick refusal would show that a user is unknown.
+// Unknown users share one hash. Without the name, a quick refusal would reveal an unknown user.
 std::string digest_of_claim(const Passwords::Claim& claim) {
   std::string text =
       std::to_string(claim.user.size()) + ":" + std::to_string(claim.hash.size()) + ":";

@@ -23,6 +23,7 @@ using Write = script::Workspace::Write;
 
 constexpr size_t kMemoryMax = size_t{8} << 20;  // of a script that holds the loop
 constexpr size_t kTurnPageMax = 1000;
+constexpr Duration kScannedKeyWork = Duration::nanos(500);
 
 constexpr size_t kRangesMax = 16;  // that one entry can validate
 
@@ -37,12 +38,12 @@ class TurnStore final : public script::Store {
   };
 
   // `records_reads`: the commit validates the reads, so they must not meet an intent.
-  TurnStore(partition::StateMachine& state, WallTime wall, LogTime now, Timestamp heard,
-            bool records_reads)
+  TurnStore(partition::StateMachine& state, const ScriptTurn& turn, LogTime now, bool records_reads)
       : state_(state),
+        budget_(turn.budget),
         now_(now),
-        wall_ms_(wall.nanos() / 1'000'000),
-        heard_(heard),
+        wall_ms_(turn.wall.nanos() / 1'000'000),
+        heard_(std::max(turn.heard, state.last_version())),
         records_reads_(records_reads) {}
 
   Result<Seen> read(bool, const std::string& key, const Past& past) override {
@@ -84,6 +85,7 @@ class TurnStore final : public script::Store {
     size_t taken = 0;
     for (std::string cursor;;) {
       ASSIGN_OR_RETURN(partition::ScanPage page, state_.scan(bucket, cursor, kTurnPageMax));
+      budget_.count(kScannedKeyWork * std::ssize(page.items));
       for (partition::ScanItem& item : page.items) {
         taken += item.key.size() + item.record.value.size();
         sum = partition::add_to_sum(sum, item.key, item.record.revision.value(),
@@ -109,8 +111,9 @@ class TurnStore final : public script::Store {
   Result<int64_t> next(const std::string&) override { return too_long(); }
   Result<> require(const std::string&, int64_t) override { return too_long(); }
   Result<> sleep(int64_t) override { return too_long(); }
-  Result<> pause() override {
-    if (++pauses_ > ScriptTurn::kPausesMax) return too_long();
+  Result<> pause(Duration work) override {
+    budget_.count(work);
+    if (++pauses_ > ScriptTurn::kPausesMax || budget_.is_overdrawn()) return too_long();
     return {};
   }
   void set_time(script::RunContext& around) override {
@@ -140,6 +143,7 @@ class TurnStore final : public script::Store {
   }
 
   partition::StateMachine& state_;
+  WorkBudget& budget_;
   const LogTime now_;
   const int64_t wall_ms_;
   const Timestamp heard_;
@@ -190,6 +194,7 @@ struct Ended {
 
 // nullopt: the script takes too long for one turn.
 Result<std::optional<Ended>> run(const ScriptTurn& turn, TurnStore& store) {
+  if (turn.budget.is_overdrawn()) return std::nullopt;
   script::Memory memory(kMemoryMax);
   script::Workspace workspace(store, memory);
   script::Machine machine(*turn.program, turn.parameters, workspace, memory);
@@ -231,8 +236,7 @@ Result<partition::Reply> run_in_turn(
       }
       return reply;
     }
-  TurnStore store(state, turn.wall, now, std::max(turn.heard, state.last_version()),
-                  /*records_reads=*/false);
+  TurnStore store(state, turn, now, /*records_reads=*/false);
   ASSIGN_OR_RETURN(auto ended, run(turn, store));
   if (!ended) return partition::Reply{.outcome = partition::Outcome::kWaits};
   std::string ran = ran_of({.outcome = ended->outcome});
@@ -254,8 +258,7 @@ Result<partition::Reply> run_in_turn(
 
 Result<partition::Answer> plan_in_turn(const ScriptTurn& turn, partition::StateMachine& state,
                                        LogTime now) {
-  TurnStore store(state, turn.wall, now, std::max(turn.heard, state.last_version()),
-                  /*records_reads=*/true);
+  TurnStore store(state, turn, now, /*records_reads=*/true);
   ASSIGN_OR_RETURN(auto ended, run(turn, store));
   partition::Answer answer;
   answer.reply.emplace();

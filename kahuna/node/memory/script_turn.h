@@ -11,6 +11,7 @@
 #include "kahuna/partition/kinds.h"
 #include "kahuna/script/settings.h"
 #include "runtime/time.h"
+#include "runtime/work_budget.h"
 
 namespace kahuna::node {
 
@@ -27,6 +28,7 @@ struct ScriptTurn {
   WallTime wall;
   bool again = false;
   bool has_receipt = false;  // its commit has another id, so that the node can run it again
+  WorkBudget& budget;        // of the leader's loop
 };
 
 // Of ephemeral keys. The reply's body is scripts::Ran. Its outcome is kNotSet if that is provisional, and kWaits if

@@ -16,7 +16,7 @@ class ScriptDirect final : public script::Commands {
   Result<script::Outcome> carry_out(const script::Command& command, const std::string& key,
                                     std::span<const script::Value> values) override;
   Result<> sleep(int64_t ms) override { return store_.sleep(ms); }
-  Result<> pause() override { return store_.pause(); }
+  Result<> pause(Duration work) override { return store_.pause(work); }
   void set_time(script::RunContext& around) override { store_.set_time(around); }
 
   // Of the write.

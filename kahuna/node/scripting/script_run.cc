@@ -217,7 +217,6 @@ ScriptStore::World store_of(const ScriptRunner& runner, const ScriptCall& call,
           .is_plain = is_plain(call.program),
           .at = call.at,
           .deadline = runner.deadline,
-          .take_turns = runner.take_turns,
           .heard = runner.heard,
           .caller = call.caller};
 }

@@ -26,7 +26,6 @@ struct ScriptRunner {
   const Clock& agreed_clock;
   RouterSender &durable, &ephemeral;
   script::Memory& memory;
-  std::function<void(Suspend)> take_turns;  // lets other scripts run
   std::function<Timestamp()> heard;
   // A timestamp that is issued after this call.
   std::function<void(Callback<void(Timestamp)>)> request_time;

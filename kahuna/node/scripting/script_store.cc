@@ -211,12 +211,12 @@ Result<> ScriptStore::sleep(int64_t ms) {
   return {};
 }
 
-Result<> ScriptStore::pause() {
+Result<> ScriptStore::pause(Duration work) {
   if (world_.host.clock->now() >= world_.deadline) return too_late();
   constexpr int kPausesInBatchMax = 10;
   if (world_.delays_others && ++pauses_ > kPausesInBatchMax)
     return fail(ErrorCode::kOverloaded, "the script is too slow for a batch");
-  world_.take_turns(s_);
+  pacer_.spend(work);
   return {};
 }
 

@@ -8,6 +8,7 @@
 #include "kahuna/script/workspace.h"
 #include "kahuna/txn/attempt.h"
 #include "runtime/fiber.h"
+#include "runtime/pacer.h"
 
 namespace kahuna::node {
 
@@ -27,8 +28,6 @@ class ScriptStore final : public script::Store {
     bool is_plain = false;  // reads return the latest version, outside the attempt
     Timestamp at;           // of all reads; 0: that of the attempt
     Time deadline;
-    // Lets other scripts run.
-    std::function<void(Suspend)> take_turns;
     std::function<Timestamp()> heard;
     Caller* caller = nullptr;            // null: trusted
     const SharedKeys* shared = nullptr;  // all that the script may read; null: it runs alone
@@ -45,7 +44,7 @@ class ScriptStore final : public script::Store {
   Result<int64_t> next(const std::string& sequence) override;
   Result<> require(const std::string& lock, int64_t token) override;
   Result<> sleep(int64_t ms) override;
-  Result<> pause() override;
+  Result<> pause(Duration work) override;
   void set_time(script::RunContext& around) override;
 
   Seen seen(const txn::Value& value, Duration ttl) const;
@@ -66,6 +65,7 @@ class ScriptStore final : public script::Store {
 
   Suspend s_;
   const World world_;
+  Pacer pacer_{s_};
   int pauses_ = 0;
 };
 

@@ -87,6 +87,15 @@ void Scripts::run(Request&& request, Done done, CountedPtr<Responder> client) {
   const std::string hash = sha256(text);
   Program program = world_.programs->find(hash);
   if (!program) {
+    constexpr Duration kCompileWorkPerByte = Duration::nanos(100);
+    const Duration work = kCompileWorkPerByte * std::ssize(text.substr(0, script::kTextBytesMax));
+    WorkBudget& budget = world_.host.scheduler->budget;
+    if (work >= WorkBudget::kQuantum && budget.is_spent())
+      return budget.wait(work, lifetime_.guard([this, request = std::move(request),
+                                                done = std::move(done), client]() mutable {
+        run(std::move(request), std::move(done), std::move(client));
+      }));
+    budget.count(work);
     auto compiled = script::compile(text);
     if (!compiled) return done(script_error(std::move(compiled.error().text)));
     program = *std::move(compiled);
@@ -265,7 +274,8 @@ std::shared_ptr<const ScriptTurn> Scripts::turn_of(const Job& job) const {
                                                  .heard = job.request.command.heard,
                                                  .wall = world_.service.agreed_clock().wall(),
                                                  .again = job.request.again,
-                                                 .has_receipt = job.is_unit});
+                                                 .has_receipt = job.is_unit,
+                                                 .budget = world_.host.scheduler->budget});
 }
 
 // The reads need no timestamp, but the order among transactions of other partitions does. So request one meanwhile.
@@ -425,7 +435,6 @@ Scripts::Context::Context(Scripts& scripts, const Job& job)
              .durable = durable,
              .ephemeral = ephemeral,
              .memory = memory,
-             .take_turns = [&scripts](Suspend fiber) { scripts.take_turns(fiber); },
              .heard = [&scripts] { return scripts.world_.service.heard().version; },
              .request_time =
                  [&scripts, &job](Callback<void(Timestamp)> done) {
@@ -469,28 +478,6 @@ Response Scripts::carry_out(Suspend s, const Job& job) {
     context.call.at = *now;
   }
   return run_script(s, context.runner, context.call);
-}
-
-// --- taking turns ---
-
-// Each round of the loop resumes one computing script, in order of arrival.
-void Scripts::take_turns(Suspend s) {
-  SOMETIMES(scripts_take_turns);
-  auto turn = std::make_shared<Turn>(Turn{.wake = s.waker()});
-  turns_.push_back(turn);
-  if (turns_.size() == 1) next_turn();
-  while (!turn->has_come) s.park();
-}
-
-void Scripts::next_turn() {
-  world_.host.scheduler->post(lifetime_.guard([this] {
-    if (turns_.empty()) return;
-    const std::shared_ptr<Turn> turn = std::move(turns_.front());
-    turns_.pop_front();
-    turn->has_come = true;
-    turn->wake();
-    if (!turns_.empty()) next_turn();
-  }));
 }
 
 }  // namespace kahuna::node

@@ -10,7 +10,6 @@
 //        Without contention its first attempt takes one turn.
 #pragma once
 
-#include <deque>
 #include <functional>
 #include <memory>
 #include <string>
@@ -56,7 +55,7 @@ class Scripts {
   // `done` runs once, unless the node ends.
   // The script's listings end when `client` is abandoned. It may be null.
   void run(Request&& request, Done done, CountedPtr<Responder> client = nullptr);
-  size_t running() const { return running_ + turns_.size(); }
+  size_t running() const { return running_; }
 
  private:
   using Program = std::shared_ptr<const script::Program>;
@@ -110,20 +109,12 @@ class Scripts {
   Response carry_out(Suspend s, const Job& job);
   OperationId new_id() { return {client_, ++sequence_, world_.service.watermark()}; }
   RouterSender new_sender(const Job& job, bool ephemeral);
-  void take_turns(Suspend s);
-  void next_turn();
 
   const World world_;
   const uint64_t client_;  // of its own requests' ids
   uint64_t sequence_ = 0;
   size_t running_ = 0;
   script::Memory memory_{kMemoryMax};
-
-  struct Turn {
-    bool has_come = false;
-    Callback<void()> wake;
-  };
-  std::deque<std::shared_ptr<Turn>> turns_;
   Lifetime lifetime_;
 };
 

@@ -113,12 +113,12 @@ Reply call_script(lua_State* vm, const Script& script) {
 }  // namespace
 
 struct Interpreter::State {
-  // Does not pause, so that the pauses of a run do not depend on the cache. The text of an error is
+  // run() passes no host, so that its pauses do not depend on the cache. The text of an error is
   // that of the reply, without its code.
-  Result<const Compiled*> find_or_compile(const Script& script);
+  Result<const Compiled*> find_or_compile(const Script& script, Host* host);
   Result<> make_base();
-  Result<std::string> make_bytecode(std::string_view text);
-  Result<Compiled> make_image(std::string_view bytecode);
+  Result<std::string> make_bytecode(std::string_view text, Host* host);
+  Result<Compiled> make_image(std::string_view bytecode, Host* host);
 
   Heap heap;
   lua_State* vm = nullptr;    // has the same address in every image
@@ -145,10 +145,10 @@ Result<> Interpreter::State::make_base() {
   return {};
 }
 
-Result<std::string> Interpreter::State::make_bytecode(std::string_view text) {
+Result<std::string> Interpreter::State::make_bytecode(std::string_view text, Host* host) {
   const HeapUse use(heap, base);
   heap.allow_large_blocks();
-  Run run(heap, nullptr);
+  Run run(heap, host);
   run.attach(vm, 0);
   Result<std::string> bytecode;
   const auto write = [](lua_State*, const void* bytes, size_t size, void* out) {
@@ -167,9 +167,9 @@ Result<std::string> Interpreter::State::make_bytecode(std::string_view text) {
 }
 
 // Loading bytecode leaves none of the parser's garbage in the image.
-Result<Compiled> Interpreter::State::make_image(std::string_view bytecode) {
+Result<Compiled> Interpreter::State::make_image(std::string_view bytecode, Host* host) {
   const HeapUse use(heap, base);
-  Run run(heap, nullptr);
+  Run run(heap, host);
   run.attach(vm, 0);
   RETURN_IF_ERROR(protect(vm, run, [&] {
     if (luaL_loadbuffer(vm, bytecode.data(), bytecode.size(), kChunkName) != 0) lua_error(vm);
@@ -180,15 +180,15 @@ Result<Compiled> Interpreter::State::make_image(std::string_view bytecode) {
   return Compiled{.image = heap.save(), .longest_string_bytes = run.longest_string_bytes()};
 }
 
-Result<const Compiled*> Interpreter::State::find_or_compile(const Script& script) {
+Result<const Compiled*> Interpreter::State::find_or_compile(const Script& script, Host* host) {
   if (const auto found = by_sha.find(script.sha); found != by_sha.end()) {
     cache.splice(cache.begin(), cache, found->second);
     return &cache.front();
   }
   if (base.bytes.empty()) RETURN_IF_ERROR(make_base());
   ASSIGN_OR_RETURN(const Shebang shebang, parse_shebang(script.text));
-  ASSIGN_OR_RETURN(const std::string bytecode, make_bytecode(shebang.body));
-  ASSIGN_OR_RETURN(Compiled compiled, make_image(bytecode));
+  ASSIGN_OR_RETURN(const std::string bytecode, make_bytecode(shebang.body, host));
+  ASSIGN_OR_RETURN(Compiled compiled, make_image(bytecode, host));
   compiled.sha = script.sha;
   cached_bytes += compiled.image.bytes.size();
   while (!cache.empty() && (cache.size() >= kCachedScriptsMax || cached_bytes > kCachedBytesMax)) {
@@ -204,15 +204,15 @@ Result<const Compiled*> Interpreter::State::find_or_compile(const Script& script
 Interpreter::Interpreter() : state_(std::make_unique<State>()) {}
 Interpreter::~Interpreter() = default;
 
-std::optional<Reply> Interpreter::compile(const Script& script) {
-  const Result<const Compiled*> compiled = state_->find_or_compile(script);
+std::optional<Reply> Interpreter::compile(const Script& script, Host* host) {
+  const Result<const Compiled*> compiled = state_->find_or_compile(script, host);
   if (compiled) return std::nullopt;
   return Reply::error("ERR " + one_line(compiled.error().text));
 }
 
 Result<Reply> Interpreter::run(const Script& script, std::span<const std::string_view> keys,
                                std::span<const std::string_view> args, Host& host) {
-  const Result<const Compiled*> compiled = state_->find_or_compile(script);
+  const Result<const Compiled*> compiled = state_->find_or_compile(script, nullptr);
   if (!compiled && compiled.error().code != ErrorCode::kInvalid) return fail(compiled.error());
   if (!compiled) return Reply::error("ERR " + one_line(compiled.error().text));
 

@@ -49,7 +49,8 @@ class Interpreter {
   Interpreter& operator=(const Interpreter&) = delete;
 
   // The error reply if the script does not compile. A bounded cache keeps compiled scripts.
-  std::optional<Reply> compile(const Script& script);
+  // Of `host` it calls only pause().
+  std::optional<Reply> compile(const Script& script, Host* host = nullptr);
   // A script's own failure is a reply of the kind kError. kTooLarge: it has used up its steps, its
   // memory or its stack, and the text says which limit that is.
   Result<Reply> run(const Script& script, std::span<const std::string_view> keys,

@@ -111,11 +111,14 @@ void Run::check_and_pause() {
     abort(Error(ErrorCode::kTooLarge, "the script has used up its " + std::to_string(kStepsMax) +
                                           " steps, about one second of work"));
   }
-  if (steps_ < next_pause_) return;
-  next_pause_ = steps_ + kStepsPerPause;
-  if (host_ == nullptr) return;
-  Result<> paused = with_host([&](Host& host) { return host.pause(heap_.bytes() + held_bytes_); });
-  if (!paused) abort(std::move(paused.error()));
+  // A long operation pauses several times, since the host counts work in pauses.
+  while (steps_ >= next_pause_) {
+    next_pause_ += kStepsPerPause;
+    if (host_ == nullptr) continue;
+    Result<> paused =
+        with_host([&](Host& host) { return host.pause(heap_.bytes() + held_bytes_); });
+    if (!paused) abort(std::move(paused.error()));
+  }
 }
 
 void Run::hold(size_t bytes) {

@@ -119,6 +119,7 @@ Result<Items> evaluate(Database& db, Operation operation, Formula& formula) {
     RETURN_IF_ERROR(adds ? unite(db, formula, operand, scores) : subtract(operand, scores));
   }
   while (!scores.empty()) {
+    RETURN_IF_ERROR(db.spend(collections::work_of_bytes(0)));
     auto member = scores.extract(scores.begin());
     items.push_back({.name = std::move(member.key()), .score = member.mapped()});
   }
@@ -201,7 +202,8 @@ Result<Reply> combine_sorted_sets(Args args, Database& db, Operation operation, 
   RETURN_IF_ERROR(parse_formula_options(rest.subspan(1 + keys), operation, output, formula));
   if (output == Output::kCount) return count_intersection(formula);
   ASSIGN_OR_RETURN(Items items, evaluate(db, operation, formula));
-  std::ranges::sort(items, {}, [](const Item& item) { return std::tie(item.score, item.name); });
+  std::ranges::sort(items, collections::paced_less(db),
+                    [](const Item& item) { return std::tie(item.score, item.name); });
   if (output == Output::kStore) return store_new(db, args[1], Type::kSortedSet, items);
   return items_reply(std::move(items),
                      formula.has_scores ? Reply::Kind::kPairs : Reply::Kind::kList,

@@ -118,8 +118,13 @@ Result<Reply> scan_elements(Args args, Database& db, Type type) {
   const Args rest = collection.size() == 0 ? Args() : args.subspan(3);
   ASSIGN_OR_RETURN(const ScanOptions options, parse_scan_options(rest, type));
   std::vector<Reply> found;
+  const Spend spend = [&db](Duration work) { return db.spend(work); };
   const auto add = [&](const Element& element) -> Result<bool> {
-    if (options.pattern && !fits(*options.pattern, element.name)) return true;
+    RETURN_IF_ERROR(spend(collections::work_of_bytes(element.name.size())));
+    if (options.pattern) {
+      ASSIGN_OR_RETURN(const bool is_wanted, fits(*options.pattern, element.name, spend));
+      if (!is_wanted) return true;
+    }
     RETURN_IF_ERROR(reserve_element(db, element.name.size() + element.value.size()));
     found.push_back(bulk_reply(element.name));
     if (options.has_values)

@@ -105,7 +105,7 @@ Result<> sort_items(Database& db, const SortOptions& options, Items& items) {
     if (!score) return refuse("One or more scores can't be converted into double");
     items[i].score = *score;
   }
-  std::ranges::sort(items, {},
+  std::ranges::sort(items, collections::paced_less(db),
                     [](const Item& item) { return std::tie(item.score, item.value, item.name); });
   return {};
 }
