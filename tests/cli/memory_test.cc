@@ -30,6 +30,10 @@ TEST_F(MachineMemory, IsTheLowestLimitAboveTheProcess) {
   EXPECT_EQ(machine_memory_bytes(root_), 16 * kGibibyte);
   write("/sys/fs/cgroup/pods/memory.max", std::to_string(2 * kGibibyte));
   EXPECT_EQ(machine_memory_bytes(root_), 2 * kGibibyte);
+  write("/sys/fs/cgroup/pods/one/memory.high", "max");
+  EXPECT_EQ(machine_memory_bytes(root_), 2 * kGibibyte);
+  write("/sys/fs/cgroup/pods/memory.high", std::to_string(kGibibyte));
+  EXPECT_EQ(machine_memory_bytes(root_), kGibibyte);
 }
 
 TEST_F(MachineMemory, FindsAContainersLimitInVersionOne) {

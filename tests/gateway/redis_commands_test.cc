@@ -59,6 +59,13 @@ TEST_F(RedisCommands, DelexComparesTheValue) {
   EXPECT_EQ(run({"DELEX", "h"}), "1");
 }
 
+TEST_F(RedisCommands, LcsCarriesAcrossWords) {
+  const std::string a(70, 'a'), b(130, 'b'), c(65, 'c');
+  run({"MSET", "x", a + b + c, "y", b + a + c + a});
+  EXPECT_EQ(run({"LCS", "x", "y"}), b + c);
+  EXPECT_EQ(run({"LCS", "y", "x"}), b + c);
+}
+
 TEST_F(RedisCommands, KeysLiveForAHundredYears) {
   for (const char* unit : {"EX", "EXAT"}) {
     EXPECT_EQ(run({"SET", "k", "1", unit, "99999999999"}), "OK");

@@ -3,6 +3,7 @@
 import http.client
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -10,7 +11,7 @@ import unittest
 from email.message import Message
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from harness import Cluster
+from harness import Cluster, until
 from security.secured import PROGRAM, read
 
 Headers = dict[str, str]
@@ -79,7 +80,8 @@ class Browsers(unittest.TestCase):
         self.assertEqual(node.grpc_statuses("origin: http://other.test", has_body=False), ["7", "7"])
         self.assertEqual(node.ask(node.http, "GET", "/v1/keys/new", {})[0], 404)
         self.assertFalse(os.path.isdir("plain.backups") and os.listdir("plain.backups"))
-        self.assertRegex(read("plain.audit"), "action=foreign-origin .*door=etcd .*'http://other.test' to --cors")
+        line = "action=foreign-origin .*door=etcd .*'http://other.test' to --cors"
+        until(line, lambda: re.search(line, read("plain.audit")))
 
     def test_the_own_origin_is_served_also_behind_a_proxy(self) -> None:
         public = {"origin": "http://db.example.com"}
@@ -95,7 +97,7 @@ class Browsers(unittest.TestCase):
                     rebound | {"content-type": "application/grpc"}, rebound | {"kahuna-dashboard": "1"})
         for path in "/v1/keys/k", "/dashboard/summary", "/v1/backups":
             self.assertEqual(node.ask(node.http, "GET", path, rebound)[0], 403)
-        self.assertIn("action=foreign-host", read("plain.audit"))
+        until("the refusal is audited", lambda: "action=foreign-host" in read("plain.audit"))
 
     def test_programs_and_proxies_keep_their_hosts(self) -> None:
         named = {"host": "db.example.com"}

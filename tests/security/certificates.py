@@ -3,6 +3,7 @@
 import http.client
 import json
 import pathlib
+import re
 import ssl
 import sys
 import time
@@ -27,7 +28,7 @@ class Certificates(Secured):
         issue("foreign", "/CN=foreign", None)
         issue("false", "/CN=root", "foreign")
         self.assertIn("unknown ca", self.kahuna("false", "status").stdout)
-        self.assertRegex(read("audit"), "action=bad-tls .*certificate is not accepted")
+        until("the refusal is audited", lambda: re.search("action=bad-tls .*certificate is not accepted", read("audit")))
         self.assertIn("certificate is not accepted", self.kahuna("root", "status", KAHUNA_TLS_CA="foreign.pem").stdout)
         by_name = self.native[0].replace("127.0.0.1", "localhost")
         self.assertIn("hostname mismatch", self.kahuna("root", "status", KAHUNA_ENDPOINTS=by_name).stdout)
