@@ -3,6 +3,7 @@
 #include <map>
 
 #include "kahuna/gateway/redis/connection.h"
+#include "kahuna/gateway/redis/name_filter.h"
 #include "kahuna/gateway/redis/scope.h"
 #include "kahuna/gateway/redis/text.h"
 #include "kahuna/gateway/redis/txn_database.h"
@@ -55,12 +56,16 @@ Result<Reply> publish(Args args, Scope& scope) {
 
 Result<Reply> pubsub(Args args, Scope& scope) {
   const std::string verb = lower_case(args[1]);
+  const std::string_view pattern = args.size() == 3 ? args[2] : "*";
   Packer notice = make_notice(Notice::kChannels);
   if (verb == "numsub") {
     notice.number(0).number(0);
     for (const std::string_view name : std::set(args.begin() + 2, args.end())) notice.text(name);
   } else if ((verb == "channels" && args.size() <= 3) || (verb == "numpat" && args.size() == 2)) {
-    notice.number(verb == "numpat" ? 1 : 0).number(1).text(args.size() == 3 ? args[2] : "*");
+    // A node cannot yield while it answers a notice, so only this fiber matches a long pattern.
+    constexpr size_t kSentPatternBytesMax = 64;
+    notice.number(verb == "numpat" ? 1 : 0).number(1);
+    notice.text(pattern.size() <= kSentPatternBytesMax ? pattern : "*");
   } else {
     return other_subcommand(args, {"CHANNELS [pattern]", "NUMPAT", "NUMSUB [channel ...]"});
   }
@@ -73,12 +78,15 @@ Result<Reply> pubsub(Args args, Scope& scope) {
   }
   if (verb == "numpat") return Reply::integer(std::ssize(subscribers));
   std::vector<Reply> items;
-  if (verb == "channels")
-    for (const auto& [name, count] : subscribers) items.push_back(Reply::bulk(std::string(name)));
-  else
-    for (const std::string_view name : args.subspan(2))
-      items.insert(items.end(),
-                   {Reply::bulk(std::string(name)), Reply::integer(subscribers[name])});
+  if (verb == "channels") {
+    NameFilter filter(scope, pattern);
+    for (const auto& [name, count] : subscribers)
+      if (filter.passes(name)) items.push_back(Reply::bulk(std::string(name)));
+    RETURN_IF_ERROR(filter.status());
+    return Reply::list(std::move(items));
+  }
+  for (const std::string_view name : args.subspan(2))
+    items.insert(items.end(), {Reply::bulk(std::string(name)), Reply::integer(subscribers[name])});
   return Reply::list(std::move(items));
 }
 

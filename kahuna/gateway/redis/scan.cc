@@ -5,6 +5,7 @@
 #include "kahuna/collections/collection.h"
 #include "kahuna/gateway/redis/context.h"
 #include "kahuna/gateway/redis/listing.h"
+#include "kahuna/gateway/redis/name_filter.h"
 #include "kahuna/gateway/redis/text.h"
 #include "kahuna/gateway/redis/txn_database.h"
 #include "runtime/hash.h"
@@ -128,34 +129,6 @@ Result<> flush_inside(Scope& scope, const std::string& prefix) {
   return {};
 }
 
-// Matches names against a pattern, and yields meanwhile. After an error no name passes.
-class NameFilter {
- public:
-  NameFilter(Scope& scope, std::string_view pattern)
-      : txn_(scope.txn), pacer_(scope.s), pattern_(pattern) {}
-
-  bool passes(std::string_view name) {
-    if (status_)
-      status_ = fits(pattern_, partition::split_database(name).key,
-                     [this](Duration work) { return spend(work); });
-    return status_.value_or(false);
-  }
-  const Result<bool>& status() const { return status_; }
-
- private:
-  Result<> spend(Duration work) {
-    if (txn_) return txn_->spend(work);
-    pacer_.spend(work);
-    if (pacer_.done() < kRequestTimeout) return {};
-    return fail(ErrorCode::kTooLarge, "the pattern takes too long to match; use a shorter one");
-  }
-
-  TxnDatabase* txn_;
-  Pacer pacer_;
-  std::string_view pattern_;
-  Result<bool> status_ = true;
-};
-
 }  // namespace
 
 void needs_to_list(Args args, const NeedRight& need) {
@@ -179,7 +152,9 @@ Result<Reply> scan(Args args, Scope& scope) {
   if (!prefix) return scanned(0, {});
   ASSIGN_OR_RETURN(NamePage page, list_page(scope, *prefix, *from, options.count));
   NameFilter filter(scope, options.pattern);
-  std::erase_if(page.keys, [&](const std::string& key) { return !filter.passes(key); });
+  std::erase_if(page.keys, [&](const std::string& key) {
+    return !filter.passes(partition::split_database(key).key);
+  });
   RETURN_IF_ERROR(filter.status());
   if (options.type) RETURN_IF_ERROR(keep_type(scope, page.keys, *options.type));
   if (MUTANT(redis_scan_ends_early)) page.next.clear();
@@ -195,7 +170,7 @@ Result<Reply> keys(Args args, Scope& scope) {
   size_t bytes = 0;
   NameFilter filter(scope, pattern);
   RETURN_IF_ERROR(visit_names(scope, *prefix, [&](const std::string& name) {
-    if (!filter.passes(name)) return filter.status().has_value();
+    if (!filter.passes(partition::split_database(name).key)) return filter.status().has_value();
     bytes += name.size() + sizeof(Reply);
     charge.add(2 * (name.size() + sizeof(Reply)));
     found.push_back(Reply::bulk(without_database(name)));
