@@ -108,6 +108,7 @@ kahuna_script_test(operations_full_disks operations/full_disks.py ${server} COVE
 kahuna_script_test(operations_schedule operations/schedule.py ${server} PACKAGES curl zstd COVERS kahuna/backup kahuna/gateway/backups)
 kahuna_script_test(operations_clocks operations/clocks.py ${server} COVERS kahuna/node/cluster kahuna/backup kahuna/gateway/operators)
 kahuna_script_test(operations_copies operations/copies.py ${server} COVERS kahuna/node/cluster kahuna/node/peers)
+kahuna_script_test(operations_port_forward operations/port_forward.py ${server} COVERS kahuna/client kahuna/node/routing)
 kahuna_script_test(backup backup/stories.py ${server} PACKAGES curl openssl redis-tools etcd-client zstd COVERS kahuna/backup)
 foreach(story rights certificates browsers entry)
   kahuna_script_test(security_${story} security/${story}.py ${server} PACKAGES openssl curl

@@ -337,16 +337,16 @@ TEST_F(ClientTest, AnErrorOfTheFutureIsUnknownForWritesOnly) {
   EXPECT_EQ(code(read), ErrorCode::kInvalid);
 }
 
-TEST_F(ClientTest, ASilentNodeIsLeftForAnotherAfterOneAttempt) {
+TEST_F(ClientTest, ASilentNodeIsLeftForAnotherAfterOnePing) {
   start({at(1), at(2)});
   get("warm-up");
   world_.settle();
   const size_t home = node(1).asked.empty() ? 2 : 1;
   world_.fault(at(static_cast<uint16_t>(home))).mute = true;
   auto done = set("k");
-  world_.advance(1'900_ms);
+  world_.advance(400_ms);
   EXPECT_FALSE(done->has_value());
-  world_.advance(200_ms);
+  world_.advance(100_ms);
   ASSERT_TRUE(done->has_value() && (**done).has_value());
   EXPECT_EQ(node(3 - home).asked.size(), 1u);
 }
@@ -354,7 +354,7 @@ TEST_F(ClientTest, ASilentNodeIsLeftForAnotherAfterOneAttempt) {
 // No attempt ever outlives its time here: only the connection itself can tell that it is dead.
 TEST_F(ClientTest, HurriedOperationsLeaveADeadConnectionToo) {
   Options options;
-  options.timeout = 500_ms;
+  options.timeout = 140_ms;
   start({at(1), at(2)}, options);
   get("warm-up");
   world_.settle();
@@ -363,11 +363,10 @@ TEST_F(ClientTest, HurriedOperationsLeaveADeadConnectionToo) {
   int failed = 0;
   for (int i = 0; i < 10; ++i) {
     auto done = get("k");
-    world_.advance(500_ms);
+    world_.advance(140_ms);
     failed += code(done) == ErrorCode::kTimeout;
   }
-  EXPECT_GE(failed, 4);
-  EXPECT_LE(failed, 8);
+  EXPECT_EQ(failed, 3);
   EXPECT_FALSE(node(3 - home).asked.empty());
   auto done = get("k");
   world_.settle();
@@ -680,6 +679,39 @@ TEST_F(ClientTest, StatusAsksTheNamedNodeOnce) {
   EXPECT_EQ(**up, "{}");
   ASSERT_TRUE(down && !down->has_value());
   EXPECT_EQ(down->error().code, ErrorCode::kUnavailable);
+}
+
+TEST_F(ClientTest, AnUnreachableLeaderDelaysOnlyOneRequest) {
+  node(1).script = [](const Asked&) { return Told{.leader = at(2)}; };
+  world_.fault(at(2)).black_hole = true;
+  start_on_one();
+  int delayed = 0;
+  for (int i = 0; i < 100; ++i) {
+    auto done = set("k");
+    world_.settle();
+    delayed += !done->has_value();
+    world_.advance(60_ms);
+    ASSERT_TRUE(done->has_value() && (**done).has_value());
+  }
+  EXPECT_EQ(delayed, 1);
+}
+
+TEST_F(ClientTest, ARelayedStatusCountsOnlyIfItNamesItsNode) {
+  node(1).members = {at(2), at(3)};
+  world_.fault(at(2)).refuse = true;
+  start_on_one();
+  set("k");
+  world_.settle();
+  for (const bool relays : {true, false}) {
+    node(1).script = [relays](const Asked& asked) {
+      return Told{.status = "{}", .body = relays ? asked.value : ""};
+    };
+    std::optional<Result<std::string>> status;
+    client_->status(at(2), [&](Result<std::string> r) { status = std::move(r); });
+    world_.advance(10_ms);
+    ASSERT_TRUE(status);
+    EXPECT_EQ(status->has_value(), relays);
+  }
 }
 
 TEST_F(ClientTest, TwoClientsOfOneHostHaveTheirOwnIds) {

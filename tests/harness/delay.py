@@ -46,13 +46,18 @@ class Delay:
 
     def environment(self, directory: Path) -> dict[str, str]:
         """Variables that make a dynamically linked program connect through the relay. Builds a library in `directory`."""
-        if not shutil.which("cc"):
-            raise FileNotFoundError("a delay between nodes needs a C compiler: apt install gcc")
-        library = directory.resolve() / "redirect.so"
-        routes = ",".join(f"{{{port},{relay}}}" for port, relay in self.ports.items())
-        subprocess.run(["cc", "-shared", "-fPIC", f"-DROUTES={routes}", "-o", library, Path(__file__).with_name("redirect.c")],
-                       check=True)
-        return {"LD_PRELOAD": str(library)}
+        return redirect(self.ports, directory)
+
+
+def redirect(ports: dict[int, int], directory: Path) -> dict[str, str]:
+    """Variables that send a program's connections for each port to another. Builds a library in `directory`."""
+    if not shutil.which("cc"):
+        raise FileNotFoundError("a delay between nodes needs a C compiler: apt install gcc")
+    library = directory.resolve() / "redirect.so"
+    routes = ",".join(f"{{{port},{relay}}}" for port, relay in ports.items())
+    subprocess.run(["cc", "-shared", "-fPIC", f"-DROUTES={routes}", "-o", library, Path(__file__).with_name("redirect.c")],
+                   check=True)
+    return {"LD_PRELOAD": str(library)}
 
 
 class _End(asyncio.Protocol):
