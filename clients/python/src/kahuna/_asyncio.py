@@ -13,7 +13,7 @@ from contextlib import suppress
 from random import Random, SystemRandom
 from typing import Any, TypeVar, cast
 
-from ._runtime import Signal, Socket
+from ._runtime import Signal, Socket, Waker, Work
 
 T = TypeVar("T")
 _TASKS: set["asyncio.Task[Any]"] = set()  # the event loop holds only weak references
@@ -26,8 +26,26 @@ def _start(work: Coroutine[Any, Any, T], name: str | None = None) -> "asyncio.Ta
     return task
 
 
+class _Waker:
+    def __init__(self) -> None:
+        self._loop = asyncio.get_running_loop()
+        self._woken: asyncio.Future[None] = self._loop.create_future()
+
+    def wake(self) -> None:
+        if not self._woken.done() and not self._loop.is_closed():
+            self._woken.set_result(None)
+
+    async def wait(self, timeout: float) -> None:
+        timer = self._loop.call_later(timeout, self.wake)
+        try:
+            await self._woken
+        finally:
+            timer.cancel()
+            self._woken = self._loop.create_future()
+
+
 class _Socket(asyncio.Protocol):
-    """It needs no flow control, since a connection carries one request at a time."""
+    """It needs no flow control, since each sender waits for its answer."""
 
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
@@ -64,8 +82,7 @@ class _Socket(asyncio.Protocol):
         return self._take()
 
     def receive_now(self) -> bytes | None:
-        is_usable = not self._is_lost and self._loop is asyncio.get_running_loop()
-        return self._take() if is_usable else None
+        return None if self._is_lost else self._take()
 
     def certificate(self) -> dict[str, Any]:
         return self._transport.get_extra_info("peercert") or {}
@@ -101,6 +118,15 @@ class EventLoop:
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
 
+    def scope(self) -> object:
+        return asyncio.get_running_loop()
+
+    def has_ended(self, scope: object) -> bool:
+        return cast(asyncio.AbstractEventLoop, scope).is_closed()
+
+    def waker(self) -> Waker:
+        return _Waker()
+
     def signal(self) -> Signal:
         return asyncio.Event()
 
@@ -113,8 +139,10 @@ class EventLoop:
                 waiter.cancel()
         return signal.is_set()
 
-    def spawn(self, work: Coroutine[Any, Any, None], name: str) -> None:
-        _start(work, name)
+    def spawn(self, work: Work, name: str) -> None:
+        _start(work(), name)
+
+    spawn_short = spawn
 
     async def shield(self, work: Coroutine[Any, Any, T]) -> T:
         return await asyncio.shield(_start(work))

@@ -7,9 +7,9 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import TypeVar, cast
 
 from . import _batches, _leases, _schema, _writes
-from ._connection import read_endpoints, read_token
 from ._dispatcher import Dispatcher
 from ._elections import Election
+from ._endpoints import read_endpoints, read_token
 from ._errors import InvalidRequest, LeaseLost, LockLost
 from ._leases import HasId, Lease, LeaseInfo
 from ._listings import Change, Entries, History, Names

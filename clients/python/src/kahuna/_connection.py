@@ -1,50 +1,32 @@
-"""A connection to a node. It carries one request at a time, for one caller at a time."""
+"""A connection to a node, shared by all requests of a scope.
 
+1. No task reads in the background. One waiting caller reads for all, and wakes another when it leaves.
+2. The reader counts silence in ticks, so a pause of this process counts as one tick.
+"""
+
+import copy
 import ipaddress
-import re
 import ssl
-from collections.abc import Callable, Iterable
+import struct
+import threading
+from collections import OrderedDict
+from collections.abc import Callable
+from dataclasses import dataclass
 
-from ._errors import InvalidRequest
+from ._endpoints import parse_endpoint
 from ._protocol import PROTOCOL, Frame, make_frame, take_frame
-from ._runtime import Runtime, Socket
+from ._runtime import Runtime, Socket, Waker
 from ._schema import Hello, Request, Response
 from ._values import to_text
 
-SILENCE_S = 1.0  # a node is pinged after this much silence, and given up after as much again
-
-
-def parse_endpoint(endpoint: str) -> tuple[str, int]:
-    match = re.fullmatch(r"(?:\[([\w:.%]+)\]|([\w.-]+)):(\d{1,5})", endpoint)
-    if not match or not 0 < int(match[3]) < 65536:
-        raise InvalidRequest(f"the endpoint {endpoint!r} is not HOST:PORT, such as 127.0.0.1:2073")
-    return match[1] or match[2], int(match[3])
-
-
-def read_endpoints(endpoints: str | Iterable[str], has_tls: bool) -> list[str]:
-    """Returns HOST:PORT of each address or URL, once."""
-    parts = list(endpoints) if isinstance(endpoints, Iterable) else None
-    if parts is None or not all(isinstance(part, str) for part in parts):
-        raise InvalidRequest("pass endpoints as texts, such as '127.0.0.1:2073'")
-    listed = endpoints if isinstance(endpoints, str) else ",".join(parts)
-    if "@" in listed:
-        raise InvalidRequest("an endpoint holds no credentials; pass user and password")
-    if "https://" in listed and not has_tls:
-        raise InvalidRequest("an endpoint with https:// asks for TLS; pass tls")
-    trimmed = (part.replace("\ufeff", "").strip() for part in listed.split(","))
-    nodes = [re.sub(r"^(https?|tcp|kahuna)://|/$", "", part) for part in trimmed if part]
-    for node in nodes or [""]:
-        parse_endpoint(node)
-    return list(dict.fromkeys(nodes))
-
-
-def read_token(typed: str | bytes) -> str:
-    """Returns the token without the white space of its file."""
-    text = typed.decode(errors="replace") if isinstance(typed, bytes) else typed
-    token = text.strip("\ufeff\u200b\xa0 \t\r\n")
-    if typed and not token:
-        raise InvalidRequest("the token is blank; is its file empty?")
-    return token
+TICK_S = 0.1
+TICKS_TO_PING, TICKS_TO_ANSWER, LAG_TICKS_MAX, SILENT_TICKS_MAX = 2, 2, 10, 25
+BYTES_PER_TICK = 1 << 17  # a ping waits behind the requests before it
+CONNECT_S = 3.0
+STOP_CHECK_S = 0.5
+FAILURES = (OSError, UnicodeError, struct.error)
+_SILENT = "the node gives no sign of life"
+_ADVICE = " (is it the --listen port? does it need TLS?)"
 
 
 def _is_listed(host: str, verified: Socket) -> bool:
@@ -60,83 +42,261 @@ def _is_listed(host: str, verified: Socket) -> bool:
 class ForeignNode(ConnectionError):
     """The node belongs to another cluster than the client."""
 
-    def __init__(self) -> None:
-        super().__init__("the node is of another cluster; check the endpoints")
+    def __str__(self) -> str:
+        return "the node is of another cluster; check the endpoints"
+
+
+class Overtaken(TimeoutError):
+    """The node is silent, and a spare connection has answered."""
+
+    def __str__(self) -> str:
+        return _SILENT
+
+
+@dataclass(slots=True)
+class Wait:
+    """The terms of one attempt."""
+
+    deadline: float
+    stopped: Callable[[], bool]
+    on_overdue: Callable[["Connection"], None]
+    """The reader calls it at each tick while an answer is overdue."""
+
+
+@dataclass(slots=True, eq=False)
+class _Caller:
+    wait: Wait
+    waker: Waker | None = None
+    result: Response | Hello | Exception | None = None
+
+    def end(self, result: Response | Hello | Exception) -> None:
+        self.result = self.result or result
+        if self.waker:
+            self.waker.wake()
 
 
 class Connection:
-    """After an OSError or struct.error from any method, the owner must close the connection."""
+    """Its calls raise FAILURES."""
 
-    def __init__(self, runtime: Runtime, socket: Socket) -> None:
-        self._runtime, self._socket = runtime, socket
+    _socket: Socket  # set with `hello`
+
+    def __init__(self, runtime: Runtime, endpoint: str) -> None:
+        self.endpoint, self.opened_at = endpoint, runtime.now()
+        self.hello: Hello | None = None
+        self.failure: Exception | None = None
+        self.spares: list[Connection] = []  # they end with the silence, or with this connection
+        self._runtime, self.mutex = runtime, threading.RLock()
+        self._callers: OrderedDict[object, _Caller] = OrderedDict()  # by the request's id
+        self._reader: _Caller | None = None
         self._received = bytearray()
+        self._is_retired = False
+        self._silent_ticks = 0
+        self._lag_ticks = 0  # that the last answer took after a ping
+        self._sent_bytes = 0  # between the last answer and the ping
+        self._next_tick = self._next_stop_check = self.opened_at + TICK_S
 
-    @classmethod
     async def open(
-        cls, runtime: Runtime, endpoint: str, tls: ssl.SSLContext | None, timeout: float
-    ) -> "Connection":
-        host, port = parse_endpoint(endpoint)
-        socket = await runtime.connect(host, port, tls, timeout)
-        if tls and tls.check_hostname and not _is_listed(host, socket):
-            socket.close()
-            raise ConnectionError(f"the server's certificate lacks the alternative name {host}")
-        return cls(runtime, socket)
+        self, tls: ssl.SSLContext | None, hello: Hello, accept: Callable[[Hello], None]
+    ) -> None:
+        """Runs in the background, so that callers can leave a silent handshake."""
+        socket = None
+        try:
+            host, port = parse_endpoint(self.endpoint)
+            socket = await self._runtime.connect(host, port, tls, CONNECT_S)
+            if tls and tls.check_hostname and not _is_listed(host, socket):
+                raise ConnectionError(f"the server's certificate lacks the alternative name {host}")
+            answer = await self._greet(socket, hello)
+            accept(answer)
+            with self.mutex:
+                if not self.failure:
+                    self._socket, self.hello, self._silent_ticks = socket, answer, 0
+                    self.release(answer)
+        except Exception as error:  # noqa: BLE001  the callers raise it
+            self.close(error)
+        finally:
+            if not self.hello:
+                self.close()
+                if socket:
+                    socket.close()
 
-    def close(self) -> None:
-        self._socket.close()
+    async def greeted(self, wait: Wait) -> None:
+        await self._call(object(), None, wait)
+
+    async def ask(self, request: Request, wait: Wait) -> Response:
+        response = await self._call(request.id, make_frame(Frame.REQUEST, request.encode()), wait)
+        assert isinstance(response, Response)
+        return response
+
+    async def ping_early(self) -> None:
+        """A retry suggests that some node has failed, so it does not wait for silence."""
+        with self.mutex:
+            if self._callers or self._silent_ticks >= TICKS_TO_PING:
+                return
+            self._silent_ticks = TICKS_TO_PING
+        await self._send(make_frame(Frame.PING, b""), CONNECT_S)
 
     def is_usable(self) -> bool:
-        """False if the node has closed this idle connection."""
-        data = self._socket.receive_now()
-        self._received += data or b""
-        return data is not None
+        """Also notices that the node has closed an idle connection."""
+        with self.mutex:
+            if self.hello and not self._callers and not self.failure:
+                while data := self._socket.receive_now():
+                    self._note_input(data)
+                if data is None:
+                    self.close()
+            return not self.failure
 
-    async def greet(self, hello: Hello, deadline: float) -> Hello:
-        await self._send(Frame.HELLO, hello.encode(), deadline)
-        try:
-            answer = Hello.decode(await self._receive(Frame.HELLO, deadline, lambda: False))
-        except (ConnectionResetError, TimeoutError) as error:
-            raise type(error)(f"{error} (is it the --listen port? does it need TLS?)") from None
+    def retire(self) -> None:
+        """Closes the connection once its callers have left."""
+        with self.mutex:
+            self._is_retired = True
+            if not self._callers:
+                self.close()
+
+    def close(self, reason: Exception | None = None) -> None:
+        with self.mutex:
+            if not self.failure:
+                self.failure = copy.copy(reason) or ConnectionAbortedError(
+                    "the connection is closed"
+                )
+                self.release(self.failure)
+                if self.hello:
+                    self._socket.close()
+
+    def release(self, result: Hello | Exception) -> None:
+        """Ends the waits of all callers. The calling thread holds the mutex."""
+        self._close_spares()
+        for caller in self._callers.values():
+            caller.end(result)
+
+    async def _greet(self, socket: Socket, hello: Hello) -> Hello:
+        await socket.send(make_frame(Frame.HELLO, hello.encode()), CONNECT_S)
+        ticks = 0
+        while not (frame := take_frame(self._received)) or frame[0] != Frame.HELLO:
+            if self.failure or ticks == SILENT_TICKS_MAX:
+                raise TimeoutError(_SILENT + _ADVICE)
+            try:
+                self._received += await _receive(socket, TICK_S)
+            except TimeoutError:
+                ticks += 1
+            except ConnectionResetError as error:
+                raise ConnectionResetError(f"{error}{_ADVICE}") from None
+        answer = Hello.decode(frame[1])
         if hello.cluster and answer.cluster not in (0, hello.cluster):
             raise ForeignNode
         if answer.refused or answer.protocol != PROTOCOL:
             raise ConnectionError(to_text(answer.refused) or "the node needs a newer client")
         return answer
 
-    async def ask(self, request: Request, deadline: float, stopped: Callable[[], bool]) -> Response:
-        await self._send(Frame.REQUEST, request.encode(), deadline)
-        response = Response.decode(await self._receive(Frame.RESPONSE, deadline, stopped))
-        if response.id != request.id:
-            raise ConnectionError("the node answered another request")
-        return response
+    async def _call(self, key: object, frame: bytearray | None, wait: Wait) -> Response | Hello:
+        """Without a frame it waits for the handshake."""
+        caller = _Caller(wait)
+        try:
+            with self.mutex:
+                caller.result = self.failure or (None if frame else self.hello)
+                if frame and not self._callers and not self._sent_bytes:
+                    self._next_tick = self._runtime.now() + TICK_S
+                if frame and self._silent_ticks < TICKS_TO_PING:
+                    self._sent_bytes += len(frame)
+                self._callers[key] = caller
+            if frame and not caller.result:
+                await self._send(frame, min(CONNECT_S, wait.deadline - self._runtime.now()))
+            while not caller.result:
+                await self._step(caller)
+        except (Exception, KeyboardInterrupt, SystemExit):
+            self.close()  # a signal handler may have raised it in the middle of a frame
+            raise
+        finally:
+            self._leave(key, caller)
+        if isinstance(caller.result, Exception):
+            raise copy.copy(caller.result)  # a shared one would collect the tracebacks of all
+        return caller.result
 
-    def _left(self, deadline: float) -> float:
-        left = deadline - self._runtime.now()
-        if left <= 0:
-            raise TimeoutError("no answer in time")
-        return left
+    def _leave(self, key: object, caller: _Caller) -> None:
+        with self.mutex:
+            self._callers.pop(key, None)
+            if self._reader is caller:
+                self._reader = None
+            if not self._callers:
+                if self._is_retired:
+                    self.close()
+            elif not self._reader and (waker := next(iter(self._callers.values())).waker):
+                waker.wake()
 
-    async def _send(self, kind: Frame, payload: bytes, deadline: float) -> None:
-        await self._socket.send(make_frame(kind, payload), self._left(deadline))
+    async def _step(self, caller: _Caller) -> None:
+        now = self._runtime.now()
+        left = caller.wait.deadline - now
+        with self.mutex:
+            if left <= 0:
+                caller.end(TimeoutError("no answer in time" + ("" if self.hello else _ADVICE)))
+            if caller.result:
+                return
+            self._reader = self._reader or caller
+            reads, waker = self._reader is caller, None
+            if not reads or not self.hello:
+                waker = caller.waker = caller.waker or self._runtime.waker()
+        timeout = max(0, min(left, self._next_tick - now)) if reads else left
+        await (waker.wait(timeout) if waker else self._read(timeout))
+        if not reads:
+            return
+        if now >= self._next_stop_check:
+            self._release_stopped()
+        if not caller.result and self._runtime.now() >= self._next_tick:
+            await self._tick(caller.wait)
 
-    async def _receive(self, kind: Frame, deadline: float, stopped: Callable[[], bool]) -> bytes:
-        pinged = False
-        while True:
-            while frame := take_frame(self._received):
-                if frame[0] == kind:
-                    return frame[1]
-            if stopped():
-                raise ConnectionAbortedError("closed while it waited")
-            timeout = min(SILENCE_S, self._left(deadline))
-            try:
-                data = await self._socket.receive(timeout)
-            except TimeoutError:
-                if pinged:
-                    raise TimeoutError("the node gives no sign of life") from None
-                await self._send(Frame.PING, b"", deadline)
-                pinged = True
-                continue
-            if not data:
-                raise ConnectionResetError("the node closed the connection")
-            self._received += data
-            pinged = False
+    async def _send(self, frame: bytearray, timeout: float) -> None:
+        try:
+            await self._socket.send(frame, timeout)
+        except FAILURES as error:
+            self.close(error)
+
+    async def _read(self, timeout: float) -> None:
+        try:
+            data = await _receive(self._socket, timeout)
+            with self.mutex:
+                self._note_input(data)
+                while frame := take_frame(self._received):
+                    if frame[0] == Frame.RESPONSE:
+                        response = Response.decode(frame[1])
+                        if caller := self._callers.get(response.id):
+                            caller.end(response)
+        except TimeoutError:
+            pass
+        except FAILURES as error:
+            self.close(error)
+
+    def _note_input(self, data: bytes) -> None:
+        self._received += data
+        self._lag_ticks = max(0, min(self._silent_ticks - TICKS_TO_PING, LAG_TICKS_MAX))
+        self._silent_ticks = self._sent_bytes = 0
+        self._next_tick = self._runtime.now() + TICK_S
+        self._close_spares()
+
+    def _close_spares(self) -> None:
+        while self.spares:
+            self.spares.pop().close()
+
+    def _release_stopped(self) -> None:
+        self._next_stop_check = self._runtime.now() + STOP_CHECK_S
+        with self.mutex:
+            for caller in self._callers.values():
+                if caller.wait.stopped():
+                    caller.end(ConnectionAbortedError("closed while it waited"))
+
+    async def _tick(self, wait: Wait) -> None:
+        self._next_tick = self._runtime.now() + TICK_S
+        self._silent_ticks += 1
+        due = TICKS_TO_ANSWER
+        if self.hello:
+            due += TICKS_TO_PING + self._lag_ticks + self._sent_bytes // BYTES_PER_TICK
+            if self._silent_ticks == TICKS_TO_PING:
+                await self._send(make_frame(Frame.PING, b""), CONNECT_S)
+            if self._silent_ticks >= SILENT_TICKS_MAX:
+                self.close(TimeoutError(_SILENT))
+        if self._silent_ticks >= due:
+            wait.on_overdue(self)
+
+
+async def _receive(socket: Socket, timeout: float) -> bytes:
+    if data := await socket.receive(timeout):
+        return data
+    raise ConnectionResetError("the node closed the connection")

@@ -7,12 +7,12 @@
 
 import os
 import ssl
-import struct
 import threading
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 
-from ._connection import Connection, ForeignNode
+from ._connection import FAILURES, Connection, ForeignNode, Overtaken, Wait
 from ._errors import (
     AccessDenied,
     Closed,
@@ -22,11 +22,12 @@ from ._errors import (
     UnknownOutcome,
     WrongCluster,
 )
+from ._pool import Pool
 from ._protocol import EPHEMERAL, LATEST, LEVEL, PAYLOAD_BYTES_MAX, PROTOCOL, READS, Code, Kind
 from ._routes import Routes
-from ._runtime import Runtime, Signal
+from ._runtime import MAIN_THREAD, Runtime, Signal
 from ._schema import Hello, Request, Response
-from ._slots import SLOTS, Slots
+from ._slots import Slots
 from ._values import to_text
 
 ATTEMPT_S = 3.0
@@ -40,6 +41,7 @@ _ERRORS: dict[int, type[KahunaError]] = {
     Code.UNAUTHENTICATED: AccessDenied,
     Code.DENIED: AccessDenied,
 }
+_CUT_OFF = {Code.NOT_LEADER, Code.UNAVAILABLE, Code.TIMEOUT, Code.UNKNOWN, Code.CLOSED}
 _TRANSIENT = {code for code in Code if code not in _ERRORS}
 
 
@@ -79,7 +81,6 @@ class Dispatcher:
         self._endpoints, self._tls, self._credentials = endpoints, tls, credentials
         self._closed = False
         self._cluster = self._watermark = self._heard = self._sequence = 0
-        self._idle: dict[str, list[Connection]] = {}
         self._members: list[str] = []  # that are no endpoints
         self._watched_member: str | None = None  # it has served the last request of a watch
         self._replaced_since: float | None = None  # only another cluster has answered since then
@@ -88,7 +89,7 @@ class Dispatcher:
     def _enter_process(self) -> None:
         """A forked child must share neither sockets nor operation ids with its parent."""
         self._mutex = threading.Lock()
-        self._drop_idle()
+        self._pools: dict[object, Pool] = {}  # by scope
         self._slots = Slots(self.runtime)
         self._client = self.runtime.random.randrange(1, 2**64)
         self._pid = os.getpid()
@@ -98,7 +99,9 @@ class Dispatcher:
             self._enter_process()
         with self._mutex:
             self._closed = True
-            self._drop_idle()
+            pools, self._pools = self._pools, {}
+        for pool in list(pools.values()):
+            pool.close()
 
     def is_saturated(self) -> bool:
         """Whether a request that is not urgent would queue behind others."""
@@ -161,14 +164,19 @@ class Dispatcher:
             endpoint = members.pop() if members else self.endpoint
             # Later attempts get more time, so that a slow request can finish.
             allowed = min(attempts.left, patience + timeout - attempts.left)
+            sent = self.runtime.now()
             try:
-                response = await self._attempt(endpoint, request, allowed, stopped)
-            except TimeoutError as error:  # an earlier reason says more
-                reasons.setdefault(endpoint, str(error))
-                self._routes.on_failure(endpoint, self.runtime.now())
-            except (OSError, UnicodeError, struct.error) as error:
-                reasons[endpoint] = str(error)
-                self._routes.on_failure(endpoint, self.runtime.now())
+                response = await self._attempt(endpoint, request, allowed, stopped, bool(reasons))
+            except FAILURES as error:
+                # An earlier reason says more than a timeout.
+                if endpoint not in reasons or not isinstance(error, TimeoutError):
+                    reasons[endpoint] = str(error)
+                if not stopped():
+                    with self._mutex:
+                        self._routes.on_failure(endpoint, self.runtime.now())
+                if isinstance(error, Overtaken):
+                    members = []
+                    continue
                 if isinstance(error, ForeignNode) and endpoint in self._endpoints:
                     self._check_replaced(endpoint)
             else:
@@ -177,8 +185,17 @@ class Dispatcher:
                     if is_watch:
                         self._watched_member = None if endpoint in self._endpoints else endpoint
                     return response
+                is_first = not reasons
                 reasons[endpoint] = to_text(response.text)
                 _judge(request, response)
+                # The next endpoint may be the silent leader whose successor this node has found.
+                if (
+                    is_first
+                    and _names_leader(response)
+                    and self.runtime.now() - sent < allowed * 0.75
+                ):
+                    members.append(endpoint)
+                    continue
             if not stopped():
                 self._leave(endpoint)
             if is_watch and endpoint in self._endpoints and reasons.keys() >= set(self._endpoints):
@@ -195,12 +212,37 @@ class Dispatcher:
             )
 
     async def _attempt(
-        self, endpoint: str, request: Request, patience: float, stopped: Callable[[], bool]
+        self,
+        endpoint: str,
+        request: Request,
+        patience: float,
+        stopped: Callable[[], bool],
+        is_retry: bool,
     ) -> Response:
-        deadline = self.runtime.now() + patience
-        connection = self._reuse(endpoint) or await self._connect(
-            endpoint, min(patience, ATTEMPT_S)
+        scope = self.runtime.scope()
+        # A signal handler's call cannot share the connections of the call that it interrupts.
+        known = self._pools.pop(scope, None) if scope is MAIN_THREAD else self._pools.get(scope)
+        pool = known or self._new_pool(scope)
+        wait = Wait(
+            self.runtime.now() + patience,
+            stopped,
+            lambda silent: pool.search(silent, self._dial, self._move_to),
         )
+        try:
+            connection = pool.get(endpoint, self._dial)
+            if not connection.hello:
+                await connection.greeted(wait)
+            elif is_retry:
+                await connection.ping_early()
+            response = await self._exchange(connection, request, wait)
+            if response.error in _CUT_OFF and (is_retry or not _names_leader(response)):
+                pool.on_refusal(connection)
+            return response
+        finally:
+            if self._pools.setdefault(scope, pool) is not pool or self._closed:
+                pool.close()
+
+    async def _exchange(self, connection: Connection, request: Request, wait: Wait) -> Response:
         with self._mutex:
             self._sequence += 1
             request.id = self._sequence
@@ -209,16 +251,15 @@ class Dispatcher:
             request.client, request.sequence = self._client, request.id
             request.birth = request.watermark
         # An eighth of the time is kept for the answer's way back.
-        request.timeout_us = max(1, int((deadline - self.runtime.now()) * 875_000))
+        request.timeout_us = max(1, int((wait.deadline - self.runtime.now()) * 875_000))
         sent = request
         if self.ephemeral and request.kind not in _NEVER_EPHEMERAL:
             sent = replace(request, kind=request.kind | EPHEMERAL)
         try:
-            response = await connection.ask(sent, deadline, stopped)
+            response = await connection.ask(sent, wait)
         except BaseException as error:
             if not isinstance(error, InvalidRequest):  # the encoder raises it before any send
                 request.again = request.kind not in READS
-            connection.close()
             raise
         with self._mutex:
             stamps = [item.stamp for item in response.items]
@@ -228,53 +269,45 @@ class Dispatcher:
             self._heard = max(self._heard, *(each for each in versions if each != LATEST), 0)
             if response.route:
                 self._routes.learn(response.route)
-            idle = self._idle.setdefault(endpoint, [])
-            if self._closed or len(idle) >= SLOTS:
-                connection.close()
-            else:
-                idle.append(connection)
         return response
 
-    def _reuse(self, endpoint: str) -> Connection | None:
-        with self._mutex:
-            while self._idle.get(endpoint):
-                connection = self._idle[endpoint].pop()
-                if connection.is_usable():
-                    return connection
-                connection.close()
-        return None
+    def _new_pool(self, scope: object) -> Pool:
+        for each in list(self._pools):
+            if self.runtime.has_ended(each) and (ended := self._pools.pop(each, None)):
+                ended.close()
+        pool = Pool(self.runtime, self._endpoints)
+        return pool if scope is MAIN_THREAD else self._pools.setdefault(scope, pool)
 
-    async def _connect(self, endpoint: str, patience: float) -> Connection:
-        deadline = self.runtime.now() + patience
+    def _dial(self, endpoint: str) -> Connection:
         hello = Hello(protocol=PROTOCOL, level=LEVEL, cluster=self._cluster)
         hello.user, hello.secret = self._credentials
-        connection = await Connection.open(self.runtime, endpoint, self._tls, patience)
-        try:
-            answer = await connection.greet(hello, deadline)
-            with self._mutex:
-                self._cluster = self._cluster or answer.cluster
-                if answer.cluster not in (0, self._cluster):
-                    raise ForeignNode
-                if answer.members:
-                    addresses = (to_text(each.address) for each in answer.members)
-                    self._members = [each for each in addresses if each not in self._endpoints]
-                self._watermark = max(self._watermark, answer.watermark)
-                self._routes.on_connected(endpoint, answer.node)
-        except BaseException:
-            connection.close()
-            raise
+        connection = Connection(self.runtime, endpoint)
+        opening = partial(connection.open, self._tls, hello, partial(self._accept, endpoint))
+        self.runtime.spawn_short(opening, f"kahuna: connects to {endpoint}")
         return connection
+
+    def _accept(self, endpoint: str, answer: Hello) -> None:
+        with self._mutex:
+            self._cluster = self._cluster or answer.cluster
+            if answer.cluster not in (0, self._cluster):
+                raise ForeignNode
+            if answer.members:
+                addresses = (to_text(each.address) for each in answer.members)
+                self._members = [each for each in addresses if each not in self._endpoints]
+            self._watermark = max(self._watermark, answer.watermark)
+            self._routes.on_connected(endpoint, answer.node)
+
+    def _move_to(self, endpoint: str) -> None:
+        self.endpoint = endpoint
 
     def _leave(self, endpoint: str) -> None:
         with self._mutex:
             if self.endpoint == endpoint:
-                following = self._endpoints.index(endpoint) + 1
-                self.endpoint = self._endpoints[following % len(self._endpoints)]
+                self.endpoint = self._routes.following(endpoint, self.runtime.now())
 
-    def _drop_idle(self) -> None:
-        while self._idle:
-            for connection in self._idle.popitem()[1]:
-                connection.close()
+
+def _names_leader(refusal: Response) -> bool:
+    return refusal.error in _CUT_OFF and bool(refusal.route and refusal.route.leader)
 
 
 def _judge(request: Request, refusal: Response) -> None:

@@ -83,7 +83,7 @@ class Hold(Generic[E]):
             self._is_used = True
         await self._begin()
         self._holder_pid = os.getpid()
-        self._runtime.spawn(self._keep(), f"kahuna: {self._title}")
+        self._runtime.spawn(self._keep, f"kahuna: {self._title}")
 
     async def release(self) -> None:
         """Ends the hold. Raises LockLost or LeaseLost if it had ended before.

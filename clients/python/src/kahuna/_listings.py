@@ -39,7 +39,7 @@ class _SnapshotHold:
         try:
             pause = await self._hold(HOLD_MS)
         finally:
-            self._runtime.spawn(self._renew(pause), "kahuna snapshot")
+            self._runtime.spawn(lambda: self._renew(pause), "kahuna snapshot")
 
     async def release(self) -> None:
         """Waits for the release, which a program that ends next would otherwise cut off."""

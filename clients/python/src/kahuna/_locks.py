@@ -64,7 +64,7 @@ class Lock(Hold[LockLost]):
         except BaseException:
             if self.token >= 0 or (self._unanswered and self._unanswered.again):
                 withdrawn = self._runtime.signal()
-                self._runtime.spawn(self._withdraw(withdrawn), f"kahuna: {self._title}")
+                self._runtime.spawn(lambda: self._withdraw(withdrawn), f"kahuna: {self._title}")
                 await self._runtime.wait(withdrawn, WITHDRAW_S)
             raise
 

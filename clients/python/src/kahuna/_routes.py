@@ -30,6 +30,21 @@ class Routes:
 
     def on_failure(self, endpoint: str, now: float) -> None:
         self._avoided_until[endpoint] = now + AVOIDED_S
+        # The next leader sends no route with its own answers, so the old routes would stay.
+        node = self._nodes.get(endpoint)
+        self._routes = [
+            each
+            for each in self._routes
+            if each.leader != node and to_text(each.address) != endpoint
+        ]
+
+    def following(self, endpoint: str, now: float) -> str:
+        """The next endpoint, if possible one that has not failed lately."""
+        at = self._endpoints.index(endpoint)
+        others = self._endpoints[at + 1 :] + self._endpoints[:at]
+        return min(
+            others, key=lambda each: self._avoided_until.get(each, now) > now, default=endpoint
+        )
 
     def learn(self, route: Route) -> None:
         if len(self._endpoints) == 1 or not route.start:

@@ -5,11 +5,14 @@ suspend. Those of _threads.py block instead, so a blocking call runs its corouti
 """
 
 import ssl
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from random import Random
 from typing import Any, Protocol, TypeVar
 
 T = TypeVar("T")
+# A function, since Python warns of a coroutine whose thread never runs.
+Work = Callable[[], Coroutine[Any, Any, None]]
+MAIN_THREAD = object()  # the scope in which a signal handler can interrupt a call
 
 
 class Signal(Protocol):
@@ -22,8 +25,19 @@ class Signal(Protocol):
     def wait(self) -> Any: ...
 
 
+class Waker(Protocol):
+    """Wakes one caller, at less cost than a Signal. A wake-up before the wait is kept."""
+
+    def wake(self) -> None: ...
+
+    async def wait(self, timeout: float) -> None: ...
+
+
 class Socket(Protocol):
-    """A connected stream. Failures are OSError, and TimeoutError when `timeout` is over."""
+    """A connected stream. Failures are OSError, and TimeoutError when `timeout` is over.
+
+    Many callers may send while one receives.
+    """
 
     async def send(self, data: bytearray, timeout: float) -> None: ...
 
@@ -49,13 +63,23 @@ class Runtime(Protocol):
 
     async def sleep(self, seconds: float) -> None: ...
 
+    def scope(self) -> object:
+        """Callers in the same scope can share a connection."""
+
+    def has_ended(self, scope: object) -> bool: ...
+
+    def waker(self) -> Waker: ...
+
     def signal(self) -> Signal: ...
 
     async def wait(self, signal: Signal, timeout: float) -> bool:
         """Returns whether the signal is set."""
 
-    def spawn(self, work: Coroutine[Any, Any, None], name: str) -> None:
+    def spawn(self, work: Work, name: str) -> None:
         """Runs `work` in the background. It does not keep the program alive."""
+
+    def spawn_short(self, work: Work, name: str) -> None:
+        """As spawn(), and it also works while the program exits."""
 
     async def shield(self, work: Coroutine[Any, Any, T]) -> T:
         """Runs `work` to its end, even if the caller is cancelled."""

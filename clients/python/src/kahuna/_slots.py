@@ -1,4 +1,4 @@
-"""Bounds the requests in flight, since each takes a connection. The others wait in order."""
+"""Bounds the requests in flight, so that their timeouts do not run in a queue."""
 
 import threading
 from collections import OrderedDict

@@ -37,12 +37,19 @@ def _begin(out: bytearray) -> int:
 
 
 def _write_table(out: bytearray, table: Table) -> int:
-    for name, _, shape in table.LAYOUT:
-        if shape in ("q", "Q") and isinstance(getattr(table, name), bool):
-            raise InvalidRequest(f"{name} is {getattr(table, name)}; pass an integer")
-    present = [f for f in table.LAYOUT if getattr(table, f[0]) != getattr(type(table), f[0])]
+    values, defaults = vars(table), vars(type(table))
+    present, slots = [], 0
+    for name, slot, shape in table.LAYOUT:
+        if (value := values[name]) is defaults[name]:
+            continue
+        if isinstance(value, bool) and shape in ("q", "Q"):
+            raise InvalidRequest(f"{name} is {value}; pass an integer")
+        if value != defaults[name]:
+            present.append((name, slot, shape))
+            if slot >= slots:
+                slots = slot + 1
     # Every field gets 8 bytes, which aligns all types.
-    offsets = [0] * (max((slot for _, slot, _ in present), default=-1) + 1)
+    offsets = [0] * slots
     for index, (_, slot, _) in enumerate(present):
         offsets[slot] = 4 + 8 * index
     vtable = _begin(out)
@@ -50,7 +57,7 @@ def _write_table(out: bytearray, table: Table) -> int:
     start = _begin(out)
     out += struct.pack("<i", start - vtable) + bytes(8 * len(present))
     for name, slot, shape in present:
-        value, at = getattr(table, name), start + offsets[slot]
+        value, at = values[name], start + offsets[slot]
         if isinstance(shape, str) and len(shape) == 1:
             try:
                 struct.pack_into("<" + shape, out, at, value)

@@ -31,9 +31,7 @@ class BlockingSocket:
         return socket.take()
 
     def receive_now(self) -> bytes | None:
-        """A client that several processes share connects from the machine of each."""
-        is_usable = not self._socket.error and self._socket.machine is current().machine
-        return self._socket.take() if is_usable else None
+        return None if self._socket.error else self._socket.take()
 
     def certificate(self) -> dict[str, Any]:
         return {}

@@ -112,6 +112,8 @@ _METHODS: list[tuple[type, str, Any]] = [
         )
         for each in (_threads.Threads, _asyncio.EventLoop)
     ),
+    # A client that several processes share connects from the machine of each.
+    (_threads.Threads, "scope", _simulated(_threads.Threads.scope, lambda t, _: t.machine)[1]),
     *_calls.recorders(),
 ]
 
