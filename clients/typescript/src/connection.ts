@@ -6,11 +6,22 @@ import type { Runtime, Socket } from './runtime';
 import { Hello, Request, Response } from './schema';
 import { EMPTY } from './tables';
 
-const LOOK_MS = 500;
-const SILENT_LOOKS_TO_PING = 2;
-const SILENT_LOOKS_MAX = 5;
+// Silence is counted in ticks, so a pause of this process counts as one tick.
+const TICK_MS = 100;
+const TICKS_TO_PING = 2;
+const TICKS_TO_ANSWER = 2;
+const LAG_TICKS_MAX = 10;
+const SILENT_TICKS_MAX = 25;
+const BYTES_PER_TICK = 1 << 17; // a ping waits behind the requests before it
 
 export class NoAnswer extends Error {}
+
+/** The node is silent, and a spare connection has answered. */
+export class Overtaken extends NoAnswer {
+  constructor() {
+    super('the node gives no sign of life');
+  }
+}
 
 export function parseEndpoint(endpoint: string): { host: string; port: number } {
   const match = /^(?:\[([\w:.%]+)\]|([\w.-]+)):(\d{1,5})$/.exec(endpoint);
@@ -32,22 +43,33 @@ type Waiters<T> = Map<unknown, (result: T | Error) => void>;
 export class Connection {
   /** Set once the connection has ended. */
   failure?: Error;
-  private hello?: Hello;
+  hello?: Hello;
+  readonly openedAt: number;
+  /** They end with the silence, or with this connection. */
+  readonly spares = new Set<Connection>();
+  /** Called at each tick while an answer is overdue. */
+  onOverdue?: () => void;
   private readonly socket: Socket;
   private readonly reader = new FrameReader();
   private readonly greetings: Waiters<Hello> = new Map();
   private readonly requests: Waiters<Response> = new Map();
-  private cancelLook: () => void;
-  private silentLooks = 0;
+  private cancelTick?: () => void;
+  private silentTicks = 0;
+  /** The ticks that the last answer took after a ping. */
+  private lagTicks = 0;
+  /** Sent between the last answer and the ping. */
+  private sentBytes = 0;
+  private isRetired = false;
 
   constructor(
     private readonly runtime: Runtime,
-    endpoint: string,
+    readonly endpoint: string,
     secureContext: SecureContext | undefined,
     hello: Buffer,
     private readonly cluster: bigint,
   ) {
-    this.cancelLook = runtime.setTimer(LOOK_MS, () => this.look(), false);
+    this.openedAt = runtime.now();
+    this.scheduleTick();
     this.socket = runtime.connect(parseEndpoint(endpoint), secureContext, {
       onConnect: () => this.socket.write(makeFrame(Frame.Hello, hello)),
       onData: (chunk) => this.receive(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length)),
@@ -60,14 +82,36 @@ export class Connection {
   }
 
   ask(request: Partial<Request>, timeoutMs: number, signal?: AbortSignal): Promise<Response> {
-    this.socket.write(makeFrame(Frame.Request, Request.encode(request)));
+    const frame = makeFrame(Frame.Request, Request.encode(request));
+    if (this.silentTicks < TICKS_TO_PING) this.sentBytes += frame.length;
+    this.socket.write(frame);
+    this.scheduleTick();
     return this.wait(this.requests, request.id, timeoutMs, signal);
+  }
+
+  /** A retry suggests that some node has failed, so it does not wait for silence. */
+  pingEarly(): void {
+    if (!this.hello || this.requests.size > 0 || this.silentTicks >= TICKS_TO_PING) return;
+    this.silentTicks = TICKS_TO_PING;
+    this.socket.write(makeFrame(Frame.Ping, EMPTY));
   }
 
   close(reason: Error): void {
     this.failure ??= reason;
-    this.cancelLook();
+    this.cancelTick?.();
     this.socket.destroy();
+    this.release(reason);
+  }
+
+  /** Closes the connection once its requests have ended. */
+  retire(): void {
+    this.isRetired = true;
+    this.scheduleTick();
+  }
+
+  /** Fails the waiting calls. A handshake goes on. */
+  release(reason: Error): void {
+    this.closeSpares();
     for (const settle of [...this.greetings.values(), ...this.requests.values()]) settle(reason);
   }
 
@@ -93,7 +137,10 @@ export class Connection {
   }
 
   private receive(chunk: Buffer): void {
-    this.silentLooks = 0;
+    const lag = this.hello ? this.silentTicks - TICKS_TO_PING : 0;
+    this.lagTicks = Math.max(0, Math.min(lag, LAG_TICKS_MAX));
+    this.silentTicks = this.sentBytes = 0;
+    this.closeSpares();
     try {
       for (const [kind, payload] of this.reader.feed(chunk)) {
         if (kind === Frame.Hello) this.accept(Hello.decode(payload));
@@ -119,11 +166,29 @@ export class Connection {
     this.close(new Error(reason + advice));
   }
 
-  private look(): void {
-    this.cancelLook = this.runtime.setTimer(LOOK_MS, () => this.look(), false);
-    if (this.hello && this.requests.size === 0) return;
-    if (++this.silentLooks >= SILENT_LOOKS_MAX) this.lose('the node gives no sign of life');
-    else if (this.hello && this.silentLooks === SILENT_LOOKS_TO_PING)
+  private closeSpares(): void {
+    for (const spare of this.spares) {
+      this.spares.delete(spare);
+      spare.close(new Error('the connection is not needed'));
+    }
+  }
+
+  private scheduleTick(): void {
+    this.cancelTick ??= this.runtime.setTimer(TICK_MS, () => this.tick(), false);
+  }
+
+  private tick(): void {
+    this.cancelTick = undefined;
+    if (this.hello && this.requests.size === 0) {
+      if (this.isRetired) this.lose('the connection is not needed');
+      return;
+    }
+    this.scheduleTick();
+    if (++this.silentTicks >= SILENT_TICKS_MAX) return this.lose('the node gives no sign of life');
+    if (this.hello && this.silentTicks === TICKS_TO_PING)
       this.socket.write(makeFrame(Frame.Ping, EMPTY));
+    const delay = TICKS_TO_PING + this.lagTicks + Math.floor(this.sentBytes / BYTES_PER_TICK);
+    const overdue = this.silentTicks - TICKS_TO_ANSWER - (this.hello ? delay : 0);
+    if (overdue >= 0 && (this.hello || this.greetings.size > 0)) this.onOverdue?.();
   }
 }

@@ -4,7 +4,7 @@
 // 2. Once an attempt may have been executed, the write ends with its result or UnknownOutcome.
 // 3. A watch has no timeout, so it also tries the other members when all endpoints have failed.
 import type { SecureContext } from 'node:tls';
-import { Connection, ForeignNode, NoAnswer } from './connection';
+import { Connection, ForeignNode, NoAnswer, Overtaken } from './connection';
 import {
   AccessDenied,
   Closed,
@@ -14,6 +14,7 @@ import {
   UnknownOutcome,
   WrongCluster,
 } from './errors';
+import { Pool } from './pool';
 import {
   Code,
   EPHEMERAL,
@@ -34,6 +35,13 @@ const PAUSE_MS_MIN = 2;
 const PAUSE_MS_MAX = 200;
 const REQUEST_BYTES_MAX = PAYLOAD_BYTES_MAX - 1024;
 const NEVER_EPHEMERAL = new Set([Kind.Timestamp, Kind.Hold, Kind.Script]);
+const CUT_OFF = new Set([
+  Code.NotLeader,
+  Code.Unavailable,
+  Code.Timeout,
+  Code.Unknown,
+  Code.Closed,
+]);
 
 export type Question = Partial<Request> & { kind: Kind };
 
@@ -78,7 +86,7 @@ export async function* attempts(runtime: Runtime, timeoutMs: number): AsyncGener
 
 export class Dispatcher {
   endpoint: string;
-  private readonly connections = new Map<string, Connection>();
+  private readonly pool: Pool;
   private readonly routes: Routes;
   private readonly client: bigint;
   private sequence = 0n;
@@ -103,12 +111,18 @@ export class Dispatcher {
   ) {
     this.endpoint = endpoints[Math.floor(random(runtime) * endpoints.length)]!;
     this.routes = new Routes(endpoints, ephemeral);
+    this.pool = new Pool(
+      runtime,
+      endpoints,
+      (endpoint) => this.dial(endpoint),
+      (endpoint) => (this.endpoint = endpoint),
+    );
     this.client = randomBytes(runtime, 8).readBigUInt64LE() | 1n;
   }
 
   close(): void {
     this.closed = true;
-    for (const each of this.connections.values()) each.close(new Closed('the client was closed'));
+    this.pool.close(new Closed('the client was closed'));
   }
 
   async ask(question: Question, patience: Patience = {}): Promise<Response> {
@@ -143,15 +157,20 @@ export class Dispatcher {
       // Later attempts get more time, so that a slow request can finish.
       const spentMs = timeoutMs + waitsMs - left;
       const allowedMs = Math.min(left, ATTEMPT_MS + waitsMs + spentMs);
+      const [sentAt, isRetry] = [this.runtime.now(), reasons.size > 0];
       let response: Response | undefined;
       try {
-        response = await this.attempt(endpoint, request, allowedMs, signal);
+        response = await this.attempt(endpoint, request, allowedMs, isRetry, signal);
       } catch (error) {
         // An earlier reason says more than a timeout.
         if (!(error instanceof NoAnswer && reasons.has(endpoint)))
           reasons.set(endpoint, (error as Error).message);
         if (!signal?.aborted) this.routes.onFailure(endpoint, this.runtime.now());
         if (error instanceof ForeignNode && isListed) this.checkReplaced(endpoint);
+        if (error instanceof Overtaken) {
+          members = [];
+          continue;
+        }
       }
       if (response) {
         this.replacedSince = undefined;
@@ -159,11 +178,18 @@ export class Dispatcher {
         if (!response.error) return response;
         reasons.set(endpoint, response.text.toString());
         judge(request, response);
+        // The next endpoint may be the silent leader whose successor this node has found.
+        if (!isRetry && namesLeader(response) && this.runtime.now() - sentAt < allowedMs * 0.75) {
+          members.push(endpoint);
+          continue;
+        }
       }
       if (this.endpoint === endpoint && !signal?.aborted)
-        this.endpoint = this.endpoints[this.endpoints.indexOf(endpoint) + 1] ?? this.endpoints[0]!;
-      if (isWatch && isListed && this.endpoints.every((each) => reasons.has(each)))
-        members = [...this.members];
+        this.endpoint = this.routes.following(endpoint, this.runtime.now());
+      if (isWatch && isListed && this.endpoints.every((each) => reasons.has(each))) {
+        const cut = Math.floor(random(this.runtime) * this.members.length);
+        members = [...this.members.slice(cut), ...this.members.slice(0, cut)];
+      }
     }
     const told = [...reasons].map(([endpoint, reason]) => `; ${endpoint}: ${reason}`).join('');
     throw new Unavailable(`no node served the request in time${told}`);
@@ -182,10 +208,12 @@ export class Dispatcher {
     endpoint: string,
     request: Question,
     timeoutMs: number,
+    isRetry: boolean,
     signal?: AbortSignal,
   ): Promise<Response> {
     const deadline = this.runtime.now() + timeoutMs;
-    const connection = this.connect(endpoint);
+    const connection = this.pool.get(endpoint);
+    if (isRetry) connection.pingEarly();
     const hello = await connection.greeted(timeoutMs, signal);
     this.cluster ||= hello.cluster;
     if (hello.cluster && hello.cluster !== this.cluster) connection.close(new ForeignNode());
@@ -203,6 +231,8 @@ export class Dispatcher {
     const sent = isEphemeral ? { ...request, kind: request.kind | EPHEMERAL } : request;
     try {
       const response = await connection.ask(sent, left, signal);
+      if (CUT_OFF.has(response.error) && (isRetry || !namesLeader(response)))
+        this.pool.onRefusal(connection);
       if (response.route) this.routes.learn(response.route);
       this.hear(response.watermark, response.at);
       for (const each of [response, ...response.items]) this.hear(each.stamp, each.version);
@@ -225,20 +255,10 @@ export class Dispatcher {
     request.birth = this.watermark;
   }
 
-  private connect(endpoint: string): Connection {
-    let connection = this.connections.get(endpoint);
-    if (!connection || connection.failure) {
-      const hello = { protocol: PROTOCOL, level: LEVEL, cluster: this.cluster };
-      connection = new Connection(
-        this.runtime,
-        endpoint,
-        this.tls,
-        Hello.encode({ ...hello, ...this.credentials }),
-        this.cluster,
-      );
-      this.connections.set(endpoint, connection);
-    }
-    return connection;
+  private dial(endpoint: string): Connection {
+    const { cluster, credentials } = this;
+    const hello = Hello.encode({ protocol: PROTOCOL, level: LEVEL, cluster, ...credentials });
+    return new Connection(this.runtime, endpoint, this.tls, hello, cluster);
   }
 
   private hear(watermark: bigint, version: bigint): void {
@@ -246,6 +266,10 @@ export class Dispatcher {
     // A listing of ephemeral keys names LATEST, which is no time.
     if (version > this.heard && version !== LATEST) this.heard = version;
   }
+}
+
+function namesLeader(refusal: Response): boolean {
+  return CUT_OFF.has(refusal.error) && Boolean(refusal.route?.leader);
 }
 
 /** Prepares `request` for another attempt, or throws the refusal if it is final. */

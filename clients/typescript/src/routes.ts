@@ -14,7 +14,7 @@ function reaches(route: Route | undefined, position: Buffer): route is Route {
 
 export class Routes {
   /** Ascending, without overlaps. */
-  private readonly routes: Route[] = [];
+  private routes: Route[] = [];
   /** Of the endpoints that have answered. */
   private readonly nodes = new Map<string, bigint>();
   private readonly avoidedUntil = new Map<string, number>();
@@ -30,6 +30,18 @@ export class Routes {
 
   onFailure(endpoint: string, now: number): void {
     this.avoidedUntil.set(endpoint, now + AVOIDED_MS);
+    // The next leader sends no route with its own answers, so the old routes would stay.
+    const node = this.nodes.get(endpoint);
+    this.routes = this.routes.filter(
+      (each) => each.leader !== node && `${each.address}` !== endpoint,
+    );
+  }
+
+  /** The next endpoint, if possible one that has not failed lately. */
+  following(endpoint: string, now: number): string {
+    const at = this.endpoints.indexOf(endpoint);
+    const others = [...this.endpoints.slice(at + 1), ...this.endpoints.slice(0, at)];
+    return others.find((each) => this.isUsable(each, now)) ?? others[0] ?? endpoint;
   }
 
   learn(route: Route): void {
@@ -48,12 +60,16 @@ export class Routes {
     else position = this.ephemeral ? bucketStart(bucketOf(key)) : positionOf(key);
     const route = this.routes[this.after(position) - 1];
     if (!reaches(route, position) || !route.leader) return undefined;
-    const usable = this.endpoints.filter((each) => (this.avoidedUntil.get(each) ?? now) <= now);
+    const usable = this.endpoints.filter((each) => this.isUsable(each, now));
     return (
       usable.find((each) => this.nodes.get(each) === route.leader || each === `${route.address}`) ??
       // An endpoint may name its node in another way. Its handshake shows that.
       usable.find((each) => !this.nodes.has(each))
     );
+  }
+
+  private isUsable(endpoint: string, now: number): boolean {
+    return (this.avoidedUntil.get(endpoint) ?? now) <= now;
   }
 
   /** The index of the first route that starts behind the position. */
