@@ -61,7 +61,7 @@ func (o *operation) run(ctx context.Context, reply response) error {
 	defer cancel()
 	last := errors.New("the call was not sent")
 	for attempts := 0; ctx.Err() == nil && c.closed.Err() == nil; attempts++ {
-		rounds := attempts / len(c.nodes)
+		rounds := attempts / len(c.pool.endpoints)
 		isFinal, err := o.attempt(ctx, reply, attemptTimeout<<min(rounds/2, 3)+o.wait)
 		if isFinal {
 			return err
@@ -88,15 +88,21 @@ func (o *operation) run(ctx context.Context, reply response) error {
 
 func (o *operation) attempt(call context.Context, reply response, timeout time.Duration) (isFinal bool, err error) {
 	c := o.client
-	number := c.current.Load()
-	node := c.nodes[number]
-	ctx, unbind := node.bind(c.signed(call))
+	link, err := c.pool.acquire(o.wait > 0)
+	if err != nil {
+		return false, err
+	}
+	defer c.pool.release(link)
+	ctx, unbind := alsoEndedBy(c.signed(call), link.inUse)
 	defer unbind()
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var trailer metadata.MD
 	var reached peer.Peer
-	err = node.conn.Invoke(ctx, o.method, o.request, reply, grpc.Trailer(&trailer), grpc.Peer(&reached))
+	err = link.conn.Invoke(ctx, o.method, o.request, reply, grpc.Trailer(&trailer), grpc.Peer(&reached))
+	if err == nil || first(trailer, "kahuna-outcome") != "" {
+		link.answers.Add(1)
+	}
 	if err == nil {
 		c.observe(reply.GetWatermark())
 		return true, nil
@@ -118,10 +124,7 @@ func (o *operation) attempt(call context.Context, reply response, timeout time.D
 		o.inDoubt = true
 	}
 	if call.Err() == nil {
-		if status.Code(err) == codes.DeadlineExceeded {
-			node.abandon()
-		}
-		c.leave(number)
+		c.pool.leave(link)
 	}
 	return false, err
 }
@@ -156,10 +159,6 @@ func (c *Client) signed(ctx context.Context) context.Context {
 		return ctx
 	}
 	return metadata.AppendToOutgoingContext(ctx, "authorization", c.authorization)
-}
-
-func (c *Client) leave(number int32) {
-	c.current.CompareAndSwap(number, (number+1)%int32(len(c.nodes)))
 }
 
 func (c *Client) observe(watermark int64) {

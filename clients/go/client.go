@@ -12,7 +12,6 @@ import (
 	"net"
 	"os"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 	"unicode"
@@ -45,8 +44,7 @@ type Config struct {
 
 // Client is safe for use by many goroutines.
 type Client struct {
-	nodes         []*node
-	current       atomic.Int32 // the node that gets the next attempt
+	pool          pool
 	watermark     atomic.Int64
 	oldNodeSeen   atomic.Pointer[time.Time] // when a node last refused the field queue
 	authorization string
@@ -54,35 +52,6 @@ type Client struct {
 	ephemeral     bool
 	closed        context.Context
 	close         context.CancelCauseFunc
-}
-
-type node struct {
-	conn *grpc.ClientConn
-
-	mutex   sync.Mutex
-	trusted context.Context // ends when the node is found silent
-	suspect context.CancelFunc
-}
-
-// bind returns a context that also ends when the node is found silent.
-func (n *node) bind(ctx context.Context) (context.Context, context.CancelFunc) {
-	n.mutex.Lock()
-	if n.trusted == nil {
-		n.trusted, n.suspect = context.WithCancel(context.Background())
-	}
-	trusted := n.trusted
-	n.mutex.Unlock()
-	return alsoEndedBy(ctx, trusted)
-}
-
-// abandon moves the waits and watches at a silent node to another one.
-func (n *node) abandon() {
-	n.mutex.Lock()
-	defer n.mutex.Unlock()
-	if n.trusted != nil {
-		n.suspect()
-		n.trusted = nil
-	}
 }
 
 func alsoEndedBy(ctx, other context.Context) (context.Context, context.CancelFunc) {
@@ -128,29 +97,30 @@ func New(config Config) (*Client, error) {
 	if config.TLS != nil {
 		transport = credentials.NewTLS(config.TLS)
 	}
-	options := append([]grpc.DialOption{
+	c.pool.options = append([]grpc.DialOption{
 		grpc.WithTransportCredentials(transport),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(64 << 20)),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: time.Second},
-			MinConnectTimeout: 5 * time.Second,
+			MinConnectTimeout: connectTimeout,
 		}),
 	}, config.DialOptions...)
 	if len(config.Endpoints) == 0 {
 		config.Endpoints = defaultEndpoints()
 	}
-	for _, endpoint := range config.Endpoints {
-		endpoint = strings.TrimFunc(endpoint, isBlank)
-		_, _, err := net.SplitHostPort(endpoint)
-		var conn *grpc.ClientConn
-		if err == nil && !strings.Contains(endpoint, "/") {
-			conn, err = grpc.NewClient("passthrough:///"+endpoint, options...)
+	for number, address := range config.Endpoints {
+		address = strings.TrimFunc(address, isBlank)
+		c.pool.endpoints = append(c.pool.endpoints, endpoint{address: address})
+		_, _, err := net.SplitHostPort(address)
+		var first *link
+		if err == nil && !strings.Contains(address, "/") {
+			first, err = c.pool.dial(number, false)
 		}
-		if conn == nil {
+		if first == nil || err != nil {
 			c.Close()
-			return nil, errors.Join(fmt.Errorf("%w: the endpoint %q must be HOST:PORT", ErrInvalid, endpoint), err)
+			return nil, errors.Join(fmt.Errorf("%w: the endpoint %q must be HOST:PORT", ErrInvalid, address), err)
 		}
-		c.nodes = append(c.nodes, &node{conn: conn})
+		c.pool.links = append(c.pool.links, first)
 	}
 	return c, nil
 }
@@ -158,9 +128,7 @@ func New(config Config) (*Client, error) {
 // Close ends all calls and watches. Locks and leases count as lost, and end after their time to live.
 func (c *Client) Close() {
 	c.close(ErrClosed)
-	for _, each := range c.nodes {
-		_ = each.conn.Close()
-	}
+	c.pool.close()
 }
 
 // Status describes one node, and the members that it knows.

@@ -16,6 +16,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/encoding/gzip"
 	"google.golang.org/grpc/status"
 
 	"kahuna"
@@ -180,6 +181,16 @@ func TestAWatchCatchesUpOnLargeValues(t *testing.T) {
 				t.Fatal(event.Key)
 			}
 		}
+	}
+}
+
+func TestCallsAndStreamsMayUseGzip(t *testing.T) {
+	packed := grpc.WithDefaultCallOptions(grpc.UseCompressor(gzip.Name))
+	db := connect(t, kahuna.Config{Timeout: time.Minute, DialOptions: []grpc.DialOption{packed}})
+	watch := must(db.Watch(t.Context(), "packed"))
+	must(db.Put(t.Context(), "packed", make([]byte, 100_000)))
+	if got := <-watch; got.Err != nil || len(got.Events[0].Value) != 100_000 {
+		t.Fatalf("got %d events, and the error %v", len(got.Events), got.Err)
 	}
 }
 

@@ -3,6 +3,7 @@ package kahuna
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	pb "kahuna/api/v1"
@@ -59,48 +60,75 @@ func (c *Client) Watch(ctx context.Context, key string, options ...WatchOption) 
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := alsoEndedBy(ctx, c.closed)
-	w := watcher{client: c, request: request, responses: make(chan WatchResponse)}
+	request.Token = begun.Token
+	watch, cancel := alsoEndedBy(ctx, c.closed)
+	streams := make(chan struct{})
+	w := watcher{client: c, request: request, responses: make(chan WatchResponse),
+		polled: eventsOf(begun.Events), onStream: sync.OnceFunc(func() { close(streams) })}
 	go func() {
 		defer close(w.responses)
 		defer cancel()
-		w.deliver(ctx, eventsOf(begun.Events), begun.Token)
-		w.run(ctx)
+		w.run(watch)
 	}()
-	return w.responses, nil
+	// A node may have room for the poll, and none for one more stream.
+	beginning, stop := c.bound(watch, 0)
+	defer stop()
+	select {
+	case <-streams:
+		return w.responses, nil
+	case <-beginning.Done():
+		cancel()
+		return nil, fmt.Errorf("%w: %w; no node has taken the watch. Many watches need more --request-memory-mib, or one watch of their prefix",
+			ErrUnavailable, context.Cause(beginning))
+	}
 }
 
 type watcher struct {
 	client    *Client
 	request   *pb.WatchRequest
 	responses chan WatchResponse
+	polled    []Event // not delivered yet
+	onStream  func()
 	failures  int
 }
 
 func (w *watcher) run(ctx context.Context) {
+	pool := &w.client.pool
 	for ctx.Err() == nil {
-		number := w.client.current.Load()
-		err := w.follow(ctx, w.client.nodes[number])
-		if refusal(err) != nil {
-			w.send(ctx, WatchResponse{Err: refusal(err)})
+		link, err := pool.acquire(true)
+		if err != nil {
 			return
 		}
-		if ctx.Err() == nil {
-			w.client.leave(number)
-			w.failures++
-			pause(ctx, w.failures)
+		refused := refusal(w.follow(ctx, link))
+		if refused == nil && ctx.Err() == nil {
+			pool.leave(link)
 		}
+		pool.release(link)
+		if refused != nil {
+			w.begin(ctx)
+			w.send(ctx, WatchResponse{Err: refused})
+			return
+		}
+		w.failures++
+		pause(ctx, w.failures)
 	}
 }
 
+// begin lets Watch return, and delivers the events of its poll. Later calls do nothing.
+func (w *watcher) begin(ctx context.Context) {
+	w.onStream()
+	w.deliver(ctx, w.polled, w.request.Token)
+	w.polled = nil
+}
+
 // follow reads one stream until it fails.
-func (w *watcher) follow(watch context.Context, node *node) error {
+func (w *watcher) follow(watch context.Context, link *link) error {
 	const silenceMax = 20 * time.Second // a node sends a response every 15 seconds
-	ctx, cancel := node.bind(w.client.signed(watch))
+	ctx, cancel := alsoEndedBy(w.client.signed(watch), link.inUse)
 	defer cancel()
-	silence := time.AfterFunc(attemptTimeout<<min(w.failures/len(w.client.nodes), 3), cancel)
+	silence := time.AfterFunc(attemptTimeout<<min(w.failures/len(w.client.pool.endpoints), 3), cancel)
 	defer silence.Stop()
-	stream, err := pb.NewKeysClient(node.conn).Watch(ctx, w.request)
+	stream, err := pb.NewKeysClient(link.conn).Watch(ctx, w.request)
 	if err != nil {
 		return fmt.Errorf("the watch has not begun: %w", err)
 	}
@@ -111,6 +139,8 @@ func (w *watcher) follow(watch context.Context, node *node) error {
 			return err
 		}
 		silence.Stop()
+		link.answers.Add(1)
+		w.begin(watch)
 		if events = append(events, eventsOf(reply.Events)...); reply.Token != "" {
 			w.deliver(watch, events, reply.Token)
 			events, w.failures = nil, 0

@@ -1,0 +1,123 @@
+package kahuna
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	health "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/status"
+)
+
+// Silence is counted in ticks, so a pause of this process counts as one tick.
+const (
+	tick            = 100 * time.Millisecond
+	waitTicksToPing = 3 // a link for short calls is pinged after one
+	ticksToAnswer   = 2
+	lagTicksMax     = 10
+	spareTicksMax   = 16 // between two spares
+	connectTimeout  = 5 * time.Second
+)
+
+// link is one connection. ../README.md has the rules by which the client leaves a silent one.
+type link struct {
+	conn     *grpc.ClientConn
+	endpoint int
+	forWaits bool
+	opened   time.Time
+	answers  atomic.Int64
+	inUse    context.Context // its end ends the calls
+	end      context.CancelFunc
+
+	// The pool's mutex guards these.
+	calls                  int
+	isMonitored, isRetired bool
+}
+
+// ping reports whether a node has answered. gRPC's own pings are at least 10 seconds apart, and end
+// at a proxy. The call is a stream, so the program's unary interceptors do not see it.
+func (l *link) ping(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	stream, err := l.conn.NewStream(ctx, &grpc.StreamDesc{}, health.Health_Check_FullMethodName)
+	if err == nil {
+		_ = stream.SendMsg(&health.HealthCheckRequest{Service: "liveness"}) // RecvMsg reports a failure
+		err = stream.RecvMsg(&health.HealthCheckResponse{})
+	}
+	switch status.Code(err) {
+	case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled:
+		return false
+	}
+	l.answers.Add(1)
+	return true
+}
+
+// monitor runs while the link has calls.
+func (p *pool) monitor(l *link) {
+	for lag, quiet := 0, 0; ; {
+		seen := l.answers.Load()
+		if seen > 0 { // a new link is pinged at once
+			time.Sleep(tick)
+		}
+		if !p.keepsMonitor(l) {
+			return
+		}
+		if l.answers.Load() != seen {
+			lag, quiet = 0, 0
+			continue
+		}
+		if quiet++; l.forWaits && seen > 0 && quiet < waitTicksToPing {
+			continue
+		}
+		ticks, isInUse := p.awaitAnswer(l, seen, lag)
+		if !isInUse {
+			return
+		}
+		lag, quiet = min(ticks, lagTicksMax), 0
+	}
+}
+
+// awaitAnswer pings a quiet link, and replaces it if a spare answers first. It returns the whole
+// ticks that the ping took; lag is that number for the previous ping.
+func (p *pool) awaitAnswer(l *link, seen int64, lag int) (ticks int, isInUse bool) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	answered := make(chan *link)
+	for spares, due := 0, ticksToAnswer+lag; ; {
+		if ticks%spareTicksMax == 0 {
+			go l.ping(l.inUse)
+		}
+		time.Sleep(tick)
+		if isInUse = p.keepsMonitor(l); !isInUse || l.answers.Load() != seen {
+			return ticks, isInUse
+		}
+		select {
+		case spare := <-answered:
+			p.replace(l, spare)
+			return ticks, false
+		default:
+		}
+		if ticks++; ticks >= due && p.mayMove() {
+			due = ticks + min(max(1, 1<<min(spares, 8)/2), spareTicksMax)
+			spares++
+			go p.trySpare(ctx, (l.endpoint+spares)%len(p.endpoints), l.forWaits, answered)
+		}
+	}
+}
+
+func (p *pool) trySpare(ctx context.Context, endpoint int, forWaits bool, answered chan<- *link) {
+	spare, err := p.dial(endpoint, forWaits)
+	if err != nil {
+		return
+	}
+	if spare.ping(ctx) {
+		select {
+		case answered <- spare:
+			return
+		case <-ctx.Done():
+		}
+	}
+	_ = spare.conn.Close()
+}
