@@ -65,3 +65,26 @@ test('a test without a successful call does not pass', async () => {
     /No call of a spawned process/,
   );
 });
+
+test('a write leaves a silent node by the election', async () => {
+  const story = async (sim) => {
+    const awaitLeader = (probe) =>
+      probe.get('count').then(
+        () => performance.now(),
+        () => awaitLeader(probe),
+      );
+    const db = sim.client();
+    await db.put('count', '0');
+    for (const [index, node] of sim.nodes.entries()) {
+      await db.get('count'); // the client learns the leader
+      const endpoints = [`${sim.nodes[(index + 1) % 3]}:2073`];
+      await sim.pause(node, 5000);
+      const began = performance.now();
+      const elected = awaitLeader(sim.client({ endpoints, timeoutMs: 50 }));
+      assert.equal(await db.add('count'), BigInt(index + 1));
+      assert.ok(performance.now() < Math.max(await elected, began + 500) + 300);
+      await sim.sleep(8000);
+    }
+  };
+  await simulate(story, { seeds: 3, faults: false });
+});

@@ -248,3 +248,25 @@ def test_python_is_itself_again_after_a_test() -> None:
     subprocess.run([sys.executable, "-c", ""], check=True)
     with pytest.raises(SimulationError, match="parameter sim"):
         simulate(lambda: None)
+
+
+@simulate(seeds=3, faults=False)
+def test_a_write_leaves_a_silent_node_by_the_election(sim: Simulation) -> None:
+    def await_leader(probe: kahuna.Client) -> float:
+        while True:
+            with suppress(kahuna.Unavailable):
+                probe.get("count")
+                return sim.now
+
+    db = sim.client()
+    db.put("count", "0")
+    for count, node in enumerate(sim.nodes, 1):
+        db.get("count")  # the client learns the leader
+        probe = kahuna.Client(f"{sim.nodes[count % 3]}:2073", timeout=0.05)
+        sim.pause(node, 5)
+        began = sim.now
+        with ThreadPoolExecutor() as pool:
+            elected = pool.submit(await_leader, probe)
+            assert db.add("count") == count
+            assert sim.now < max(elected.result(), began + 0.5) + 0.3
+        sim.sleep(8)

@@ -174,15 +174,20 @@ def build_typescript():
 
 
 def build_go():
-    subprocess.run(["go", "build", "-buildvcs=false", "-o", CACHE / "go-driver", "."], cwd=HERE / "drivers/go", check=True)
-    return [CACHE / "go-driver"]
+    program = CACHE / f"go-{pathlib.Path(sys.argv[0]).stem}"  # tests run side by side
+    subprocess.run(["go", "build", "-buildvcs=false", "-o", program, "."], cwd=HERE / "drivers/go", check=True)
+    return [program]
+
+
+def driver_builders():
+    os.environ["PYTHONPATH"] = str(ROOT / "clients/python/src")
+    python = [sys.executable, "-B", HERE / "drivers/driver.py"]
+    return {"python": lambda: [*python, "threads"], "asyncio": lambda: [*python, "asyncio"],
+            "typescript": build_typescript, "go": build_go}
 
 
 def main(program, cpp_driver, *wanted):
-    os.environ["PYTHONPATH"] = str(ROOT / "clients/python/src")
-    python = [sys.executable, "-B", HERE / "drivers/driver.py"]
-    builders = {"cpp": lambda: [cpp_driver], "python": lambda: [*python, "threads"], "asyncio": lambda: [*python, "asyncio"],
-                "typescript": build_typescript, "go": build_go}
+    builders = {"cpp": lambda: [cpp_driver]} | driver_builders()
     names = [name for name in wanted or builders if name != "go" or shutil.which("go")]
     commands = {name: builders[name]() for name in names}
     with (Cluster(program, protocols=["http"]) as cluster, contextlib.ExitStack() as stack,

@@ -574,6 +574,30 @@ class ClientTest(unittest.TestCase):
                     kahuna.Client(WORLD["lossy"], timeout=timeout).add("mute")
         self.assertIn(db.add("mute", 0), (0, 1))
 
+    def test_signal_handler_can_call_while_its_thread_waits(self) -> None:
+        def release(*_: object) -> None:
+            held.release()
+
+        def interrupt() -> None:
+            eventually(lambda: db.lock_info("signal").waiting == 1)
+            os.kill(os.getpid(), signal.SIGUSR1)
+
+        self.addCleanup(signal.signal, signal.SIGUSR1, signal.signal(signal.SIGUSR1, release))
+        with db.lock("signal", ttl=600) as held, ThreadPoolExecutor() as pool:
+            pool.submit(interrupt)
+            with db.lock("signal", ttl=600, wait=60) as lock:
+                self.assertGreater(lock.token, held.token)
+
+    def test_threads_share_a_connection_with_tls(self) -> None:
+        def echo(number: int) -> bool:
+            value = os.urandom(1 << number % 20)
+            client.put(f"shop/echo{number}", value)
+            return client.get(f"shop/echo{number}").value == value
+
+        tls, token = ssl.create_default_context(cafile="ca.pem"), pathlib.Path("token").read_text("utf-8")
+        with kahuna.Client(WORLD["secured"], tls=tls, token=token, timeout=60) as client:
+            self.assertEqual(together(echo, 40), [True] * 40)
+
     def test_forked_child_has_its_own_operation_ids(self):
         db.add("forked")
         if not (child := os.fork()):

@@ -2,6 +2,7 @@
 """api.py KAHUNA: kahuna.v1 as JSON over HTTP, on three nodes. tests/clients has it over gRPC."""
 import base64
 import concurrent.futures
+import gzip
 import http.client
 import json
 import pathlib
@@ -155,6 +156,17 @@ class RequestIds(Case):
             replies = [call(method, node, **fields) | {"watermark": 0} for node in (0, 1, 2, 0)]
             self.assertEqual(replies, replies[:1] * 4, method)
         self.assertEqual([get("once/sum"), get("once/script")], ["1", "1"])
+
+    def test_a_request_may_be_compressed_with_gzip(self) -> None:
+        plain = json.dumps({"key": "packed", "value": b64("v" * 100_000)}).encode()
+        for body, encoding, status, text in [(gzip.compress(plain), "gzip", 200, b"revision"),
+                                             (gzip.compress(plain)[:-3], "gzip", 400, b"damaged"),
+                                             (gzip.compress(plain + b" " * (5 << 20)), "gzip", 400, b"4 MiB"),
+                                             (plain, "br", 501, b"only with gzip")]:
+            answer = send("/kahuna.v1.Keys/Put", body, content_encoding=encoding)
+            self.assertEqual(answer[0], status)
+            self.assertIn(text, answer[1])
+        self.assertEqual(get("packed"), "v" * 100_000)
 
     def test_the_encoding_does_not_matter_but_the_content_does(self):
         same = request_id()

@@ -6,6 +6,7 @@ const timeoutMs = 60_000;
 const db = new kahuna.Client({ endpoints: process.argv[2].split(','), timeoutMs });
 const locks = new Map();
 let events;
+const waits = [];
 
 async function joined(items, show) {
   const all = [];
@@ -62,6 +63,11 @@ const commands = {
   async watch(prefix) {
     events = (await db.watch(prefix, { prefix: true }))[Symbol.asyncIterator]();
   },
+  async crowd(name, watches, waiters) {
+    for (let i = 0; i < Number(watches); i++) waits.push((await db.watch(name)).next().then(({ value }) => value.key));
+    for (let i = 0; i < Number(waiters); i++) waits.push(db.lock(name, { ttlMs: timeoutMs }).then((lock) => lock.release()));
+  },
+  gather: async () => (await Promise.all(waits.splice(0))).length,
   async event() {
     const { value } = await events.next();
     return `${value.key}=${value.type === 'put' ? value.text : 'none'}`;

@@ -5,6 +5,9 @@ The two faces differ only in what is awaited, so one set of commands drives both
 import asyncio
 import inspect
 import sys
+from collections.abc import Coroutine
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 
 import kahuna
 import kahuna.aio
@@ -112,6 +115,27 @@ class Driver:
 
     async def watch(self, prefix):
         self.events = await result(self.db.watch(prefix, prefix=True))
+
+    async def crowd(self, name: str, watches: str, waiters: str) -> None:
+        """Starts watches of a key, and waiters for the lock of that name."""
+        async def see(watch: kahuna.Watch) -> None:
+            assert await result(watch.poll(None))
+
+        async def pass_lock() -> None:
+            lock = self.db.lock(name, ttl=TIMEOUT)
+            await result(lock.acquire())
+            await result(lock.release())
+
+        def blocking(work: Coroutine[None, None, None]) -> None:
+            with suppress(StopIteration):
+                work.send(None)
+
+        works = [see(await result(self.db.watch(name))) for _ in range(int(watches))] + [pass_lock() for _ in range(int(waiters))]
+        threads = ThreadPoolExecutor(len(works))
+        self.waits = asyncio.gather(*(each if IS_ASYNC else asyncio.wrap_future(threads.submit(blocking, each)) for each in works))
+
+    async def gather(self) -> int:
+        return len(await self.waits)
 
     async def event(self):
         event = await result(self.events.poll(TIMEOUT))

@@ -20,6 +20,7 @@ type driver struct {
 	locks   map[string]*kahuna.Lock
 	watch   <-chan kahuna.WatchResponse
 	pending []kahuna.Event
+	waits   chan error
 }
 
 func number(text string) int64 {
@@ -36,9 +37,41 @@ func either(holds bool, yes any, err error) (any, error) {
 	return "none", err
 }
 
+// crowd starts watches of a key, and waiters for the lock of that name.
+func (d *driver) crowd(name string, watches, waiters int64) error {
+	d.waits = make(chan error, watches+waiters)
+	for range watches {
+		ctx, cancel := context.WithCancel(context.Background())
+		watch, err := d.db.Watch(ctx, name)
+		if err != nil {
+			cancel()
+			return err
+		}
+		go func() { d.waits <- (<-watch).Err; cancel() }()
+	}
+	for range waiters {
+		go func() {
+			lock, err := d.db.Lock(context.Background(), name, kahuna.LockTTL(time.Minute))
+			if err == nil {
+				err = lock.Unlock(context.Background())
+			}
+			d.waits <- err
+		}()
+	}
+	return nil
+}
+
 func (d *driver) keys(ctx context.Context, w []string) (any, error) {
 	var all []string
 	switch w[0] {
+	case "crowd":
+		return "ok", d.crowd(w[1], number(w[2]), number(w[3]))
+	case "gather":
+		var err error
+		for range cap(d.waits) {
+			err = errors.Join(err, <-d.waits)
+		}
+		return cap(d.waits), err
 	case "put":
 		return d.db.Put(ctx, w[1], []byte(w[2]))
 	case "create":
