@@ -38,7 +38,7 @@ Error with_advice(Error error, const ConnectOptions& connect) {
   }
   if (error.code == ErrorCode::kUnauthenticated)
     error.text += "\n  credentials come from --user, --token-file or --tls-cert";
-  if (error.code == ErrorCode::kWrongCluster) return error;
+  if (error.code == ErrorCode::kWrongCluster || error.code == ErrorCode::kVersion) return error;
   // Of a file on this machine: the cluster was not asked.
   const bool is_local = error.code == ErrorCode::kNotFound || error.code == ErrorCode::kIo;
   const bool is_up = error.code == ErrorCode::kNoSpace || error.code == ErrorCode::kOverloaded;

@@ -89,7 +89,9 @@ Result<> ProgressKeeper::advance(Suspend s) {
   if (!is_busy) return {};
   // The counter takes a twentieth of a slow disk's time, and few messages in a large cluster.
   const Time now = host_.clock->now();
-  const Duration pause = std::max((now - began) * 20, kPauseMin * peers / 4);
+  // One slow write is no slow disk: a snapshot of the machine causes it too.
+  const Duration usual = std::min(now - began, std::exchange(last_store_time_, now - began));
+  const Duration pause = std::max(usual * 20, kPauseMin * peers / 4);
   s.sleep_until(now + std::clamp(pause, kPauseMin, kPauseMax));
   return {};
 }

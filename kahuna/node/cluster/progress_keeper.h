@@ -57,6 +57,7 @@ class ProgressKeeper {
   std::string name_;
   BootCounters counters_;
   Watermark covered_;  // by the last counter
+  Duration last_store_time_;
   bool is_due_ = false, is_running_ = false, is_copy_ = false;
   Fibers fibers_{*host_.clock, *host_.scheduler};
 };
