@@ -38,6 +38,15 @@ TEST(Whereabouts, WhatAMemberTellsIsTriedFirstAndRecordedWhenItWasFoundThere) {
   EXPECT_FALSE(relocate(*next, news));
 }
 
+TEST(Whereabouts, ForgetsTheAddressOfACloneWhenItsOriginalAnswers) {
+  Whereabouts w;
+  w.found(NodeId(1), 5, kNew);
+  w.forget_after(NodeId(1), 5);
+  EXPECT_EQ(w.moves(roster_of(kOld)).size(), 1u);
+  w.forget_after(NodeId(1), 4);
+  EXPECT_TRUE(w.moves(roster_of(kOld)).empty());
+}
+
 TEST(Whereabouts, TheLatestBootCounts) {
   Whereabouts w;
   w.found(NodeId(1), 5, kNew);

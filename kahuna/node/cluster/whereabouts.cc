@@ -23,6 +23,11 @@ void Whereabouts::found(NodeId node, uint64_t boot, const Address& address) {
   at->second.found = true;
 }
 
+void Whereabouts::forget_after(NodeId node, uint64_t boot) {
+  const auto at = advertised_.find(node);
+  if (at != advertised_.end() && at->second.boot > boot) advertised_.erase(at);
+}
+
 const Address* Whereabouts::advertised(NodeId node) const {
   const auto at = advertised_.find(node);
   return at == advertised_.end() ? nullptr : &at->second.address;

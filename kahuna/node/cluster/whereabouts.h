@@ -27,8 +27,8 @@ class Whereabouts {
   void found(NodeId node, uint64_t boot, const Address& address);
   // An address from a node whose knowledge may be stale. It is tried last.
   void hint(NodeId node, const Address& address) { hints_[node] = address; }
-  // The address came from a copy of the member.
-  void forget(NodeId node) { advertised_.erase(node); }
+  // Drops the address of a later boot than that one: it came from a copy of the member.
+  void forget_after(NodeId node, uint64_t boot);
 
   // The members that were found at another address than `roster` has, with that address and boot.
   std::vector<RosterMember> moves(const Roster& roster) const;

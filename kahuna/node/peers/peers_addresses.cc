@@ -26,7 +26,10 @@ void Peers::note_address(const Hello& hello, const Dialer* dialer) {
   const auto announced = parse_address(hello.address);
   if (!announced || MUTANT(moved_members_stay_where_they_were)) return;
   const uint64_t boot = hello.boots.back().number;
+  // Only an accepted boot can be revoked with its address (README.md, CPY4).
+  if (registry_.met(hello.node).number != boot) return;
   update_places(hello.node, [&] {
+    whereabouts_.forget_after(hello.node, boot);
     whereabouts_.note_advertised(hello.node, boot, *announced);
     if (dialer && dialer->address() == *announced) whereabouts_.found(hello.node, boot, *announced);
   });
@@ -86,7 +89,11 @@ void Peers::send_moved(Dialer& dialer) {
 }
 
 Result<std::optional<partition::Command>> Peers::record_moved() {
-  const std::vector<RosterMember> moves = whereabouts_.moves(roster());
+  std::vector<RosterMember> moves = whereabouts_.moves(roster());
+  // Another member may have reported a clone.
+  std::erase_if(moves, [&](const RosterMember& moved) {
+    return registry_.met(moved.node).number < moved.address_boot;
+  });
   if (moves.empty()) return std::nullopt;
   return membership_.command(moves);
 }

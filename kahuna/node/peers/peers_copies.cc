@@ -80,7 +80,7 @@ void Peers::revoke_copies(const BootCounters& evidence) {
 void Peers::revoke(NodeId node) {
   SOMETIMES(accepted_copy_is_revoked);
   registry_.forget(node);
-  whereabouts_.forget(node);
+  whereabouts_.forget_after(node, /*boot=*/0);
   soon([this, node] {
     arrivals_.close_nodes([node](NodeId other) { return other == node; });
     if (Dialer* dialer = dialer_of(node)) dialer->hang_up();

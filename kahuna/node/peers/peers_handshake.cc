@@ -132,9 +132,9 @@ void Peers::on_node_connected(const Hello& hello) {
       soon([this] { sync_dialers(); });
     }
   }
-  note_address(hello, nullptr);
   // Record a new boot only on the connection whose end signals the end of the earlier boot.
   if (hello.role == wire::Role::Node) accept_boot(hello);
+  note_address(hello, nullptr);
   for (const auto& dialer : dialers_)
     if (dialer->member == hello.node && hello.role == wire::Role::Node) dialer->retry_now();
 }
@@ -192,12 +192,12 @@ Result<> Peers::on_greeted(Dialer& dialer, const Hello& hello) {
   dialer.level = hello.level;
   dialer.roster = hello.roster_revision;
   hear(hello);
+  if (!dialer.for_requests()) accept_boot(hello);
   note_address(hello, direct);
   hooks_.on_peers();
   if (dialer.for_requests()) return {};
   log_route(dialer);
   cluster_exists_ |= hello.founded;
-  accept_boot(hello);
   // The dialer counts as up only after this returns.
   soon([this, name = dialer.name(), founded = hello.founded] {
     for (auto& d : dialers_) {
