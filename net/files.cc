@@ -236,19 +236,12 @@ void Files::run(Callback<Result<T>()> work, Callback<void(Result<T>)> done) {
 
 void Files::start(std::unique_ptr<FileOp> operation) {
   FileOp& op = *operation;
-  const auto complete = [&] {
-    turn_.post([operation = std::move(operation)] { operation->finish(); });
-  };
   if (op.kind == FileOp::Kind::kRead && !op.file->direct) {
     const iovec place{op.bytes, op.size};
     op.result = preadv2(op.file->fd, &place, 1, static_cast<off_t>(op.offset), RWF_NOWAIT);
     // Linux 5.9 and 5.10 say 0 before the end of a file, too (readv(2), BUGS).
-    if (op.result > 0) return complete();
-  }
-  if (op.kind == FileOp::Kind::kWrite && !op.file->direct &&
-      op.size <= options_.inline_write_bytes_max) {
-    op.run();
-    return complete();
+    if (op.result > 0)
+      return turn_.post([operation = std::move(operation)] { operation->finish(); });
   }
   if (poller_.start(op)) {
     operation.release();  // comes back to finish() through the poller, which deletes it

@@ -3,8 +3,8 @@
 // do not wait behind a sync.
 //
 // 1. A read of cached bytes completes without a thread (RWF_NOWAIT).
-// 2. A buffered write of at most `inline_write_bytes_max` is done at once: it copies into the page
-//    cache. Larger and unbuffered ones go to the back end or to the writer thread.
+// 2. Every write goes to the back end or to the writer thread. Even a copy into the page cache
+//    waits for a hung file system.
 // 3. The descriptor (and with it the lock) is closed when the File is destroyed and no operation is
 //    in flight.
 #pragma once
@@ -55,7 +55,6 @@ class Files final : public Disk {
  public:
   struct Options {
     std::string dir;  // "" = there is no disk: every operation fails
-    size_t inline_write_bytes_max;
   };
   // Creates the directory and its parents when missing.
   static Result<std::unique_ptr<Files>> create(Options options, Poller& poller, Turn& turn,

@@ -40,9 +40,6 @@ struct LoopOptions {
   unsigned offload_threads = 3;
   // Tasks from other loops that wait; post_remote() refuses more.
   size_t remote_tasks_max = 64 * 1024;
-  // Buffered writes up to this size are copied into the page cache at once instead of by a thread:
-  // microseconds cheaper; the copy can wait when the system throttles writers. 0 = never.
-  size_t inline_write_bytes_max = 64 * 1024;
   // In place of the system's resolver; may block.
   std::function<Result<std::vector<SocketAddress>>(const Address&)> resolve = {};
 };
