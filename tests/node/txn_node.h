@@ -222,7 +222,7 @@ class TxnNode final : private node::Partitions {
       request.query.now = log_time();
       if (request.script)
         return reader.done(plan_in_turn(*request.script, replicas_.at(request.partition)->machine(),
-                                        host_.host(), log_time()));
+                                        log_time()));
       auto answer = read_applied(replicas_.at(request.partition)->machine(), request);
       if (answer) answer->uncertain = reads_are_uncertain && request.query.at != kLatest;
       reader.done(std::move(answer));

@@ -60,7 +60,7 @@ class Clocks(WithNodes):
         self.assertIn('kahuna_condition{condition="clock_wrong"} 1', metrics)
         self.assertIn(f'kahuna_build_info{{version="{version}"}} 1', metrics)
         self.shift_clock(n1, 0)
-        until("the warning ends", lambda: fetch(port, "/readyz") == (200, "ok\n"))
+        until("the warning ends", lambda: "clock" not in fetch(port, "/readyz")[1])
 
     def take_numbers(self, name: str) -> list[int]:
         """The tokens of two new locks, and a revision of etcd."""

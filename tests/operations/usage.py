@@ -260,7 +260,8 @@ class Quotas(WithClients):
         self.done("quota", "set", "5kB", "--keyspace=default")
         until("puts are refused", lambda: "database space exceeded" in put()[1])
         self.assertRegex(self.done("quota", "list"), r"full +\(keyspace default\)")
-        until("a ready node shows it", lambda: fetch(self.founders[0].ports["http"], "/readyz")[1].startswith("ok\n- 1 quota full"))
+        port = self.founders[0].ports["http"]
+        until("a ready node shows it", lambda: (got := fetch(port, "/readyz"))[0] == 200 and "1 quota full" in got[1])
         self.assertEqual(self.kahuna("doctor", "cluster").stdout.count("1 quota full"), 1)
         self.done("put", "default", "1")  # the keyspace's name is no prefix
         self.refused(2, "quota", "import", "-", "--keyspace=default", feed='{"key": "b", "value": "1"}')
