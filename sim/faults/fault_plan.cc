@@ -120,6 +120,10 @@ Result<FaultSet> draw_faults(Spec& spec, std::string_view faults, bool has_http_
     if (kind == FaultKind::kClone) percent /= 2;    // it runs more nodes
     if (kind == FaultKind::kRestore) percent /= 3;  // its backup reads all records
     if (kind == FaultKind::kCutOff && percent > 0) percent = has_http_watches ? 70 : percent / 5;
+    // These three end the check of the cluster's clock, so a wrong clock proves most without them.
+    if (kind == FaultKind::kWrongClock && percent > 0 && !set.has(FaultKind::kClockStep) &&
+        !set.has(FaultKind::kClockFreeze) && !set.has(FaultKind::kClockLeap))
+      percent = 80;
     // In-code points are off in a fifth of the seeds that have faults, whatever the level.
     if (kind == FaultKind::kPoints && percent > 0) percent = 80;
     if (kind == FaultKind::kReshape) {
