@@ -169,6 +169,7 @@ ReshapeOptions draw_reshapes(Spec& spec, bool by_default) {
   o.policy.split_bytes = spec.pick("split-bytes", {{0, 60}, {8'000, 20}, {100'000, 20}});
   o.policy.split_requests_per_second = spec.pick("split-rate", {{0, 70}, {20, 15}, {100, 15}});
   o.policy.merge_bytes = spec.pick("merge-bytes", {{0, 60}, {2'000, 40}});
+  o.policy.little_bytes = spec.pick("balance-little-bytes", {{0, 100}});
   o.policy.merge_after =
       spec.duration_log("merge-after", Duration::millis(500), Duration::seconds(20));
   o.policy.pace = Duration::millis(static_cast<int64_t>(

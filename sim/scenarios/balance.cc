@@ -114,7 +114,7 @@ void replace_dead_node(Stage& s, uint64_t groups, int64_t speedup_min) {
   "flush-bytes=4194304,flush-interval=10s,snapshot-part-bytes=16384,"                         \
   "snapshot-bytes-per-second=65536,journal-pending-bytes=67108864,"                           \
   "operation-records-max=4096,timeouts-vary=off,sessions-spare=0,replace-clients=off,"        \
-  "joins-elsewhere=off,retention=5s,heal-all=on"
+  "joins-elsewhere=off,retention=5s,heal-all=on,balance-little-bytes=2097152"
 
 // The nodes have the limits and the pace of a real server.
 #define KAHUNA_BALANCE_SPEC                                                                \
