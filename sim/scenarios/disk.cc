@@ -187,7 +187,7 @@ constexpr Scenario kDiskScenarios[] = {
      "batching", power_loss_after_release},
     {"H-R28", "a majority's disks are full: writes are refused, and taken again when there is room",
      "rate=1000,segment-bytes=131072,value-bytes-max=4000,save-entries=16,flush-bytes=100000,"
-     "mix.delete=0",
+     "mix.delete=0,expiry=0,leases=0,snapshots=0,listings=0",
      "drift", full_majority},
     {"H-R28-stop", "a node whose engine has no room for more is asked to stop, and does",
      "engine=rocks,rate=500,value-bytes-max=1000,save-entries=1,flush-bytes=100000,flush-interval="

@@ -189,7 +189,12 @@ Result<size_t> SimDisk::write(Inode& file, uint64_t offset, ByteView bytes) {
 
 VolumeSpace SimDisk::space() const {
   const uint64_t total = profile_.capacity_bytes;
-  const uint64_t taken = full_ ? total : used_bytes() + foreign_bytes_ + reserved_bytes_;
+  // A removed file stays for a crash to bring back, but a file system gives its room away.
+  uint64_t used = used_bytes();
+  for (const NameOp& op : pending_names_)
+    if (op.kind == NameOp::Kind::kRemove)
+      used -= std::min<uint64_t>(used, op.inode->pages.size() * kPageBytes);
+  const uint64_t taken = full_ ? total : used + foreign_bytes_ + reserved_bytes_;
   return {total, total - std::min(total, taken), reserved_bytes_};
 }
 

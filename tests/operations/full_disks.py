@@ -35,7 +35,7 @@ class FullDisks(WithNodes):
                 self.skipTest("only root can mount a small file system")
             self.addCleanup(run, "umount", "-l", volume)
             node.data = volume / "data"
-            node.flags += ["--retention-s", "2"]
+            node.flags += ["--retention-s", "10"]
         self.start_cluster()
 
     def etcd(self, call: str, **body: object) -> Any:
