@@ -35,7 +35,9 @@ void full_majority(Stage& s) {
   const uint64_t room = s.probe("node_disk_has_room_again");
   std::vector<size_t> those = {lead, s.others(lead)[0]};
   for (size_t node : those) s.disk(node).set_full(true);
-  s.must_hit("a write is refused", "full_disks_refuse_a_write");
+  s.must("a write is refused", [&] {
+    return s.probe("full_disks_refuse_a_write") + s.probe("disk_reserve_is_used_up") > 0;
+  });
   s.until("a flush finds no room", [&] { return s.probe("node_disk_is_full") > 0; });
   s.run(Duration::seconds(1));
   const uint64_t done = s.writes_done();

@@ -73,6 +73,12 @@ bool DiskPolicy::answers(const Group& group, ReplicaId voter) const {
 
 std::optional<ReplicaId> DiskPolicy::better_leader(const Group& group) const {
   const std::vector<ReplicaId>& voters = group.replica.configuration().voters;
+  // A journal without room stores no vote. The present leader can at least serve reads then.
+  const auto electors = std::ranges::count_if(voters, [&](ReplicaId voter) {
+    const DiskHealth health = health_of(voter.node);
+    return answers(group, voter) && !(health.is_full && health.is_stalled);
+  });
+  if (electors <= std::ssize(voters) / 2) return std::nullopt;
   const auto merit = [&](ReplicaId voter) {
     return std::pair(-health_of(voter.node).rank(), group.replica.matched(voter));
   };
@@ -104,11 +110,13 @@ Result<> DiskPolicy::admit(Group& group, const partition::Command& command) {
   if (is_exhausted && better_leader(group))
     return fail(ErrorCode::kUnavailable, "the disk of node '" + options_.name +
                                              "' is full, and another node is about to lead");
-  if (is_exhausted)
+  if (is_exhausted) {
+    SOMETIMES(disk_reserve_is_used_up);
     return fail(
         ErrorCode::kNoSpace,
         "the disk of node '" + options_.name +
             "' is full, and its reserve is used up; enlarge the disk, or remove other files");
+  }
   if (group.id == kMetaPartition || !lacks_room(group)) return {};
   if (!partition::adds_data(command) && !MUTANT(full_disks_refuse_deletions)) {
     SOMETIMES(entry_uses_the_disk_reserve);
