@@ -105,6 +105,8 @@ void replace_dead_node(Stage& s, uint64_t groups, int64_t speedup_min) {
              " meanwhile");
   s.must("the copies run in parallel", s.now() < end && taken * speedup_min <= serial);
   s.must("p99 of writes at most doubles", meanwhile <= usual * 2);
+  s.start(victim);
+  await_balance(s);
 }
 
 // Partitions of 320 KiB take 5 s each. A dead node is replaced after 30 s.
