@@ -90,7 +90,8 @@ DiskMonitor::Room DiskMonitor::room() const {
   // The unfinished tables of flushes and compactions take the room that is kept for them.
   const uint64_t unfinished = stored == 0 ? 0 : std::max(space_.dir_bytes, stored) - stored;
   const uint64_t available = space_.free_bytes + space_.reserved_bytes + unfinished;
-  const uint64_t needed = std::clamp(stored, room.allocation_bytes, limit) + unflushed;
+  // A compaction of the whole store must fit beside the allocation, which only a full node frees.
+  const uint64_t needed = std::min(stored + room.allocation_bytes, limit) + unflushed;
   room.spare_bytes = std::min(static_cast<int64_t>(available) - static_cast<int64_t>(needed),
                               static_cast<int64_t>(space_.free_bytes)) -
                      static_cast<int64_t>(room.margin_bytes);

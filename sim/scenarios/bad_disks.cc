@@ -92,7 +92,7 @@ void all_disks_are_full(Stage& s) {
   const size_t node = s.settle();
   for (size_t each = 0; each < s.nodes(); ++each) {
     s.crash(each);
-    s.disk(each).profile().capacity_bytes = uint64_t{each == node ? 64U : 6U} << 20;
+    s.disk(each).profile().capacity_bytes = uint64_t{each == node ? 64U : 4U} << 20;
     s.start(each);
   }
   s.settle();
@@ -130,7 +130,7 @@ constexpr Scenario kBadDiskScenarios[] = {
     {"G-all-full", "keys fill a majority of the disks: deletions succeed, and the room comes back",
      "door=redis,rate=0,sessions-spare=0,disk.kind=fast,engine=rocks,loops=1,loops-vary=off,"
      "value-bytes-max=16000,segment-bytes=131072,flush-bytes=100000,retention=2s,"
-     "event-bytes=100000",
+     "event-bytes=100000,operation-records-max=65536",
      "", all_disks_are_full},
 };
 
