@@ -164,6 +164,12 @@ class Run {
       for (const Family* family : {records::family(), contention::family()})
         state_.workload.share_of(family) = 0;
     etcd::prepare(spec_, state_);
+    // For a scenario's own clients.
+    if (scenario_ && spec_.flag("all-ports", 0, 100)) {
+      state_.workload.opens_all_ports = true;
+      if (!state_.workload.etcd)
+        state_.workload.etcd = {.history_seconds = 3600, .progress_interval = Duration::seconds(600)};
+    }
     if (!scenario_) raise_small_shares(state_.workload);
     cluster_options_ = draw_cluster(spec_);
     if (faults == "off")

@@ -264,12 +264,13 @@ void silence_a_remote_leader(Stage& s) {
   s.prove("the clients' node has had no replica", !s.votes(s.member(s.nodes() - 1)));
 }
 
-#define KAHUNA_SILENCE                                                                      \
-  "groups=2,door=redis,rest=1,etcd=1,rate=0,sessions-spare=0,disk.kind=fast,engine=memory," \
-  "disk.tail_per_million=0,timeouts-vary=off,slow-disk-after-ms=0,value-bytes-max=100000,"  \
-  "net.ns_per_kib=800,net.window_bytes=4194304,append-bytes-max=262144,retention=100s,"     \
-  "inflight-bytes-max=4194304,loop-frame-bytes=33554432,journal-pending-bytes=67108864,"    \
-  "log-bytes-max=1073741824,save-entries=4096,event-bytes=1000000"
+#define KAHUNA_SILENCE                                                                     \
+  "groups=2,all-ports=on,rate=0,sessions-spare=0,disk.kind=fast,engine=memory,"            \
+  "disk.tail_per_million=0,timeouts-vary=off,slow-disk-after-ms=0,value-bytes-max=100000," \
+  "net.ns_per_kib=800,net.window_bytes=4194304,append-bytes-max=262144,retention=100s,"    \
+  "inflight-bytes-max=4194304,loop-frame-bytes=33554432,journal-pending-bytes=67108864,"   \
+  "log-bytes-max=1073741824,save-entries=4096,event-bytes=1000000,http-idle-ms=60000,"     \
+  "operation-records-max=65536"
 
 constexpr std::array kSilenceScenarios{
     Scenario{"G-silent", "a leader falls silent: every protocol serves 0.3 s after the election",

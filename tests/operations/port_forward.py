@@ -25,6 +25,8 @@ class PortForward(unittest.TestCase):
         for node in self.cluster.nodes:
             port = self.enterContext(socket.create_server((HOST, 0))).getsockname()[1]
             node.peer_address, routes[port] = address(port), node.ports["native"]
+        for node in self.cluster.founders:
+            node.flags += ["--advertise", node.peer_address]
         environment = redirect(routes, self.cluster.directory)
         environment["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
         for node in self.cluster.nodes:

@@ -33,7 +33,7 @@ Round = dict[str, float]  # milliseconds since the signal
 def declare(parser: ArgumentParser) -> None:
     options.add_program(parser)
     parser.add_argument("--rounds", type=options.count, default=10, help="of each system (%(default)s)")
-    parser.add_argument("--partitions", type=options.count, default=16, help="(%(default)s)")
+    parser.add_argument("--partitions", type=options.count, default=1, help="with more, requests may end before the last election (1)")
     parser.add_argument("--etcd", type=options.program, help="another etcd than the current one")
     options.add_servers(parser)
 
