@@ -67,13 +67,12 @@ test('a test without a successful call does not pass', async () => {
 });
 
 test('a write leaves a silent node by the election', async () => {
-  const story = async (sim) => {
+  const work = async (db, sim) => {
     const awaitLeader = (probe) =>
-      probe.get('count').then(
+      probe.add('count', 0).then(
         () => performance.now(),
         () => awaitLeader(probe),
       );
-    const db = sim.client();
     await db.put('count', '0');
     for (const [index, node] of sim.nodes.entries()) {
       await db.get('count'); // the client learns the leader
@@ -85,6 +84,11 @@ test('a write leaves a silent node by the election', async () => {
       assert.ok(performance.now() < Math.max(await elected, began + 500) + 300);
       await sim.sleep(8000);
     }
+  };
+  const story = async (sim) => {
+    const process = sim.spawn((db) => work(db, sim));
+    await sim.run();
+    assert.ok(process.ok);
   };
   await simulate(story, { seeds: 3, faults: false });
 });

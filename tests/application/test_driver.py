@@ -254,19 +254,23 @@ def test_python_is_itself_again_after_a_test() -> None:
 def test_a_write_leaves_a_silent_node_by_the_election(sim: Simulation) -> None:
     def await_leader(probe: kahuna.Client) -> float:
         while True:
-            with suppress(kahuna.Unavailable):
-                probe.get("count")
+            with suppress(kahuna.Unavailable, kahuna.UnknownOutcome):
+                probe.add("count", 0)
                 return sim.now
 
-    db = sim.client()
-    db.put("count", "0")
-    for count, node in enumerate(sim.nodes, 1):
-        db.get("count")  # the client learns the leader
-        probe = kahuna.Client(f"{sim.nodes[count % 3]}:2073", timeout=0.05)
-        sim.pause(node, 5)
-        began = sim.now
-        with ThreadPoolExecutor() as pool:
-            elected = pool.submit(await_leader, probe)
-            assert db.add("count") == count
-            assert sim.now < max(elected.result(), began + 0.5) + 0.3
-        sim.sleep(8)
+    def work(db: kahuna.Client) -> None:
+        db.put("count", "0")
+        for count, node in enumerate(sim.nodes, 1):
+            db.get("count")  # the client learns the leader
+            probe = kahuna.Client(f"{sim.nodes[count % 3]}:2073", timeout=0.05)
+            sim.pause(node, 5)
+            began = sim.now
+            with ThreadPoolExecutor() as pool:
+                elected = pool.submit(await_leader, probe)
+                assert db.add("count") == count
+                assert sim.now < max(elected.result(), began + 0.5) + 0.3
+            sim.sleep(8)
+
+    process = sim.spawn(work)
+    sim.run()
+    assert process.ok
