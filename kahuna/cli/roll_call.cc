@@ -5,6 +5,8 @@
 #include <map>
 #include <set>
 
+#include "kahuna/node/api/conditions.h"
+
 namespace kahuna::cli {
 namespace {
 
@@ -109,6 +111,14 @@ std::string RollCall::voters_down() const {
   return names;
 }
 
+std::vector<std::string> RollCall::hung_nodes() const {
+  std::vector<std::string> names;
+  for (const Node& each : nodes)
+    for (const node::HealthCondition& condition : node::conditions_in(each.status))
+      if (condition.name == "disk_hung") names.push_back(each.status["name"].text);
+  return names;
+}
+
 size_t RollCall::partitions() const {
   size_t count = 0;
   for (const Node& node : nodes)
@@ -119,9 +129,11 @@ size_t RollCall::partitions() const {
 
 size_t RollCall::without_quorum() const {
   std::set<std::string> seen, with_quorum, answered;
+  const std::vector<std::string> hung = hung_nodes();
   for (const Node& node : nodes) {
     answered.insert(node.status["node"].text);
-    const std::set<std::string> reached = reached_by(node.status);
+    std::set<std::string> reached = reached_by(node.status);
+    for (const std::string& name : hung) reached.erase(name);
     for (const Json& each : node.status["partitions"].items) {
       // A replica that is being added or removed may not know the voters.
       if (each["passing"].is_true() && each["role"].text != "leader") continue;

@@ -29,6 +29,8 @@ struct RollCall {
   const Member* member_at(const Node& node) const;
   // The members that vote and are down, as "n2, n3".
   std::string voters_down() const;
+  // The names of the nodes whose disk is hung. They answer, but count for no quorum.
+  std::vector<std::string> hung_nodes() const;
   // The number of partitions in which no node reaches a majority of the voters.
   size_t without_quorum() const;
   size_t partitions() const;

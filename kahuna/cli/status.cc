@@ -63,7 +63,9 @@ std::string outage_of(const RollCall& call) {
   if (std::ranges::none_of(call.nodes, serves)) return "no node that answers serves requests";
   const size_t stopped = call.without_quorum();
   if (stopped == 0) return "";
-  const std::string down = call.voters_down();
+  std::string down = call.voters_down();
+  for (const std::string& name : call.hung_nodes())
+    down += (down.empty() ? "the disk of " : ", the disk of ") + name;
   return fmt::format(
       "{} of {} partitions have no quorum; {}; see 'Lost quorum' in docs/operations.md", stopped,
       std::max(stopped, call.partitions()),

@@ -165,7 +165,8 @@ void examine_time(World& world, client::Client& client, Findings& findings) {
 
 void examine_cluster(World& world, const ConnectOptions& connect, Findings& findings) {
   const auto client = make_client(world, connect);
-  const Statuses nodes = examine_answers(call_roll(world, *client, connect.endpoints), findings);
+  const RollCall call = call_roll(world, *client, connect.endpoints);
+  const Statuses nodes = examine_answers(call, findings);
   std::set<std::string> up, clusters;
   for (const auto& [number, node] : nodes) {
     up.insert(node["name"].text);
@@ -176,10 +177,7 @@ void examine_cluster(World& world, const ConnectOptions& connect, Findings& find
                             "correct --endpoints, or stop the nodes of an earlier cluster");
   for (const auto& [number, node] : nodes) examine_node(node, up, findings);
   examine_versions(nodes, findings);
-  // A node with a hung disk answers, but acknowledges no write.
-  for (const auto& [number, node] : nodes)
-    for (const auto& condition : node::conditions_in(node))
-      if (condition.name == "disk_hung") up.erase(node["name"].text);
+  for (const std::string& name : call.hung_nodes()) up.erase(name);
   const WallTime now = world.host().clock->wall();
   for (const auto& [number, node] : nodes) examine_certificates(node, now, findings);
   if (connect.security.tls)
