@@ -32,24 +32,6 @@ constexpr auto kListenMax = std::chrono::milliseconds(5);
 constexpr uint64_t kBehindMemtables = 2, kBehindBytes = uint64_t{2} << 30;
 constexpr int kBehindTables = 16;  // in level 0
 
-// False: the disk may name a newer manifest, which needs the tables of a failed job.
-bool is_manifest_current(rocksdb::DB& db) {
-  std::vector<std::string> live;
-  uint64_t manifest_bytes = 0;
-  std::string current;
-  return db.GetLiveFiles(live, &manifest_bytes, /*flush_memtable=*/false).ok() &&
-         rocksdb::ReadFileToString(db.GetEnv(), db.GetName() + "/CURRENT", &current).ok() &&
-         std::ranges::count(live, "/" + current.substr(0, current.find('\n'))) > 0;
-}
-
-// RocksDB keeps every file from the moment its manifest could not be written. The tables of failed
-// jobs then take the room that the next flush needs.
-void resume_file_deletions([[maybe_unused]] rocksdb::DB& db) {
-#if ROCKSDB_MAJOR < 9
-  (void)db.EnableFileDeletions(/*force=*/true);
-#endif
-}
-
 }  // namespace
 
 // Hears how jobs end. RocksDB keeps it alive as long as the database.
@@ -236,7 +218,7 @@ Result<bool> RocksDatabase::start_flush() {
 }
 
 std::optional<Result<>> RocksDatabase::flush_outcome() {
-  bool was_full = false;
+  [[maybe_unused]] bool was_full = false;
   Result<> outcome;
   // In this order: a job that fails says so before it puts its memtables back.
   const bool waiting = memtables_waiting() > 0;
@@ -247,8 +229,12 @@ std::optional<Result<>> RocksDatabase::flush_outcome() {
     was_full =
         outcome ? std::exchange(was_full_, false) : outcome.error().code == ErrorCode::kNoSpace;
   }
+#if ROCKSDB_MAJOR < 9
+  // RocksDB keeps every file from the moment its manifest could not be written. The tables of failed
+  // jobs would take the room of the next flush. rocks_names.h keeps the files that a restart needs.
   RocksScope scope(entropy());
-  if (was_full && (outcome || is_manifest_current(*db_))) resume_file_deletions(*db_);
+  if (was_full) (void)db_->EnableFileDeletions(/*force=*/true);
+#endif
   return outcome;
 }
 

@@ -130,7 +130,7 @@ constexpr Scenario kBadDiskScenarios[] = {
     {"G-all-full", "keys fill a majority of the disks: deletions succeed, and the room comes back",
      "door=redis,rate=0,sessions-spare=0,disk.kind=fast,engine=rocks,loops=1,loops-vary=off,"
      "value-bytes-max=16000,segment-bytes=131072,flush-bytes=100000,retention=2s,"
-     "event-bytes=100000,operation-records-max=65536",
+     "event-bytes=100000,operation-records-max=65536,records=0,contention=0",
      "", all_disks_are_full},
 };
 

@@ -1,8 +1,10 @@
 // Tests the Bloom filters, the reads that do not wait for the disk, and the reclaiming of room.
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <rocksdb/version.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <filesystem>
 
 #include "kahuna/engine/cached_reads.h"
@@ -131,6 +133,27 @@ TEST_P(LargeStore, DeletedValuesGoOnceTheHorizonHasPassedEvenOverARestart) {
 
 using SimulatedLargeStore = LargeStore;
 INSTANTIATE_TEST_SUITE_P(Rocks, SimulatedLargeStore, ::testing::Values(Kind::kRocksSimulated));
+
+TEST_P(SimulatedLargeStore, AFlushThatFindsNoRoomLeavesNoTable) {
+  if (ROCKSDB_MAJOR >= 9) GTEST_SKIP() << "RocksDB decides which tables of failed jobs stay";
+  ModelDisk& disk = machine_.disk();
+  const auto is_table = [](const auto& file) { return file.first.ends_with(".sst"); };
+  WriteBatch batch;
+  batch.put(row(0, 2), std::string{'\2', '\0'});
+  int passed = 0;
+  for (; passed < 100; ++passed) {
+    ASSERT_TRUE(engine().write(batch));
+    disk.pass_appends = passed;
+    disk.fail_appends = 1000;
+    const bool is_flushed = machine_.flush().has_value();
+    disk.fail_appends = 0;
+    if (is_flushed) break;
+    EXPECT_EQ(std::ranges::count_if(disk.contents(), is_table), 0) << passed;
+    machine_.close();
+    ASSERT_TRUE(machine_.try_open()) << passed;
+  }
+  EXPECT_GE(passed, 3);  // a table, a manifest and CURRENT
+}
 
 TEST_P(SimulatedLargeStore, OpensAfterAnyWriteOrSyncOfASweepHasFailed) {
   constexpr int kFewKeys = 40;
