@@ -61,7 +61,8 @@ Entry written(const std::string& key, bool ephemeral, const Response& response, 
   Entry entry{.key = key, .type = done, .ephemeral = ephemeral};
   if (!response.ok() || is_locked(response)) {
     entry.type = response.ok() ? Type::kRetry : type_of(response.error, /*writes=*/true);
-    if (response.error.code == ErrorCode::kTooLarge) entry.reason = response.error.text;
+    if (response.error.code == ErrorCode::kTooLarge || response.error.code == ErrorCode::kNoSpace)
+      entry.reason = response.error.text;
     return entry;
   }
   if (response.answer != Answer::kDone) entry.type = not_done;

@@ -60,6 +60,8 @@ void get(Suspend s, compat::Operations& operations, const KeysRequest& request) 
 
 void respond_to_write(http::Response& response, const Entry& entry) {
   if (entry.type == Type::kNotSet) return precondition_failed(response, entry);
+  if (!entry.reason.empty() && entry.type == Type::kRetry)
+    return refuse(response, 503, "nothing was changed: " + entry.reason, {{"retry-after", "1"}});
   if (!entry.reason.empty()) return refuse(response, 400, entry.reason);
   if (entry.type != Type::kSet && entry.type != Type::kDeleted)
     return refuse_type(response, entry.type);
