@@ -87,11 +87,12 @@ Result<> ProgressKeeper::advance(Suspend s) {
     hooks_.on_progress();
   }
   if (!is_busy) return {};
-  // The counter takes a twentieth of a slow disk's time, and few messages in a large cluster.
+  // The counter takes a twentieth of a slow disk's time, and few messages in a large cluster. The
+  // burst covers a short slowdown, since a snapshot of the machine causes one.
+  constexpr Duration kBurst = Duration::seconds(10);
   const Time now = host_.clock->now();
-  // One slow write is no slow disk: a snapshot of the machine causes it too.
-  const Duration usual = std::min(now - began, std::exchange(last_store_time_, now - began));
-  const Duration pause = std::max(usual * 20, kPauseMin * peers / 4);
+  budget_full_at_ = std::max(budget_full_at_, began) + std::min((now - began) * 20, kPauseMax);
+  const Duration pause = std::max(budget_full_at_ - now - kBurst, kPauseMin * peers / 4);
   s.sleep_until(now + std::clamp(pause, kPauseMin, kPauseMax));
   return {};
 }

@@ -56,8 +56,8 @@ class ProgressKeeper {
   NodeId self_;
   std::string name_;
   BootCounters counters_;
-  Watermark covered_;  // by the last counter
-  Duration last_store_time_;
+  Watermark covered_;    // by the last counter
+  Time budget_full_at_;  // of the token bucket that limits the time spent on the disk
   bool is_due_ = false, is_running_ = false, is_copy_ = false;
   Fibers fibers_{*host_.clock, *host_.scheduler};
 };
