@@ -70,6 +70,18 @@ class SilenceProbes {
   SilenceProbes(const SilenceProbes&) = delete;
   SilenceProbes& operator=(const SilenceProbes&) = delete;
 
+  // Returns once a transaction of the future silent node has replicated an intent.
+  void begin_transaction() {
+    const std::string first = new_key(1), second = new_key(2);
+    requests_.push_back(redis_request({"GET " + second}));
+    s_.as_client(
+        [mset = redis_request({"MSET " + first + " v " + second + " v"})](Host&) { mset(); });
+    s_.until("the transaction has an intent", [&] {
+      const partition::StateMachine* state = s_.state(kSilentNode, 2);
+      return state && !state->transactions().intents().empty();
+    });
+  }
+
   void send() {
     s_.as_client([&](Host&) {
       for (const auto& each : requests_) each();
@@ -244,6 +256,7 @@ void silence_the_leader(Stage& s) {
   SilenceProbes probes(s, s.nodes() - 1);
   probes.check_relayed_status();
   s.run(Duration::millis(500 + static_cast<int64_t>(s.random().below(2500))));
+  if (s.random().below(2) == 0) probes.begin_transaction();
   s.random().below(2) == 0 ? s.pause(kSilentNode) : s.isolate(kSilentNode, /*from_clients=*/true);
   const TrueTime silenced = s.now();
   s.run(Duration::millis(static_cast<int64_t>(s.random().below(100))));

@@ -18,10 +18,12 @@ class BlockingIntentsTest : public testing::Test {
     node_.put(other_, "old");
     node_.settle();
     age_ = node_.now();
+    id_.client = node_.coordinator().client();
+    id_.sequence += 1'000'000;  // beyond its real runs
     prepare(anchor_, {anchor_, other_});
     prepare(other_, {});
   }
-  // By a coordinator that is seen no more.
+  // By a coordinator that makes no progress.
   void prepare(const std::string& key, const std::vector<std::string>& all_keys) {
     const partition::Reply reply = node_.apply(
         partition::prepare_command(id_, {anchor_, {{key, "new", node_.now()}}, all_keys, age_}));
@@ -36,7 +38,7 @@ class BlockingIntentsTest : public testing::Test {
 
   TxnNode node_;
   const std::string anchor_ = node_.key_in(1), other_ = node_.key_in(2);
-  const OperationId id_ = TxnNode::next_id();
+  OperationId id_ = TxnNode::next_id();
   Timestamp age_;
 };
 
@@ -53,6 +55,17 @@ TEST_F(BlockingIntentsTest, AnUndecidedTransactionIsAbortedAfterAWhile) {
   decide(node_.now());
   EXPECT_EQ(node_.value(other_), "old") << "its coordinator comes too late";
   EXPECT_EQ(node_.value(anchor_), "mine");
+}
+
+TEST_F(BlockingIntentsTest, TheTransactionOfAFormerLeaderIsAbortedAtOnce) {
+  decide(Timestamp());
+  id_ = TxnNode::next_id();
+  prepare(anchor_, {anchor_});
+  ASSERT_NE(left(anchor_), "");
+  const auto read = node_.get(anchor_);
+  node_.advance(100_ms);
+  ASSERT_TRUE(*read);
+  EXPECT_EQ((*read)->value, "old");
 }
 
 TEST_F(BlockingIntentsTest, AnOlderTransactionDoesNotWait) {

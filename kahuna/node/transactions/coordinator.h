@@ -52,6 +52,8 @@ class Coordinator {
   void serve(Request&& request, Done done);
   // Recovers the transaction of an abandoned intent or record (txn::Intent; without a key: a record).
   void recover(std::string_view left);
+  // The ids of all its runs have this client.
+  uint64_t client() const { return client_; }
 
  private:
   struct Work;
@@ -74,6 +76,7 @@ class Coordinator {
   const partition::Map& map_;
   IntentResolver resolver_;
   OperationIds ids_;  // of its runs
+  const uint64_t client_ = ids_.next({}).client;
   const size_t bytes_max_;
   std::set<partition::TransactionName> recovering_;  // transactions
 };

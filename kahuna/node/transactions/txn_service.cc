@@ -41,7 +41,14 @@ TxnService::TxnService(Host& host, Fibers& fibers, Service& service, Router& rou
     return !is_single_partition(request, id) ||
            (request.kind() == partition::kCommit && partition::only_reads(request.command.body));
   };
+  const auto show_orphan = [this, &service](const Request& request,
+                                            PartitionId id) -> std::optional<Response> {
+    if (request.limit != kShowOrphan || !service.leads(id)) return std::nullopt;
+    const bool is_own = request.command.operation.client == coordinator_.client();
+    return Response{.answer = Answer::kFound, .value = std::string(is_own ? "" : kOrphaned)};
+  };
   Handlers& handlers = service.handlers();
+  handlers.add(partition::kTxnShow, {.check = show_orphan});
   handlers.add(partition::kTxnLock, {.serve = lock});
   handlers.add(partition::kTxnUnlock, {.serve = lock});
   handlers.add(partition::kTxnConfirm, {.serve = coordinate});
