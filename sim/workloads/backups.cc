@@ -57,6 +57,7 @@ class BackupsGenerator final : public Generator {
     OperationNumber number = 0;
     partition::DumpRequest request;
     Timestamp at;
+    size_t pages = 0;
     bool has_history = false;
     Versions newest, midway;
     Timestamp middle() const { return Timestamp((request.since.value() + at.value()) / 4 * 2); }
@@ -97,6 +98,9 @@ class BackupsGenerator final : public Generator {
     walk.has_history = walk.has_history && page.has_history;
     walk.request.from = page.next;
     walk.request.below = page.below;
+    // Hundreds of round trips between continents would outlast the deadline of an operation.
+    constexpr size_t kSmallPagesMax = 50;
+    if (++walk.pages == kSmallPagesMax) walk.request.bytes = partition::DumpRequest().bytes;
   }
 
   void finish(const Walk& walk) {
