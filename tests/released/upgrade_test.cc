@@ -240,11 +240,12 @@ TEST_P(UpgradeWithFeatures, OfAllServersUnderAHoldCanBeTakenBack) {
   std::vector<std::string> holding = flags_;
   holding.emplace_back("--hold-level");
   cluster_.set_flags(holding);
+  ASSERT_TRUE(replace(0, 1)) << cluster_.log(0);
+  cluster_.set_flags(flags_);  // one start with the flag is enough, also under an older leader
   for (const size_t node : {0, 1, 2})
     ASSERT_TRUE(replace(node, (node + 1) % 3)) << cluster_.log(node);
   json({"put", "meanwhile", "kept", "--ttl", "1h"});
 
-  cluster_.set_flags(flags_);
   for (const size_t node : {0, 1, 2})
     ASSERT_TRUE(stop(node) && start(node, release_.binary(), (node + 1) % 3)) << cluster_.log(node);
   EXPECT_EQ(json({"get", "meanwhile"})["value"].text, "kept");

@@ -10,7 +10,8 @@ namespace {
 
 struct ProgressHead {
   uint32_t crc;
-  uint16_t length, is_copy;
+  uint16_t length;
+  uint8_t is_copy, holds_level;
   uint64_t sequence;
 };
 constexpr size_t kProgressSlotBytes = 4096, kProgressSlots = 4;
@@ -19,7 +20,8 @@ static_assert(sizeof(ProgressHead) + (BootCounters::kEntriesMax * sizeof(BootCou
 
 std::string encode_progress(const ProgressRecord& record) {
   std::string bytes = std::string(sizeof(ProgressHead), '\0') + record.counters.encode();
-  ProgressHead head{0, static_cast<uint16_t>(bytes.size()), record.is_copy, record.sequence};
+  ProgressHead head{0, static_cast<uint16_t>(bytes.size()), record.is_copy, record.holds_level,
+                    record.sequence};
   std::memcpy(bytes.data(), &head, sizeof head);
   head.crc = crc32c(as_bytes(std::string_view(bytes).substr(sizeof head.crc)));
   std::memcpy(bytes.data(), &head, sizeof head);
@@ -43,7 +45,8 @@ ProgressRecord ProgressFile::parse(std::string_view bytes) {
     const std::string_view slot = bytes.substr(at, head.length);
     if (slot.size() < sizeof head || head.sequence <= newest.sequence) continue;
     if (head.crc != crc32c(as_bytes(slot.substr(sizeof head.crc)))) continue;
-    newest = {head.sequence, head.is_copy != 0, BootCounters::decode(slot.substr(sizeof head))};
+    newest = {head.sequence, head.is_copy != 0, BootCounters::decode(slot.substr(sizeof head)),
+              head.holds_level != 0};
   }
   return newest;
 }
@@ -52,11 +55,12 @@ ProgressRecord ProgressFile::load(Suspend s) {
   const auto file = open(s, disk_, kName, {});
   ProgressRecord record = file ? read_progress(s, **file) : ProgressRecord();
   sequence_ = record.sequence;
+  holds_level_ |= record.holds_level;
   return record;
 }
 
 Result<bool> ProgressFile::store(Suspend s, const BootCounters& counters, bool is_copy) {
-  const std::string bytes = encode_progress({sequence_ + 1, is_copy, counters});
+  const std::string bytes = encode_progress({sequence_ + 1, is_copy, counters, holds_level_});
   const auto file = open(s, disk_, kName, {.create = !has_stored_, .write = true});
   if (!file && file.error().code == ErrorCode::kNotFound) return fail(taken_away("removed"));
   if (!file) return false;
@@ -79,16 +83,22 @@ Result<> ProgressFile::check_directory(Suspend s) {
   if (!names && names.error().code == ErrorCode::kNotFound)
     return fail(taken_away("moved, removed or replaced"));
   if (!names) return {};
-  for (const std::string& part : parts_)
-    if (!std::ranges::binary_search(*names, part))
-      return fail(taken_away("emptied of '" + part + "'"));
   std::erase_if(*names, [](const std::string& name) {
     const bool is_journal =
         name == "journal" || (name.starts_with("journal-") &&
                               name.find_first_not_of("0123456789.", 8) == std::string::npos);
     return name != "identity" && name != "engine" && !is_journal;
   });
-  parts_ = std::move(*names);
+  std::vector<std::string> found = *names;
+  for (const std::string& name : *names) {
+    if (name == "identity") continue;
+    const auto files = list(s, disk_, name);
+    if (!files) return {};
+    if (!files->empty()) found.push_back(name + "/*");
+  }
+  for (const std::string& part : parts_)
+    if (std::ranges::count(found, part) == 0) return fail(taken_away("emptied of '" + part + "'"));
+  parts_ = std::move(found);
   return {};
 }
 

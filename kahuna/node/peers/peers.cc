@@ -85,6 +85,7 @@ void Peers::on_down(Dialer& dialer) {
 
 void Peers::probe_peers() {
   for (auto& dialer : dialers_) dialer->probe(), dialer->requests->probe();
+  if (level_ >= options_.limits.level_max) progress_.set_holds_level(false);
   progress_.on_interval();
   resend_roster();
   send_health();

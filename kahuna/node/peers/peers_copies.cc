@@ -18,6 +18,7 @@ constexpr Duration kCopyShownFor = Duration::seconds(60);
 // --- this node's directory ---
 
 Result<> Peers::check_own_directory(Suspend s) {
+  progress_.set_holds_level(options_.holds_level);
   RETURN_IF_ERROR(progress_.open(s, *identity_, options_.name));
   const RosterMember* self = member(identity_->node());
   // The copy of a cluster of one node is a cluster of its own.

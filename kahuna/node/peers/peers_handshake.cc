@@ -18,7 +18,7 @@ Hello Peers::own_hello() const {
   h.wall = host_.clock->wall();
   h.address = to_string(advertised());
   h.roster_revision = roster().revision;
-  h.holds_level = options_.holds_level;
+  h.holds_level = options_.holds_level || progress_.holds_level();
   h.progress = progress_.published().summary(h.node).encode();
   if (!is_founded()) return h;
   h.founded = true;

@@ -14,7 +14,7 @@ const Roster& Peers::roster() const {
 
 Result<> Peers::open(Suspend suspend) {
   const Founding& founding = *identity_->founding();
-  registry_.set_wants_hold(identity_->node(), options_.holds_level);
+  registry_.set_wants_hold(identity_->node(), options_.holds_level || progress_.holds_level());
   registry_.open(identity_->node(), identity_->boots(), encode_founding(founding), founding.level,
                  options_.limits.level_max);
   auto recorded = registry_.recorded(identity_->node());
