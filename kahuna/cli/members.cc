@@ -110,13 +110,16 @@ Result<std::string> wish_to_add(World& world, client::Client& client,
 // mistake, and its removal would leave partitions without a reserve.
 Result<> check_removal(World& world, client::Client& client, const ConnectOptions& connect,
                        const std::string& name) {
-  // A dead node uses up the whole timeout, and its peers report it anyway.
+  // A dead node uses up the whole timeout, so only a possible refusal waits that long.
   client::Options brief = client_options(connect);
   brief.timeout = std::min(connect.timeout, Duration::seconds(1));
   RollCall call = call_roll(world, *client::Client::create(world.host(), brief), connect.endpoints);
-  if (call.members.empty()) call = call_roll(world, client, connect.endpoints);
+  if (call.members.empty() || (!call.voters_down().empty() && call.voters_down() != name))
+    call = call_roll(world, client, connect.endpoints);
   if (call.members.empty()) return fail(ErrorCode::kUnavailable, "no node answers");
   const auto member = std::ranges::find(call.members, name, &RollCall::Member::name);
+  for (const std::string& hung : call.hung_nodes())
+    for (RollCall::Member& each : call.members) each.is_up &= each.name != hung;
   const std::string down = call.voters_down();
   if (member == call.members.end() || !member->votes || !member->is_up || down.empty()) return {};
   return fail(ErrorCode::kInvalid,

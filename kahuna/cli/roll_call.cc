@@ -57,13 +57,28 @@ void leave_out_aliases(CalledNodes& nodes, const std::vector<Address>& known) {
   });
 }
 
+// Nodes that report a version also relay requests. A member that has not answered through them is
+// silent, although its connections stay open for some seconds.
+bool is_silent_peer(const Json& peer, const CalledNodes& nodes) {
+  return std::ranges::none_of(nodes,
+                              [&](const RollCall::Node& node) {
+                                return node.text && (node.status["version"].text.empty() ||
+                                                     node.status["name"].text == peer["name"].text);
+                              }) &&
+         std::ranges::any_of(nodes, [&](const RollCall::Node& node) {
+           return !node.text && status_of(node.text.error().code) == kUnavailable &&
+                  to_string(node.address) == peer["address"].text;
+         });
+}
+
 // The names of the node and of the peers that it is connected to.
-std::set<std::string> reached_by(const Json& status) {
+std::set<std::string> reached_by(const Json& status, const CalledNodes& nodes) {
   std::set<std::string> names;
   if (!status["serving"].is_true()) return names;
   names.insert(status["name"].text);
   for (const Json& peer : status["peers"].items)
-    if (peer["connected"].is_true()) names.insert(peer["name"].text);
+    if (peer["connected"].is_true() && !is_silent_peer(peer, nodes))
+      names.insert(peer["name"].text);
   return names;
 }
 
@@ -71,7 +86,7 @@ std::vector<RollCall::Member> members_among(const CalledNodes& nodes) {
   std::vector<RollCall::Member> members;
   std::set<std::string> up, left_out;
   for (const RollCall::Node& node : nodes) {
-    up.merge(reached_by(node.status));
+    up.merge(reached_by(node.status, nodes));
     for (const Json& each : node.status["members"].items)
       if (each["state"].text == "removed") left_out.insert(each["node"].text);
   }
@@ -132,7 +147,7 @@ size_t RollCall::without_quorum() const {
   const std::vector<std::string> hung = hung_nodes();
   for (const Node& node : nodes) {
     answered.insert(node.status["node"].text);
-    std::set<std::string> reached = reached_by(node.status);
+    std::set<std::string> reached = reached_by(node.status, nodes);
     for (const std::string& name : hung) reached.erase(name);
     for (const Json& each : node.status["partitions"].items) {
       // A replica that is being added or removed may not know the voters.

@@ -1,7 +1,7 @@
 // Collects the status of every node of a cluster, and derives which members and partitions are up.
 //
 // This machine may reach fewer nodes than the nodes reach each other. So a member also counts as up
-// when a node that answers is connected to it.
+// when it answers through another node, or when an older node is connected to it.
 #pragma once
 
 #include <string>

@@ -94,6 +94,15 @@ class Copies(unittest.TestCase):
         self.assert_stops(n3, "emptied of 'identity'")
         self.assert_value(self.cluster, "new")
 
+        for segment in n2.data.glob("journal*/*"):
+            segment.unlink()
+        self.assert_stops(n2, "emptied of 'journal")
+
+    def test_a_member_that_has_just_frozen_counts_as_down(self) -> None:
+        self.cluster.nodes[1].pause()
+        self.assertIn("--force", self.cluster.run("members", "remove", "n3", check=False).stderr)
+        self.cluster.nodes[1].resume()
+
 
 if __name__ == "__main__":
     unittest.main()
