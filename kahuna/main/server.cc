@@ -296,7 +296,7 @@ class Server {
         log_.info("disk-has-room", {{"text", "the disk has room again: this node takes writes"}});
       else
         log_.warn("disk-full",
-                  {{"text", "the disk is full: nodes with room lead in place of this one; enlarge "
+                  {{"text", "the disk is full: this node hands its leaders to any with room; enlarge "
                             "the disk, remove other files, or delete keys"},
                    {"reason", std::string(why)}});
     };

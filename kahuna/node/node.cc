@@ -78,6 +78,8 @@ void NodeImpl::start() {
 
 void NodeImpl::stop(Error reason) {
   if (!on_fatal_ || std::exchange(failing_, true)) return;
+  if (reason.code == ErrorCode::kNoSpace)
+    reason.text += "; enlarge the disk or remove other files, and start the node again";
   host_.scheduler->post(lifetime_.guard([this, reason] { std::exchange(on_fatal_, {})(reason); }));
 }
 

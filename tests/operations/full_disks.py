@@ -50,6 +50,7 @@ class FullDisks(WithNodes):
         fill_disk(first)
         first.await_log("event=disk-full")
         until("a balancer avoids it", lambda: "not ready:\n- disk full" in fetch(first.ports["http"], "/readyz")[1])
+        self.assertIn("stop if one more node fails", self.kahuna("doctor", "cluster").stdout)
         first.kill()
         fill_disk(first)
         first.start()

@@ -111,7 +111,9 @@ bool examine_partitions(const Statuses& nodes, const std::set<std::string>& up,
                         Findings& findings) {
   std::map<std::string, const Json*> partitions;  // the leader's view, if there is a leader
   size_t count = 0;
+  std::set<std::string> with_room = up;
   for (const auto& [number, node] : nodes) {
+    if (node["disk_full"].is_true()) with_room.erase(node["name"].text);
     count = std::max<size_t>(count,
                              std::strtoull(node["cluster_partitions"].text.c_str(), nullptr, 10));
     for (const Json& each : node["partitions"].items)
@@ -124,13 +126,16 @@ bool examine_partitions(const Statuses& nodes, const std::set<std::string>& up,
   for (const auto& [id, partition] : partitions) {
     const std::vector<Json>& voters = (*partition)["voters"].items;
     const size_t majority = voters.size() / 2 + 1;
-    size_t alive = 0;
-    for (const Json& voter : voters) alive += up.count(voter.text);
+    size_t alive = 0, writable = 0;
+    for (const Json& voter : voters) {
+      alive += up.count(voter.text);
+      writable += with_room.count(voter.text);
+    }
     if (alive < majority)
       ++stopped;
     else if ((*partition)["role"].text != "leader")
       ++leaderless;
-    if (alive == majority) ++fragile;
+    if (alive == majority || writable == majority) ++fragile;
   }
   findings.fail_if(stopped > 0, "quorum",
                    fmt::format("{} of {} partitions have a majority", count - stopped, count),
@@ -141,7 +146,7 @@ bool examine_partitions(const Statuses& nodes, const std::set<std::string>& up,
   if (fragile > 0)
     findings.warn_if(true, "reserve",
                      fmt::format("partitions that stop if one more node fails: {}", fragile),
-                     "keep three replicas of each running");
+                     "keep three replicas of each running, with room on their disks");
   return stopped == 0;
 }
 

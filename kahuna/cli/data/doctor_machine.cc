@@ -55,7 +55,7 @@ void examine_disk(const std::string& data, Findings& findings) {
   const std::string room =
       fmt::format("{} of {} are free", placement::bytes_text(free), placement::bytes_text(size));
   if (free < kGibibyte / 4)
-    findings.fail_if(true, "disk", room, "free some space before the node refuses writes");
+    findings.fail_if(true, "disk", room, "free some space: a node needs room for its reserve");
   else
     findings.warn_if(free < size / 5, "disk", room, "keep a fifth free for compactions");
   if (disk.f_type == TMPFS_MAGIC || disk.f_type == RAMFS_MAGIC)

@@ -53,13 +53,17 @@ void add_disk_conditions(const Health& health, ConditionList& list) {
             .advice = "stop no other node, and repair the disk or replace this node",
             .is_problem = true,
             .failed_check = kLeaderCheck});
-  const std::string make_room = "enlarge the disk, remove other files, or delete keys";
-  list.add(health.is_disk_full, {.name = "disk_full",
-                                 .text = "disk full",
-                                 .advice = make_room,
-                                 .is_problem = true,
-                                 .failed_check = kSpaceCheck,
-                                 .stays_ready = !health.majority_has_room});
+  const std::string make_room =
+      "enlarge the disk, remove other files, or delete keys, whose room returns after the "
+      "retention (docs/operations.md#full-disks)";
+  list.add(health.is_disk_full,
+           {.name = "disk_full",
+            .text = "disk full: the " + placement::bytes_text(health.disk_free_bytes) +
+                    " left are reserved for deletions",
+            .advice = make_room,
+            .is_problem = true,
+            .failed_check = kSpaceCheck,
+            .stays_ready = !health.majority_has_room});
   list.add(health.is_disk_nearly_full && !health.is_disk_full,
            {.name = "disk_nearly_full",
             .text = "disk nearly full: " + placement::bytes_text(health.disk_free_bytes) + " free",
@@ -127,7 +131,8 @@ void add_other_conditions(const Health& health, ConditionList& list) {
   list.add(!health.refused_copies.empty(),
            {.name = "copy_refused",
             .text = "refused an earlier copy of " + health.refused_copies,
-            .advice = "stop a clone, or replace a member that was rolled back (docs/repair.md)"});
+            .advice = "if that member serves, stop the clone that claims its name; otherwise it "
+                      "was rolled back: replace it (docs/repair.md)"});
   list.add(health.held_level > 0,
            {.name = "level_held",
             .text = "the level is held at " + std::to_string(health.held_level),

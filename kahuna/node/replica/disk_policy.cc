@@ -125,10 +125,10 @@ Result<> DiskPolicy::admit(Group& group, const partition::Command& command) {
   SOMETIMES(full_disks_refuse_a_write);
   timers_.wake(group);  // the replies bring the present health of the peers
   const std::string whose = health_.is_full ? "node '" + options_.name + "'" : "another replica";
-  return fail(ErrorCode::kNoSpace,
-              "the disk of " + whose +
-                  " is full, and no majority of the replicas has room; "
-                  "reads and deletions go on: delete keys, or free some space there");
+  return fail(ErrorCode::kNoSpace, "the disk of " + whose +
+                                       " is full, and no majority of the replicas has room; "
+                                       "reads and deletions go on: start the nodes that are down, "
+                                       "delete keys, or free some space there");
 }
 
 bool DiskPolicy::takes_entries(const Group& group) const {

@@ -120,7 +120,12 @@ void Router::on_response(uint64_t number, Response&& response) {
     const bool is_reborn = code == ErrorCode::kTooOld && !pending.in_doubt &&
                            !pending.request.again && !pending.request.own;
     if (is_reborn) pending.request.command.operation.birth = service_.watermark();
-    if ((is_reborn || may_retry(code) != Retry::kNever) && again < pending.deadline && !is_gone) {
+    // A leader with room takes over within these pauses. Afterwards only an operator can help.
+    constexpr uint32_t kFullDiskPausesMax = 14;
+    const bool stays_full = code == ErrorCode::kNoSpace && pending.pauses > kFullDiskPausesMax &&
+                            !pending.in_doubt && !pending.request.ephemeral;
+    if ((is_reborn || may_retry(code) != Retry::kNever) && again < pending.deadline && !is_gone &&
+        !stays_full) {
       SOMETIMES(router_asks_again);
       host_.clock->call_at(again, lifetime_.guard([this, number] { attempt(number); }));
       return;
