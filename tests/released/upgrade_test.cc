@@ -236,11 +236,11 @@ TEST_P(UpgradeWithFeatures, KeepsTimesToLiveLocksAndEphemeralKeys) {
 }
 
 TEST_P(UpgradeWithFeatures, OfAllServersUnderAHoldCanBeTakenBack) {
-  const std::string level = cluster_.status(0)["level"].text;
   std::vector<std::string> holding = flags_;
   holding.emplace_back("--hold-level");
   cluster_.set_flags(holding);
   ASSERT_TRUE(replace(0, 1)) << cluster_.log(0);
+  const std::string level = json({"level"})["level"].text;
   cluster_.set_flags(flags_);  // one start with the flag is enough, also under an older leader
   for (const size_t node : {0, 1, 2})
     ASSERT_TRUE(replace(node, (node + 1) % 3)) << cluster_.log(node);
