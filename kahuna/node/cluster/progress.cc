@@ -32,7 +32,7 @@ void BootCounters::begin(NodeId self, uint64_t boot) {
   if (!own.empty() && own.back().boot == boot) return;
   // A refused copy makes no progress. So its restarts keep the boot in which it was taken.
   if (own.size() >= kOwnBootsMax)
-    entries_.erase(own.back().count == 0 ? own.end() - 1 : own.begin());
+    entries_.erase(own.back().count == 0 && own.end()[-2].count == 0 ? own.end() - 1 : own.begin());
   if (entries_.size() == kEntriesMax) entries_.erase(entries_.begin());
   entries_.push_back({self, boot, 0});
 }
