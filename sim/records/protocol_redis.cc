@@ -88,11 +88,14 @@ Result<> redis_watch(Actor& actor, Call& call) {
 }
 
 // The script declares only its first key. Each command follows the number of its words.
+// Lua rounds large integers, as in Redis, so the script returns those as text.
 Result<> redis_lua(Actor& actor, Call& call) {
   constexpr const char* kScript =
       "local replies, at = {}, 1 "
       "while at <= #ARGV do "
       "replies[#replies + 1] = redis.pcall(unpack(ARGV, at + 1, at + ARGV[at])) "
+      "if ARGV[at + 1] == 'INCRBY' and type(replies[#replies]) == 'number' "
+      "and replies[#replies] >= 2^53 then replies[#replies] = redis.call('GET', ARGV[at + 2]) end "
       "at = at + ARGV[at] + 1 "
       "end "
       "return replies";
