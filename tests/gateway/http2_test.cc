@@ -237,6 +237,7 @@ TEST(Http2, AWaitingCallShowsLifeBeforeAProxyGivesUp) {
     late->begin(200, {{"content-type", "application/grpc"}, {"kahuna-outcome", "not-applied"}});
     late->end({{"grpc-status", "9"}});
   }
+  world.host.settle();
   client.settle();
   EXPECT_EQ(client.replies[call]["kahuna-outcome"], "not-applied");
   EXPECT_EQ(client.replies[call]["grpc-status"], "9");
