@@ -94,7 +94,8 @@ Result<> ProgressFile::check_directory(Suspend s) {
     if (name == "identity") continue;
     const auto files = list(s, disk_, name);
     if (!files) return {};
-    if (!files->empty()) found.push_back(name + "/*");
+    const auto lasts = [](const std::string& file) { return !file.ends_with(".tmp"); };
+    if (std::ranges::any_of(*files, lasts)) found.push_back(name + "/*");
   }
   for (const std::string& part : parts_)
     if (std::ranges::count(found, part) == 0) return fail(taken_away("emptied of '" + part + "'"));
