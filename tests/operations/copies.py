@@ -96,7 +96,8 @@ class Copies(unittest.TestCase):
 
         for segment in n2.data.glob("journal*/*"):
             segment.unlink()
-        self.assert_stops(n2, "emptied of 'journal")
+        # The journal notices the loss first if it is just preparing a segment.
+        self.assert_stops(n2, "emptied of 'journal|journal: .*No such file")
 
     def test_a_member_that_has_just_frozen_counts_as_down(self) -> None:
         self.cluster.nodes[1].pause()
