@@ -109,6 +109,14 @@ int import_etcd_snapshot(World& world, const ConnectOptions& connect, std::strin
   Result<EtcdSnapshot> snapshot = read_etcd_snapshot(file);
   if (!snapshot) return refused(snapshot.error());
   if (const Result<> checked = check_keys(*snapshot); !checked) return refused(checked.error());
+  // etcd acknowledges a write before it commits it to this file, which records no clean shutdown.
+  if (!snapshot->has_checksum)
+    console::print_error(
+        "kahuna: warning: the file is etcd's member/snap/db, not a saved snapshot, and ends at "
+        "revision {}. If that etcd was killed, is still running or was behind its cluster, its "
+        "last writes are missing. To get all of them, start etcd, run 'etcdctl snapshot save "
+        "FILE', and import that file\n",
+        snapshot->revision);
   if (is_dry) {
     for (const auto& [key, change] : snapshot->keys) {
       keyspace::Pair pair = pair_of(change);

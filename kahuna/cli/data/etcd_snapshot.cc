@@ -156,7 +156,8 @@ bool is_etcd_snapshot(std::string_view bytes) {
 
 Result<EtcdSnapshot> read_etcd_snapshot(std::string_view bytes) {
   constexpr size_t kSectorBytes = 512;
-  if (bytes.size() % kSectorBytes == access::Sha256::kBytes) {
+  const bool has_checksum = bytes.size() % kSectorBytes == access::Sha256::kBytes;
+  if (has_checksum) {
     const std::string_view digest = bytes.substr(bytes.size() - access::Sha256::kBytes);
     bytes.remove_suffix(digest.size());
     if (access::Sha256().add(bytes).finish() != digest)
@@ -169,6 +170,7 @@ Result<EtcdSnapshot> read_etcd_snapshot(std::string_view bytes) {
   if (!file.has("key"))
     return fail(ErrorCode::kInvalid, "the file is a bbolt database, but not one of etcd");
   EtcdSnapshot snapshot;
+  snapshot.has_checksum = has_checksum;
   RETURN_IF_ERROR(file.visit("key", std::bind_front(add_change, std::ref(snapshot))));
   RETURN_IF_ERROR(file.visit("meta", [&](std::string_view name, std::string_view value) {
     if (name.ends_with("CompactRev"))

@@ -20,6 +20,7 @@ struct EtcdSnapshot {
   std::map<std::string_view, Change> keys;  // the newest change of each key that exists
   std::map<int64_t, int64_t> leases;        // their seconds
   size_t users = 0;
+  bool has_checksum = false;  // a saved snapshot has one, and member/snap/db has none
 };
 
 // The first bytes of a file decide it.
