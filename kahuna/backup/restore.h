@@ -14,6 +14,8 @@ struct Source {
   Timestamp moment = {};
   Access access = {};
   Timestamp now = kLatest;  // by this machine's clock
+  // The id of a cluster or a prefix of it, as `backup list` prints it; empty: the only cluster.
+  std::string cluster = {};
 };
 
 struct Chosen {

@@ -46,7 +46,8 @@ struct Leftovers {
   uint64_t bytes = 0;
 };
 
-// Errors: kNotFound, kIo, and kInvalid for settings that are missing or wrong.
+// Errors: kNotFound, kNoSpace for a full disk or quota, kInvalid for wrong settings, and kIo. In S3,
+// kIo concerns the whole bucket, and kDamaged one object that is archived, locked or forbidden.
 class Storage {
  public:
   virtual ~Storage() = default;

@@ -17,6 +17,8 @@ inline constexpr std::string_view kBackupScheduleSetting = "backup-schedule",
 
 // Times are milliseconds since 1970, by the members' time of day; 0: never.
 struct BackupSchedule {
+  static constexpr uint64_t kAll = 1'000'000'000;  // as `kept`
+
   std::string target;  // a directory or s3://BUCKET/PREFIX; empty: there is no schedule
   uint64_t every_seconds = 0;
   uint64_t kept = 0;       // the newest so many backups stay, with those on which they build
@@ -24,6 +26,8 @@ struct BackupSchedule {
   uint64_t mib_per_second = 0;
   bool is_encrypted = false;
   int64_t set_ms = 0;
+  // Above 0: backups stay so long. `kept` is kAll then, so that older nodes delete nothing.
+  uint64_t kept_seconds = 0;
 };
 
 struct BackupState {
@@ -36,7 +40,15 @@ struct BackupState {
   // The last attempt, if it has failed.
   std::string error, failed_node;
   int64_t failed_ms = 0;
+  int64_t failed_set_ms = 0;  // `set_ms` of its schedule; older nodes leave 0
+  std::string warning = {};   // of the last backup that has succeeded
 };
+
+// The state without the failure of an earlier schedule, or a warning that no longer applies.
+BackupState state_under(const BackupSchedule& schedule, BackupState state);
+// Since the last good backup to the target; before the first one, since the schedule was set.
+int64_t backup_age_seconds(const BackupSchedule& schedule, const BackupState& state,
+                           int64_t now_ms);
 
 // JSON. An empty text holds the defaults.
 std::string encode(const BackupSchedule& schedule);
@@ -47,6 +59,7 @@ Result<BackupState> decode_backup_state(std::string_view text);
 struct TakenBackup {
   std::string id;
   uint64_t bytes = 0;
+  std::string warning = {};  // why expired backups remain; empty: none do
 };
 // Takes one backup, and removes those that the schedule no longer keeps. Its fiber may be cancelled.
 using TakeBackup = std::function<Result<TakenBackup>(Suspend s, Host& host, Service& service,
