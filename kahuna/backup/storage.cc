@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "kahuna/backup/place.h"
-#include "kahuna/backup/s3_storage.h"
+#include "kahuna/backup/s3/storage.h"
 
 namespace kahuna::backup {
 namespace {
@@ -120,7 +120,7 @@ class LocalStorage final : public Storage {
 }  // namespace
 
 Result<> check_place(std::string_view path) {
-  if (is_in_s3(path)) RETURN_IF_ERROR(split_s3_path(path));
+  if (is_in_s3(path)) RETURN_IF_ERROR(s3::split_path(path));
   const size_t scheme = path.find("://");
   if (is_in_s3(path) || scheme == std::string_view::npos || path.find('/') < scheme) return {};
   return fail(ErrorCode::kInvalid,
@@ -131,7 +131,7 @@ Result<> check_place(std::string_view path) {
 std::shared_ptr<const Storage> storage_of(std::string_view path, const Access& access) {
   if (!is_in_s3(path)) return std::make_shared<LocalStorage>();
   if (access.bucket) return access.bucket;
-  return make_s3_storage(access);
+  return s3::make_storage(access);
 }
 
 }  // namespace kahuna::backup
