@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <zstd.h>
 
+#include <charconv>
 #include <filesystem>
 
 #include "kahuna/text/typed.h"
@@ -88,6 +89,14 @@ struct FrameReader {
     return its;
   }
 
+  Result<std::optional<Summary>> last_summary() {
+    ASSIGN_OR_RETURN(const std::string tail, input->tail(sizeof(Frame) + sizeof(Summary)));
+    tail.copy(reinterpret_cast<char*>(&frame), sizeof frame);
+    payload = tail.substr(std::min(tail.size(), sizeof frame));
+    if (const auto its = summary(); its && frame.hash == frame.hash_with(payload)) return *its;
+    return std::nullopt;
+  }
+
   // Returns the first summary, with the frame of the first page as the present one.
   Result<Summary> begin(const std::string& path, const Access& access) {
     RETURN_IF_ERROR(open(path, access));
@@ -132,6 +141,17 @@ std::string Summary::id() const {
   std::string text = fmt::format("{:016x}{:016x}", at.value(), cluster.value());
   for (const size_t place : {20, 16, 12, 8}) text.insert(place, "-");
   return text;
+}
+
+std::optional<Summary> parse_id(std::string_view id) {
+  std::string digits(id);
+  std::erase(digits, '-');
+  if (digits.size() != 32) return std::nullopt;
+  uint64_t at = 0, cluster = 0;
+  std::from_chars(digits.data(), digits.data() + 16, at, 16);
+  std::from_chars(digits.data() + 16, digits.data() + 32, cluster, 16);
+  const Summary named{ClusterId(cluster), Timestamp(at)};
+  return named.id() == id ? std::optional(named) : std::nullopt;
 }
 
 Result<> ArchiveWriter::begin(const std::string& path, const Summary& summary,
@@ -208,14 +228,17 @@ Result<Summary> read_archive(const std::string& path, const Access& access,
   return got == 0 ? Result<Summary>(last) : in.damaged("other data follows its end");
 }
 
+Result<std::optional<Summary>> read_last_summary(const std::string& path, const Access& access) {
+  FrameReader in;
+  ASSIGN_OR_RETURN(in.input, storage_of(path, access)->open(path));
+  return in.last_summary();
+}
+
 Result<Summary> read_summary(const std::string& path, const Access& access) {
   FrameReader in;
   RETURN_IF_ERROR(in.open(path, access));
-  ASSIGN_OR_RETURN(const std::string tail, in.input->tail(sizeof(Frame) + sizeof(Summary)));
-  tail.copy(reinterpret_cast<char*>(&in.frame), sizeof in.frame);
-  in.payload = tail.substr(std::min(tail.size(), sizeof in.frame));
-  if (auto summary = in.summary(); summary && in.frame.hash == in.frame.hash_with(in.payload))
-    return summary;
+  ASSIGN_OR_RETURN(const std::optional<Summary> summary, in.last_summary());
+  if (summary) return *summary;
   return fail(
       ErrorCode::kDamaged,
       path + " is damaged: its end is missing or wrong; use another copy or another backup");

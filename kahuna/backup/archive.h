@@ -36,6 +36,9 @@ struct Summary {
   Timestamp earliest() const { return has_history != 0 ? since : at; }
 };
 
+// The time and the cluster in a Summary::id(). None: the text is no id.
+std::optional<Summary> parse_id(std::string_view id);
+
 struct FileCloser {
   void operator()(std::FILE* file) const { std::fclose(file); }
 };
@@ -66,7 +69,9 @@ using PageVisitor =
 // and kInvalid without its key.
 Result<Summary> read_archive(const std::string& path, const Access& access = {},
                              const PageVisitor& visit = {});
-// Reads only the end of a file, and needs no key.
+// Reads only the end of a file. None: that is no summary. All errors are those of the storage.
+Result<std::optional<Summary>> read_last_summary(const std::string& path, const Access& access);
+// Also checks the beginning, and names the flaw. Needs no key.
 Result<Summary> read_summary(const std::string& path, const Access& access = {});
 // Fails with kInvalid if the backup is encrypted with another key.
 Result<> check_key(const std::string& path, const Access& access);

@@ -3,8 +3,7 @@
 #include <sys/file.h>
 
 #include <algorithm>
-#include <ranges>
-#include <set>
+#include <tuple>
 
 #include "kahuna/backup/place.h"
 
@@ -28,20 +27,66 @@ Result<OpenFile> lock_directory(const std::string& directory) {
   return fail(ErrorCode::kInUse, "another command writes to " + directory + "; wait for its end");
 }
 
-Result<Catalog> read_catalog(const std::string& directory, const Access& access) {
+Result<Catalog> list_catalog(const std::string& directory, const Access& access) {
   ASSIGN_OR_RETURN(const auto names, storage_of(directory, access)->names(directory));
   Catalog catalog;
   for (const std::string& name : names) {
     if (!name.ends_with(".backup") || name.starts_with('.')) continue;
-    const std::string path = directory + "/" + name;
-    if (const Result<Summary> summary = read_summary(path, access))
-      catalog.push_back({summary->id(), path, *summary});
-    else if (is_in_s3(path) && summary.error().code == ErrorCode::kIo)
-      return fail(summary.error());
-    else
-      catalog.push_back({name.substr(0, name.rfind('.')), path, {}, summary.error().text});
+    const std::string id = name.substr(0, name.rfind('.'));
+    const std::optional<Summary> named = parse_id(id);
+    catalog.push_back({.id = id,
+                       .path = path_of(directory, id),
+                       .summary = named.value_or(Summary()),
+                       .is_loaded = false,
+                       .is_renamed = !named});
+    if (!named) RETURN_IF_ERROR(load(catalog.back(), access));
   }
-  std::ranges::sort(catalog, {}, &Stored::id);
+  std::ranges::sort(catalog, {}, [](const Stored& each) {
+    return std::tie(each.summary.at, each.id, each.is_renamed, each.path);
+  });
+  return catalog;
+}
+
+Result<> load(Stored& stored, const Access& access) {
+  if (stored.is_loaded) return {};
+  const bool is_object = is_in_s3(stored.path);
+  const Result<Summary> summary = [&]() -> Result<Summary> {
+    if (!is_object) return read_summary(stored.path, access);
+    // A sound object costs one request.
+    const auto last = read_last_summary(stored.path, access);
+    if (last) return *last ? **last : read_summary(stored.path, access);
+    stored.is_withheld = last.error().code == ErrorCode::kDamaged;
+    return fail(last.error());
+  }();
+  if (!summary) {
+    using enum ErrorCode;
+    const ErrorCode code = summary.error().code;
+    if (is_object && code != kDamaged && code != kVersion && code != kNotFound)
+      return fail(summary.error());
+    stored.flaw = summary.error().text;
+  } else if (stored.is_renamed || summary->id() == stored.id) {
+    stored.id = summary->id();
+    stored.summary = *summary;
+  } else {
+    stored.flaw = stored.path + " holds backup " + summary->id() + "; give it that name";
+  }
+  stored.is_loaded = true;
+  return {};
+}
+
+Result<> load_chain(Catalog& catalog, std::string id, const Access& access) {
+  for (size_t length = 0; length < catalog.size(); ++length) {
+    const auto found = std::ranges::find(catalog, id, &Stored::id);
+    if (found == catalog.end()) break;
+    RETURN_IF_ERROR(load(*found, access));
+    id = found->summary.parent_id();
+  }
+  return {};
+}
+
+Result<Catalog> read_catalog(const std::string& directory, const Access& access) {
+  ASSIGN_OR_RETURN(Catalog catalog, list_catalog(directory, access));
+  for (Stored& each : catalog) RETURN_IF_ERROR(load(each, access));
   return catalog;
 }
 
@@ -66,24 +111,6 @@ void verify(Catalog& catalog, const Access& access) {
     if (const auto read = read_archive(each.path, access); !read) each.flaw = read.error().text;
     if (const auto chain = chain_of(catalog, each.id); !chain) each.flaw = chain.error().text;
   }
-}
-
-// The newest go first, so an interruption leaves no backup without its parent.
-Result<> remove_old(const std::string& directory, ClusterId cluster, size_t kept,
-                    const Access& access) {
-  ASSIGN_OR_RETURN(const Catalog catalog, read_catalog(directory, access));
-  const auto storage = storage_of(directory, access);
-  std::set<std::string> parents;
-  for (const Stored& each : catalog | std::views::reverse) {
-    if (each.summary.cluster != cluster) continue;
-    if (kept == 0 && !parents.contains(each.id)) {
-      RETURN_IF_ERROR(storage->remove(each.path));
-      continue;
-    }
-    parents.insert(each.summary.parent_id());
-    if (kept > 0 && chain_of(catalog, each.id)) --kept;
-  }
-  return {};
 }
 
 Result<Leftovers> sweep(const std::string& directory, bool removes) {

@@ -1,5 +1,10 @@
 #include "kahuna/backup/restore.h"
 
+#include <fmt/format.h>
+
+#include <map>
+#include <ranges>
+
 #include "kahuna/txn/timeline.h"
 
 namespace kahuna::backup {
@@ -7,46 +12,91 @@ namespace kahuna::backup {
 namespace {
 
 // After a reset of the clock, the old cluster's backups sort behind all of the new one.
-Result<> check_newest_is_known(const Catalog& catalog, Timestamp now) {
+std::string date_text(Timestamp at, Timestamp now) {
   constexpr uint64_t kLeadMsMax = 60'000;
-  const Stored& last = catalog.back();
-  if (txn::millis_of(last.summary.at) <= txn::millis_of(now) + kLeadMsMax) return {};
-  for (auto each = catalog.rbegin(); each != catalog.rend(); ++each)
-    if (each->flaw.empty() && each->summary.cluster != last.summary.cluster)
-      return fail(ErrorCode::kInvalid,
-                  "backup " + last.id + " is dated in the future, so backup " + each->id +
-                      " of another cluster may be newer; choose one with --backup");
-  return {};
+  return txn::millis_of(at) > txn::millis_of(now) + kLeadMsMax ? ", dated in the future" : "";
+}
+
+Result<ClusterId> choose_cluster(const Catalog& catalog, const Source& source) {
+  std::map<ClusterId, const Stored*> newest;
+  for (const Stored& each : catalog)
+    if (each.summary.at) newest[each.summary.cluster] = &each;
+  if (newest.empty()) return fail(ErrorCode::kDamaged, catalog.back().flaw);
+  std::vector<ClusterId> matches;
+  std::string all;
+  for (const auto& [cluster, last] : newest) {
+    const std::string name = std::to_string(cluster.value());
+    if (name == source.cluster) return cluster;
+    if (name.starts_with(source.cluster)) matches.push_back(cluster);
+    all += fmt::format("{}{} (newest backup {}{})", all.empty() ? "" : ", ", name, last->id,
+                       date_text(last->summary.at, source.now));
+  }
+  if (matches.size() == 1) return matches.front();
+  if (matches.empty())
+    return fail(ErrorCode::kNotFound,
+                fmt::format("{} holds no {}backup of cluster '{}', but of {}", source.path,
+                            source.id.empty() ? "" : "such ", source.cluster, all));
+  return fail(
+      ErrorCode::kInvalid,
+      fmt::format("{} holds backups of {} clusters: {}; choose with --cluster ID or --backup ID. "
+                  "'kahuna backup list' shows their times",
+                  source.path, newest.size(), all));
+}
+
+Result<Chosen> choose_newest(Catalog& catalog, const Access& access) {
+  std::optional<Error> flaw;
+  for (const Stored& each : catalog | std::views::reverse | std::views::take(2 * kChainMax)) {
+    RETURN_IF_ERROR(load_chain(catalog, each.id, access));
+    Result<Catalog> chain = chain_of(catalog, each.id);
+    if (chain && !flaw) return Chosen{*std::move(chain), each.summary.at};
+    if (chain)
+      return fail(flaw->code, flaw->text + "; --backup " + each.id + " names an older backup");
+    if (!flaw) flaw = chain.error();
+  }
+  return fail(flaw.value_or(Error(ErrorCode::kNotFound, "there is no backup")));
+}
+
+Result<Chosen> choose_moment(Catalog& catalog, Timestamp moment, const Access& access) {
+  std::optional<Error> flaw;
+  for (Stored& each : catalog) {
+    const Summary& its = each.summary;
+    if (its.at < moment) continue;
+    RETURN_IF_ERROR(load(each, access));
+    if (!each.flaw.empty() && !flaw) flaw.emplace(ErrorCode::kDamaged, each.flaw);
+    const bool is_its_end = moment == its.at || moment == txn::timestamp_of(txn::millis_of(its.at));
+    if (!is_its_end && moment <= its.earliest()) continue;
+    RETURN_IF_ERROR(load_chain(catalog, each.id, access));
+    ASSIGN_OR_RETURN(Catalog chain, chain_of(catalog, each.id));
+    return Chosen{std::move(chain), is_its_end ? its.at : moment};
+  }
+  if (flaw) return fail(flaw->code, "no readable backup covers that moment: " + flaw->text);
+  return fail(ErrorCode::kInvalid,
+              "no backup covers that moment; 'kahuna backup list' shows the times, and a moment "
+              "between two backups needs --keep-history on the earlier one");
 }
 
 }  // namespace
 
 Result<Chosen> choose_chain(const Source& source) {
   if (!storage_of(source.path, source.access)->is_directory(source.path)) {
-    if (source.id.empty() && !source.moment) return Chosen{{{.path = source.path}}};
-    return fail(
-        ErrorCode::kInvalid,
-        "--backup and --as-of choose from a directory of backups, and " + source.path + " is none");
+    if (source.id.empty() && !source.moment && source.cluster.empty())
+      return Chosen{{{.path = source.path}}};
+    return fail(ErrorCode::kInvalid,
+                "--cluster, --backup and --as-of choose from a directory of backups, and " +
+                    source.path + " is none");
   }
-  ASSIGN_OR_RETURN(Catalog catalog, read_catalog(source.path, source.access));
+  ASSIGN_OR_RETURN(Catalog catalog, list_catalog(source.path, source.access));
   if (catalog.empty()) return fail(ErrorCode::kNotFound, source.path + " holds no finished backup");
   if (!source.id.empty()) {
+    RETURN_IF_ERROR(load_chain(catalog, source.id, source.access));
     ASSIGN_OR_RETURN(catalog, chain_of(catalog, source.id));
   }
-  if (!source.moment) RETURN_IF_ERROR(check_newest_is_known(catalog, source.now));
+  ASSIGN_OR_RETURN(const ClusterId cluster, choose_cluster(catalog, source));
+  std::erase_if(catalog, [&](const Stored& each) { return each.summary.cluster != cluster; });
   // Snapshots are at even numbers, and that of a write shows it.
-  const Timestamp moment(source.moment.value() + source.moment.value() % 2);
-  for (auto each = catalog.rbegin(); each != catalog.rend(); ++each) {
-    const Summary& its = each->summary;
-    const bool is_its_end =
-        !moment || moment == its.at || moment == txn::timestamp_of(txn::millis_of(its.at));
-    if (!is_its_end && (moment <= its.earliest() || moment > its.at)) continue;
-    ASSIGN_OR_RETURN(Catalog chain, chain_of(catalog, each->id));
-    return Chosen{std::move(chain), is_its_end ? its.at : moment};
-  }
-  return fail(ErrorCode::kInvalid,
-              "no backup covers that moment; 'kahuna backup list' shows the times, and a moment "
-              "between two backups needs --keep-history on the earlier one");
+  const Timestamp moment(source.moment.value() + (source.moment.value() % 2));
+  return moment ? choose_moment(catalog, moment, source.access)
+                : choose_newest(catalog, source.access);
 }
 
 Result<Timestamp> read_chain(const Chosen& chosen, const Access& access, Layers layers,

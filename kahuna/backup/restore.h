@@ -14,7 +14,7 @@ struct Source {
   Timestamp moment = {};
   Access access = {};
   Timestamp now = kLatest;  // by this machine's clock
-  // The id of a cluster or a prefix of it, as `backup list` prints it; empty: the only cluster.
+  // A cluster's decimal id or a prefix of it, as `backup list` prints it; empty: the only cluster.
   std::string cluster = {};
 };
 
@@ -22,7 +22,8 @@ struct Chosen {
   Catalog chain;
   Timestamp moment = {};  // 0: that of the chain's last backup
 };
-// kInvalid: no backup covers the moment. Other errors: chain_of().
+// kInvalid: no backup covers the moment, or several clusters match. Other errors: chain_of().
+// It never takes an older backup in place of a flawed one.
 Result<Chosen> choose_chain(const Source& source);
 
 // As NewCluster::add().

@@ -12,6 +12,13 @@ namespace {
 
 constexpr std::string_view kPartial = ".partial";
 
+std::unexpected<Error> write_failure(const std::string& action) {
+  const bool is_full = errno == ENOSPC || errno == EDQUOT;
+  std::unexpected<Error> failure = system_failure(action);
+  if (is_full) failure.error().code = ErrorCode::kNoSpace;
+  return failure;
+}
+
 class FileInput final : public Input {
  public:
   FileInput(std::string name, OpenFile file) : name_(std::move(name)), file_(std::move(file)) {}
@@ -46,7 +53,7 @@ class FileOutput final : public Output {
   Result<> write(std::string_view bytes) override {
     constexpr uint64_t kStep = 256 << 10;
     if (std::fwrite(bytes.data(), 1, bytes.size(), file_.get()) != bytes.size())
-      return system_failure("write the backup");
+      return write_failure("write the backup");
     const uint64_t from = bytes_ / kStep * kStep;
     bytes_ += bytes.size();
     // One large sync at the end would delay the journal of a node on the same disk.
@@ -57,7 +64,7 @@ class FileOutput final : public Output {
   Result<> finish() override {
     // A pipe cannot be synced.
     if (std::fflush(file_.get()) != 0 || (fsync(fileno(file_.get())) != 0 && errno != EINVAL))
-      return system_failure("write the backup");
+      return write_failure("write the backup");
     if (path_ != "-") RETURN_IF_ERROR(move_durably(partial(), path_));
     file_.reset();
     return {};
@@ -90,7 +97,7 @@ class LocalStorage final : public Storage {
                                        : ::open(std::string(path).append(kPartial).c_str(),
                                                 O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     OpenFile file(descriptor < 0 ? nullptr : fdopen(descriptor, "w"));
-    if (!file) return system_failure("create " + path);
+    if (!file) return write_failure("create " + path);
     return std::make_unique<FileOutput>(path, std::move(file));
   }
   Result<std::vector<std::string>> names(const std::string& directory) const override {

@@ -4,7 +4,7 @@
 #include <ranges>
 #include <set>
 
-#include "kahuna/backup/catalog.h"
+#include "kahuna/backup/prune.h"
 #include "kahuna/node/api/request.h"
 #include "kahuna/txn/timeline.h"
 #include "schemas/body.h"
@@ -19,21 +19,22 @@ constexpr Duration kHoldTime = Duration::seconds(600), kHoldRenewal = Duration::
 constexpr uint64_t kPagesPerSecond = 256, kPageBytesMin = 16 << 10;
 
 // An empty summary: the backup is a full one.
-Result<Summary> choose_parent(const TakeOptions& options, ClusterId cluster) {
+Result<Summary> choose_parent(const TakeOptions& options, ClusterId cluster, bool aborts_uploads) {
   const std::string& directory = options.directory;
   if (!is_in_s3(directory)) {
     RETURN_IF_ERROR(sweep(directory, /*removes=*/true));
-  } else if (options.kept > 0) {
+  } else if (aborts_uploads) {
     // An id ends with the cluster's. The credentials may lack the right to list uploads.
     const std::string id = Summary{cluster}.id();
     (void)storage_of(directory, options.access)
         ->sweep(directory, id.substr(id.rfind('-')) + ".backup", /*removes=*/true);
   }
   if (options.full) return Summary();
-  ASSIGN_OR_RETURN(const Catalog catalog, read_catalog(directory, options.access));
+  ASSIGN_OR_RETURN(Catalog catalog, list_catalog(directory, options.access));
   std::string id = options.parent;
   for (const Stored& each : catalog)
     if (options.parent.empty() && each.summary.cluster == cluster) id = each.id;
+  RETURN_IF_ERROR(load_chain(catalog, id, options.access));
   const Result<Catalog> chain = chain_of(catalog, id);
   if (!chain && !options.parent.empty()) return fail(chain.error());
   if (!chain || chain->size() >= options.chain_max || chain->back().summary.cluster != cluster)
@@ -51,8 +52,8 @@ class Taking {
   // A worker may still wait for S3 when the fiber is cancelled.
   ~Taking() { *is_cancelled_ = true; }
 
-  Result<Summary> run(Suspend s) {
-    RETURN_IF_ERROR(prepare(s));
+  Result<Summary> run(Suspend s, bool aborts_uploads) {
+    RETURN_IF_ERROR(prepare(s, aborts_uploads));
     began_ = host_.clock->now();
     ASSIGN_OR_RETURN(const txn::Reply now, call_(s, {.kind = uint8_t(node::kTimestampRequest)}));
     summary_.at = now.version;
@@ -62,25 +63,24 @@ class Taking {
     // A hold that cannot be released now expires.
     if (!written || written->keeps_history == 0) (void)hold(s, summary_, {});
     if (written && parent_.keeps_history != 0) (void)hold(s, parent_, {});
-    if (!written || options_.kept == 0) return written;
-    const Result<> removed = off_loop(s, host_, [its = options_, cluster = written->cluster] {
-      return remove_old(its.directory, cluster, its.kept, its.access);
-    });
-    if (removed) return written;
-    return fail(removed.error().code,
-                "the backup was taken, but old ones remain: " + removed.error().text);
+    return written;
+  }
+
+  // After run(). The directory stays locked while this object lives.
+  PruneOptions prune_options(Retention retention) const {
+    return {options_.directory, options_.access, summary_.cluster, summary_.at, retention};
   }
 
  private:
-  Result<> prepare(Suspend s) {
+  Result<> prepare(Suspend s, bool aborts_uploads) {
     ASSIGN_OR_RETURN(const txn::Reply first, read(s, {}, kLatest));
     ASSIGN_OR_RETURN(const partition::DumpPage meta, partition::decode_dump_page(first.body));
     summary_.cluster = meta.cluster;
     if (options_.directory == "-") return {};
     ASSIGN_OR_RETURN(
         lock_, off_loop(s, host_, [path = options_.directory] { return lock_directory(path); }));
-    const auto choose = [options = options_, cluster = meta.cluster] {
-      return choose_parent(options, cluster);
+    const auto choose = [options = options_, cluster = meta.cluster, aborts_uploads] {
+      return choose_parent(options, cluster, aborts_uploads);
     };
     ASSIGN_OR_RETURN(parent_, off_loop(s, host_, choose));
     summary_.since = parent_.at;
@@ -167,7 +167,29 @@ class Taking {
 }  // namespace
 
 Result<Summary> take(Suspend s, Host& host, const Call& ask, const TakeOptions& options) {
-  return Taking(host, ask, options).run(s);
+  return Taking(host, ask, options).run(s, /*aborts_uploads=*/false);
+}
+
+Result<Rotated> rotate(Suspend s, Host& host, const Call& ask, TakeOptions options,
+                       Retention retention, Catalog& known) {
+  for (bool is_first = true;; is_first = false) {
+    Taking taking(host, ask, options);
+    const Result<Summary> taken = taking.run(s, /*aborts_uploads=*/true);
+    const PruneOptions its = taking.prune_options(retention);
+    if (taken) {
+      Pruned pruned = off_loop(s, host, [its, known] { return prune(its, known); });
+      known = std::move(pruned.known);
+      return Rotated{*taken, std::move(pruned.warning)};
+    }
+    if (taken.error().code != ErrorCode::kNoSpace) return fail(taken.error());
+    const Pruned room = is_first ? off_loop(s, host, [its] { return make_room(its); }) : Pruned();
+    if (room.removed == 0)
+      return fail(
+          ErrorCode::kNoSpace,
+          taken.error().text + "; " +
+              (room.warning.empty() ? "give the target more room, or lower --keep" : room.warning));
+    options.full = room.found_flaw;
+  }
 }
 
 }  // namespace kahuna::backup

@@ -1,14 +1,11 @@
 // Takes a backup of a running cluster: one timestamp, a hold on it, and a walk through all positions.
 #pragma once
 
-#include "kahuna/backup/archive.h"
+#include "kahuna/backup/retention.h"
 #include "kahuna/txn/asks.h"
 #include "runtime/fiber.h"
 
 namespace kahuna::backup {
-
-// A longer chain gets a new full backup.
-inline constexpr size_t kChainMax = 100;
 
 struct TakeOptions {
   std::string directory;  // "-": a full backup to standard output
@@ -18,14 +15,21 @@ struct TakeOptions {
   Duration keep_history = {};
   Access access = {};
   size_t chain_max = kChainMax;
-  // For a schedule: as in remove_old(). It also aborts the cluster's unfinished uploads. 0: all stay.
-  size_t kept = 0;
 };
 
 // Sends a request to the cluster, and retries across changes of leader.
 using Call = std::function<Result<txn::Reply>(Suspend, txn::Request)>;
 
 Result<Summary> take(Suspend s, Host& host, const Call& ask, const TakeOptions& options);
+
+struct Rotated {
+  Summary summary;
+  std::string warning;  // why expired backups remain; empty: none do
+};
+// For a schedule: aborts the cluster's unfinished uploads, takes a backup, and prunes. If the target
+// is full, it prunes first and tries once more. The caller keeps `known` between its calls (prune.h).
+Result<Rotated> rotate(Suspend s, Host& host, const Call& ask, TakeOptions options,
+                       Retention retention, Catalog& known);
 
 // Runs `work` on the host's Offload. It must own all that it touches.
 template <class Work>

@@ -148,6 +148,7 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   result.on_backup = [&log](const Result<node::TakenBackup>& taken) {
     if (!taken) return log.warn("backup-failed", {{"text", taken.error().text}});
     log.info("backup", {{"id", taken->id}, {"bytes", std::to_string(taken->bytes)}});
+    if (!taken->warning.empty()) log.warn("backup-prune-failed", {{"text", taken->warning}});
   };
   result.history_interval = kHistoryInterval;
   result.version = cli::version_text();

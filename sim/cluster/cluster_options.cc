@@ -387,13 +387,15 @@ node::Options Cluster::node_options(size_t node) {
     slots_[node].damage_told.emplace_back(text);
   };
   o.take_backup = [this, node](Suspend s, Host& host, node::Service&,
-                               const node::BackupSchedule&) -> Result<node::TakenBackup> {
+                               const node::BackupSchedule& schedule) -> Result<node::TakenBackup> {
     ScheduledBackups& backups = workload_.scheduled_backups;
     backups.overlaps += backups.runners.empty() ? 0 : 1;
     const std::shared_ptr<void> runs(
         nullptr, [&backups, its = backups.runners.insert(node)](void*) { backups.runners.erase(its); });
     s.sleep_until(host.clock->now() + Duration::seconds(20));  // longer than a claim lasts
-    return node::TakenBackup{.id = std::to_string(++backups.finished)};
+    // The targets of scenario O-4.
+    if (schedule.target == "/full" && schedule.kept > 1) return fail(ErrorCode::kNoSpace, "no room");
+    return node::TakenBackup{.id = std::to_string(++backups.finished), .warning = schedule.target == "/locked" ? "no deletion" : ""};
   };
   if (options_.sessions_spare > 0)
     o.sessions_max = 2 * slots_.size() + clients_.size() + options_.sessions_spare;

@@ -44,8 +44,9 @@ class Restore::Operator {
     const auto bucket = std::make_shared<BackupBucket>(host_.random("bucket"));
     backup::TakeOptions options{.directory = BackupBucket::kPath,
                                 .access = access_to(bucket),
-                                .chain_max = random.between(2, 6),
-                                .kept = random.below(3)};
+                                .chain_max = random.between(2, 6)};
+    // No backup reaches that age, whatever the clocks do.
+    retention_ = {.count = random.between(1, 2), .seconds = random.chance(1, 3) ? UINT64_MAX : 0};
     TakenBackup taken;
     const size_t count = random.between(1, 4);
     for (size_t number = 1; number <= count && kept_backups; ++number) {
@@ -57,6 +58,7 @@ class Restore::Operator {
       const auto pause_ms = static_cast<int64_t>(random.below(forgets ? 15'000 : 1000));
       s.sleep_until(host_.clock->now() + Duration::millis(pause_ms));
 
+      if (random.chance(1, 2)) bucket->draw_refusals();
       bucket->failures_left = random.below(3);
       options.bytes_per_second = random.chance(2, 3) ? 4 << 20 : 0;  // a limit makes pages small
       options.keep_history =
@@ -68,8 +70,8 @@ class Restore::Operator {
         RETURN_IF_ERROR(take(s, options));
         return TakenBackup();
       });
-      kept_backups =
-          check_backups(*bucket, options.kept > 0 ? std::min(options.kept, number) : number);
+      kept_backups = check_backups(
+          *bucket, retention_.seconds == 0 ? std::min<size_t>(retention_.count, number) : number);
     }
     bucket->failures_left = 0;
     backup = std::move(taken);
@@ -275,7 +277,10 @@ class Restore::Operator {
   }
 
   Result<backup::Summary> take(Suspend s, const backup::TakeOptions& options) {
-    return backup::take(s, host_, std::bind_front(&Operator::ask, this), options);
+    ASSIGN_OR_RETURN(const backup::Rotated rotated,
+                     backup::rotate(s, host_, std::bind_front(&Operator::ask, this), options,
+                                    retention_, known_));
+    return rotated.summary;
   }
 
   Result<TakenBackup> try_last_backup(Suspend s, const backup::TakeOptions& options,
@@ -324,6 +329,8 @@ class Restore::Operator {
   uint64_t clients_ = 0, owners_ = 0;
   std::map<std::string, int64_t> numbers_;  // the last of each lock and of the keyspace
   std::string token_;
+  backup::Retention retention_;
+  backup::Catalog known_;
 };
 
 Restore::Restore(World& world, Cluster& cluster, WorkloadState& workload)

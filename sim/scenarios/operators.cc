@@ -42,9 +42,12 @@ class Operator {
     s_.must("the setting is stored", reply && reply->done);
   }
   text::Reader report(const std::string& name) {
+    return text::Reader::parse(report_text(name)).value();
+  }
+  std::string report_text(const std::string& name) {
     const auto reply = ask({.kind = static_cast<uint8_t>(wire::RequestKind::Reports), .key = name});
     s_.must("the report is made", reply.has_value());
-    return text::Reader::parse(reply ? reply->body : "{}").value();
+    return reply ? reply->body : "{}";
   }
   ErrorCode put(const std::string& key) {
     return code_of(call<client::WriteReply>(
@@ -119,6 +122,33 @@ void one_node_at_a_time_takes_backups(Stage& s) {
   s.prove("a claim was taken over", s.probe("backup_is_taken_over") >= 2);
 }
 
+void a_schedule_outlasts_its_targets_refusals(Stage& s) {
+  Operator user(s);
+  const ScheduledBackups& backups = s.scheduled_backups();
+  int64_t changes = 0;
+  const auto schedule = [&](const char* target, uint64_t kept) {
+    user.set(node::kBackupScheduleSetting,
+             encode(node::BackupSchedule{
+                 .target = target, .every_seconds = 86'400, .kept = kept, .set_ms = ++changes}));
+  };
+  const auto reports = [&](const char* text) { return user.report_text("backups").contains(text); };
+  schedule("/locked", 3);
+  s.must("a backup ends", [&] { return backups.finished > 0; }, 60_s);
+  s.run(40_s);
+  s.must("a refused deletion is a warning",
+         reports(R"("warning":"no deletion")") && reports(R"("error":"")"));
+  s.must("it causes no further backup", backups.finished == 1 && backups.runners.empty());
+
+  schedule("/full", 3);
+  s.run(30_s);
+  s.must("the full target is a failure", reports("no room") && !reports("no deletion"));
+  schedule("/full", 1);
+  s.run(8_s);
+  s.must("the changed schedule has not failed", !reports("no room"));
+  s.must("it is tried at once", !backups.runners.empty());
+  s.must("its backup ends", [&] { return backups.finished == 2; }, 60_s);
+}
+
 void top_names_the_hot_key(Stage& s) {
   Operator user(s);
   const auto check = [&](uint64_t silent_nodes) {
@@ -143,7 +173,10 @@ constexpr std::array kOperatorScenarios{
              "rate=5", "", one_node_at_a_time_takes_backups},
     Scenario{"O-3", "top names the hot key, also while a node is down",
              "keys=200,hot-percent=30,expiry=0,leases=0,listings=0,snapshots=0", "",
-             top_names_the_hot_key}};
+             top_names_the_hot_key},
+    Scenario{"O-4",
+             "a refused deletion hastens no backup, and a changed schedule inherits no failure",
+             "rate=5", "", a_schedule_outlasts_its_targets_refusals}};
 
 }  // namespace
 }  // namespace operators

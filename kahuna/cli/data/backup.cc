@@ -1,6 +1,9 @@
 // `kahuna backup`, `backup list` and `backup check`. backup_schedule.h has `backup schedule`.
 #include <unistd.h>
 
+#include <ranges>
+#include <set>
+
 #include "kahuna/backup/catalog.h"
 #include "kahuna/backup/take.h"
 #include "kahuna/cli/data/backup_key.h"
@@ -20,6 +23,21 @@ std::string kind_of(const backup::Summary& summary) {
   return summary.since ? "incremental" : "full";
 }
 
+std::string cluster_text(const backup::Stored& stored) {
+  return stored.summary.at ? std::to_string(stored.summary.cluster.value()) : "";
+}
+
+// Only if there are several clusters. `rows` has a heading, and a row for each backup.
+void add_cluster_column(const backup::Catalog& catalog,
+                        std::vector<std::vector<std::string>>& rows) {
+  std::set<ClusterId> clusters;
+  for (const backup::Stored& each : catalog)
+    if (each.summary.at) clusters.insert(each.summary.cluster);
+  if (clusters.size() < 2) return;
+  for (size_t i = 0; i < rows.size(); ++i)
+    rows[i].insert(rows[i].end() - 1, i == 0 ? "CLUSTER" : cluster_text(catalog[i - 1]));
+}
+
 // False also if the file cannot be read, or only once.
 bool is_encrypted(const backup::Stored& stored) {
   const Result<> opened = stored.path.empty() ? Result<>() : backup::check_key(stored.path, {});
@@ -29,6 +47,7 @@ bool is_encrypted(const backup::Stored& stored) {
 std::string json_of(const backup::Stored& stored, bool has_key) {
   Object out;
   out.text("id", stored.id);
+  if (stored.summary.at) out.text("cluster", cluster_text(stored));
   if (!stored.flaw.empty()) return out.text("flaw", stored.flaw).take();
   const backup::Summary& its = stored.summary;
   out.text("kind", kind_of(its)).text("parent", its.parent_id());
@@ -68,9 +87,12 @@ class Backup final : public Verb {
              &path_, false, Takes::kBackupPlace}};
   }
   std::vector<Flag> flags() override {
-    return {{"--full", "save everything, even if the directory has an earlier backup", &take_.full},
-            {"--encrypt", "schedule: encrypt with the --backup-key-file of each node",
-             &scheduled_.encrypts}};
+    return {
+        {"--full", "save everything, even if the directory has an earlier backup", &take_.full},
+        {"--encrypt", "schedule: encrypt with the --backup-key-file of each node",
+         &scheduled_.encrypts},
+        {"--no-encrypt", "schedule: end the encryption, which a changed schedule otherwise keeps",
+         &scheduled_.ends_encryption}};
   }
   std::vector<Argument> options() override {
     return {
@@ -82,7 +104,7 @@ class Backup final : public Verb {
         {"--key-file", "file with the key that encrypts the backups", &key_file_, false,
          Takes::kPath},
         {"--every", "schedule: the time between two backups, such as 1h", &scheduled_.every, false},
-        {"--keep", "schedule: the backups that stay: a number, or a time such as 7d",
+        {"--keep", "schedule: the backups that stay: a number, a time such as 7d, or all",
          &scheduled_.keep, false},
         {"--full-every",
          "schedule: one in so many backups is full; default: half of those that stay, up to 24",
@@ -94,10 +116,11 @@ class Backup final : public Verb {
     if (mib > 65'536) return fail(ErrorCode::kInvalid, "--mib-per-second must be 0..65536");
     take_.bytes_per_second = mib << 20;
     if (schedules()) return check_schedule(mib);
-    if (scheduled_.encrypts ||
+    if (scheduled_.encrypts || scheduled_.ends_encryption ||
         !(scheduled_.every + scheduled_.keep + scheduled_.full_every).empty())
       return fail(ErrorCode::kInvalid,
-                  "--every, --keep, --full-every and --encrypt go with 'backup schedule TARGET'; "
+                  "--every, --keep, --full-every, --no-encrypt and --encrypt go with 'backup "
+                  "schedule TARGET'; "
                   "--key-file encrypts a single backup");
     RETURN_IF_ERROR(backup::check_place(inspects() ? path_ : take_.directory));
     if (backup::is_in_s3(take_.directory) && !backup::is_directory(take_.directory))
@@ -130,7 +153,7 @@ class Backup final : public Verb {
   }
 
   int run(World& world, const ConnectOptions& connect) override {
-    if (schedules()) return run_schedule(world, connect, schedule_);
+    if (schedules()) return run_schedule(world, connect, schedule_, scheduled_.ends_encryption);
     return inspects() ? inspect(connect) : take(world, connect);
   }
 
@@ -154,8 +177,13 @@ class Backup final : public Verb {
   bool would_drop_encryption() const {
     if (streams() || take_.full || !key_file_.empty() || !backup::is_directory(take_.directory))
       return false;
-    const Result<backup::Catalog> catalog = backup::read_catalog(take_.directory);
-    return catalog && !catalog->empty() && is_encrypted(catalog->back());
+    backup::Catalog catalog = backup::list_catalog(take_.directory).value_or(backup::Catalog());
+    for (backup::Stored& each :
+         catalog | std::views::reverse | std::views::take(backup::kChainMax)) {
+      if (is_encrypted(each)) return true;
+      if (!backup::load(each, {}) || each.flaw.empty()) break;
+    }
+    return false;
   }
 
   int take(World& world, ConnectOptions connect) const {
@@ -173,7 +201,9 @@ class Backup final : public Verb {
         in_fiber(world, [&](Suspend s) { return backup::take(s, world.host(), ask, take_); });
     if (!taken) {
       connect.json = connect.json && !streams();
-      return failed_with_files(taken.error(), connect);
+      Error error = taken.error();
+      if (error.code == ErrorCode::kNoSpace) error.code = ErrorCode::kIo;  // the cluster has room
+      return failed_with_files(error, connect);
     }
     const std::string line = connect.json
                                  ? json_of({taken->id(), {}, *taken}, !key_file_.empty())
@@ -211,20 +241,22 @@ class Backup final : public Verb {
     std::vector<std::vector<std::string>> rows{
         {"ID", "KIND", "MOMENTS", "RECORDS", "SIZE", "NOTE"}};
     std::vector<std::string> json;
-    bool is_sound = true;
+    bool is_sound = !std::ranges::all_of(*catalog, &backup::Stored::is_withheld);
     for (const backup::Stored& each : *catalog) {
       const backup::Summary& its = each.summary;
       const bool has_key = each.flaw.empty() && is_encrypted(each);
       json.push_back(json_of(each, has_key));
-      is_sound = is_sound && each.flaw.empty();
+      is_sound = is_sound && (each.flaw.empty() || (each.is_withheld && take_.directory == "list"));
       const std::string from = its.has_history != 0 ? time_text(its.since) + " to " : "";
       if (each.flaw.empty())
         rows.push_back({each.id, kind_of(its), from + time_text(its.at),
                         std::to_string(its.records), placement::bytes_text(its.bytes),
                         note_of(*catalog, each, has_key)});
       else
-        rows.push_back({each.id, "unusable", "", "", "", each.flaw});
+        rows.push_back({each.id, each.is_withheld ? "unreadable" : "unusable",
+                        its.at ? time_text(its.at) : "", "", "", each.flaw});
     }
+    add_cluster_column(*catalog, rows);
     connect.json ? print_json(Object().list("backups", json)) : console::write(table(rows));
     return is_sound ? kSuccess : kNegative;
   }

@@ -9,7 +9,7 @@ namespace kahuna::cli {
 // The texts of the command line. An empty target shows the schedule, and "off" ends it.
 struct ScheduleArguments {
   std::string target, every, keep, full_every;
-  bool encrypts = false;
+  bool encrypts = false, ends_encryption = false;
   uint64_t mib_per_second = 0;
 };
 
@@ -17,6 +17,6 @@ struct ScheduleArguments {
 Result<std::optional<node::BackupSchedule>> read_schedule(const ScheduleArguments& arguments);
 // Returns the exit status, which is 1 while the last attempt has failed.
 int run_schedule(World& world, const ConnectOptions& connect,
-                 std::optional<node::BackupSchedule> schedule);
+                 std::optional<node::BackupSchedule> schedule, bool ends_encryption);
 
 }  // namespace kahuna::cli

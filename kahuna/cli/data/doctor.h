@@ -1,6 +1,7 @@
 // The checks of `kahuna doctor`.
 #pragma once
 
+#include "kahuna/cli/json.h"
 #include "kahuna/cli/verbs.h"
 
 namespace kahuna::cli {
@@ -26,6 +27,8 @@ struct Findings {
 
 // Without `data` the disk is left out.
 void examine_machine(const std::string& data, Findings& findings);
+// `report` is the cluster's report "backups". Finds nothing without a schedule.
+void examine_backups(const Json& report, Findings& findings);
 void examine_cluster(World& world, const ConnectOptions& connect, Findings& findings);
 
 }  // namespace kahuna::cli

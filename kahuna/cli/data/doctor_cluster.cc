@@ -6,6 +6,7 @@
 #include <set>
 
 #include "kahuna/cli/data/doctor.h"
+#include "kahuna/cli/data/operator_client.h"
 #include "kahuna/cli/expiry_text.h"
 #include "kahuna/cli/roll_call.h"
 #include "kahuna/client/keys.h"
@@ -188,8 +189,11 @@ void examine_cluster(World& world, const ConnectOptions& connect, Findings& find
   if (connect.security.tls)
     for (const tls::Expiry& expiry : connect.security.tls->expiries())
       examine_expiry("this client", expiry, now, findings);
-  if (!clusters.empty() && examine_partitions(nodes, up, findings))
-    examine_time(world, *client, findings);
+  if (clusters.empty() || !examine_partitions(nodes, up, findings)) return;
+  examine_time(world, *client, findings);
+  // The user may lack the right to read reports, and an older server has none.
+  if (const auto report = OperatorClient(world, client).report("backups"))
+    examine_backups(report->json, findings);
 }
 
 }  // namespace kahuna::cli

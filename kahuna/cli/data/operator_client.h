@@ -10,6 +10,8 @@ class OperatorClient {
  public:
   OperatorClient(World& world, const ConnectOptions& connect)
       : world_(world), client_(make_client(world, connect)) {}
+  OperatorClient(World& world, std::shared_ptr<client::Client> client)
+      : world_(world), client_(std::move(client)) {}
 
   struct Report {
     std::string text;

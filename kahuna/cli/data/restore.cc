@@ -146,6 +146,9 @@ class Restore final : public Founder {
     std::vector<Argument> all = Founder::options();
     all.push_back(
         {"--backup", "an id of 'kahuna backup list'; without it, the newest", &source_.id, false});
+    all.push_back({"--cluster",
+                   "if the source holds several clusters: the id of one, or its first digits",
+                   &source_.cluster, false});
     all.push_back({"--as-of",
                    "a moment that a backup covers: 2026-12-21T08:30:00Z, 10m (ago), or a version",
                    &as_of_, false});

@@ -21,14 +21,15 @@ void add_backups(Exposition& out, const node::NodeStatus& status) {
   const node::BackupSchedule& schedule = status.backup_schedule;
   const node::BackupState& last = status.backups;
   if (schedule.target.empty()) return;
-  const int64_t since_ms = last.target == schedule.target ? last.began_ms : schedule.set_ms;
   out.gauge("kahuna_backup_age_seconds",
             "Since the moment of the last good scheduled backup; before the first one, since the "
             "schedule was set.",
-            std::max<int64_t>(status.wall_ms - since_ms, 0) / 1000);
+            node::backup_age_seconds(schedule, last, status.wall_ms));
   out.gauge("kahuna_backup_interval_seconds", "Between two scheduled backups.",
             schedule.every_seconds);
   out.gauge("kahuna_backup_failing", "1: the last attempt has failed.", last.error.empty() ? 0 : 1);
+  out.gauge("kahuna_backup_prune_failing", "1: expired backups could not be deleted.",
+            last.warning.empty() ? 0 : 1);
   out.gauge("kahuna_backup_bytes", "Size of the last good scheduled backup.", last.bytes);
 }
 

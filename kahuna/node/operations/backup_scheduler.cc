@@ -12,6 +12,12 @@ constexpr Duration kSchedulePoll = Duration::millis(250), kLaterTurn = Duration:
 constexpr int64_t kBackupRetryMs = 30'000;
 constexpr size_t kBackupErrorBytesMax = 1000;
 
+// A running backup must not delete files that the new schedule keeps.
+bool cancels_backup(const BackupSchedule& before, const BackupSchedule& now) {
+  return now.target != before.target || now.kept != before.kept ||
+         now.kept_seconds != before.kept_seconds;
+}
+
 }  // namespace
 
 void BackupScheduler::update() {
@@ -38,9 +44,11 @@ bool BackupScheduler::is_due() const {
     return now - ms < at && at < now + ms;
   };
   const auto every_ms = static_cast<int64_t>(schedule_.every_seconds * 1000);
-  if (state_.failed_ms > schedule_.set_ms &&
-      is_within(state_.failed_ms, std::min(every_ms, kBackupRetryMs)))
-    return false;
+  // After the failure of an earlier schedule, the new one is tried at once.
+  if (!state_.error.empty())
+    return state().error.empty() ||
+           !is_within(state_.failed_ms, std::min(every_ms, kBackupRetryMs));
+  if (!state_.warning.empty() && MUTANT(refused_deletion_repeats_the_backup)) return true;
   return state_.target != schedule_.target || !is_within(state_.began_ms, every_ms);
 }
 
@@ -98,7 +106,7 @@ void BackupScheduler::run(Suspend s) {
   });
   while (!taken) {
     ended.wait(s, claimed + kRenewal);
-    if (!taken && schedule_.target != schedule.target) taken = fail(ErrorCode::kClosed, "");
+    if (!taken && cancels_backup(schedule, schedule_)) taken = fail(ErrorCode::kClosed, "");
     if (!taken && !record()) return cancel_job(s);
   }
   cancel_job(s);
@@ -107,10 +115,12 @@ void BackupScheduler::run(Suspend s) {
   if (*taken) {
     state = {{},       state.renewals, (*taken)->id, options_.name, schedule.target,
              began_ms, (*taken)->bytes};
+    state.warning = (*taken)->warning.substr(0, kBackupErrorBytesMax);
   } else if (!taken->error().text.empty()) {
     state.error = taken->error().text.substr(0, kBackupErrorBytesMax);
     state.failed_node = options_.name;
     state.failed_ms = wall_ms();
+    state.failed_set_ms = schedule.set_ms;
   }
   if (options_.on_backup && (*taken || !taken->error().text.empty())) options_.on_backup(*taken);
   record();

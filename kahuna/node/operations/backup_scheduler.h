@@ -30,7 +30,7 @@ class BackupScheduler {
   // Meta has applied entries.
   void update();
   const BackupSchedule& schedule() const { return schedule_; }
-  const BackupState& state() const { return state_; }
+  BackupState state() const { return state_under(schedule_, state_); }
 
  private:
   int64_t wall_ms() const { return service_.agreed_clock().wall().nanos() / 1'000'000; }

@@ -4,6 +4,7 @@ import { described, nameOf, shown, utf8, type Named } from "./names";
 import { call, report } from "./requests";
 
 const kRowsMax = 100;
+const kKeepAll = 1e9;
 
 interface Rate extends Named {
   reads_per_second: number;
@@ -21,8 +22,11 @@ interface Size extends Named {
   bytes: number;
 }
 export interface Backups {
-  schedule: { target: string; every_seconds: number; keep: number; full_every: number; encrypted: boolean };
-  last: { running_on: string; id: string; node: string; began_ms: number; bytes: number; error: string; failed_node: string; failed_ms: number };
+  schedule: { target: string; every_seconds: number; keep: number; keep_seconds: number; full_every: number; encrypted: boolean };
+  last: {
+    running_on: string; id: string; node: string; began_ms: number; bytes: number; warning: string;
+    error: string; failed_node: string; failed_ms: number;
+  };
   now_ms: number;
 }
 
@@ -99,11 +103,14 @@ export async function showSizes(): Promise<void> {
 
 export function backupsOf({ schedule, last, now_ms }: Backups): HTMLElement {
   const ago = (ms: number): string => `${duration(Math.max(0, now_ms - ms))} ago`;
+  const counted = schedule.keep === kKeepAll ? "all" : `the newest ${schedule.keep}`;
+  const kept = schedule.keep_seconds ? duration(schedule.keep_seconds * 1000) : counted;
   const facts = [
     ["Schedule", !schedule.target ? 'None; "kahuna backup schedule" sets one.'
       : `every ${duration(schedule.every_seconds * 1000)} to ${text(schedule.target)}${schedule.encrypted ? ", encrypted" : ""}`],
-    ["Retention", schedule.target && `the newest ${schedule.keep}; one in ${schedule.full_every} is full`],
+    ["Retention", schedule.target && `${kept}; one in ${schedule.full_every} is full`],
     ["Last good backup", last.id && `${ago(last.began_ms)}, ${bytes(last.bytes)}, by ${last.node}: ${last.id}`],
+    ["Warning", last.warning],
     ["Last attempt", schedule.target && last.error && `failed ${ago(last.failed_ms)} on ${last.failed_node}: ${last.error}`],
     ["Now", schedule.target && last.running_on && `${last.running_on} takes a backup`]];
   return make("dl", "", ...facts.flatMap(([name, value]) => (value ? [make("dt", "", name), make("dd", "", value)] : [])));
