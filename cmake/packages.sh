@@ -12,7 +12,9 @@ clang_packages=(clang-19 libclang-rt-19-dev lld-19 llvm-19)
 format_packages=(clang-format-22 python3)  # tests/lint says why this release
 lint_packages=("${format_packages[@]}" clang-tidy-22 shellcheck python3-pip npm)
 # Each test names its own packages in tests/CMakeLists.txt.
-packaging_packages=(dpkg-dev file python3 patchelf openssl)
+bundled_packages=('libcurl4(t64)?')  # the archive holds it, although the program does not link it
+packaging_packages=(dpkg-dev file python3 patchelf openssl "${bundled_packages[@]}")
+platform_packages=(debootstrap debian-archive-keyring python3-yaml curl openssl iproute2 procps)
 # For the packages in clients/ and the clients of Redis. Debian's Go is too old for go-redis, which is left out without Go 1.26.
 client_packages=(python3 redis-tools python3-pip npm default-jdk-headless maven)
 # These programs often come from other sources, which conflict with Debian's packages.

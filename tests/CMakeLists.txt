@@ -21,7 +21,7 @@ endforeach()
 set(server $<TARGET_FILE:kahuna>)
 set(scratch ${CMAKE_CURRENT_BINARY_DIR})
 set(pip python3-pip python3-setuptools python3-wheel)
-set(packaging dpkg-dev file patchelf openssl zstd)
+set(packaging dpkg-dev file patchelf openssl zstd curl)
 
 # Names tests that another command runs, so that the list of skips shows them.
 function(kahuna_left_out name label reason)

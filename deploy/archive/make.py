@@ -19,6 +19,8 @@ from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parents[2]
 GLIBC = re.compile(r"(ld-linux.*|lib(c|m|dl|rt|pthread|resolv))\.so\.\d+")
+# The program loads these with dlopen. The system's copies may need a newer OpenSSL than the bundled one.
+LOADED_LATER = ["libcurl.so.4"]
 # A header of each library that is compiled into the program.
 COMPILED_IN = ["boost/json.hpp", "flatbuffers/flatbuffers.h", "CLI/CLI.hpp", "toml++/toml.h", "protozero/types.hpp", "xxhash.h",
                "/usr/share/nodejs/chart.js/package.json"]
@@ -33,29 +35,36 @@ def architecture_of(program: Path) -> str:
         return {62: "x86_64", 183: "aarch64"}[int.from_bytes(file.read(20)[18:], "little")]
 
 
+def needed_by(file: Path) -> list[str]:
+    return re.findall(r"\(NEEDED\).*\[(.*)\]", output_of("readelf", "-d", file))
+
+
 def libraries_of(program: Path, triplet: str) -> dict[str, Path]:
     """Maps the name of each library that the program loads, directly or not, to its file."""
     found: dict[str, Path] = {}
-    pending = [program]
+    pending = needed_by(program) + LOADED_LATER
     while pending:
-        for name in re.findall(r"\(NEEDED\).*\[(.*)\]", output_of("readelf", "-d", pending.pop())):
-            if name in found or GLIBC.fullmatch(name):
-                continue
-            places = [Path(folder, name) for folder in (f"/usr/lib/{triplet}", f"/lib/{triplet}", "/usr/lib")]
-            file = next((place for place in places if place.exists()), None)
-            if file is None:
-                sys.exit(f"make.py: {name} is not among the system's libraries, so its licence is unknown")
-            found[name] = file.resolve()
-            pending.append(file)
+        name = pending.pop()
+        if name in found or GLIBC.fullmatch(name):
+            continue
+        places = [Path(folder, name) for folder in (f"/usr/lib/{triplet}", f"/lib/{triplet}", "/usr/lib")]
+        file = next((place for place in places if place.exists()), None)
+        if file is None:
+            sys.exit(f"make.py: {name} is not among the system's libraries for {triplet}; install its package")
+        found[name] = file.resolve()
+        pending += needed_by(file)
     return found
 
 
-def package_of(file: Path) -> str:
-    for path in str(file), str(file).removeprefix("/usr"):  # dpkg may know /usr/lib as /lib
-        search = subprocess.run(["dpkg-query", "-S", path], capture_output=True, text=True, check=False)
-        if search.returncode == 0:
-            return search.stdout.partition(": ")[0]
-    sys.exit(f"make.py: no package owns {file}, so its licence is unknown")
+def packages_of(files: list[Path]) -> set[str]:
+    """One search for all files, since each reads dpkg's whole database. dpkg may know /usr/lib as /lib."""
+    paths = [str(file).removeprefix("/usr") for file in files]
+    search = subprocess.run(["dpkg-query", "-S", *files, *paths], capture_output=True, text=True, check=False)
+    owners = {path: package for package, path in re.findall(r"^(\S+?)(?:, \S+)*: (?:/usr)?(/.*)", search.stdout, re.MULTILINE)}
+    for file, path in zip(files, paths):
+        if path not in owners:
+            sys.exit(f"make.py: no package owns {file}, so its licence is unknown")
+    return set(owners.values())
 
 
 def write_notices(folder: Path, files: list[Path]) -> None:
@@ -63,7 +72,7 @@ def write_notices(folder: Path, files: list[Path]) -> None:
     system = re.findall(r'^PRETTY_NAME="(.*)"', Path("/etc/os-release").read_text(), re.MULTILINE)[0]
     index = [f"Kahuna uses these packages of {system}, unchanged. `apt-get source SOURCE=VERSION` fetches their sources.",
              "A notice that cites /usr/share/common-licenses means the folder common-licenses beside it.", ""]
-    for package in sorted({package_of(file) for file in files}):
+    for package in sorted(packages_of(files)):
         name = package.partition(":")[0]
         notice = Path("/usr/share/doc", name, "copyright")
         if not notice.exists():

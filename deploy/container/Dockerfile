@@ -3,14 +3,17 @@
 FROM debian:13-slim
 
 # The user has a fixed number, so that a volume keeps its owner from image to image.
+# A new volume gets the owner of /var/lib/kahuna.
 RUN --mount=type=bind,target=/package \
     useradd --uid 10001 --user-group --no-log-init --home-dir /var/lib/kahuna --shell /usr/sbin/nologin kahuna \
+    && install -d -o kahuna -g kahuna -m 755 /var/lib/kahuna \
     && tar -xzf /package/kahuna-*-linux-"$(uname -m)".tar.gz -C /usr --strip-components=1 --no-overwrite-dir \
     && apt-get update \
     && apt-get install -y --no-install-recommends curl ca-certificates \
     && rm -rf /var/lib/apt/lists/*
 
 USER 10001:10001
+WORKDIR /var/lib/kahuna
 # The data lies below the volume's top, where a file system may keep lost+found.
 ENV KAHUNA_DATA=/var/lib/kahuna/data
 ENV KAHUNA_LISTEN=0.0.0.0:2073

@@ -15,8 +15,7 @@ set(CPACK_DEBIAN_PROGRAM_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_PROGRAM_DESCRIPTION "Kahuna replicates every write with Raft, and every read is linearizable.
 This package has the server, the command line and the simulator.")
 set(CPACK_DEBIAN_PROGRAM_PACKAGE_SHLIBDEPS ON)
-set(CPACK_DEBIAN_PROGRAM_PACKAGE_DEPENDS adduser)
-set(CPACK_DEBIAN_PROGRAM_PACKAGE_RECOMMENDS "libcurl4t64 | libcurl4, ca-certificates")  # for S3
+set(CPACK_DEBIAN_PROGRAM_PACKAGE_DEPENDS "adduser, libcurl4t64 | libcurl4, ca-certificates")  # S3 loads libcurl at run time
 set(CPACK_DEBIAN_PROGRAM_PACKAGE_CONTROL_EXTRA ${debian}/conffiles ${debian}/postinst ${debian}/prerm ${debian}/postrm)
 set(CPACK_DEBIAN_PROGRAM_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 

@@ -52,7 +52,7 @@ spec:
       enableServiceLinks: false
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 90
-      nodeSelector: {kubernetes.io/arch: amd64}
+      nodeSelector: {kubernetes.io/os: linux}
       securityContext:
         runAsNonRoot: true
         fsGroup: 10001

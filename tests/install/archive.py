@@ -10,15 +10,17 @@ from install.steps import BUILD, PLACE, SOURCE, run
 
 def check(prefix):
     program = prefix / "bin/kahuna"
-    for name, path in re.findall(r"(\S+) => (.*?)(?: \(0x.*)?$", run("ldd", program), re.MULTILINE):
-        assert path.startswith(str(prefix)) or re.match(r"lib(c|m|dl|rt|pthread)\.so", name), (name, path)
+    loaded = run(program, env={"LD_TRACE_LOADED_OBJECTS": "1", "LD_PRELOAD": "libcurl.so.4"})  # as after a request to S3
+    assert "libcurl.so.4 =>" in loaded, loaded
+    for name, path in re.findall(r"(\S+) => (.*?)(?: \(0x.*)?$", loaded, re.MULTILINE):
+        assert path.startswith(str(prefix)) or re.match(r"lib(c|m|dl|rt|pthread|resolv)\.so", name), (name, path)
     assert re.fullmatch(r"kahuna [\d.]+ \(commit \S+\)\n", run(program, "version"))
     hashes = {re.search(r"hash=\w+", run(each, "sim", "--seed", "7", "--spec", "engine=rocks"))[0]
               for each in (program, BUILD / "bin/kahuna")}
     assert len(hashes) == 1, hashes
     doc = prefix / "share/doc/kahuna"
     assert "glibc 2." in (doc / "REQUIREMENTS").read_text()
-    for library in "librocksdb", "libssl", "libboost", "libflatbuffers", "libmimalloc", "libstdc++":
+    for library in "librocksdb", "libssl", "libcurl", "libboost", "libflatbuffers", "libmimalloc", "libstdc++":
         assert "opyright" in next(doc.glob(f"notices/{library}*.txt")).read_text(), library
 
 

@@ -60,6 +60,7 @@ def check_compose():
 def check_kubernetes():
     *_, stateful = yaml.safe_load_all((SOURCE / "deploy/kubernetes/kahuna.yaml").read_text())
     spec, pods = stateful["spec"], {}
+    assert "kubernetes.io/arch" not in str(spec), "the image exists for both processors"
     [container] = spec["template"]["spec"]["containers"]
     for number in range(spec["replicas"] + 2):  # as after `kubectl scale`
         name, env = f"{stateful['metadata']['name']}-{number}", {}

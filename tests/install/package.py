@@ -21,7 +21,8 @@ def unpack():
     run("cpack", "--config", BUILD / "CPackConfig.cmake", "-B", PLACE, "-D", "CPACK_DEBIAN_COMPRESSION_TYPE=zstd",  # faster than gzip
         env=os.environ | builder, umask=0o077)
     [program], [library] = PLACE.glob("kahuna_*.deb"), PLACE.glob("libkahuna-dev_*.deb")
-    assert "librocksdb" in run("dpkg-deb", "-f", program, "Depends")
+    for needed in "librocksdb", "libcurl4", "ca-certificates":
+        assert needed in run("dpkg-deb", "-f", program, "Depends"), needed
     assert run("dpkg-deb", "-f", program, "Maintainer") == "A Builder <builder@example.org>\n"
     listing = run("dpkg-deb", "-c", program) + run("dpkg-deb", "-c", library)
     assert "/cmake/kahuna/kahuna-config.cmake" in listing
