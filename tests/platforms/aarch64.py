@@ -9,8 +9,18 @@ import tempfile
 from pathlib import Path
 
 SUITES = ["runtime", "journal", "engine", "raft", "partition"]
+GLIBC = {"libc", "libm", "libdl", "librt", "libpthread", "libresolv"}
 SEEDS = range(1, 51)
 os.environ["QEMU_CPU"] = "cortex-a72"  # ARMv8.0, the oldest that Kahuna supports
+
+
+def check_libcurl(prefix: str) -> None:
+    """The root has libcurl for aarch64 too, so a request to S3 would not show a gap in the archive."""
+    loaded = subprocess.check_output(["qemu-aarch64", "-E", "LD_TRACE_LOADED_OBJECTS=1", "-E", "LD_PRELOAD=libcurl.so.4",
+                                      f"{prefix}/bin/kahuna"], text=True)
+    paths = dict(re.findall(r"(lib\S+)\.so\S* => (\S+)", loaded))
+    assert "libcurl" in paths, loaded
+    assert {name for name, path in paths.items() if not path.startswith(prefix)} <= GLIBC, loaded
 
 
 def check_units(build: str, pool: concurrent.futures.Executor) -> None:
@@ -46,6 +56,7 @@ def main(x86: str, build: str, archive: str) -> None:
         arm = Path(place, "emulated")
         arm.write_text(f'#!/bin/sh\nexec qemu-aarch64 {place}/bin/kahuna "$@"\n')
         arm.chmod(0o755)
+        check_libcurl(place)
         check_units(build, pool)
         check_seeds(x86, str(arm), pool)
         subprocess.run([Path(__file__).with_name("exchange.py"), arm, x86], check=True)

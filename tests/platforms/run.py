@@ -1,107 +1,138 @@
-#!/usr/bin/env python3
-"""run.py [CHECK…]: checks Kahuna on other platforms, in Debian roots that it makes under build/platforms. It needs root.
+#!/usr/bin/python3 -B
+"""run.py [--quick] [CHECK…]: checks build/package and other platforms, in Debian roots under build/platforms. It needs root.
 
-  archive   the archive and the wheel of build/package run the README's first use in a bare Debian 13
-  debian13  ./dev test and ./dev package on Debian 13; its RocksDB and that of build/package read each other's data
+  image     the Dockerfile's image on a new volume, also with the restrictions of compose and Kubernetes
+  archive   the archive in a Debian 13 without libcurl
+  wheel     the same for the wheel
+  deb       the Debian package, with the restrictions of its unit
+  debian13  ./dev test, ./dev package and the check deb on Debian 13; that build and build/package read each other's data
   aarch64   a cross build under qemu-user (aarch64.py); it adds the archive and the wheel for aarch64 to build/package
 
-Without a CHECK it runs all three. The roots for debian13 and aarch64 stay, so a later run builds only what has changed.
+The first four run the README's first use, TLS, and backups to SeaweedFS with their restores. Without a CHECK all run.
+The roots for debian13 and aarch64 stay, so a later run builds only what has changed. --quick packages without a profile.
 """
+import contextlib
 import os
 import platform
-import re
 import shutil
-import subprocess
 import sys
+import time
+import traceback
+from collections.abc import Iterator
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1]))
-from harness import reserve_range
+sys.path[0] = str(Path(__file__).resolve().parents[1])
+from harness import run
+from platforms.image import ComposeService, Container, Image, Pod
+from platforms.installation import STATE, Installation
+from platforms.roots import PACKAGE, Root
+from platforms.services import weed_program
+from platforms.stories import check_readme, check_tls_and_backups
+from platforms.unit import Unit
 
-SOURCE = Path(__file__).resolve().parents[2]
-PACKAGE = SOURCE / "build/package"
-# The mounts exist only in this namespace. The root is a mount point itself, as `ip netns` demands.
-ENTER = """set -e
-mount --bind "$1" "$1"; cd "$1"; mkdir -p src package
-mount --rbind /dev dev; mount --rbind /sys sys; mount -t proc proc proc; mount -t tmpfs run run
-mount --bind "$2" src; mount --bind "$1/../build" src/build; mount --bind "$2/build/package" package
-chroot . bash -euo pipefail -c "cd /src; $3"
-exit"""
 UNPACK = "rm -rf /opt/host; mkdir /opt/host; tar -xf /package/kahuna-*-$(uname -m).tar.gz -C /opt/host --strip-components=1"
+CROSS_PACKAGES = r"""dpkg --add-architecture arm64; . cmake/packages.sh
+    need "${tool_packages[@]}" "${packaging_packages[@]}" 'g\+\+-aarch64-linux-gnu' qemu-user
+    FOREIGN=arm64 need "${library_packages[@]}" "${bundled_packages[@]}" """
+HOST_RELEASE = platform.freedesktop_os_release().get("VERSION_CODENAME", "")
+failures: list[str] = []
 
 
-class Root:
-    """A minimal Debian. It sees the source tree at /src, with a build folder of its own, and build/package at /package."""
+@contextlib.contextmanager
+def step(name: str) -> Iterator[None]:
+    """Records a failure and goes on, so that one run shows all of them."""
+    try:
+        yield
+    except Exception:
+        traceback.print_exc()
+        failures.append(name)
 
-    def __init__(self, name: str, release: str, fresh: bool = False) -> None:
-        place = SOURCE / "build/platforms" / name
-        self.path, made = place / "root", place / "made"
-        if fresh or not made.exists():
-            shutil.rmtree(place, ignore_errors=True)
-            (place / "build").mkdir(parents=True)
-            print(f"platforms: making a root of {release} in {self.path}", flush=True)
-            subprocess.run(["unshare", "--mount", "debootstrap", "--variant=minbase", release, self.path],
-                           stdout=subprocess.DEVNULL, check=True)
-            made.touch()
-        # The root reaches package registries as this machine does.
-        for file in "/etc/hosts", "/etc/resolv.conf":
-            shutil.copy(file, self.path / "etc")
-        if os.path.isdir(authorities := "/usr/local/share/ca-certificates"):
-            shutil.copytree(authorities, f"{self.path}{authorities}", dirs_exist_ok=True)
-        # No package may start a daemon.
-        (self.path / "usr/sbin/policy-rc.d").write_text("#!/bin/sh\nexit 101\n")
-        (self.path / "usr/sbin/policy-rc.d").chmod(0o755)
 
-    def run(self, script: str) -> None:
-        print(f"platforms: {script.strip()}", flush=True)
-        plain = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin", "HOME": "/root", "LC_ALL": "C.UTF-8", "TMPDIR": "/tmp",
-                 "GIT_CONFIG_COUNT": "1", "GIT_CONFIG_KEY_0": "safe.directory", "GIT_CONFIG_VALUE_0": "/src"}
-        network = {name: value for name, value in os.environ.items() if re.search("PROXY|CERT|CA_BUNDLE", name.upper())}
-        words = ["unshare", "--mount", "--pid", "--kill-child", "bash", "-c", ENTER, "-", str(self.path), str(SOURCE), script]
-        if subprocess.run(words, env=plain | network, stdin=subprocess.DEVNULL, check=False).returncode != 0:
-            sys.exit(f"platforms: the last command has failed in {self.path}")
+def image() -> None:
+    built = Image()
+    container = Container(built)
+    check_readme(container)
+    run(*container.command(["test", "-w", "."], {}))  # `kahuna local` and relative paths write there
+    for installed in container, ComposeService(built), Pod(built):
+        with step(f"image ({type(installed).__name__})"):
+            check_tls_and_backups(installed)
 
 
 def archive() -> None:
-    root = Root("bare", "trixie", fresh=True)
-    root.run(f"{UNPACK}; tests/readme/run /src /opt/host {reserve_range(30)[0]}")  # the root has no Python
-    recipe = (SOURCE / "deploy/container/Dockerfile").read_text().replace("\\\n", "")
-    root.run(re.findall(r"^RUN --mount=\S+ (.*)", recipe, re.MULTILINE)[0] + "; kahuna version")
-    root.run(""". cmake/packages.sh; need python3-venv; python3 -m venv /opt/venv
-        /opt/venv/bin/pip install --no-index /package/*_$(uname -m).whl; tests/readme/run /src /opt/venv""")
+    root = Root("archive", "trixie")
+    root.run(UNPACK)
+    installed = Installation(root, "/opt/host")
+    check_readme(installed)
+    root.run(". cmake/packages.sh; need ca-certificates")
+    check_tls_and_backups(installed)
+
+
+def wheel() -> None:
+    root = Root("wheel", "trixie")
+    root.run(""". cmake/packages.sh; need python3-venv ca-certificates; python3 -m venv /opt/venv
+        /opt/venv/bin/pip install --no-index /package/*_$(uname -m).whl""")
+    installed = Installation(root, "/opt/venv")
+    check_readme(installed)
+    check_tls_and_backups(installed)
+
+
+def deb(release: str = HOST_RELEASE, package: Path = PACKAGE) -> None:
+    root = Root("deb", release)
+    root.run("apt-get update -qq; apt-get install -y -qq --no-install-recommends /package/kahuna_*.deb >/dev/null", package)
+    installed = Unit(root)
+    check_readme(installed)
+    check_tls_and_backups(installed)
+    root.run(f"dpkg --purge kahuna; test -d {STATE}/data")
 
 
 def debian13() -> None:
-    root = Root("debian13", "trixie")
-    root.run(". cmake/packages.sh; need ca-certificates; ./dev test; ./dev package")
+    root = Root("debian13", "trixie", is_kept=True)
+    shutil.copy(weed_program(), root.at("/usr/local/bin/weed"))  # the tests of S3 must meet this release's libcurl
+    root.run(". cmake/packages.sh; need ca-certificates; ./dev build release kahuna")
+    with step("debian13 (tests)"):
+        root.run("./dev test")
+    with step("debian13 (package)"):
+        root.run("./dev package --quick" if "--quick" in sys.argv else "./dev package")
+        deb("trixie", root.build / "package")
     root.run(f"{UNPACK}; tests/platforms/exchange.py /opt/host/bin/kahuna build/release/bin/kahuna")
 
 
 def aarch64() -> None:
     # The archive of this machine runs in the root too, so the root must not have an older glibc.
-    is_debian12 = platform.freedesktop_os_release().get("VERSION_CODENAME") == "bookworm"
-    root = Root("aarch64", "bookworm" if is_debian12 else "trixie")
-    root.run(r"""dpkg --add-architecture arm64; . cmake/packages.sh
-        need "${tool_packages[@]}" "${packaging_packages[@]}" 'g\+\+-aarch64-linux-gnu' qemu-user
-        FOREIGN=arm64 need "${library_packages[@]}"
+    root = Root("aarch64", "bookworm" if HOST_RELEASE == "bookworm" else "trixie", is_kept=True)
+    root.run(CROSS_PACKAGES + """
         [ -f build/aarch64/build.ninja ] || cmake --preset aarch64 >/dev/null
         ninja -C build/aarch64 -j "$(compile_jobs)" kahuna {runtime,journal,engine,raft,partition}_tests
         deploy/archive/make.py build/aarch64 /package""")
     root.run(f"{UNPACK}; tests/platforms/aarch64.py /opt/host/bin/kahuna build/aarch64 /package/kahuna-*-aarch64.tar.gz")
 
 
-def main(names: list[str]) -> None:
-    checks = {check.__name__: check for check in (archive, debian13, aarch64)}
+def main(arguments: list[str]) -> None:
+    """./dev first calls it with --validate, so that a wrong argument or a missing tool does not cost a build."""
+    checks = {check.__name__: check for check in (image, archive, wheel, deb, debian13, aarch64)}
+    names = [word for word in arguments if word not in ("--quick", "--validate")] or list(checks)
     if not set(names) <= set(checks):
         sys.exit(__doc__)
     if os.geteuid() != 0:
-        sys.exit("platforms: debootstrap and chroot need root; run it with sudo")
-    for name in names or checks:
+        sys.exit("platforms: debootstrap and mounts need root; run it with sudo")
+    if names != ["aarch64"]:
+        weed_program()
+    if "--validate" in arguments:
+        return
+    os.umask(0o022)  # other users read the roots
+    results = []
+    for name in names:
         if name == "aarch64" and platform.machine() == "aarch64":
-            print("platforms: aarch64 is left out, since ./dev test checks this machine's own processor")
+            results.append("aarch64 is left out, since ./dev test checks this machine's own processor")
             continue
-        checks[name]()
-        print(f"platforms: {name} passes", flush=True)
+        began, before = time.monotonic(), len(failures)
+        with step(name):
+            checks[name]()
+        results.append(f"{name} {'passes' if len(failures) == before else 'FAILS'} after {time.monotonic() - began:.0f} s")
+        print(f"platforms: {results[-1]}", flush=True)
+    print("\nplatforms:", *results, sep="\n  ", flush=True)
+    if failures:
+        sys.exit(f"platforms: these have failed: {', '.join(failures)}")
 
 
 if __name__ == "__main__":

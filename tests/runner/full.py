@@ -130,9 +130,10 @@ def packages(run: Run) -> None:
         run.passed = {line for line in run.passed if not line.endswith(" package")}
     run.step("package", inputs, "./dev", "package")
     if "package" not in run.failed:
-        project.install(["debootstrap", "debian-archive-keyring"])
+        project.install(["debootstrap", "debian-archive-keyring", "python3-yaml", "curl", "iproute2", "procps"])
         code = {path for path in run.contents if not path.endswith(".md")}
-        for name, more in ("archive", {"README.md"}), ("debian13", code), ("aarch64", {path for path in code if path.endswith((".cc", ".h"))}):
+        shipped = [(name, {"README.md", "tests/operations/seaweed.py"}) for name in ("image", "archive", "wheel", "deb")]
+        for name, more in *shipped, ("debian13", code), ("aarch64", {path for path in code if path.endswith((".cc", ".h"))}):
             run.step(f"platforms {name}", inputs | more, "tests/platforms/run.py", name)
 
 
