@@ -184,16 +184,18 @@ class Driver {
   }
 
   Answer watch(const Words& w) {
-    ASSIGN_OR_RETURN(const Timestamp start, ask<Timestamp>(now, std::nullopt));
     events_.clear();
+    is_watching_ = false;
     const auto on_events = [this](const std::vector<Event>& events, const std::string&) {
+      is_watching_ = true;
       for (const Event& each : events)
         events_.push_back(each.key + "=" + (each.what == Event::What::kPut ? each.value : "none"));
     };
-    watch_.emplace(client_, w[1],
-                   WatchOptions{.prefix = true, .from = std::to_string(start.value())}, on_events,
+    watch_.emplace(client_, w[1], WatchOptions{.prefix = true}, on_events,
                    [this](const Error& error) { events_.push_back(error.text); });
-    return "ok";
+    while (!is_watching_ && events_.empty())
+      s_.sleep_until(host_.clock->now() + Duration::millis(5));
+    return is_watching_ ? "ok" : events_.front();
   }
   Answer event(const Words&) {
     while (events_.empty()) s_.sleep_until(host_.clock->now() + Duration::millis(5));
@@ -207,6 +209,7 @@ class Driver {
   Client& client_;
   std::map<std::string, std::unique_ptr<Lock>> locks_;
   std::deque<std::string> events_;
+  bool is_watching_ = false;
   std::optional<Watch> watch_;
 };
 
