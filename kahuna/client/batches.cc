@@ -8,6 +8,7 @@
 #include "kahuna/partition/position.h"
 #include "runtime/check.h"
 #include "schemas/body.h"
+#include "schemas/keys_generated.h"
 #include "schemas/kinds_generated.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
@@ -23,14 +24,15 @@ constexpr size_t kBatchRequestsMax = 256;
 flatbuffers::Offset<txn::Write> add_batched(flatbuffers::FlatBufferBuilder& builder,
                                             const BatchedWrite& write) {
   constexpr int64_t kAbsent = -1, kWhatever = -2;  // revisions of schemas/txn.fbs
-  const int64_t revision = write.deletes     ? write.deletes->value()
-                           : write.if_absent ? kAbsent
-                                             : kWhatever;
+  const int64_t revision = write.deletes       ? write.deletes->value()
+                           : write.if_revision ? write.if_revision->value()
+                           : write.if_absent   ? kAbsent
+                                               : kWhatever;
   // A partition checks the revision only of a write that names a time.
   const uint64_t at = revision == kWhatever ? 0 : kLatest.value();
   const auto key = bytes_in(builder, write.key), value = bytes_in(builder, write.value);
   return txn::CreateWrite(builder, key, value, write.deletes.has_value(), write.ttl_ms, at,
-                          revision);
+                          revision, /*keeps=*/0, write.from_redis);
 }
 
 // Single requests would not help if the batch may have happened, or if no leader answers.
@@ -97,15 +99,28 @@ void BatchWriter::send_more() {
 }
 
 void BatchWriter::send_single(const BatchedWrite& write) {
-  auto done = [self = shared_from_this()](Result<WriteReply> reply) {
+  auto done = [self = shared_from_this()](auto reply) {
     if (!reply) return self->on_reply(fail(std::move(reply.error())));
     self->on_reply(reply->done ? 1 : 0);
   };
   if (write.deletes)
     return remove_if(client_, write.key, {.if_revision = write.deletes}, std::move(done));
-  PutOptions how{.conditions = {.if_absent = write.if_absent}};
-  if (write.ttl_ms > 0) how.ttl = Duration::millis(static_cast<int64_t>(write.ttl_ms));
-  put(client_, write.key, write.value, std::move(how), std::move(done));
+  const SetOptions conditions{.if_absent = write.if_absent, .if_revision = write.if_revision};
+  if (write.ttl_ms == 0 && !write.from_redis)
+    return client_.set(write.key, write.value, conditions, std::move(done));
+  std::string body = make_body([&](auto& builder) {
+    keys::PutBuilder options(builder);
+    options.add_ttl_ms(write.ttl_ms);
+    options.add_from_redis(write.from_redis);
+    return options.Finish();
+  });
+  client_.ask({.kind = uint8_t(wire::RequestKind::Put),
+               .writes = true,
+               .key = write.key,
+               .value = write.value,
+               .body = std::move(body),
+               .conditions = conditions},
+              std::move(done));
 }
 
 void BatchWriter::send_commit(Batch batch) {

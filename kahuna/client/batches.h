@@ -20,6 +20,8 @@ struct BatchedWrite {
   uint64_t ttl_ms = 0;  // 0: the key does not expire
   bool if_absent = false;
   std::optional<Revision> deletes;  // set: deletes the key if it has this revision
+  std::optional<Revision> if_revision = {};
+  bool from_redis = false;  // FLUSHDB deletes the key
 };
 
 // A shared_ptr must own it. `client` outlives its calls.

@@ -52,6 +52,7 @@ class ModelTest {
   const std::string& name() const { return name_; }
   uint64_t serial() const { return setup_.serial; }
   RandomStream& random() { return setup_.random; }
+  Suspend suspend() const { return suspend_; }
   Host& host() const { return *setup_.host; }
   const WorkloadState& state() const { return *setup_.state; }
   const ServerLimits& limits() const { return setup_.state->workload.limits; }
@@ -175,6 +176,7 @@ void test_scripts(ModelTest& test);
 void test_sequences(ModelTest& test);
 void test_skew(ModelTest& test);
 void test_transactions(ModelTest& test);
+void test_undo(ModelTest& test);
 void test_watches(ModelTest& test);
 // Watches a register from the version of the run's first write.
 void test_old_events(ModelTest& test);

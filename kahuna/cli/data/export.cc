@@ -4,7 +4,6 @@
 #include "kahuna/cli/data/etcd_snapshot.h"
 #include "kahuna/cli/data/keyspace_files.h"
 #include "kahuna/cli/data/mapped_file.h"
-#include "kahuna/cli/data/operator_client.h"
 #include "kahuna/cli/data/redis_entries.h"
 #include "kahuna/cli/data/verbs.h"
 #include "kahuna/cli/pager.h"
@@ -14,7 +13,6 @@
 #include "kahuna/client/batches.h"
 #include "kahuna/console/files.h"
 #include "kahuna/console/output.h"
-#include "kahuna/node/api/quotas.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/redis_keys.h"
 
@@ -200,13 +198,9 @@ class Import final : public Verb {
   Result<size_t> write(World& world, const ConnectOptions& connect,
                        std::span<const KeyEntry> entries) const {
     if (keyspace_.empty()) return write(world, *make_client(world, connect), entries);
-    // Only the etcd frontend enforces the quota of a keyspace. An older server has no quotas.
-    const auto setting = OperatorClient(world, connect).read(node::kQuotasSetting);
-    if (!setting && may_retry(setting.error().code) != Retry::kNever) return fail(setting.error());
-    ASSIGN_OR_RETURN(const node::Quotas quotas, node::decode_quotas(setting.value_or("")));
+    ASSIGN_OR_RETURN(const uint64_t quota, keyspace_quota(world, connect, keyspace_));
     KeyspaceClient client(world, connect);
-    return import_keyspace(client, keyspace_, revision_, entries, if_absent_,
-                           quotas.of_keyspace(keyspace_));
+    return import_keyspace(client, keyspace_, revision_, entries, if_absent_, quota);
   }
 
   Result<size_t> write(World& world, client::Client& client, std::span<const KeyEntry> left) const {

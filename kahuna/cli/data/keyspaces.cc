@@ -2,8 +2,10 @@
 
 #include <fmt/format.h>
 
+#include "kahuna/cli/data/operator_client.h"
 #include "kahuna/cli/settings.h"
 #include "kahuna/client/keys.h"
+#include "kahuna/node/api/quotas.h"
 #include "kahuna/text/typed.h"
 
 namespace kahuna::cli {
@@ -43,6 +45,15 @@ Result<int64_t> read_bounded(const std::string& where, const std::string& text, 
   if (const Result<int64_t> number = text::read_integer(text, 0, most)) return *number;
   return fail(ErrorCode::kInvalid,
               fmt::format("{} must be a whole number from 0 to {}, not '{}'", where, most, text));
+}
+
+Result<uint64_t> keyspace_quota(World& world, const ConnectOptions& connect,
+                                std::string_view name) {
+  // An older server has no quotas.
+  const auto setting = OperatorClient(world, connect).read(node::kQuotasSetting);
+  if (!setting && may_retry(setting.error().code) != Retry::kNever) return fail(setting.error());
+  ASSIGN_OR_RETURN(const node::Quotas quotas, node::decode_quotas(setting.value_or("")));
+  return quotas.of_keyspace(name);
 }
 
 Result<keyspace::Reply> KeyspaceClient::ask(std::string_view name, const Request& request,

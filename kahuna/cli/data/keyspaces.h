@@ -11,6 +11,8 @@ namespace kahuna::cli {
 Result<> check_keyspace_name(const std::string& where, const std::string& name);
 // An empty text means 0.
 Result<int64_t> read_bounded(const std::string& where, const std::string& text, int64_t most);
+// In bytes; 0: none. The native port does not enforce it, so each verb that writes does.
+Result<uint64_t> keyspace_quota(World& world, const ConnectOptions& connect, std::string_view name);
 
 class KeyspaceClient {
  public:

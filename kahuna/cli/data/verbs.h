@@ -12,6 +12,7 @@ struct ConnectOptions;
 std::shared_ptr<Verb> backup_verb();
 std::shared_ptr<Verb> restore_verb();
 std::shared_ptr<Verb> recover_verb();
+std::shared_ptr<Verb> undo_verb();
 std::shared_ptr<Verb> export_verb();
 std::shared_ptr<Verb> import_verb();
 std::shared_ptr<Verb> keyspace_verb();

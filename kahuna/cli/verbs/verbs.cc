@@ -28,8 +28,8 @@ std::vector<std::shared_ptr<Verb>> make_verbs() {
           unlock_verb(),     locks_verb(),  seq_verb(),     watch_verb(),  txn_verb(),
           script_verb(),     shell_verb(),  split_verb(),   merge_verb(),  drain_verb(),
           partitions_verb(), user_verb(),   role_verb(),    backup_verb(), restore_verb(),
-          recover_verb(),    export_verb(), import_verb(),  doctor_verb(), keyspace_verb(),
-          top_verb(),        du_verb(),     quota_verb(),   level_verb()};
+          recover_verb(),    undo_verb(),   export_verb(),  import_verb(), doctor_verb(),
+          keyspace_verb(),   top_verb(),    du_verb(),      quota_verb(),  level_verb()};
 }
 
 }  // namespace kahuna::cli

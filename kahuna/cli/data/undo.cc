@@ -1,0 +1,231 @@
+// `kahuna undo`.
+#include "kahuna/undo/undo.h"
+
+#include <array>
+
+#include "kahuna/cli/data/backup_key.h"
+#include "kahuna/cli/data/direct.h"
+#include "kahuna/cli/data/keyspaces.h"
+#include "kahuna/cli/data/operator_client.h"
+#include "kahuna/cli/data/verbs.h"
+#include "kahuna/cli/times.h"
+#include "kahuna/cli/verb.h"
+#include "kahuna/console/output.h"
+#include "kahuna/partition/redis_keys.h"
+#include "kahuna/undo/backup_source.h"
+#include "kahuna/undo/snapshot_source.h"
+#include "runtime/timer.h"
+
+namespace kahuna::cli {
+namespace {
+
+// Prints the actions of a dry run, the progress and the result.
+class UndoReport {
+ public:
+  UndoReport(Host& host, const undo::Job& job, const undo::SnapshotSource& present, bool is_json)
+      : host_(host), job_(job), present_(present), is_json_(is_json) {
+    await_progress();
+  }
+
+  void add(Suspend s, undo::Action action, std::string_view key) {
+    constexpr std::array kActions{"create", "replace", "delete"};
+    constexpr size_t kBufferedBytes = size_t{64} << 10;
+    const char* name = kActions.at(static_cast<size_t>(action));
+    lines_ += is_json_ ? Object().text("action", name).key(key).take()
+                       : fmt::format("{} {}", name, text::quoted(key));
+    lines_ += '\n';
+    // The loop renews the holds while a pager blocks the output.
+    if (lines_.size() > kBufferedBytes)
+      offload(s, *host_.offload, [lines = std::exchange(lines_, {})] { console::write(lines); });
+  }
+
+  void finish() const {
+    const undo::Counts& n = job_.counts;
+    console::write(lines_);
+    if (is_json_) {
+      Object out;
+      out.number("missing", n.missing).number("changed", n.changed).number("new", n.added);
+      out.number("equal", n.equal).number("expired", n.expired).number("writes", n.written);
+      out.number("skipped", n.skipped).truth("creates_keyspace", n.creates_keyspace);
+      return print_json(out.append(version_fields(job_.past.moment())));
+    }
+    console::print("compared with {}: {} missing, {} changed, {} new, {} equal\n",
+                   time_text(job_.past.moment()), n.missing, n.changed, n.added, n.equal);
+    if (n.missing + n.changed + n.equal + n.expired == 0)
+      console::print(
+          "no such key existed then; check the prefix, --db and --keyspace, or choose a moment "
+          "before the mistake\n");
+    if (n.creates_keyspace)
+      console::print("the keyspace {} created again\n", job_.is_dry ? "would be" : "was");
+    if (n.added > 0 && !job_.deletes_added)
+      console::print("new keys stay; --delete-new deletes them\n");
+    if (n.expired > 0)
+      console::print("{} left out, since their time to live or lease has ended\n", n.expired);
+    if (n.skipped > 0)
+      console::print("{} skipped, since clients have changed them meanwhile\n", n.skipped);
+    if (!job_.is_dry) console::print("{} undone\n", n.written);
+  }
+
+ private:
+  void await_progress() {
+    timer_.start_after(Duration::seconds(2), [this] {
+      const undo::Counts& n = job_.counts;
+      if (n.written > 0 || present_.read_bytes() == 0 ||
+          present_.read_bytes() != std::exchange(shown_bytes_, present_.read_bytes()))
+        console::print_error("kahuna: {} MiB of the cluster read, {} keys compared, {} undone\n",
+                             present_.read_bytes() >> 20,
+                             n.missing + n.changed + n.added + n.equal + n.expired, n.written);
+      await_progress();
+    });
+  }
+
+  Host& host_;
+  const undo::Job& job_;
+  const undo::SnapshotSource& present_;
+  const bool is_json_;
+  std::string lines_;
+  uint64_t shown_bytes_ = 0;
+  Timer timer_{*host_.clock};
+};
+
+class Undo final : public Verb {
+ public:
+  std::string_view name() const override { return "undo"; }
+  std::string_view help() const override {
+    return "bring a prefix, a Redis database or a keyspace back to an earlier moment or a backup";
+  }
+  bool is_about_keys() const override { return false; }
+  std::vector<Argument> arguments() override {
+    return {{"prefix", "only keys with this prefix", &prefix_, false}};
+  }
+  std::vector<Argument> options() override {
+    return {
+        {"--as-of", "a moment before the mistake: 5m (ago), 2026-12-21T08:30:00Z, or a version",
+         &as_of_, false},
+        {"--from", "a directory of backups, s3://BUCKET/PREFIX, or a file", &source_.path, false,
+         Takes::kBackupPlace},
+        {"--backup", "with --from: an id of 'kahuna backup list'; without it, the newest",
+         &source_.id, false},
+        {"--cluster", "with --from: only the backups of this cluster", &source_.cluster, false},
+        {"--key-file", "with --from: file with the key of encrypted backups", &key_file_, false,
+         Takes::kPath},
+        {"--db", "the keys of this Redis database; 0 also has all native keys", &database_, false},
+        {"--keyspace", "the keys of this keyspace of etcd's clients", &keyspace_, false}};
+  }
+  std::vector<Flag> flags() override {
+    return {{"--dry-run", "write nothing, and print each change", &is_dry_},
+            {"--delete-new", "also delete the keys that did not exist then", &deletes_new_}};
+  }
+  Result<> check() override {
+    RETURN_IF_ERROR(check_keys());
+    if (!as_of_.empty()) RETURN_IF_ERROR(read_moment("--as-of", as_of_));
+    if (source_.path.empty() && !(source_.id + source_.cluster + key_file_).empty())
+      return fail(ErrorCode::kInvalid, "--backup, --cluster and --key-file need --from");
+    if (source_.path.empty() && as_of_.empty())
+      return fail(ErrorCode::kInvalid, "name a moment with --as-of, or a backup with --from");
+    if (source_.path == "-")
+      return fail(ErrorCode::kInvalid, "undo may read a backup several times; save it to a file");
+    ASSIGN_OR_RETURN(source_.access, read_backup_key(key_file_));
+    return source_.path.empty() ? Result<>() : backup::check_place(source_.path);
+  }
+
+  int run(World& world, const ConnectOptions& connect) override {
+    const Result<> done = undo_all(world, connect, *make_client(world, connect));
+    return done ? kSuccess : failed_with_files(done.error(), connect);
+  }
+
+ private:
+  Result<> check_keys() {
+    if (!keyspace_.empty())
+      return database_.empty() ? check_keyspace_name("--keyspace", keyspace_)
+                               : fail(ErrorCode::kInvalid, "give either --db or --keyspace");
+    if (prefix_.empty() && database_.empty())
+      return fail(ErrorCode::kInvalid,
+                  "name a prefix, --db N or --keyspace NAME; --db 0 means all native keys");
+    if (prefix_.starts_with(partition::kReservedPrefix))
+      return fail(ErrorCode::kInvalid, "keys that begin with __kahuna: are reserved");
+    ASSIGN_OR_RETURN(const int database, read_database(database_));
+    prefix_ = partition::database_key(database, prefix_);
+    return {};
+  }
+
+  Result<> undo_all(World& world, const ConnectOptions& connect, client::Client& client) {
+    if (!keyspace_.empty()) {
+      ASSIGN_OR_RETURN(quota_, keyspace_quota(world, connect, keyspace_));
+    }
+    if (!as_of_.empty()) {
+      ASSIGN_OR_RETURN(const Timestamp at, resolve(world, client, as_of_));
+      source_.moment = std::max(at, Timestamp(1));
+    }
+    ASSIGN_OR_RETURN(source_.now, resolve(world, client, "0s"));
+    if (source_.path.empty()) return from_snapshot(world, connect, client);
+    ASSIGN_OR_RETURN(const backup::Chosen chosen, backup::choose_chain(source_));
+    if (const std::string& id = chosen.chain.back().id; !id.empty())
+      exact_ = as_of_.empty() ? "--backup " + id : fmt::format("--as-of {}", chosen.moment.value());
+    ASSIGN_OR_RETURN(source_.now, resolve(world, client, "0s"));
+    undo::BackupSource past(world.host(), chosen, source_.access, source_.now);
+    return in_fiber(
+        world, [&](Suspend s) { return compare(s, world.host(), client, past, connect.json); });
+  }
+
+  Result<> from_snapshot(World& world, const ConnectOptions& connect, client::Client& client) {
+    if (source_.moment > source_.now)
+      return fail(ErrorCode::kInvalid,
+                  "--as-of lies in the future; the cluster's time is " + time_text(source_.now));
+    // Snapshots are at even numbers, and that of a write shows it.
+    const Timestamp at(source_.moment.value() + (source_.moment.value() % 2));
+    exact_ = fmt::format("--as-of {}", at.value());
+    undo::SnapshotSource past(world.host(), client, at);
+    return in_fiber(world, [&](Suspend s) -> Result<> {
+      if (auto first = past.read(s, {{std::string(partition::user_positions()), {}}}); !first) {
+        if (!first.error().text.contains("not kept any more")) return fail(first.error());
+        return fail(ErrorCode::kInvalid, "the cluster no longer keeps the versions of " +
+                                             time_text(at) +
+                                             "; choose a later moment, or a backup with --from");
+      }
+      // After a dry run or a failure, the hold keeps the moment for the next command.
+      RETURN_IF_ERROR(compare(s, world.host(), client, past, connect.json));
+      if (!is_dry_) past.release(s);
+      return {};
+    });
+  }
+
+  Result<> compare(Suspend s, Host& host, client::Client& client, undo::Source& past,
+                   bool is_json) const {
+    undo::SnapshotSource present(host, client, source_.now);
+    undo::Job job{client, past, present, prefix_, deletes_new_, is_dry_};
+    UndoReport report(host, job, present, is_json);
+    if (is_dry_)
+      job.on_action = [&](undo::Action action, std::string_view key) {
+        report.add(s, action, keyspace_.empty() ? partition::split_database(key).key : key);
+      };
+    else if (!exact_.empty())
+      console::print_error("kahuna: after an interruption, repeat the command with {}\n", exact_);
+    const Result<> done = keyspace_.empty() ? undo::undo_keys(s, job)
+                                            : undo::undo_keyspace(s, job, keyspace_, quota_);
+    present.release(s);
+    if (!done && job.counts.written == 0) return fail(done.error());
+    if (!done)
+      return fail(done.error().code, fmt::format("the undo has stopped after {} keys: {}",
+                                                 job.counts.written, done.error().text));
+    report.finish();
+    if (is_dry_ && !is_json)
+      console::print("nothing was written; repeat the command without --dry-run{}\n",
+                     exact_.empty() ? "" : ", and with " + exact_);
+    return {};
+  }
+
+  std::string prefix_, database_, keyspace_, as_of_, key_file_;
+  std::string exact_;  // the option that names the same state later
+  backup::Source source_;
+  uint64_t quota_ = 0;
+  bool is_dry_ = false, deletes_new_ = false;
+};
+
+}  // namespace
+
+std::shared_ptr<Verb> undo_verb() {
+  return std::make_shared<Undo>();
+}
+
+}  // namespace kahuna::cli

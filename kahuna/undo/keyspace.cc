@@ -1,0 +1,212 @@
+// Keeps a hash of each present value in memory, and streams the past against these.
+#include <algorithm>
+#include <utility>
+
+#include "kahuna/keyspace/directory.h"
+#include "kahuna/partition/restored.h"
+#include "kahuna/undo/keyspace_reader.h"
+#include "kahuna/undo/snapshot_source.h"
+#include "kahuna/undo/undo.h"
+#include "runtime/hash.h"
+#include "runtime/probe.h"
+
+namespace kahuna::undo {
+namespace {
+
+using keyspace::Pair;
+using keyspace::Refusal;
+using keyspace::Step;
+using What = keyspace::Request::What;
+
+// `modified` is 0 for a missing key.
+Step if_unchanged(Step step, int64_t modified) {
+  Step guarded{
+      .what = Step::What::kTxn,
+      .compares = {{.keys = step.keys, .field = keyspace::Field::kModified, .number = modified}}};
+  if (MUTANT(undo_overwrites_a_later_revision)) guarded.compares.clear();
+  guarded.then.push_back(std::move(step));
+  return guarded;
+}
+
+class KeyspaceUndo {
+ public:
+  KeyspaceUndo(Suspend s, Job& job, const std::string& name, uint64_t bytes_max)
+      : s_(s),
+        job_(job),
+        name_(name),
+        bytes_max_(bytes_max),
+        past_(job.past, name),
+        present_(job.present, name) {}
+
+  Result<> run() {
+    RETURN_IF_ERROR(past_.open(s_, job_.prefix));
+    if (past_.status().id == 0)
+      return fail(ErrorCode::kNotFound,
+                  "the keyspace '" + name_ + "' did not exist at that moment");
+    RETURN_IF_ERROR(present_.open(s_, job_.prefix));
+    stored_bytes_ = present_.status().bytes;
+    job_.counts.creates_keyspace = present_.status().id == 0;
+    if (was_deleted() && !job_.is_dry) RETURN_IF_ERROR(create());
+    RETURN_IF_ERROR(present_.visit(s_, [&](const Pair& pair) -> Result<> {
+      unmatched_[pair.key] = {pair.modified, hash_of(pair)};
+      return {};
+    }));
+    RETURN_IF_ERROR(past_.visit(s_, std::bind_front(&KeyspaceUndo::restore, this)));
+    for (const auto& [key, found] : unmatched_)
+      if (job_.decide(Action::kDelete, key))
+        RETURN_IF_ERROR(gather({Step::What::kDelete, {key}}, found.modified));
+    return flush();
+  }
+
+ private:
+  struct Present {
+    int64_t modified = 0;
+    uint64_t hash = 0;
+  };
+
+  static uint64_t hash_of(const Pair& pair) {
+    return hash64(as_bytes(pair.value), static_cast<uint64_t>(pair.lease));
+  }
+  bool was_deleted() const { return past_.status().id != present_.status().id; }
+
+  Result<keyspace::Reply> send(std::string_view name, const keyspace::Request& request,
+                               Refusal accepted = Refusal::kNone) {
+    ASSIGN_OR_RETURN(const client::Reply response,
+                     call(s_, job_.client,
+                          {.kind = keyspace::kWriteKind,
+                           .writes = true,
+                           .key = std::string(keyspace::kNamePrefix).append(name),
+                           .body = keyspace::encode(request)}));
+    std::optional<keyspace::Reply> reply = keyspace::decode_reply(response.body);
+    if (!reply) return fail(ErrorCode::kVersion, "the server's answer is not understood");
+    if (reply->refusal == Refusal::kNone || reply->refusal == accepted) return *std::move(reply);
+    const std::string subject = "the keyspace '" + name_ + "' ";
+    switch (reply->refusal) {
+      case Refusal::kBeingDestroyed:
+        return fail(ErrorCode::kInUse, subject + "is still being deleted");
+      case Refusal::kNoKeyspace:
+        return fail(ErrorCode::kNotFound, subject + "was deleted meanwhile");
+      case Refusal::kReplyLost: return fail(ErrorCode::kUnknown, subject + "has lost its answer");
+      default:
+        return fail(ErrorCode::kInvalid,
+                    subject + "refuses a write; docs/etcd.md lists its limits");
+    }
+  }
+
+  // The accounts come back before the keys, so that the keys are never open to all.
+  Result<> create() {
+    constexpr int kAttemptsMax = 600;
+    // No client sees a revision again, as after a restore.
+    const int64_t floor = partition::revision_floor_at(job_.present.moment());
+    const int64_t rise =
+        std::max<int64_t>(floor - partition::revision_floor_at(job_.past.moment()), 1);
+    const keyspace::Request request{
+        .what = What::kCreate,
+        .revision =
+            std::min(std::max(floor, past_.status().revision + rise), keyspace::kFirstRevisionMax),
+        .seconds = past_.status().history_seconds};
+    for (int attempt = 1;; ++attempt) {
+      const auto created = send(name_, request, Refusal::kKeyspaceExists);
+      if (created) return restore_directory_entries();
+      if (created.error().code != ErrorCode::kInUse || attempt == kAttemptsMax)
+        return fail(created.error());
+      s_.sleep_until(s_.fibers().clock().now() + Duration::millis(100));
+    }
+  }
+
+  // A port or user that belongs to another keyspace now stays there.
+  Result<> restore_directory_entries() {
+    KeyspaceReader directory(job_.past, keyspace::kDirectoryName);
+    RETURN_IF_ERROR(directory.open(s_, ""));
+    Step all{.what = Step::What::kTxn};
+    RETURN_IF_ERROR(directory.visit(s_, [&](const Pair& entry) -> Result<> {
+      if (entry.key == std::string(keyspace::kAccountsEntry) + name_ ||
+          (job_.counts.creates_keyspace && entry.value == name_))
+        all.then.push_back(if_unchanged({Step::What::kPut, {entry.key}, entry.value}, 0));
+      return {};
+    }));
+    if (all.then.empty()) return {};
+    RETURN_IF_ERROR(send(keyspace::kDirectoryName,
+                         {.what = What::kCreate, .seconds = keyspace::kDirectoryHistorySeconds},
+                         Refusal::kKeyspaceExists));
+    RETURN_IF_ERROR(send(keyspace::kDirectoryName, {.step = std::move(all)}));
+    return {};
+  }
+
+  Result<> restore(Pair pair) {
+    const auto found = unmatched_.extract(pair.key);
+    if (found && found.mapped().hash == hash_of(pair)) {
+      ++job_.counts.equal;
+      return {};
+    }
+    ASSIGN_OR_RETURN(const bool has_lease, provide_lease(pair.lease));
+    if (!has_lease) ++job_.counts.expired;
+    if (!has_lease || !job_.decide(found ? Action::kReplace : Action::kCreate, pair.key)) return {};
+    return gather({Step::What::kPut, {std::move(pair.key)}, std::move(pair.value), pair.lease},
+                  found ? found.mapped().modified : 0);
+  }
+
+  // Only a lease that has ended with its keyspace is granted again. Any other may be a released lock.
+  Result<bool> provide_lease(int64_t id) {
+    if (id == 0 || present_.lease(id) || granted_.contains(id)) return true;
+    const KeyspaceReader::Lease* lease = past_.lease(id);
+    if (!was_deleted() || !lease || lease->deadline <= s_.fibers().clock().now()) return false;
+    if (!job_.is_dry)
+      RETURN_IF_ERROR(send(name_, {.what = What::kGrant, .leases = {id}, .seconds = lease->seconds},
+                           Refusal::kLeaseExists));
+    granted_.insert(id);
+    return true;
+  }
+
+  Result<> gather(Step step, int64_t modified) {
+    constexpr size_t kBytesMax = size_t{512} << 10;
+    const size_t bytes = (2 * step.keys.key.size()) + step.value.size();
+    if (steps_.size() == keyspace::kBranchStepsMax - 1 || bytes_ + bytes > kBytesMax)
+      RETURN_IF_ERROR(flush());
+    bytes_ += bytes;
+    steps_.push_back(if_unchanged(std::move(step), modified));
+    return {};
+  }
+
+  Result<> flush() {
+    bytes_ = 0;
+    return steps_.empty() ? Result<>() : write(std::exchange(steps_, {}));
+  }
+
+  Result<> write(const std::vector<Step>& steps) {
+    // Only the etcd frontend enforces this quota. Deletions come last, and always pass.
+    if (bytes_max_ > 0 && std::cmp_greater_equal(stored_bytes_, bytes_max_) &&
+        steps.front().then.front().what == Step::What::kPut)
+      return fail(ErrorCode::kTooLarge, "the quota of the keyspace '" + name_ +
+                                            "' is used up; raise it with 'kahuna quota set'");
+    ASSIGN_OR_RETURN(
+        const auto reply,
+        send(name_, {.step = {.what = Step::What::kTxn, .then = steps}}, Refusal::kLeaseNotFound));
+    stored_bytes_ = reply.status.bytes;
+    if (reply.refusal == Refusal::kNone || steps.size() == 1)
+      job_.count_writes(steps.size(), std::ranges::count(reply.step.replies, true,
+                                                         &keyspace::StepReply::succeeded));
+    else
+      for (const Step& step : steps) RETURN_IF_ERROR(write({step}));
+    return {};
+  }
+
+  Suspend s_;
+  Job& job_;
+  const std::string name_;
+  const uint64_t bytes_max_;
+  KeyspaceReader past_, present_;
+  std::map<std::string, Present> unmatched_;
+  std::set<int64_t> granted_;
+  std::vector<Step> steps_;
+  size_t bytes_ = 0;  // of steps_
+  int64_t stored_bytes_ = 0;
+};
+
+}  // namespace
+
+Result<> undo_keyspace(Suspend s, Job& job, const std::string& name, uint64_t bytes_max) {
+  return KeyspaceUndo(s, job, name, bytes_max).run();
+}
+
+}  // namespace kahuna::undo
