@@ -23,7 +23,7 @@ import kahuna
 class Undo(unittest.TestCase):
     def start(self, size: int = 1) -> None:
         self.cluster = self.enterContext(
-            Cluster(PROGRAM, size, protocols=["redis", "http"], flags=["--partitions", 4, "--loops", 2], client_flags=["--timeout=60"]))
+            Cluster(PROGRAM, size, protocols=["redis", "etcd"], flags=["--partitions", 4, "--loops", 2], client_flags=["--timeout=60"]))
         self.backups = self.enterContext(tempfile.TemporaryDirectory())
 
     def sources(self) -> list[list[str]]:
@@ -49,7 +49,7 @@ class Undo(unittest.TestCase):
                 self.cluster.run("put", key, "new")
             plan = self.cluster.run("undo", "a/", *source, "--dry-run", "--delete-new").stdout.splitlines()
             self.assertCountEqual(plan[:3], ['create "a/gone"', 'replace "a/b/changed"', r'delete "a/new\n"'])
-            with kahuna.connect(self.cluster.endpoints(), timeout=60) as db, db.watch("a/", prefix=True) as watch:
+            with kahuna.Client(self.cluster.endpoints(), timeout=60) as db, db.watch("a/", prefix=True) as watch:
                 self.assertEqual(self.undo("a/", *source), {"missing": 1, "changed": 1, "new": 1, "equal": 1, "writes": 2})
                 self.assertCountEqual([watch.poll(60).key for _ in range(2)], ["a/gone", "a/b/changed"])
             self.assertEqual(self.undo("a/", *source, "--delete-new"), {"new": 1, "equal": 3, "writes": 1})
@@ -91,7 +91,7 @@ class Undo(unittest.TestCase):
         self.start()
 
         def etcdctl(*words: object) -> str:
-            return str(run("etcdctl", "--endpoints", self.cluster.endpoints("http"), "--command-timeout=60s", "--dial-timeout=60s", *words).stdout)
+            return str(run("etcdctl", "--endpoints", self.cluster.endpoints("etcd"), "--command-timeout=60s", "--dial-timeout=60s", *words).stdout)
 
         def revision() -> int:
             return int(json.loads(etcdctl("get", "x", "-w", "json"))["header"]["revision"])
@@ -133,7 +133,7 @@ class Undo(unittest.TestCase):
         self.assertEqual(self.export("a/"), {})
 
     def write_others(self, ends: threading.Event) -> None:
-        with kahuna.connect(self.cluster.endpoints(), timeout=60) as db:
+        with kahuna.Client(self.cluster.endpoints(), timeout=60) as db:
             count = 0
             while not ends.wait(0.005):
                 count += 1
@@ -152,7 +152,7 @@ class Undo(unittest.TestCase):
         writer = pool.submit(self.write_others, ends)
         for source, node in zip(self.sources(), self.cluster.nodes, strict=False):
             self.cluster.run("delete", "lost/", "--prefix")
-            with kahuna.connect(self.cluster.endpoints(), timeout=60) as db, db.watch("lost/", prefix=True) as watch:
+            with kahuna.Client(self.cluster.endpoints(), timeout=60) as db, db.watch("lost/", prefix=True) as watch:
                 started, first = time.monotonic(), spawn(self.cluster.command("undo", "lost/", *source))
                 self.assertTrue(watch.poll(120))
             first.kill()
