@@ -112,6 +112,34 @@ TEST(Layering, EveryIncludeIsAllowed) {
   EXPECT_GT(includes, 100u);
 }
 
+TEST(Layering, ReplicaPartsUseOnlyEarlierParts) {
+  const fs::path folder = kRoot / "kahuna/node/replica";
+  const auto all_of = [](const std::string& text, const char* pattern) {
+    const std::regex regex(pattern);
+    return std::vector<std::string>(std::sregex_token_iterator(text.begin(), text.end(), regex, 1),
+                                    std::sregex_token_iterator());
+  };
+  std::map<std::string, std::vector<std::string>> uses;
+  for (const std::string& row : all_of(text_of(folder / "README.md"), "\n(\\| `.*)")) {
+    const auto used = all_of(row.substr(row.rfind('|', row.size() - 2)), "(\\w+)\\.h");
+    for (const std::string& each : used) EXPECT_TRUE(uses.contains(each)) << row;
+    uses[all_of(row, "(\\w+)\\.h").front()] = used;
+  }
+  ASSERT_GE(uses.size(), 10u);
+  for (const auto& item : fs::directory_iterator(folder)) {
+    const std::string file = item.path().stem().string();
+    if (file.starts_with("groups")) continue;
+    const auto part =
+        std::ranges::find_if(uses, [&](const auto& each) { return file.starts_with(each.first); });
+    for (const std::string& header : all_of(text_of(item.path()), "#include .*replica/(\\w+)")) {
+      if (header != "groups" && !uses.contains(header)) continue;
+      EXPECT_TRUE(part != uses.end() &&
+                  (header == part->first || std::ranges::count(part->second, header) > 0))
+          << item.path() << " may not include " << header;
+    }
+  }
+}
+
 TEST(Layering, RocksDbStaysInItsFiles) {
   for (const char* top : {"runtime", "net", "kahuna", "sim"}) {
     for (const auto& item : fs::recursive_directory_iterator(kRoot / top)) {

@@ -109,7 +109,7 @@ class GroupsTest : public testing::Test, public Groups::Hooks {
     held_ = std::make_unique<HeldEngine>(turns_);
     groups_ = std::make_unique<Groups>(turns_.host(), *this, journal_, *held_, NodeId(1), options_,
                                        nullptr);
-    groups_->members().set_founders({{NodeId(1), 1}});
+    groups_->set_founders({{NodeId(1), 1}});
     CHECK(groups_->lifecycle().add(descriptor_, true, {}, {}).has_value());
     groups_->start();
     turns_.advance(Duration::millis(1));
@@ -134,7 +134,7 @@ class GroupsTest : public testing::Test, public Groups::Hooks {
     return command;
   }
   void propose(uint64_t sequence) {
-    CHECK(groups_->proposer().propose(descriptor_.id, command(sequence), sequence).has_value());
+    CHECK(groups_->propose(descriptor_.id, command(sequence), sequence).has_value());
   }
 
   void send(const raft::Message&) override {}
@@ -201,14 +201,14 @@ TEST_F(GroupsTest, APartitionSharesNoQuestionThatIsAnswered) {
   held_ = std::make_unique<HeldEngine>(turns_);
   groups_ = std::make_unique<Groups>(turns_.host(), *this, journal_, *held_, NodeId(1), options_,
                                      nullptr);
-  groups_->members().set_founders({{NodeId(1), 1}});
+  groups_->set_founders({{NodeId(1), 1}});
   for (const PartitionId id : {PartitionId(1), PartitionId(2)})
     ASSERT_TRUE(groups_->lifecycle().add(descriptors[id.value()], true, {}, {}));
   groups_->start();
   turns_.advance(Duration::millis(1));
-  groups_->proposer().set_level(kCurrentSemanticLevel);  // from now on leaders need a timestamp
+  groups_->set_level(kCurrentSemanticLevel);  // from now on leaders need a timestamp
   for (const PartitionId id : {PartitionId(1), PartitionId(2)}) {
-    ASSERT_TRUE(groups_->proposer().propose(id, command(id.value()), id.value()));
+    ASSERT_TRUE(groups_->propose(id, command(id.value()), id.value()));
     ASSERT_EQ(questions_.size(), id.value());
     groups_->proposer().on_timestamp(questions_.back(), Timestamp(kTimelineBegins.value() + 100));
   }
@@ -220,17 +220,17 @@ TEST_F(GroupsTest, ACommandOfALaterLevelIsNotProposedAndMayBeRetried) {
   write(1);
   partition::Command later = command(2);
   later.key = partition::database_key(1, std::string(partition::kKeyBytesMax, 'k'));
-  const Result<> early = groups_->proposer().propose(PartitionId(1), later, 2);
+  const Result<> early = groups_->propose(PartitionId(1), partition::Command(later), 2);
   ASSERT_FALSE(early);
   EXPECT_EQ(early.error().code, ErrorCode::kUnavailable);
-  groups_->proposer().set_level(partition::kRedisLevel);
-  EXPECT_TRUE(groups_->proposer().propose(PartitionId(1), later, 2));
+  groups_->set_level(partition::kRedisLevel);
+  EXPECT_TRUE(groups_->propose(PartitionId(1), partition::Command(later), 2));
 }
 
 TEST_F(GroupsTest, AFlushAskedForWhileABatchIsTakenEnds) {
   write(1);
   bool flushed = false;
-  groups_->saver().flush([&] { flushed = true; });
+  groups_->flush([&] { flushed = true; });
   turns_.settle();
   EXPECT_FALSE(flushed);
   held_->take();
@@ -244,8 +244,8 @@ TEST_F(GroupsTest, AFlushAskedForWhileABatchIsRefusedEnds) {
   held_->refuse();
   turns_.settle();
   bool flushed = false;
-  groups_->saver().flush([&] { flushed = true; });
-  turns_.advance(LogWriter::kStallRetry);
+  groups_->flush([&] { flushed = true; });
+  turns_.advance(Groups::kStallRetry);
   ASSERT_TRUE(held_->holds());
   EXPECT_FALSE(flushed);
   held_->take();
@@ -265,7 +265,7 @@ TEST_F(GroupsTest, AnIdleNodeFlushesWhatItSavedDuringALongFlush) {
   write(1);
   held_->take();
   held_->hold_next_flush();
-  groups_->saver().flush([] {});
+  groups_->flush([] {});
   turns_.settle();
   write(2);
   held_->take();
@@ -296,7 +296,7 @@ TEST_F(GroupsTest, TakesNoMoreWritesWhenTooMuchIsUnapplied) {
   Result<> proposed;
   uint64_t sequence = 2;
   for (; sequence < 1000 && proposed; ++sequence) {
-    proposed = groups_->proposer().propose(descriptor_.id, command(sequence), sequence);
+    proposed = groups_->propose(descriptor_.id, command(sequence), sequence);
     turns_.settle();
   }
   ASSERT_FALSE(proposed);

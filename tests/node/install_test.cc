@@ -82,7 +82,7 @@ class InstallTest : public testing::Test {
       groups_.reset();
       groups_ = std::make_unique<Groups>(host_, *this, journal_, *engine_, NodeId(number_),
                                          test_.options_, nullptr);
-      groups_->members().set_founders(test_.voters_);
+      groups_->set_founders(test_.voters_);
       RETURN_IF_ERROR(
           groups_->lifecycle().add(test_.descriptor_, false, {}, journal_.recovered()));
       groups_->start();
@@ -103,7 +103,7 @@ class InstallTest : public testing::Test {
     }
     void flush() {
       bool done = false;
-      groups_->saver().flush([&] { done = true; });
+      groups_->flush([&] { done = true; });
       test_.turns_.settle();
       CHECK(done);
     }
@@ -188,7 +188,7 @@ class InstallTest : public testing::Test {
     command.operation = {.client = 7, .sequence = sequence};
     command.key = bucket_ + "key" + std::to_string(sequence % 40);
     command.value = std::string(20, 'v') + std::to_string(sequence);
-    CHECK(leader().groups()->proposer().propose(descriptor_.id, command, sequence).has_value());
+    CHECK(leader().groups()->propose(descriptor_.id, partition::Command(command), sequence).has_value());
     turns_.settle();
   }
   void write(uint64_t from, uint64_t to) {
@@ -516,7 +516,7 @@ TEST_F(InstallTest, TheLogGoesOnBehindAStateAfterRestarts) {
 TEST_F(InstallTest, AReseededReplicaHasTheSameStateAgain) {
   write(1, 50);
   Node& one = follower();
-  ASSERT_TRUE(one.groups()->installer().reseed(descriptor_.id).has_value());
+  ASSERT_TRUE(one.groups()->lifecycle().reseed(descriptor_.id).has_value());
   EXPECT_EQ(one.state(), nullptr);
   write(50, 60);
   advance();
@@ -527,7 +527,7 @@ TEST_F(InstallTest, AReseededReplicaHasTheSameStateAgain) {
 TEST_F(InstallTest, AReseededLeaderIsSucceeded) {
   write(1, 50);
   Node& one = leader();
-  ASSERT_TRUE(one.groups()->installer().reseed(descriptor_.id).has_value());
+  ASSERT_TRUE(one.groups()->lifecycle().reseed(descriptor_.id).has_value());
   advance(Duration::seconds(20));
   EXPECT_NE(&leader(), &one);
   expect_equal();

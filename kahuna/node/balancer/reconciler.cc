@@ -34,8 +34,7 @@ void Reconciler::on_roster() {
   Wanted successors{.voters = wanted_by(peers_.roster()).voters};
   successors.voters.resize(std::min(successors.voters.size(), kSuccessors));
   for (size_t loop = 0; loop < shards_.loops(); ++loop)
-    shards_.on_loop(
-        loop, [successors](Shard& shard) { shard.groups()->members().reassign_to(successors); });
+    shards_.on_loop(loop, [successors](Shard& shard) { shard.groups()->reassign_to(successors); });
 }
 
 void Reconciler::on_map_record(const std::string& key) {
@@ -61,7 +60,7 @@ void Reconciler::place(const std::vector<PartitionId>& partitions) {
   }
   for (auto& [loop, placements] : by_loop)
     shards_.on_loop(loop, [its = std::move(placements)](Shard& shard) mutable {
-      for (auto& [id, placement] : its) shard.groups()->members().place(id, std::move(placement));
+      for (auto& [id, placement] : its) shard.groups()->place(id, std::move(placement));
     });
   schedule_check();
 }
@@ -93,7 +92,7 @@ std::vector<NodeId> Reconciler::possible_leaders(PartitionId partition, bool wid
 
 void Reconciler::on_absorbed(PartitionId partition) {
   shards_.on_loop(shards_.loop_of(partition), [partition](Shard& shard) {
-    shard.groups()->members().place(partition, {.absorbed = true});
+    shard.groups()->place(partition, {.absorbed = true});
   });
 }
 

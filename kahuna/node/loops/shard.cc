@@ -23,7 +23,7 @@ Result<> add_groups(Groups& groups, const Shard::Start& start, size_t loop,
   std::map<PartitionId, partition::Descriptor> known;
   for (const auto& [id, group] : recovered) known[id] = {.id = id, .generation = 0};
   for (const partition::Descriptor& each : start.partitions) known[each.id] = each;
-  groups.members().set_founders(founders);
+  groups.set_founders(founders);
   for (const auto& [id, descriptor] : known) {
     if (start.layout.loop_of(id) != loop) continue;
     if (descriptor.generation == 0 && MUTANT(journal_of_a_child_dropped)) continue;
@@ -119,7 +119,7 @@ LoopStatus Shard::status() const {
 void Shard::set_level(SemanticLevel level) {
   if (!groups_) return;
   level_ = std::max(level_, level);
-  groups_->proposer().set_level(level);
+  groups_->set_level(level);
   if (level >= journal::kDeferredHeadersLevel) journal_->defer_headers();
   packs_messages_ = level >= kPackedMessagesLevel;
 }
@@ -141,7 +141,7 @@ void Shard::flush(Done done) {
   auto flushed = [this, done = std::move(done)]() mutable {
     answer([done = std::move(done)]() mutable { done({}); });
   };
-  groups_ ? groups_->saver().flush(std::move(flushed)) : flushed();
+  groups_ ? groups_->flush(std::move(flushed)) : flushed();
 }
 
 void Shard::scrub(Callback<void(journal::ScrubReport)> done) {
@@ -168,7 +168,7 @@ void Shard::take(ToShard batch) {
   if (batch.written) engine_->written(std::move(*batch.written));
   if (batch.flushed) {
     engine_->set_flushed(std::move(*batch.flushed));
-    groups_->saver().flushed();
+    groups_->on_flushed();
   }
   if (batch.flush_ended) engine_->flush_ended(std::move(*batch.flush_ended));
 }

@@ -44,7 +44,7 @@ Result<> Shard::propose(PartitionId partition, partition::Command command, Writt
   // Timestamps cause writes to meta, which must not cause further timestamps.
   if (partition != kMetaPartition || MUTANT(meta_keeps_itself_awake)) links_.time->on_proposed();
   const Token token = writes_.add(std::move(done));
-  auto accepted = groups_->proposer().propose(partition, command, token);
+  auto accepted = groups_->propose(partition, std::move(command), token);
   if (!accepted) writes_.take(token);
   return accepted;
 }

@@ -132,7 +132,7 @@ Result<> Shards::start(Suspend suspend, Shard::Start start, engine::Engine& engi
     engine_queue_ = std::make_unique<EngineQueue>(engine, [this, &engine] {
       const Marks& marks = MUTANT(unflushed_marks_told) ? engine.applied() : engine.flushed();
       for (size_t loop = 1; loop < loops(); ++loop) to(loop).flushed = marks;
-      near_->groups()->saver().flushed();
+      near_->groups()->on_flushed();
     });
   }
   return ask_all(suspend, [&](size_t loop) -> Call {
@@ -223,7 +223,7 @@ DiskHealth Shards::disk_health(NodeId node) const {
 
 void Shards::set_disk_health(DiskHealth health) {
   for (size_t loop = 0; loop < loops(); ++loop)
-    on_loop(loop, [health](Shard& shard) { shard.groups()->disk_policy().set_health(health); });
+    on_loop(loop, [health](Shard& shard) { shard.groups()->set_health(health); });
 }
 
 void Shards::set_horizon(Timestamp horizon) {
@@ -255,7 +255,7 @@ void Shards::call_all(void (Shard::*step)(Shard::Done), Callback<void()> done) {
 }
 
 void Shards::flush_meta(Callback<void()> done) {
-  near_->groups()->saver().flush(std::move(done));
+  near_->groups()->flush(std::move(done));
 }
 
 journal::ScrubReport Shards::scrub(Suspend suspend, size_t loop) {

@@ -4,29 +4,10 @@
 #include <utility>
 
 #include "kahuna/node/api/meta.h"
-#include "kahuna/node/replica/group_timers.h"
-#include "kahuna/node/replica/leader_transfer.h"
-#include "kahuna/node/replica/read_index.h"
-#include "kahuna/node/replica/state_saver.h"
 #include "kahuna/partition/growth.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
-
-void DiskPolicy::set_health(DiskHealth health) {
-  const DiskHealth before = std::exchange(health_, health);
-  if (groups_.stopped()) return;
-  next_transfer_.clear();
-  journal_.set_short_of_room(health.is_full);
-  // A flush frees segments of the journal.
-  if (health.is_full && !before.is_full) saver_.flush_soon();
-  if (health.is_stalled && !before.is_stalled) events_.answer_all();
-  // The messages of the woken groups carry the new health to the peers.
-  for (const auto& group : groups_) {
-    timers_.wake(*group);
-    groups_.touch(*group);
-  }
-}
 
 DiskHealth DiskPolicy::health_of(NodeId node) const {
   if (node == self_) return health_;
@@ -45,24 +26,7 @@ void DiskPolicy::report_stall() {
   const bool is_stalled = stalls_.is_stalled() || disk_.is_full(DiskWatch::Part::kJournal);
   if (std::exchange(is_loop_stalled_, is_stalled) != is_stalled &&
       !MUTANT(hung_disk_goes_unnoticed))
-    hooks_.publish(DiskStalled{is_stalled});
-}
-
-void DiskPolicy::give_way(Group& group) {
-  if (group.replica.role() != raft::Role::kLeader) {
-    if (health_.is_stalled) reads_.fail_waiting(group);
-    return;
-  }
-  if (group.replica.transferring() || MUTANT(bad_disk_keeps_its_leaders)) return;
-  if (!health_.is_full && options_.slow_disk.after == Duration()) return;
-  const Time now = host_.clock->now();
-  Time& next = next_transfer_[group.id];
-  const auto target = now < next ? std::nullopt : better_leader(group);
-  if (!target || !transfers_.leave_bad_disk(group, *target, health_.is_stalled)) return;
-  SOMETIMES(leader_leaves_a_bad_disk);
-  // The group serves between two attempts.
-  next = now + options_.raft.election_timeout_max * 2;
-  groups_.touch(group);
+    groups_.publish(DiskStalled{is_stalled});
 }
 
 bool DiskPolicy::answers(const Group& group, ReplicaId voter) const {
@@ -103,10 +67,18 @@ bool DiskPolicy::lacks_room(const Group& group) const {
   return full > 0 && with_room <= voters.size() / 2;
 }
 
-Result<> DiskPolicy::admit(Group& group, const partition::Command& command) {
-  if (health_.rank() == 0 && unhealthy_peers_.empty() && !disk_.is_full()) return {};
+Result<> DiskPolicy::admit(Group& group, const partition::Command& command, bool is_engine_behind) {
+  if (health_.rank() != 0 || !unhealthy_peers_.empty() || disk_.is_full())
+    RETURN_IF_ERROR(check_room(group, command, is_engine_behind));
+  if (group.log->refused.empty()) return {};
+  return fail(ErrorCode::kOverloaded,
+              "the disk of node '" + options_.name + "' cannot keep up at the moment");
+}
+
+Result<> DiskPolicy::check_room(Group& group, const partition::Command& command,
+                                bool is_engine_behind) {
   const bool is_exhausted =
-      disk_.is_full(DiskWatch::Part::kJournal) || (disk_.is_full() && saver_.too_much_unsaved());
+      disk_.is_full(DiskWatch::Part::kJournal) || (disk_.is_full() && is_engine_behind);
   if (is_exhausted && better_leader(group))
     return fail(ErrorCode::kUnavailable, "the disk of node '" + options_.name +
                                              "' is full, and another node is about to lead");
@@ -123,7 +95,7 @@ Result<> DiskPolicy::admit(Group& group, const partition::Command& command) {
     return {};
   }
   SOMETIMES(full_disks_refuse_a_write);
-  timers_.wake(group);  // the replies bring the present health of the peers
+  groups_.wake(group);  // the replies bring the present health of the peers
   const std::string whose = health_.is_full ? "node '" + options_.name + "'" : "another replica";
   return fail(ErrorCode::kNoSpace, "the disk of " + whose +
                                        " is full, and no majority of the replicas has room; "
@@ -134,8 +106,8 @@ Result<> DiskPolicy::admit(Group& group, const partition::Command& command) {
 bool DiskPolicy::takes_entries(const Group& group) const {
   constexpr uint64_t kBacklogBytesMax = uint64_t{4} << 20;
   constexpr size_t kRefusedAppendsMax = 16;
-  return !is_loop_stalled_ || (group.stalled_persists.size() < kRefusedAppendsMax &&
-                               group.replica.before_last(kBacklogBytesMax) <= group.applied);
+  return !is_loop_stalled_ || (group.log->refused.size() < kRefusedAppendsMax &&
+                               group.replica.before_last(kBacklogBytesMax) <= group.applied());
 }
 
 }  // namespace kahuna::node

@@ -14,43 +14,56 @@
 #include <optional>
 
 #include "kahuna/node/api/disk_health.h"
-#include "kahuna/node/replica/groups_part.h"
+#include "kahuna/node/api/options.h"
+#include "kahuna/node/replica/disk_watch.h"
+#include "kahuna/node/replica/group_table.h"
+#include "kahuna/node/replica/stall_detector.h"
 
 namespace kahuna::node {
 
-class DiskPolicy : GroupsPart {
+class DiskPolicy {
  public:
-  explicit DiskPolicy(const GroupsPart& all) : GroupsPart(all) {}
+  DiskPolicy(Host& host, GroupTable& groups, NodeId self, const Options& options,
+             const DiskWatch& disk, const StallDetector& stalls)
+      : host_(host),
+        groups_(groups),
+        self_(self),
+        options_(options),
+        disk_(disk),
+        stalls_(stalls) {}
 
   // Of the whole node, as the main loop reports it.
   DiskHealth health() const { return health_; }
-  void set_health(DiskHealth health);
+  void set_health(DiskHealth health) { health_ = health; }
   DiskHealth health_of(NodeId node) const;
   void note_peer(NodeId peer, DiskHealth health);
   // Publishes a change of this loop's stall.
   void report_stall();
 
-  // DSK1 and DSK2.
-  void after_step(Group& group) {
-    if (health_.rank() != 0) give_way(group);
-  }
+  // DSK1.
+  std::optional<ReplicaId> better_leader(const Group& group) const;
+  // DSK2.
   Duration campaign_delay() const {
     return health_.is_stalled ? options_.raft.election_timeout_max : Duration();
   }
-  // DSK3, on a leader.
-  Result<> admit(Group& group, const partition::Command& command);
+  // DSK3, on a leader. `is_engine_behind`: no entry is applied until a batch is saved.
+  Result<> admit(Group& group, const partition::Command& command, bool is_engine_behind);
   // DSK4.
   bool takes_entries(const Group& group) const;
 
  private:
-  void give_way(Group& group);
+  Result<> check_room(Group& group, const partition::Command& command, bool is_engine_behind);
   bool answers(const Group& group, ReplicaId voter) const;
-  std::optional<ReplicaId> better_leader(const Group& group) const;
   bool lacks_room(const Group& group) const;
 
+  Host& host_;
+  GroupTable& groups_;
+  const NodeId self_;
+  const Options& options_;
+  const DiskWatch& disk_;
+  const StallDetector& stalls_;
   DiskHealth health_;
   std::map<NodeId, DiskHealth> unhealthy_peers_;
-  std::map<PartitionId, Time> next_transfer_;  // while the disk is unhealthy
   bool is_loop_stalled_ = false;
 };
 

@@ -5,9 +5,6 @@
 
 #include "kahuna/node/memory/fair_shares.h"
 #include "kahuna/node/memory/script_turn.h"
-#include "kahuna/node/replica/leader_transfer.h"
-#include "kahuna/node/replica/proposer.h"
-#include "kahuna/node/replica/split_merge.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/reshape.h"
 #include "kahuna/txn/timeline.h"
@@ -27,51 +24,51 @@ constexpr Duration kLimitInterval = Duration::millis(100),
 
 void EphemeralStores::serve(ReadRequest request, Callback<void(Result<ReadAnswer>)> done) {
   Group* group = groups_.find(request.partition);
-  if (!group || group->replica.role() != raft::Role::kLeader)
+  if (!group || !group->leads())
     return done(fail(ErrorCode::kNotLeader, "this node does not lead the partition"));
   if (options_.ephemeral_shares && host_.clock->now() >= limit_expires_) {
     update_limit();
     limit_alarm_.within(kLimitInterval);
   }
-  const bool begins = group->begins_ephemeral.has_value();
+  const bool begins = own(*group).begins.has_value();
   if (group->state.is_frozen()) return done(fail(being_merged()));
-  const bool pauses = group->ephemeral_transfer ||
-                      (group->split_or_merge &&
-                       group->split_or_merge->phase == Group::SplitOrMerge::Phase::kProposing);
-  const bool is_open = group->ephemeral && !pauses && !begins;
+  const bool pauses = own(*group).transfer ||
+                      (group->leadership->split_or_merge &&
+                       group->leadership->split_or_merge->phase == SplitOrMerge::Phase::kProposing);
+  const bool is_open = own(*group).store && !pauses && !begins;
   if (is_open)
     if (auto answer = execute(*group, request)) return done(*std::move(answer));
   // A store that began now would be lost with the leadership.
-  if (!group->ephemeral && group->replica.transferring())
+  if (!own(*group).store && group->replica.transferring())
     return done(fail(ErrorCode::kUnavailable, "leadership of this partition is being handed over"));
   // A transaction's read is not confirmed, so it can arrive before the logged store is applied.
-  if (!group->ephemeral && group->state.applied().term != group->replica.term() &&
+  if (!own(*group).store && group->state.applied().term != group->replica.term() &&
       !MUTANT(ephemeral_store_begins_too_early))
     return done(fail(ErrorCode::kUnavailable, "the partition's new leader is applying its log"));
-  if (group->ephemeral_requests.size() >= kWaitingMax)
+  if (own(*group).requests.size() >= kWaitingMax)
     return done(fail(ErrorCode::kOverloaded, "too many requests wait for the partition's leader"));
-  group->ephemeral_requests.push_back({std::move(request), std::move(done)});
+  own(*group).requests.push_back({std::move(request), std::move(done)});
   if (is_open) return;
   // A command that waited for a timestamp may have been refused afterwards.
   const Time now = host_.clock->now();
-  if (pauses || (begins && now - *group->begins_ephemeral < options_.raft.election_timeout_max))
-    return;
-  if (group->ephemeral) return begin(*group, EphemeralBegin::kGoesOn);
+  if (pauses || (begins && now - *own(*group).begins < options_.raft.election_timeout_max)) return;
+  if (own(*group).store) return begin(*group, EphemeralBegin::kGoesOn);
   begin(*group,
         group->state.has_whole_ephemeral() ? EphemeralBegin::kTakesOver : EphemeralBegin::kAnew);
 }
 
 void EphemeralStores::serve_waiting(Group& group) {
-  for (auto& [request, done] : std::exchange(group.ephemeral_requests, {}))
+  if (!group.leadership) return;
+  for (auto& [request, done] : std::exchange(own(group).requests, {}))
     serve(std::move(request), std::move(done));
 }
 
 std::optional<Result<ReadAnswer>> EphemeralStores::execute(Group& group,
                                                            const ReadRequest& request) {
-  Ephemeral& store = *group.ephemeral;
-  if (proposer_.level_of(group) < txn::kSpacingLevel) return store.serve(request);
-  store.set_level(proposer_.level_of(group));
-  ShownVersions& shown = group.ephemeral_shown;
+  Ephemeral& store = *own(group).store;
+  if (groups_.level_of(group) < txn::kSpacingLevel) return store.serve(request);
+  store.set_level(groups_.level_of(group));
+  ShownVersions& shown = own(group).shown;
   const auto mark = [&](const auto& keys) {
     for (const auto& key : keys) shown.mark(key, store.last_version());
   };
@@ -94,10 +91,10 @@ std::optional<Result<ReadAnswer>> EphemeralStores::execute(Group& group,
 void EphemeralStores::update_limit() {
   FairShares& shares = *options_.ephemeral_shares;
   const size_t loop = host_.loops->self();
-  ephemeral_memory_.set_limit(shares.limit(loop));
+  memory_.set_limit(shares.limit(loop));
   if (bytes() > options_.ephemeral_bytes) {
     SOMETIMES(ephemeral_memory_borrowed);
-    ephemeral_memory_.make_room();
+    memory_.make_room();
   }
   shares.report(loop, bytes());
   limit_expires_ = host_.clock->now() + kLimitInterval;
@@ -107,70 +104,77 @@ void EphemeralStores::update_limit() {
 
 // The first entry of a term records whether the previous leader's store is lost.
 void EphemeralStores::begin(Group& group, EphemeralBegin how) {
-  group.begins_ephemeral = host_.clock->now();
-  const partition::Command begin{.kind = partition::kEphemeralBegin,
-                                 .body = partition::ephemeral_begin(how)};
-  if (auto proposed = proposer_.propose(group.id, begin, groups_.next_own_token()); !proposed)
+  own(group).begins = host_.clock->now();
+  partition::Command begin{.kind = partition::kEphemeralBegin,
+                           .body = partition::ephemeral_begin(how)};
+  if (auto proposed = proposer_.propose(group, std::move(begin), groups_.next_own_token());
+      !proposed)
     close(group, proposed.error());
 }
 
 void EphemeralStores::on_applied(Group& group, Index applied) {
-  if (group.ephemeral_transfer) return write_next_part(group);
+  if (own(group).transfer) return write_next_part(group);
   if (group.state.ephemeral_begin() != raft::LogPosition{applied, group.replica.term()}) return;
-  if (applied <= group.begins_outdated) return;
-  group.begins_ephemeral.reset();
+  if (applied <= own(group).begins_outdated) return;
+  own(group).begins.reset();
   const std::vector<std::string> parts = group.state.take_ephemeral();
-  if (!group.ephemeral) {
+  if (!own(group).store) {
     SOMETIMES(ephemeral_half_begins);
     const uint64_t losses =
         MUTANT(ephemeral_losses_not_counted) ? 0 : group.state.ephemeral_losses();
-    group.ephemeral = std::make_unique<Ephemeral>(
-        host_, ephemeral_memory_, partition::whole_spaces(group.state.descriptor()),
-        proposer_.level_of(group), losses, parts,
-        [this, &group] { return proposer_.log_time(group); },
-        [this](const std::string& lock) { hooks_.publish(LockExpired{lock, /*ephemeral=*/true}); });
-    group.ephemeral->observe(proposer_.heard());  // SV4
+    own(group).store = std::make_unique<Ephemeral>(
+        host_, memory_, partition::whole_spaces(group.state.descriptor()), groups_.level_of(group),
+        losses, parts, [this, &group] { return groups_.log_time(group); },
+        [this](const std::string& lock) {
+          groups_.publish(LockExpired{lock, /*ephemeral=*/true});
+        });
+    own(group).store->observe(proposer_.heard());  // SV4
   }
-  auto requests = std::exchange(group.ephemeral_requests, {});
+  auto requests = std::exchange(own(group).requests, {});
   for (auto& [request, done] : requests) {
     if (auto answer = execute(group, request))
       done(*std::move(answer));
     else
-      group.ephemeral_requests.emplace_back(std::move(request), std::move(done));
+      own(group).requests.emplace_back(std::move(request), std::move(done));
   }
 }
 
 void EphemeralStores::close(Group& group, const Error& error) {
-  if (group.ephemeral) SOMETIMES(ephemeral_half_ends);
-  // The log of a deposed leader may be cut, and the term distinguishes its begin entries.
-  if (group.replica.role() != raft::Role::kLeader)
-    group.begins_outdated = {};
-  else if (group.ephemeral)
-    group.begins_outdated = group.replica.status().last.index;
-  if (!MUTANT(ephemeral_half_outlives_its_term)) group.ephemeral.reset();
-  group.begins_ephemeral.reset();
-  if (auto leaving = std::exchange(group.ephemeral_transfer, {}); leaving && leaving->then)
+  if (!group.leadership) return;
+  if (own(group).store) SOMETIMES(ephemeral_half_ends);
+  if (own(group).store) own(group).begins_outdated = group.replica.status().last.index;
+  if (MUTANT(ephemeral_half_outlives_its_term)) outlived_[group.id].swap(own(group).store);
+  own(group).store.reset();
+  own(group).begins.reset();
+  if (auto leaving = std::exchange(own(group).transfer, {}); leaving && leaving->then)
     leaving->then();
-  auto requests = std::exchange(group.ephemeral_requests, {});
+  auto requests = std::exchange(own(group).requests, {});
   for (auto& [request, done] : requests) done(fail(error));
 }
 
+void EphemeralStores::on_new_range(Group& group) {
+  if (!group.leadership || !own(group).store || MUTANT(ephemeral_half_keeps_its_range)) return;
+  own(group).store.reset();
+  if (auto left = std::exchange(own(group).transfer, {}); left && left->then)
+    host_.scheduler->post(groups_.guard(std::move(left->then)));
+}
+
 void EphemeralStores::write_to_log(Group& group, Callback<void()> then) {
-  if (group.ephemeral_transfer && group.ephemeral_transfer->then) {
+  if (!group.leadership) return then();
+  if (own(group).transfer && own(group).transfer->then) {
     // Another move is under way: both continue when the store is in the log.
-    group.ephemeral_transfer->then = [first = std::move(group.ephemeral_transfer->then),
-                                      second = std::move(then)]() mutable {
+    own(group).transfer->then = [first = std::move(own(group).transfer->then),
+                                 second = std::move(then)]() mutable {
       first();
       second();
     };
     return;
   }
-  if (!group.ephemeral || group.ephemeral_transfer || group.replica.role() != raft::Role::kLeader)
-    return then();
-  group.begins_outdated = group.replica.status().last.index;
-  group.ephemeral_transfer.emplace(Group::EphemeralTransfer{
-      .parts = group.ephemeral->hand_over(std::min(kPartBytes, options_.value_bytes_max),
-                                          proposer_.level_of(group)),
+  if (!own(group).store || own(group).transfer || !group.leads()) return then();
+  own(group).begins_outdated = group.replica.status().last.index;
+  own(group).transfer.emplace(EphemeralState::Transfer{
+      .parts = own(group).store->hand_over(std::min(kPartBytes, options_.value_bytes_max),
+                                           groups_.level_of(group)),
       .then = std::move(then)});
   write_next_part(group);
 }
@@ -179,10 +183,10 @@ bool EphemeralStores::write_to_log_at_once(Group& group) {
   // An empty part tests the log, since hand_over() is costly and may evict keys.
   if (!propose_part(group, 0, /*is_last=*/false, "")) return false;
   SOMETIMES(ephemeral_store_leaves_a_slow_disk);
-  group.begins_outdated = group.replica.status().last.index;
-  group.ephemeral_transfer.emplace(Group::EphemeralTransfer{.given = true});
-  const std::vector<std::string> parts = group.ephemeral->hand_over(
-      std::min(kPartBytes, options_.value_bytes_max), proposer_.level_of(group));
+  own(group).begins_outdated = group.replica.status().last.index;
+  own(group).transfer.emplace(EphemeralState::Transfer{.given = true});
+  const std::vector<std::string> parts = own(group).store->hand_over(
+      std::min(kPartBytes, options_.value_bytes_max), groups_.level_of(group));
   for (size_t i = 0; i < parts.size(); ++i)
     if (!propose_part(group, i, i + 1 == parts.size(), parts[i])) break;
   return true;
@@ -190,13 +194,13 @@ bool EphemeralStores::write_to_log_at_once(Group& group) {
 
 bool EphemeralStores::propose_part(Group& group, size_t number, bool is_last,
                                    std::string_view bytes) {
-  const partition::Command part{.kind = partition::kEphemeralPart,
-                                .body = partition::ephemeral_part(number, is_last, bytes)};
-  return proposer_.propose(group.id, part, groups_.next_own_token()).has_value();
+  partition::Command part{.kind = partition::kEphemeralPart,
+                          .body = partition::ephemeral_part(number, is_last, bytes)};
+  return proposer_.propose(group, std::move(part), groups_.next_own_token()).has_value();
 }
 
 void EphemeralStores::write_next_part(Group& group) {
-  Group::EphemeralTransfer& leaving = *group.ephemeral_transfer;
+  EphemeralState::Transfer& leaving = *own(group).transfer;
   if (!leaving.then || (leaving.proposed > 0 && group.state.ephemeral_parts() != leaving.proposed))
     return;
   if (leaving.proposed < leaving.parts.size()) {
@@ -209,24 +213,26 @@ void EphemeralStores::write_next_part(Group& group) {
   // In a turn of its own, for an entry may be in the middle of being applied.
   host_.scheduler->post(groups_.guard([&group, then = std::exchange(leaving.then, {})]() mutable {
     then();
-    if (group.ephemeral_transfer) group.ephemeral_transfer->given = true;
+    if (group.leadership && own(group).transfer) own(group).transfer->given = true;
   }));
 }
 
 void EphemeralStores::resume_if_still_leader(Group& group) {
-  if (!group.ephemeral_transfer || !group.ephemeral_transfer->given || group.split_or_merge ||
-      group.replica.transferring() || group.replica.role() != raft::Role::kLeader ||
-      transfers_.is_stopping())
+  if (!group.leads() || !own(group).transfer || !own(group).transfer->given ||
+      group.leadership->split_or_merge || group.replica.transferring())
     return;
   SOMETIMES(ephemeral_half_stays);
-  group.ephemeral_transfer.reset();
+  own(group).transfer.reset();
   begin(group, EphemeralBegin::kGoesOn);
 }
 
 // Only the present replicas hold the logged store, so the leader loads it before the members change.
 void EphemeralStores::take_over_if_logged(Group& group) {
-  if (group.state.has_whole_ephemeral() && !group.ephemeral && !group.begins_ephemeral &&
-      !group.split_or_merge && group.replica.can_serve() && !group.replica.transferring())
+  if (MUTANT(ephemeral_half_outlives_its_term) && !own(group).store)
+    outlived_[group.id].swap(own(group).store);
+  if (group.state.has_whole_ephemeral() && !own(group).store && !own(group).begins &&
+      !group.leadership->split_or_merge && group.replica.can_serve() &&
+      !group.replica.transferring())
     begin(group, EphemeralBegin::kTakesOver);
 }
 

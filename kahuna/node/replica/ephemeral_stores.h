@@ -4,19 +4,25 @@
 // leader writes the store to the log for its successor.
 #pragma once
 
-#include "kahuna/node/replica/groups_part.h"
+#include "kahuna/node/api/options.h"
+#include "kahuna/node/replica/group_table.h"
+#include "kahuna/node/replica/proposer.h"
 
 namespace kahuna::node {
 
-class EphemeralStores : GroupsPart {
+class EphemeralStores {
  public:
-  explicit EphemeralStores(const GroupsPart& all) : GroupsPart(all) {}
+  EphemeralStores(Host& host, GroupTable& groups, const Options& options, EphemeralMemory& memory,
+                  Proposer& proposer)
+      : host_(host), groups_(groups), options_(options), memory_(memory), proposer_(proposer) {}
 
   // Serves a request that ReadIndex has granted. `done` runs once, unless the loop ends.
   void serve(ReadRequest request, Callback<void(Result<ReadAnswer>)> done);
   void serve_waiting(Group& group);
-  size_t bytes() const { return ephemeral_memory_.bytes(); }
+  size_t bytes() const { return memory_.bytes(); }
   void on_applied(Group& group, Index applied);
+  // Drops the store. The leader loads it from the log again, with the new range.
+  void on_new_range(Group& group);
   // Drops the store, and fails the requests that wait for it.
   void close(Group& group, const Error& error);
 
@@ -30,6 +36,7 @@ class EphemeralStores : GroupsPart {
   void resume_if_still_leader(Group& group);
 
  private:
+  static EphemeralState& own(Group& group) { return group.leadership->ephemeral.own_; }
   // None: the request waits for a new version (memory/shown_versions.h).
   std::optional<Result<ReadAnswer>> execute(Group& group, const ReadRequest& request);
   void begin(Group& group, partition::EphemeralBegin how);
@@ -37,9 +44,14 @@ class EphemeralStores : GroupsPart {
   bool propose_part(Group& group, size_t number, bool is_last, std::string_view bytes);
   void update_limit();
 
-  EphemeralMemory ephemeral_memory_{options_.ephemeral_bytes, heads_};
+  Host& host_;
+  GroupTable& groups_;
+  const Options& options_;
+  EphemeralMemory& memory_;
+  Proposer& proposer_;
   Alarm limit_alarm_{*host_.clock, [this] { update_limit(); }};
   Time limit_expires_;
+  std::map<PartitionId, std::unique_ptr<Ephemeral>> outlived_;  // for a planted bug
 };
 
 }  // namespace kahuna::node

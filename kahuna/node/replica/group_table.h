@@ -1,4 +1,4 @@
-// The groups of one event loop, and the list of those that the end of this turn processes.
+// The groups of one event loop, their terms, and the list of those that the end of this turn processes.
 #pragma once
 
 #include <functional>
@@ -8,7 +8,7 @@
 
 #include "kahuna/node/api/high_water.h"
 #include "kahuna/node/api/replica_events.h"
-#include "kahuna/node/replica/groups_group.h"
+#include "kahuna/node/replica/group.h"
 #include "kahuna/node/transport/snapshot.h"
 #include "runtime/check.h"
 #include "runtime/timer.h"
@@ -44,11 +44,10 @@ void use_again(std::vector<T>& next, std::vector<T>& list) {
 
 class GroupTable : public Lifetime {
  public:
-  // `process` runs at the end of a turn with work. `process_now` carries out the effects of one replica.
-  GroupTable(Scheduler& scheduler, GroupHooks& hooks, std::function<void()> process,
-             std::function<void(Group&)> process_now)
-      : process_now(std::move(process_now)),
-        scheduler_(scheduler),
+  // `process` runs at the end of a turn with work.
+  GroupTable(Host& host, GroupHooks& hooks, std::function<void()> process)
+      : clock_(*host.clock),
+        scheduler_(*host.scheduler),
         hooks_(hooks),
         process_(std::move(process)) {}
 
@@ -72,7 +71,7 @@ class GroupTable : public Lifetime {
 
   // The group is processed at the end of this turn.
   void touch(Group& group) {
-    if (!std::exchange(group.dirty, true)) dirty_.push_back(&group);
+    if (!std::exchange(group.dirty.own_, true)) dirty_.push_back(&group);
     schedule();
   }
   void schedule() {
@@ -83,8 +82,39 @@ class GroupTable : public Lifetime {
     }));
   }
   std::vector<Group*> take_dirty() { return std::exchange(dirty_, {}); }
+  static void clean(Group& group) { group.dirty.own_ = false; }
   void recycle(std::vector<Group*>& processed) { use_again(dirty_, processed); }
 
+  // Wakes a quiet group (raft/quiescence.h).
+  void wake(Group& group);
+  void publish(ReplicaEvent event) { hooks_.publish(std::move(event)); }
+
+  // These two make and destroy the group's Leadership.
+  void begin_term(Group& group);
+  static void end_term(Group& group);
+  // The error for a request that needs a leader, if this loop has stopped or the group does not lead.
+  Error refuse(Group& group);
+  // The leader's clock (partition/log_time.h). On any other replica, the applied log time.
+  LogTime log_time(const Group& group) const;
+  // The cluster's semantic level. No command of a later level is proposed.
+  void set_level(SemanticLevel level);
+  // A group may know the level before this node's replica of meta does.
+  SemanticLevel level_of(const Group& group) const {
+    return std::max({level_, group.state.level(),
+                     group.leadership ? group.leadership->log_level : SemanticLevel()});
+  }
+
+  // These two measure a leader's writes (memory/stages.h).
+  void proposed(Group& group, Index at, Time received);
+  void reached(Group& group, Stage stage, Index last, Time now) {
+    if (group.leadership) group.leadership->stages.own_.reached(stage, last, now, counters_.stages);
+  }
+  LoopCounters& counters() { return counters_; }
+  const LoopCounters& counters() const { return counters_; }
+
+  // The node is about to stop, so no replica campaigns any more.
+  void retire() { is_retired_ = true; }
+  bool is_retired() const { return is_retired_; }
   // After a failure of journal or engine, no replica acts any more.
   bool stopped() const { return stopped_; }
   void stop(Error reason, bool is_engine_damaged = false) {
@@ -96,18 +126,19 @@ class GroupTable : public Lifetime {
   // A token for a request of the loop itself. It counts down, so it meets no token of a client (api/waiting.h).
   Token next_own_token() { return next_own_token_--; }
 
-  const std::function<void(Group&)> process_now;
-  bool is_started = false;
-  LoopCounters counters;
-
  private:
+  Time leader_time() const;
+
+  Clock& clock_;
   Scheduler& scheduler_;
   GroupHooks& hooks_;
   const std::function<void()> process_;
   std::vector<std::unique_ptr<Group>> groups_;
   std::map<PartitionId, Group*> by_id_;
   std::vector<Group*> dirty_;
-  bool is_scheduled_ = false, stopped_ = false;
+  bool is_scheduled_ = false, stopped_ = false, is_retired_ = false;
+  SemanticLevel level_ = kFirstSemanticLevel;
+  LoopCounters counters_;
   Token next_own_token_ = ~Token{0};
 };
 

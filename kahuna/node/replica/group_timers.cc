@@ -2,10 +2,6 @@
 
 #include <algorithm>
 
-#include "kahuna/node/replica/disk_policy.h"
-#include "kahuna/node/replica/maintenance.h"
-#include "kahuna/node/replica/read_index.h"
-#include "kahuna/node/replica/reconfigurer.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -16,17 +12,17 @@ constexpr size_t kCampaignsPerTurn = 64;  // see also Options::campaign_pace
 }  // namespace
 
 Time GroupTimers::deadline_of(const Group& group) const {
-  if (members_.is_resting(group)) return Time::max();
+  if (placements_.is_resting(group)) return Time::max();
   const Time deadline = group.replica.deadline();
-  if (group.replica.role() == raft::Role::kLeader) return std::min(deadline, group.expires_at);
-  if (deadline == Time::max()) return deadline;
-  return std::max(deadline + disk_policy_.campaign_delay(), group.campaign_at);
+  if (group.leads()) return std::min(deadline, group.leadership->deadlines->expires_at);
+  if (deadline == Time::max() || group.replica.role() == raft::Role::kLeader) return deadline;
+  return std::max(deadline + disk_policy_.campaign_delay(), group.timers->campaign_at);
 }
 
 void GroupTimers::arm(Group& group) {
   Time deadline = deadline_of(group);
-  if (deadline < group.armed) {
-    group.armed = deadline;
+  if (deadline < own(group).armed) {
+    own(group).armed = deadline;
     due_.push({deadline, group.position});
   }
 }
@@ -38,10 +34,10 @@ Time GroupTimers::next_due() {
     auto [at, position] = due_.top();
     Group& group = groups_[position];
     Time deadline = deadline_of(group);
-    if (at == group.armed && deadline <= at) return at;
+    if (at == own(group).armed && deadline <= at) return at;
     due_.pop();
-    if (at != group.armed) continue;  // superseded
-    group.armed = deadline;
+    if (at != own(group).armed) continue;  // superseded
+    own(group).armed = deadline;
     if (deadline != Time::max()) due_.push({deadline, position});
   }
   return Time::max();
@@ -49,7 +45,6 @@ Time GroupTimers::next_due() {
 
 void GroupTimers::arm_timer() {
   Time next = next_due();
-  reads_.arm_round_timer();
   if (next < timer_.deadline()) timer_.start_at(next, [this] { on_timer(); });
 }
 
@@ -60,10 +55,9 @@ void GroupTimers::on_timer() {
     Group& group = groups_[due_.top().second];
     Time at = due_.top().first;
     due_.pop();
-    if (at != group.armed) continue;  // superseded
-    group.armed = Time::max();
-    if (group.replica.role() == raft::Role::kLeader && group.expires_at <= now)
-      maintenance_.expire(group);
+    if (at != own(group).armed) continue;  // superseded
+    own(group).armed = Time::max();
+    if (group.leads() && group.leadership->deadlines->expires_at <= now) maintenance_.expire(group);
     if (group.replica.deadline() <= now && !defer_campaign(group, now, begun)) {
       group.replica.on_timer(now);
       groups_.touch(group);
@@ -77,24 +71,17 @@ void GroupTimers::on_timer() {
 // that learns of a leader meanwhile does not campaign.
 bool GroupTimers::defer_campaign(Group& group, Time now, size_t& begun) {
   if (group.replica.role() == raft::Role::kLeader) return false;
-  const bool its_turn = group.campaign_at != Time() || campaign_slot_ <= now;
+  const bool its_turn = own(group).campaign_at != Time() || campaign_slot_ <= now;
   if (its_turn && begun < kCampaignsPerTurn) {
-    if (group.campaign_at == Time()) campaign_slot_ = now + options_.campaign_pace;
-    group.campaign_at = Time();
+    if (own(group).campaign_at == Time()) campaign_slot_ = now + options_.campaign_pace;
+    own(group).campaign_at = Time();
     ++begun;
     return false;
   }
   SOMETIMES(campaign_waits_for_others);
   campaign_slot_ = std::max(campaign_slot_, now) + options_.campaign_pace;
-  group.campaign_at = campaign_slot_;
+  own(group).campaign_at = campaign_slot_;
   return true;
-}
-
-void GroupTimers::wake(Group& group) {
-  if (!group.replica.quiet()) return;
-  SOMETIMES(quiet_group_is_wanted);
-  group.replica.wake(host_.clock->now());
-  groups_.touch(group);
 }
 
 void GroupTimers::arm_quiet_probe() {

@@ -1,31 +1,48 @@
-// One timer for the deadlines of all groups of a loop: elections, heartbeats and expiry. It also wakes quiet
+// One timer for the deadlines of all groups of a loop: elections, heartbeats and expiry. It also probes quiet
 // groups (raft/quiescence.h).
 #pragma once
 
 #include <queue>
 #include <vector>
 
-#include "kahuna/node/replica/groups_part.h"
+#include "kahuna/node/api/options.h"
+#include "kahuna/node/replica/disk_policy.h"
+#include "kahuna/node/replica/group_table.h"
+#include "kahuna/node/replica/maintenance.h"
+#include "kahuna/node/replica/placements.h"
 
 namespace kahuna::node {
 
-class GroupTimers : GroupsPart {
+class GroupTimers {
  public:
-  explicit GroupTimers(const GroupsPart& all) : GroupsPart(all) {}
+  GroupTimers(Host& host, GroupTable& groups, const Options& options, const Placements& placements,
+              const DiskPolicy& disk_policy, Maintenance& maintenance)
+      : host_(host),
+        groups_(groups),
+        options_(options),
+        placements_(placements),
+        disk_policy_(disk_policy),
+        maintenance_(maintenance) {}
 
   // Registers the group's deadline after a step. arm_timer() follows the last call of a pass.
   void arm(Group& group);
   void arm_timer();
-  void wake(Group& group);
   void arm_quiet_probe();
 
  private:
+  static GroupDeadlines& own(Group& group) { return group.timers.own_; }
   Time deadline_of(const Group& group) const;
   Time next_due();
   void on_timer();
   bool defer_campaign(Group& group, Time now, size_t& begun);
   void probe_quiet();
 
+  Host& host_;
+  GroupTable& groups_;
+  const Options& options_;
+  const Placements& placements_;
+  const DiskPolicy& disk_policy_;
+  Maintenance& maintenance_;
   // A lazy heap of deadlines, each with the position of its group.
   using Due = std::pair<Time, size_t>;
   std::priority_queue<Due, std::vector<Due>, std::greater<>> due_;

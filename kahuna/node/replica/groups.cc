@@ -4,19 +4,9 @@
 #include <utility>
 
 #include "kahuna/node/api/meta.h"
-#include "kahuna/node/replica/applier.h"
-#include "kahuna/node/replica/ephemeral_stores.h"
-#include "kahuna/node/replica/group_timers.h"
-#include "kahuna/node/replica/leader_transfer.h"
-#include "kahuna/node/replica/log_writer.h"
-#include "kahuna/node/replica/maintenance.h"
-#include "kahuna/node/replica/proposer.h"
-#include "kahuna/node/replica/read_index.h"
-#include "kahuna/node/replica/reconfigurer.h"
-#include "kahuna/node/replica/replica_lifecycle.h"
-#include "kahuna/node/replica/split_merge.h"
-#include "kahuna/node/replica/state_saver.h"
-#include "kahuna/partition/rows.h"
+#include "kahuna/node/replica/invariants.h"
+#include "kahuna/node/replica/load_meter.h"
+#include "kahuna/partition/reshape.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -24,86 +14,62 @@ namespace kahuna::node {
 Groups::Groups(Host& host, Hooks& hooks, journal::Journal& journal, engine::Engine& engine,
                NodeId self, const Options& options, Observer* observer,
                std::shared_ptr<RangeOwners> range_owners)
-    : all_{host,
-           hooks,
-           journal,
-           engine,
-           self,
-           options,
-           observer,
-           groups_,
-           events_,
-           disk_,
-           stalls_,
-           disk_policy_,
-           disk_reads_,
-           std::make_shared<partition::HeadPool>(
-               partition::HeadPool::Limits{options.limits.heads_max, options.cache_bytes}),
-           streams_,
-           log_,
-           applier_,
-           saver_,
-           installer_,
-           reads_,
-           members_,
-           splits_,
-           proposer_,
-           ephemeral_,
-           maintenance_,
-           transfers_,
-           lifecycle_,
-           timers_},
-      host_(host),
+    : host_(host),
       hooks_(hooks),
+      journal_(journal),
       engine_(engine),
       self_(self),
       options_(options),
       observer_(observer),
+      heads_(std::make_shared<partition::HeadPool>(
+          partition::HeadPool::Limits{options.limits.heads_max, options.cache_bytes})),
       events_(*host_.clock, options_.event_bytes),
-      ephemeral_(all_),
-      groups_(
-          *host_.scheduler, hooks_, [this] { process(); },
-          [this](Group& group) { process_group(group); }),
+      ephemeral_memory_(options_.ephemeral_bytes, heads_),
+      groups_(host_, hooks_, [this] { process(); }),
+      placements_(self_),
       streams_(host_, *this, engine_, options_),
-      disk_(
-          *host_.clock,
-          [this](DiskWatch::Part part) {
-            if (groups_.stopped()) return;
-            part == DiskWatch::Part::kEngine ? saver_.retry_full_disk() : log_.retry_full_disk();
-          },
-          [this](std::string_view why) { hooks_.publish(DiskFull{std::string(why)}); }),
+      disk_(*host_.clock, std::bind_front(&Groups::retry_full_disk, this),
+            [this](std::string_view why) { groups_.publish(DiskFull{std::string(why)}); }),
       stalls_(*host_.clock, options_.raft.election_timeout_max,
               [this] { disk_policy_.report_stall(); }),
-      disk_policy_(all_),
+      slow_disk_(options_.slow_disk),
       disk_reads_(host_, stalls_),
-      log_(all_),
-      applier_(all_),
-      saver_(all_),
-      installer_(all_),
-      reads_(all_),
-      members_(all_),
-      splits_(all_),
-      proposer_(all_),
-      maintenance_(all_),
-      transfers_(all_),
-      lifecycle_(all_, std::move(range_owners)),
-      timers_(all_) {}
+      claims_(groups_, std::move(range_owners)),
+      disk_policy_(host_, groups_, self_, options_, disk_, stalls_),
+      damage_(host_, groups_, options_, placements_),
+      log_(host_, groups_, journal_, engine_, options_, placements_, streams_, disk_, stalls_,
+           slow_disk_, [this] { on_append_refused(); }),
+      applier_(host_, groups_, options_, disk_reads_, *this),
+      saver_(host_, groups_, engine_, options_, events_, streams_, disk_, stalls_, *this),
+      proposer_(host_, groups_, hooks_, disk_, pace_, *this),
+      reads_(host_, groups_, hooks_, engine_, options_, disk_, pace_,
+             std::bind_front(&Proposer::prepare_snapshot, &proposer_)),
+      ephemeral_(host_, groups_, options_, ephemeral_memory_, proposer_),
+      maintenance_(host_, groups_, engine_, options_, disk_reads_, pace_, proposer_, saver_),
+      transfers_(host_, groups_, hooks_, options_, slow_disk_, disk_policy_, proposer_, ephemeral_),
+      splits_(host_, groups_, hooks_, engine_, options_, placements_, disk_reads_, claims_,
+              proposer_, saver_, ephemeral_, maintenance_),
+      installer_(host_, groups_, hooks_, engine_, options_, claims_, reads_, saver_),
+      lifecycle_(host_, groups_, journal_, engine_, self_, options_, observer_, heads_, events_,
+                 placements_, claims_, damage_, log_, maintenance_, installer_, *this),
+      members_(host_, groups_, options_, placements_, reads_, ephemeral_, transfers_),
+      timers_(host_, groups_, options_, placements_, disk_policy_, maintenance_) {}
 
 void Groups::start() {
-  groups_.is_started = true;
-  maintenance_.size_cache();
-  report_garbled_write();
+  is_started_ = true;
+  size_cache();
+  damage_.report_garbled_write();
   for (auto& group : groups_) {
-    if (!group->replica.tail().empty()) report_damage(*group);
+    if (!group->replica.tail().empty()) damage_.report_damage(*group);
     if (observer_ && !group->install && !group->replica.status().stateless)
       observer_->on_state(self_, group->id, group->state);
     groups_.touch(*group);
     events_.load(group->id, engine_);
     if (!group->install && !group->replica.status().stateless)
-      events_.begin(group->id, group->applied, group->state.last_version());
+      events_.begin(group->id, group->applied(), group->state.last_version());
     if (!group->install && !group->state.is_derived()) maintenance_.work_soon();
-    if (group->claim) hooks_.publish(RangeChanged{*group->claim});
-    if (!group->install) splits_.recover_splits(*group);
+    if (group->claim) groups_.publish(RangeChanged{*group->claim});
+    if (!group->install) claims_.recover_splits(*group);
   }
 }
 
@@ -120,23 +86,23 @@ partition::StateMachine* Groups::state(PartitionId id) {
 std::vector<PartitionId> Groups::ids() const {
   std::vector<PartitionId> ids;
   for (const auto& [id, group] : groups_.by_id())
-    if (!members_.is_resting(*group)) ids.push_back(id);
+    if (!placements_.is_resting(*group)) ids.push_back(id);
   return ids;
 }
 
 LoopCounters Groups::counters() const {
-  LoopCounters counters = groups_.counters;
+  LoopCounters counters = groups_.counters();
   counters.store_bytes = engine_.stored_bytes();
   counters.store = engine_.usage();
-  counters.memory = {.keys = all_.heads_->bytes(),
+  counters.memory = {.keys = heads_->bytes(),
                      .events = events_.bytes(),
                      .ephemeral = ephemeral_.bytes()};
-  counters.key_hits = all_.heads_->hits();
-  counters.key_misses = all_.heads_->misses();
+  counters.key_hits = heads_->hits();
+  counters.key_misses = heads_->misses();
   counters.disk_fetches = disk_reads_.fetches();
   counters.disk_waits = disk_reads_.waits();
   for (const auto& group : groups_) {
-    counters.writes_pending += group->writes.size();
+    if (group->leadership) counters.writes_pending += group->leadership->proposals->writes.size();
     counters.memory.log += group->replica.log_bytes();
     counters.memory.operations += group->state.operation_bytes();
   }
@@ -146,7 +112,7 @@ LoopCounters Groups::counters() const {
 std::vector<ReplicaStatus> Groups::statuses() const {
   std::vector<ReplicaStatus> statuses;
   for (const auto& [id, group] : groups_.by_id()) {
-    if (members_.is_resting(*group)) continue;
+    if (placements_.is_resting(*group)) continue;
     statuses.push_back({group->replica.status(),
                         group->install ? LogTime() : group->state.log_time(),
                         std::any_of(group->replica.configuration().voters.begin(),
@@ -157,7 +123,7 @@ std::vector<ReplicaStatus> Groups::statuses() const {
     if (!group->replica.settled() && !group->replica.configuration().joint() && !group->install &&
         !MUTANT(uncommitted_members_reported))
       statuses.back().raft.configuration =
-          std::make_shared<raft::Configuration>(members_.configuration_of(group->state, false));
+          std::make_shared<raft::Configuration>(placements_.configuration_of(group->state, false));
   }
   return statuses;
 }
@@ -165,32 +131,9 @@ std::vector<ReplicaStatus> Groups::statuses() const {
 std::vector<Shape> Groups::shapes(bool all) {
   std::vector<Shape> shapes;
   for (const auto& group : groups_) {
-    const raft::Replica& replica = group->replica;
-    if (!group->serves || !replica.can_serve() || groups_.stopped()) continue;
-    Load& load = group->load;
-    // The engine's estimate is best after a flush.
-    const auto mark = engine_.flushed().find(group->id);
-    const Index flushed = mark == engine_.flushed().end() ? Index() : mark->second.index;
-    const auto bytes = [&] {
-      const engine::RowRange records = partition::rows_of(group->state.descriptor()).front();
-      return engine_.approximate_bytes(records.first, records.second) + group->state.unsaved_bytes();
-    };
-    // A compaction may shrink an idle partition. So a large one is measured again now and then.
-    constexpr uint32_t kReportsBetweenLooks = 10;
-    const bool has_shrunk = load.reported_bytes > partition::kValueBytesMax &&
-                            ++load.reports % kReportsBetweenLooks == 0 &&
-                            bytes() < load.reported_bytes / 4 * 3;
-    if (has_shrunk || load.reported_applied != group->applied || load.reported_flushed != flushed) {
-      load.reported_bytes = bytes();
-    } else if (!all && load.reported_requests == load.requests) {
-      continue;
-    }
-    load.reported_applied = group->applied;
-    load.reported_flushed = flushed;
-    load.reported_requests = load.requests;
-    shapes.push_back({group->state.descriptor(), replica.term(), group->applied,
-                      replica.configuration(), replica.settled(), group->state.is_frozen(),
-                      load.reported_bytes, load.requests});
+    if (!group->leads() || !group->leadership->serves || !group->replica.can_serve()) continue;
+    if (groups_.stopped()) break;
+    if (auto shape = LoadMeter::report(*group, engine_, all)) shapes.push_back(*std::move(shape));
   }
   return shapes;
 }
@@ -198,18 +141,22 @@ std::vector<Shape> Groups::shapes(bool all) {
 void Groups::receive(raft::Message message) {
   if (groups_.stopped() || FAULT_POINT(replica_hears_nothing)) return;
   Group* group = &lifecycle_.find_or_add(message.group);
-  if (!group->claim && members_.placement_of(group->id).absorbed) return;
+  if (!group->claim && placements_.of(group->id).absorbed) return;
   const bool brings_entries =
       message.kind == raft::MessageKind::kAppend && !message.entries.empty();
   if (brings_entries && (FAULT_POINT(entries_are_lost) || !disk_policy_.takes_entries(*group)))
     return;
-  if (group->stages.size() > 0 && message.kind == raft::MessageKind::kAppendReply &&
-      !message.rejected)
-    group->stages.reached(Stage::kFollowed, message.match.index, host_.clock->now(),
-                          groups_.counters.stages);
+  if (message.kind == raft::MessageKind::kAppendReply && !message.rejected)
+    groups_.reached(*group, Stage::kFollowed, message.match.index, host_.clock->now());
   bool matters = group->replica.receive(host_.clock->now(), std::move(message));
   // Most messages of an idle cluster say that a leader lives, and no more.
-  if (matters || group->replica.deadline() < group->armed) groups_.touch(*group);
+  if (matters || group->replica.deadline() < group->timers->armed) groups_.touch(*group);
+}
+
+void Groups::receive(SnapshotPart part) {
+  if (groups_.stopped() || placements_.of(part.group).absorbed) return;
+  Group& group = lifecycle_.find_or_add(part.group);
+  installer_.receive(group, std::move(part));
 }
 
 void Groups::receive(const SnapshotReply& reply) {
@@ -230,7 +177,7 @@ void Groups::peer_disconnected(NodeId peer) {
 
 void Groups::wake(PartitionId id) {
   Group* group = groups_.find(id);
-  if (group && !groups_.stopped()) timers_.wake(*group);
+  if (group && !groups_.stopped()) groups_.wake(*group);
 }
 
 void Groups::watch(uint64_t id, WatchQuery query, EventLog::Done done) {
@@ -241,6 +188,34 @@ void Groups::watch(uint64_t id, WatchQuery query, EventLog::Done done) {
   events_.watch(id, std::move(query), std::move(done));
 }
 
+Result<> Groups::propose(PartitionId id, partition::Command&& command, Token token) {
+  Group* group = groups_.find(id);
+  if (!group) return fail(ErrorCode::kWrongPartition, "this node does not host the partition");
+  if (partition::is_reshape(command.kind) && command.kind != partition::kUnfreeze)
+    return splits_.begin(*group, command, token);
+  return proposer_.propose(*group, std::move(command), token);
+}
+
+void Groups::place(PartitionId id, Placement placement) {
+  if (groups_.stopped()) return;
+  placements_.set(id, std::move(placement));
+  const Placement& known = placements_.of(id);
+  Group* group = known.wanted.has(self_) ? &lifecycle_.find_or_add(id) : groups_.find(id);
+  if (!group) return;
+  std::vector<ReplicaId> others = known.wanted.voters;
+  others.insert(others.end(), known.wanted.learners.begin(), known.wanted.learners.end());
+  Placements::acquaint(*group, others);
+  if (!is_started_) return;
+  if (known.absorbed) return lifecycle_.vacate(*group);
+  if (!group->claim) groups_.touch(*group);  // it may have rested
+  if (group->replica.role() == raft::Role::kLeader) members_.move_members_soon();
+}
+
+void Groups::reassign_to(Wanted successors) {
+  placements_.set_successors(std::move(successors));
+  members_.move_members_soon();
+}
+
 void Groups::process() {
   proposer_.begin_turn();
   if (groups_.stopped()) return;
@@ -249,16 +224,17 @@ void Groups::process() {
   // deferred process() follows in this same turn.
   std::vector<Group*> batch = groups_.take_dirty();
   for (Group* group : batch) {
-    group->dirty = false;
+    GroupTable::clean(*group);
     process_group(*group);
     if (groups_.stopped()) return;
   }
   streams_.send_due();
   hooks_.messages_sent();
-  applier_.finish_applied();
+  finish_applied();
   if (groups_.stopped()) return;
   for (Group* group : batch) timers_.arm(*group);
   groups_.recycle(batch);
+  reads_.arm_round_timer();
   timers_.arm_timer();
   transfers_.consider_handed_over();
   saver_.consider_save();
@@ -267,7 +243,7 @@ void Groups::process() {
 
 static void share_followed_term(Group& group) {
   const uint64_t term = group.replica.confirmation().term.value();
-  if (*group.followed_term != term) *group.followed_term = term;
+  if (*group.published->followed_term != term) *group.published->followed_term = term;
 }
 
 void Groups::process_group(Group& group) {
@@ -281,8 +257,7 @@ void Groups::process_group(Group& group) {
     }
     if (ready.persist) log_.persist(group, *ready.persist);
     if (!ready.committed.empty()) {
-      group.stages.reached(Stage::kCommitted, ready.committed.back().index, host_.clock->now(),
-                           groups_.counters.stages);
+      groups_.reached(group, Stage::kCommitted, ready.committed.back().index, host_.clock->now());
       applier_.take(group, ready.committed);
     }
     if (ready.lost_leadership) step_down(group);
@@ -293,52 +268,60 @@ void Groups::process_group(Group& group) {
         continue;
       }
       streams_.want({group.state.descriptor(), group.replica.status().self, to,
-                     group.replica.term(), group.applied, group.state.horizon(),
-                     group.young_until});
+                     group.replica.term(), group.applied(), group.state.horizon(),
+                     *group.young_until});
     }
     reads_.on_ready(group, ready);
-    group.trim = std::max(group.trim, ready.trim);
+    LogWriter::on_trim(group, ready.trim);
     if (groups_.stopped()) return;
   }
   reads_.release_reads(group);
-  if (group.replica.role() == raft::Role::kLeader) {
-    proposer_.log_time(group);  // runs from the election on
-    if (proposer_.has_timestamp(group)) proposer_.propose_held(group);
-    maintenance_.arm_expiry(group);
-    ephemeral_.take_over_if_logged(group);
-  }
-  if (bool serves = group.replica.can_serve();
-      serves != std::exchange(group.serves, serves) && serves) {
-    members_.on_serving(group);
-    ++groups_.counters.elections;
-    if (group.id == kMetaPartition) hooks_.publish(MetaServing{});
-  }
-  if (NodeId leader = group.replica.leader().node; leader != group.leader) {
-    group.leader = leader;
+  if (group.replica.role() == raft::Role::kLeader && !group.leadership) begin_term(group);
+  if (group.leads()) lead(group);
+  if (NodeId leader = group.replica.leader().node; leader != group.published->leader) {
+    group.published.own_.leader = leader;
     share_followed_term(group);
-    hooks_.publish(
-        LeaderChanged{group.id, leader, group.replica.status().self, group.followed_term});
+    groups_.publish(
+        LeaderChanged{group.id, leader, group.replica.status().self, group.published->followed_term});
   }
   if (group.replica.quiet() && group.replica.role() == raft::Role::kFollower)
     timers_.arm_quiet_probe();
-  if (group.faulty || group.state_lost) look_at_damage(group);
+  damage_.after_step(group);
   if (observer_) observer_->on_step(group.replica);
-  disk_policy_.after_step(group);
-  log_.transfer_if_slow(group);
+  if (observer_) check_invariants(group);
+  if (disk_policy_.health().is_stalled && !group.leads()) reads_.fail_waiting(group);  // DSK2
   transfers_.after_step(group);
-  ephemeral_.resume_if_still_leader(group);
   if (group.replica.has_ready()) groups_.touch(group);
 }
 
-// Ends the work of the term that the replica has led.
+void Groups::begin_term(Group& group) {
+  groups_.begin_term(group);
+  proposer_.begin_term(group);
+  Maintenance::reload_deadlines(group);
+  maintenance_.check_transactions_soon();
+}
+
+void Groups::lead(Group& group) {
+  if (proposer_.has_timestamp(group)) proposer_.propose_held(group);
+  maintenance_.arm_expiry(group);
+  ephemeral_.take_over_if_logged(group);
+  const bool serves = group.replica.can_serve();
+  if (std::exchange(group.leadership->serves.own_, serves) || !serves) return;
+  members_.on_serving(group);
+  ++groups_.counters().elections;
+  if (group.id == kMetaPartition) groups_.publish(MetaServing{});
+}
+
+// A term that began and ended in one turn has no Leadership.
 void Groups::step_down(Group& group) {
-  const Error lost{ErrorCode::kNotLeader, "leadership was lost"};
-  group.stages.clear();
-  proposer_.fail_writes(group);
-  reads_.fail_snapshots(group);
-  splits_.end(group, fail(lost));
-  ephemeral_.close(group, lost);
-  group.expiry.end();
+  if (group.leadership) {
+    const Error lost{ErrorCode::kNotLeader, "leadership was lost"};
+    proposer_.fail_writes(group);
+    reads_.fail_snapshots(group);
+    splits_.end(group, fail(lost));
+    ephemeral_.close(group, lost);
+    GroupTable::end_term(group);
+  }
   if (disk_policy_.health().is_stalled) events_.answer_all();
   streams_.leadership_lost(group.id);
 }

@@ -25,7 +25,8 @@
 //      the last one takes that back with the new applied mark: an engine that was cut in between
 //      tells, and the replica has no state until another snapshot is whole and flushed.
 //
-// This class runs the turn. Its parts (groups_part.h) own the state; README.md lists them.
+// This class runs the turn. Its parts own the state, and README.md lists them. A part calls only the
+// parts that its constructor names, and reports all other effects here.
 #pragma once
 
 #include <memory>
@@ -56,17 +57,14 @@ struct ReplicaStatus {
   bool shared = false;  // somebody else votes on it, who therefore has a state
 };
 
-// ... of a partition of which the node has lost a part that is not back yet: of its log, or the
-// state when nobody leads who could send it.
-struct Damage {
-  PartitionId partition;
-  std::string text;
-  bool stopped = false;  // nobody leads, nor will until one that has what is lost is back
-};
-
-class Groups final : private SnapshotStreams::Hooks {
+class Groups final : SnapshotStreams::Hooks,
+                     Proposer::Listener,
+                     Applier::Listener,
+                     StateSaver::Listener,
+                     ReplicaLifecycle::Listener {
  public:
   using Hooks = GroupHooks;
+  static constexpr Duration kStallRetry = Duration::millis(5);
 
   Groups(Host& host, Hooks& hooks, journal::Journal& journal, engine::Engine& engine, NodeId self,
          const Options& options, Observer* observer,
@@ -82,14 +80,26 @@ class Groups final : private SnapshotStreams::Hooks {
   DiskReads& disk_reads() { return disk_reads_; }
   EventLog& events() { return events_; }
   StateSaver& saver() { return saver_; }
-  SnapshotInstaller& installer() { return installer_; }
   ReplicaLifecycle& lifecycle() { return lifecycle_; }
   Reconfigurer& members() { return members_; }
   SplitMerge& splits() { return splits_; }
   LeaderTransfer& transfers() { return transfers_; }
 
+  // Ends in Hooks::on_write(token), unless it returns an error.
+  Result<> propose(PartitionId id, partition::Command&& command, Token token);
+  void set_level(SemanticLevel level) { groups_.set_level(level); }
+  // These three change the Placements.
+  void set_founders(std::vector<ReplicaId> all) { placements_.set_founders(std::move(all)); }
+  void place(PartitionId id, Placement placement);
+  void reassign_to(Wanted successors);
+  void set_health(DiskHealth health);
+  // Makes all applied state durable. `done` runs when the flush has ended, also with an error.
+  void flush(Callback<void()> done);
+  // This loop or another has flushed the engine.
+  void on_flushed() override;
+
   void receive(raft::Message message);
-  void receive(SnapshotPart part) { installer_.receive(std::move(part)); }
+  void receive(SnapshotPart part);
   void receive(const SnapshotReply& reply);
   // The connection to it broke, or it gives no sign of life.
   void peer_disconnected(NodeId peer);
@@ -105,18 +115,48 @@ class Groups final : private SnapshotStreams::Hooks {
   std::vector<ReplicaStatus> statuses() const;  // in that order
   // Of the partitions that are served here: all, or those that have changed since the last call.
   std::vector<Shape> shapes(bool all);
-  std::vector<Damage> damaged() const;
+  std::vector<Damage> damaged() const { return damage_.damaged(); }
   LoopCounters counters() const;
 
  private:
   void process();
-  void process_group(Group& group);
+  void begin_term(Group& group);
+  void lead(Group& group);
   void step_down(Group& group);
-  void report_damage(Group& group);
-  void report_garbled_write();
-  void report_repaired(Group& group);
-  // A log with damage, after a step.
-  void look_at_damage(Group& group);
+  void publish_applied(const Group& group, const raft::Entry& entry);
+  void apply_stalled();
+  void size_cache();
+  void on_append_refused();
+  // Retries refused appends, engine writes and applies.
+  void retry_soon();
+  void retry_full_disk(DiskWatch::Part part);
+
+  // Proposer::Listener
+  Result<> admit(Group& group, const partition::Command& command) override;
+  void on_held_refused(Group& group, partition::CommandKind kind, const Error& error) override;
+  void on_new_versions(Group& group) override { ephemeral_.serve_waiting(group); }
+
+  // Applier::Listener
+  bool has_room() const override { return !saver_.too_much_unsaved(); }
+  void on_applied(Group& group, const raft::Entry& entry, const partition::Reply& reply,
+                  const Applier::Before& before) override;
+  void on_unsaved(Group& group) override { saver_.on_applied(group); }
+  void on_range_in_use() override;
+  void on_keys_fetched() override { apply_stalled(); }
+
+  // StateSaver::Listener
+  const std::vector<Group*>& installs_due() const override { return installer_.due(); }
+  void collect_installs(engine::WriteBatch& batch) override { installer_.collect_installs(batch); }
+  void on_state_saved(Group& group, bool has_split) override {
+    splits_.on_state_saved(group, has_split);
+  }
+  void on_batch_saved() override;
+  void on_batch_refused() override { retry_soon(); }
+
+  // ReplicaLifecycle::Listener
+  void process_group(Group& group) override;
+  void finish_applied() override;
+  void on_restored(Group& group) override;
 
   // SnapshotStreams::Hooks
   void send(const SnapshotPart& part) override { hooks_.send(part); }
@@ -126,34 +166,45 @@ class Groups final : private SnapshotStreams::Hooks {
   void parts_due() override { groups_.schedule(); }
   uint64_t log_bytes(PartitionId id) const override;
 
-  const GroupsPart all_;  // what each part gets; most of it is constructed below
   Host& host_;
   Hooks& hooks_;
+  journal::Journal& journal_;
   engine::Engine& engine_;
   const NodeId self_;
   const Options& options_;
   Observer* observer_;
   raft::Ready ready_;  // of the replica being processed
+  bool is_started_ = false;
+  Timer retry_timer_{*host_.clock};
 
+  const std::shared_ptr<partition::HeadPool> heads_;
   EventLog events_;
-  EphemeralStores ephemeral_;  // outlives the groups, whose stores count against its memory
+  EphemeralMemory ephemeral_memory_;  // outlives the groups, whose stores count against it
   GroupTable groups_;
+  Placements placements_;
   SnapshotStreams streams_;
   DiskWatch disk_;
   StallDetector stalls_;
-  DiskPolicy disk_policy_;
+  SlowDisk slow_disk_;
   DiskReads disk_reads_;
+  ExpiryPace pace_;
+
+  // The parts. Each uses only those above it.
+  RangeClaims claims_;
+  DiskPolicy disk_policy_;
+  DamageReports damage_;
   LogWriter log_;
   Applier applier_;
   StateSaver saver_;
-  SnapshotInstaller installer_;
-  ReadIndex reads_;
-  Reconfigurer members_;
-  SplitMerge splits_;
   Proposer proposer_;
+  ReadIndex reads_;
+  EphemeralStores ephemeral_;
   Maintenance maintenance_;
   LeaderTransfer transfers_;
+  SplitMerge splits_;
+  SnapshotInstaller installer_;
   ReplicaLifecycle lifecycle_;
+  Reconfigurer members_;
   GroupTimers timers_;
 };
 

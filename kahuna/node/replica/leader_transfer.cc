@@ -4,11 +4,6 @@
 #include <utility>
 
 #include "kahuna/node/api/meta.h"
-#include "kahuna/node/replica/applier.h"
-#include "kahuna/node/replica/disk_policy.h"
-#include "kahuna/node/replica/ephemeral_stores.h"
-#include "kahuna/node/replica/maintenance.h"
-#include "kahuna/node/replica/proposer.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -17,7 +12,8 @@ Result<> LeaderTransfer::transfer(PartitionId id, NodeId to, Token token) {
   Group* group = groups_.find(id);
   if (!group) return fail(ErrorCode::kWrongPartition, "this node does not host the partition");
   if (groups_.stopped()) return fail(ErrorCode::kUnavailable, "this node is stopping");
-  if (group->split_or_merge || (group->begins_ephemeral && !group->ephemeral))
+  if (group->leadership &&
+      (group->leadership->split_or_merge || group->leadership->ephemeral->is_opening()))
     return fail(ErrorCode::kUnavailable, "the partition is busy; try again in a moment");
   if (disk_policy_.health_of(to).rank() > disk_policy_.health().rank())
     return fail(ErrorCode::kUnavailable, "that node's disk is full or hung; see 'kahuna status'");
@@ -29,7 +25,7 @@ Result<> LeaderTransfer::transfer(PartitionId id, NodeId to, Token token) {
     groups_.touch(*group);
     return {};
   };
-  if (group->replica.role() != raft::Role::kLeader || !group->ephemeral) return start();
+  if (!group->leads() || !group->leadership->ephemeral->store) return start();
   ephemeral_.write_to_log(*group, [this, group, token, start] {
     if (auto begun = start(); !begun) hooks_.on_transfer(token, std::move(begun));
     groups_.touch(*group);
@@ -37,19 +33,65 @@ Result<> LeaderTransfer::transfer(PartitionId id, NodeId to, Token token) {
   return {};
 }
 
-bool LeaderTransfer::leave_bad_disk(Group& group, ReplicaId to, bool is_stalled) {
+// DSK1. A stalled disk would never end a split or a transfer of the store, so these do not delay it.
+void LeaderTransfer::leave_bad_disk(Group& group) {
+  const DiskHealth health = disk_policy_.health();
+  if (group.replica.transferring() || MUTANT(bad_disk_keeps_its_leaders)) return;
+  if (!health.is_full && options_.slow_disk.after == Duration()) return;
+  const Time now = host_.clock->now();
+  Time& next = next_attempt_[group.id];
+  const auto target = now < next ? std::nullopt : disk_policy_.better_leader(group);
   // The oracle can close its window only after the reply to its last write (clock/oracle.h, ORC3).
-  if (group.id == kMetaPartition && applier_.owes_replies()) return false;
-  const bool is_busy = group.split_or_merge || group.ephemeral_transfer ||
-                       (group.begins_ephemeral && !group.ephemeral);
-  if (is_busy && !is_stalled) return false;
-  if (group.ephemeral && !is_busy) ephemeral_.write_to_log_at_once(group);
-  return begin(group, to).has_value();
+  if (!target || (group.id == kMetaPartition && proposer_.owes_replies())) return;
+  const EphemeralState& ephemeral = *group.leadership->ephemeral;
+  const bool is_busy =
+      group.leadership->split_or_merge || ephemeral.transfer || ephemeral.is_opening();
+  if (is_busy && !health.is_stalled) return;
+  if (ephemeral.store && !is_busy) ephemeral_.write_to_log_at_once(group);
+  if (!begin(group, *target)) return;
+  SOMETIMES(leader_leaves_a_bad_disk);
+  // The group serves between two attempts.
+  next = now + options_.raft.election_timeout_max * 2;
+  groups_.touch(group);
+}
+
+void LeaderTransfer::leave_slow_disk(Group& group) {
+  const auto since = group.replica.holds_up_since();
+  if (!since || group.replica.transferring()) return;
+  const Time now = host_.clock->now();
+  const bool is_slow = slow_disk_.is_slow(*since, now) && slow_disk_.may_give_away(group.id, now);
+  const bool has_store = group.leadership->ephemeral->store && !group.leadership->split_or_merge &&
+                         !MUTANT(slow_disk_loses_ephemeral_keys);
+  // After a whole election timeout the replica steps down, and that would lose the ephemeral store.
+  if (!is_slow && !(has_store && now - *since > options_.raft.election_timeout_max / 2)) return;
+  const auto target = group.replica.quicker_successor(now);
+  // The oracle can close its window only after the reply to its last write (clock/oracle.h, ORC3).
+  if (target && group.id == kMetaPartition && proposer_.owes_replies()) return;
+  if (!target || group.leadership->ephemeral->transfer) return;
+  if (group.leadership->ephemeral->is_opening()) return;
+  const bool is_logged = has_store && ephemeral_.write_to_log_at_once(group);
+  if ((!is_slow && !is_logged) || !begin(group, *target)) return;
+  SOMETIMES(node_gives_way_for_its_disk);
+  slow_disk_.given_away(group.id, now);
+  groups_.publish(SlowDiskNotice{"partition " + std::to_string(group.id.value()) +
+                                 ": the disk of node '" + options_.name +
+                                 "' makes the others wait; another node is asked to lead"});
+}
+
+void LeaderTransfer::after_step(Group& group) {
+  if (group.leads()) {
+    if (disk_policy_.health().rank() != 0) leave_bad_disk(group);
+    leave_slow_disk(group);
+    if (const auto& transfer = group.leadership->ephemeral->transfer; transfer && transfer->then)
+      return;
+  }
+  if (hand_overs_.active()) hand_overs_.look(group.replica, host_.clock->now());
+  if (!handed_over_) ephemeral_.resume_if_still_leader(group);
 }
 
 void LeaderTransfer::hand_over(Callback<void()> done) {
   handed_over_ = std::move(done);
-  retired_ = true;
+  groups_.retire();
   const Time now = host_.clock->now();
   for (auto& group : groups_) {
     ++stores_leaving_;
@@ -76,18 +118,17 @@ void LeaderTransfer::consider_handed_over() {
 
 // The successor takes over only with the whole log (T1 of raft/transfer.h), so nothing waits here.
 void LeaderTransfer::prepare_hand_over(Group& group) {
-  if (group.replica.role() != raft::Role::kLeader || group.replica.transferring()) return;
-  proposer_.log_time(group);
+  if (!group.leads() || group.replica.transferring()) return;
   const Index before = group.replica.status().last.index;
   if (group.id == kMetaPartition && close_window_ && proposer_.has_timestamp(group))
-    if (const auto close = close_window_();
-        close && !proposer_.propose(group.id, *close, groups_.next_own_token()))
+    if (auto close = close_window_();
+        close && !proposer_.propose(group, *std::move(close), groups_.next_own_token()))
       SOMETIMES(hand_over_leaves_the_window_open);
-  if (group.state.level() > kFirstSemanticLevel && group.expiry.has_deadlines() &&
-      !MUTANT(hand_over_without_a_stamp))
-    maintenance_.stamp(group);
+  if (group.state.level() > kFirstSemanticLevel &&
+      group.leadership->deadlines->expiry.has_deadlines() && !MUTANT(hand_over_without_a_stamp))
+    proposer_.stamp(group);
   const Index last = group.replica.status().last.index;
-  if (retired_ && last > before) last_entries_.emplace_back(&group, last);
+  if (groups_.is_retired() && last > before) last_entries_.emplace_back(&group, last);
 }
 
 // A node without a successor finds its last stamps in its own log after the restart.

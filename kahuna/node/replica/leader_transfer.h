@@ -1,4 +1,4 @@
-// Transfers the leadership of a loop's groups, on request or because the node stops.
+// Transfers the leadership of a loop's groups, on request, for a bad disk, or because the node stops.
 //
 // The leader first logs its ephemeral store and its log time. HandOvers then tracks Raft's transfer.
 #pragma once
@@ -7,14 +7,29 @@
 #include <optional>
 #include <vector>
 
-#include "kahuna/node/replica/groups_part.h"
+#include "kahuna/node/api/options.h"
+#include "kahuna/node/replica/disk_policy.h"
+#include "kahuna/node/replica/ephemeral_stores.h"
+#include "kahuna/node/replica/group_table.h"
 #include "kahuna/node/replica/hand_overs.h"
+#include "kahuna/node/replica/proposer.h"
+#include "kahuna/node/replica/slow_disk.h"
 
 namespace kahuna::node {
 
-class LeaderTransfer : GroupsPart {
+class LeaderTransfer {
  public:
-  explicit LeaderTransfer(const GroupsPart& all) : GroupsPart(all) {}
+  LeaderTransfer(Host& host, GroupTable& groups, GroupHooks& hooks, const Options& options,
+                 SlowDisk& slow_disk, const DiskPolicy& disk_policy, Proposer& proposer,
+                 EphemeralStores& ephemeral)
+      : host_(host),
+        groups_(groups),
+        hooks_(hooks),
+        options_(options),
+        slow_disk_(slow_disk),
+        disk_policy_(disk_policy),
+        proposer_(proposer),
+        ephemeral_(ephemeral) {}
 
   // Ends in GroupHooks::on_transfer(token), unless it returns an error.
   Result<> transfer(PartitionId id, NodeId to, Token token);
@@ -22,33 +37,37 @@ class LeaderTransfer : GroupsPart {
   Result<> begin(Group& group, ReplicaId to) {
     return hand_overs_.begin(group.replica, host_.clock->now(), to);
   }
-  // As begin(), after it has logged the ephemeral store without a wait for the disk. False: the
-  // group is busy. A stalled disk would never end that work, so then only replies delay it.
-  bool leave_bad_disk(Group& group, ReplicaId to, bool is_stalled);
-  void after_step(Group& group) {
-    const bool is_logging = group.ephemeral_transfer && group.ephemeral_transfer->then;
-    if (hand_overs_.active() && !is_logging) hand_overs_.look(group.replica, host_.clock->now());
-  }
+  // Follows transfers, and begins one if this node's disk is bad (disk_policy.h) or slow (slow_disk.h).
+  void after_step(Group& group);
+  void on_new_health() { next_attempt_.clear(); }
 
   // The node stops: all leaders hand over, and no replica campaigns. `done` runs after that, or after a timeout.
   void hand_over(Callback<void()> done);
   void consider_handed_over();
-  bool is_retired() const { return retired_; }
-  bool is_stopping() const { return static_cast<bool>(handed_over_); }
 
   // Meta's leader proposes the command of this function before it hands over or stops (clock/oracle.h).
   using CloseWindow = std::function<std::optional<partition::Command>()>;
   void set_close_window(CloseWindow close) { close_window_ = std::move(close); }
 
  private:
+  void leave_bad_disk(Group& group);
+  void leave_slow_disk(Group& group);
   void prepare_hand_over(Group& group);
   bool last_entries_are_durable();
 
+  Host& host_;
+  GroupTable& groups_;
+  GroupHooks& hooks_;
+  const Options& options_;
+  SlowDisk& slow_disk_;
+  const DiskPolicy& disk_policy_;
+  Proposer& proposer_;
+  EphemeralStores& ephemeral_;
   HandOvers hand_overs_{
       [this](Token token, Result<> moved) { hooks_.on_transfer(token, std::move(moved)); },
       [this](PartitionId id) { prepare_hand_over(*groups_.find(id)); }};
   CloseWindow close_window_;
-  bool retired_ = false;
+  std::map<PartitionId, Time> next_attempt_;  // of leave_bad_disk()
   Callback<void()> handed_over_;
   Timer timer_{*host_.clock};
   size_t stores_leaving_ = 0;  // ephemeral stores on their way into the log

@@ -3,9 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/node/replica/proposer.h"
-#include "kahuna/node/replica/split_merge.h"
-#include "kahuna/node/replica/state_saver.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/lock.h"
 #include "kahuna/partition/rows.h"
@@ -40,69 +37,74 @@ bool Maintenance::attempt(Step step) {
   return !is_fetching_ && outcome;
 }
 
+void Maintenance::on_applied(Group& group, Index entry) {
+  for (const auto& change : group.state.changed()) own(group).expiry.changed(entry, change);
+  if (!own(group).expiry.is_named(entry))
+    pace_.on_writes(group.state.changed().size(), host_.clock->now());
+  own(group).expiry.applied(entry);
+}
+
 void Maintenance::arm_expiry(Group& group) {
-  group.expires_at = Time::max();
-  if (group.replica.role() != raft::Role::kLeader || group.install) return;
-  group.expires_at = next_stamp_at(group);
+  if (!group.leads()) return;
+  own(group).expires_at = next_stamp_at(group);
   if (group.state.is_frozen()) return;
-  for (std::string& name : group.expiry.take_ended()) {
+  for (std::string& name : own(group).expiry.take_ended()) {
     if (name.starts_with(partition::kLockPrefix))
-      hooks_.publish(LockExpired{std::move(name)});
+      groups_.publish(LockExpired{std::move(name)});
     else
-      hooks_.publish(LeaseExpired{std::move(name)});
+      groups_.publish(LeaseExpired{std::move(name)});
   }
-  if (group.expiry.loads()) return work_soon();
-  const LogTime next = group.expiry.next();
+  if (own(group).expiry.loads()) return work_soon();
+  const LogTime next = own(group).expiry.next();
   if (!next) return;
-  const LogTime now = proposer_.log_time(group);
+  const LogTime now = groups_.log_time(group);
   // It has passed when log time is greater.
   const uint64_t left = next >= now ? next.value() - now.value() + 1 : 0;
   constexpr uint64_t kFar = uint64_t{1} << 40;  // 35 years
   const Time due =
       host_.clock->now() + Duration::millis(static_cast<int64_t>(std::min(left, kFar)));
-  group.expires_at = std::min(group.expires_at, std::max(due, group.expiry_turn));
+  own(group).expires_at = std::min(own(group).expires_at, std::max(due, own(group).expiry_turn));
 }
 
 void Maintenance::expire(Group& group) {
   const bool is_stamped = stamp_if_due(group);
-  const LogTime next = group.expiry.next();
-  const LogTime now = proposer_.log_time(group);
+  const LogTime next = own(group).expiry.next();
+  const LogTime now = groups_.log_time(group);
   if (!next || next >= now || group.state.is_frozen()) {
     arm_expiry(group);
-    if (!is_stamped) group.expires_at = host_.clock->now() + kExpiryRetry;
+    if (!is_stamped) own(group).expires_at = host_.clock->now() + kExpiryRetry;
     return;
   }
-  if (!group.has_timestamp) {
+  if (!group.leadership->proposals->has_timestamp) {
     SOMETIMES(expiry_waits_for_a_timestamp);
-    group.expires_at = host_.clock->now() + kExpiryRetry;
+    own(group).expires_at = host_.clock->now() + kExpiryRetry;
     return;
   }
-  if (!group.barriers.empty()) {  // an expiry would remove them
+  if (proposer_.waits_for_readers(group)) {  // an expiry would remove them
     SOMETIMES(expiry_waits_for_a_reader);
-    group.barriers.delay(host_.clock->now());
-    group.expires_at = host_.clock->now() + kPace;
+    own(group).expires_at = host_.clock->now() + kPace;
     return;
   }
   partition::Command command =
-      group.expiry.name(now, engine_.kept().horizon, pace.step_keys(host_.clock->now()));
-  group.expiry_turn = pace.on_step(group.expiry.named_keys(), host_.clock->now());
+      own(group).expiry.name(now, engine_.kept().horizon, pace_.step_keys(host_.clock->now()));
+  own(group).expiry_turn = pace_.on_step(own(group).expiry.named_keys(), host_.clock->now());
   if (auto accepted = proposer_.propose_now(group, command, groups_.next_own_token()); accepted) {
-    group.expiry.named(group.writes.back().at.index);
-    group.expires_at = Time::max();
+    own(group).expiry.named(*accepted);
+    own(group).expires_at = Time::max();
     return;
   }
   // The leader reloads its deadlines, since the command has taken some.
   SOMETIMES(expiry_refused);
-  if (!MUTANT(refused_expiry_forgotten)) group.expiry.begin();
-  group.expires_at = host_.clock->now() + kExpiryRetry;
+  if (!MUTANT(refused_expiry_forgotten)) own(group).expiry.begin();
+  own(group).expires_at = host_.clock->now() + kExpiryRetry;
 }
 
 Time Maintenance::next_stamp_at(Group& group) {
-  const auto deadline = group.expiry.first_live_deadline();
+  const auto deadline = own(group).expiry.first_live_deadline();
   if (!deadline || group.state.level() <= kFirstSemanticLevel || MUTANT(idle_leader_never_stamps))
     return Time::max();
-  const uint64_t now = proposer_.log_time(group).value();
-  const uint64_t last = group.last_stamp.value();
+  const uint64_t now = groups_.log_time(group).value();
+  const uint64_t last = group.leadership->proposals->last_stamp.value();
   const uint64_t left = deadline->value() - std::min(last, deadline->value());
   // The last quarter is the time in which the stamp reaches the followers.
   const uint64_t due = last + (partition::unstamped_ms_max(left) * 3 / 4);
@@ -112,28 +114,11 @@ Time Maintenance::next_stamp_at(Group& group) {
 bool Maintenance::stamp_if_due(Group& group) {
   if (next_stamp_at(group) > host_.clock->now()) return true;
   // After a miss the leader stamps, which is always safe.
-  if (!is_fetching_) attempt([&] { return group.expiry.skip_tombstones(group.state); });
+  if (!is_fetching_) attempt([&] { return own(group).expiry.skip_tombstones(group.state); });
   if (groups_.stopped()) return false;
   if (next_stamp_at(group) > host_.clock->now()) return true;
   SOMETIMES(idle_leader_stamps);
-  return stamp(group);
-}
-
-bool Maintenance::stamp(Group& group) {
-  const LogTime now = proposer_.log_time(group);
-  if (now == group.last_stamp) return true;
-  const partition::Command nothing{.kind = partition::kExpire, .body = partition::expiry_of({})};
-  const bool can_write = !groups_.stopped() && !disk_.is_full(DiskWatch::Part::kJournal) &&
-                         group.stalled_persists.empty();
-  if (!can_write ||
-      !group.replica.propose(host_.clock->now(), raft::EntryKind::kCommand,
-                             partition::encode(nothing, now), proposer_.level_of(group))) {
-    SOMETIMES(stamp_refused);
-    return false;
-  }
-  group.last_stamp = now;
-  groups_.touch(group);
-  return true;
+  return proposer_.stamp(group);
 }
 
 void Maintenance::work_soon() {
@@ -142,13 +127,6 @@ void Maintenance::work_soon() {
 
 void Maintenance::postpone_work() {
   if (!work_timer_.is_pending()) work_timer_.start_after(kPauseAfterSplit, [this] { work(); });
-}
-
-void Maintenance::size_cache() {
-  size_t taken = 0;
-  for (const auto& group : groups_) taken += group->state.operation_bytes();
-  const size_t bytes = options_.cache_bytes;
-  heads_->set_bytes_max(bytes - std::min(taken, bytes / 8 * 7));
 }
 
 bool Maintenance::derive(Group& group) {
@@ -162,9 +140,9 @@ bool Maintenance::derive(Group& group) {
 }
 
 bool Maintenance::load_deadlines(Group& group) {
-  if (!attempt([&] { return group.expiry.load(group.state); })) return false;
+  if (!attempt([&] { return own(group).expiry.load(group.state); })) return false;
   groups_.touch(group);
-  return !group.expiry.loads();
+  return !own(group).expiry.loads();
 }
 
 void Maintenance::work() {
@@ -175,10 +153,11 @@ void Maintenance::work() {
     if (group->install || group->replica.status().stateless) continue;
     if (!group->state.is_derived() && (std::exchange(has_derived, true) || !derive(*group)))
       work_soon();
-    if (group->expiry.is_partial() && group->state.has_all_deadlines() &&
+    if (!group->leadership) continue;
+    if (own(*group).expiry.is_partial() && group->state.has_all_deadlines() &&
         !MUTANT(walked_deadlines_not_loaded))
-      group->expiry.begin();
-    if (!group->expiry.loads() || groups_.stopped() || is_fetching_) continue;
+      own(*group).expiry.begin();
+    if (!own(*group).expiry.loads() || groups_.stopped() || is_fetching_) continue;
     if (!load_deadlines(*group) || ++loaded == kGroupsPerStep) return work_soon();
   }
 }
@@ -192,16 +171,16 @@ void Maintenance::check_transactions() {
   if (groups_.stopped()) return;
   bool more = false;
   for (auto& group : groups_) {
-    if (group->replica.role() != raft::Role::kLeader || group->install) continue;
-    if (group->state.is_frozen()) splits_.publish_frozen(*group);
+    if (!group->leads() || group->install) continue;
+    if (group->state.is_frozen()) publish_frozen(*group);
     const partition::Transactions& transactions = group->state.transactions();
     if (transactions.empty()) continue;
     more = true;
-    const uint64_t now = proposer_.log_time(*group).value();
+    const uint64_t now = groups_.log_time(*group).value();
     size_t reported = 0;
     const auto report = [&](std::string_view position, const partition::Intent& intent) {
       if (++reported <= kReportsMax)
-        hooks_.publish(AbandonedTransaction{partition::encode_intent_owner(position, intent)});
+        groups_.publish(AbandonedTransaction{partition::encode_intent_owner(position, intent)});
     };
     for (const auto& [name, record] : transactions.records()) {
       const bool decided = record.verdict != partition::Verdict::kUndecided;
@@ -212,6 +191,11 @@ void Maintenance::check_transactions() {
       if (now > intent.since.value() + kUndecidedMs) report(position, intent);
   }
   if (more) check_transactions_soon();
+}
+
+void Maintenance::publish_frozen(const Group& group) {
+  groups_.publish(PartitionFrozen{group.state.descriptor()});
+  check_transactions_soon();
 }
 
 }  // namespace kahuna::node

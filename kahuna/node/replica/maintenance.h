@@ -4,32 +4,47 @@
 // It writes nothing, so it needs no timestamp and delays no read.
 #pragma once
 
+#include "kahuna/engine/engine.h"
+#include "kahuna/node/api/options.h"
 #include "kahuna/node/memory/expiry_pace.h"
-#include "kahuna/node/replica/groups_part.h"
+#include "kahuna/node/replica/disk_reads.h"
+#include "kahuna/node/replica/group_table.h"
+#include "kahuna/node/replica/proposer.h"
+#include "kahuna/node/replica/state_saver.h"
 
 namespace kahuna::node {
 
-class Maintenance : GroupsPart {
+class Maintenance {
  public:
-  explicit Maintenance(const GroupsPart& all) : GroupsPart(all) {}
+  Maintenance(Host& host, GroupTable& groups, const engine::Engine& engine, const Options& options,
+              DiskReads& disk_reads, ExpiryPace& pace, Proposer& proposer, StateSaver& saver)
+      : host_(host),
+        groups_(groups),
+        engine_(engine),
+        options_(options),
+        disk_reads_(disk_reads),
+        pace_(pace),
+        proposer_(proposer),
+        saver_(saver) {}
 
-  ExpiryPace pace;
-  // Sets Group::expires_at to the time of the next expiry or stamp. GroupTimers calls expire() then.
+  // On a leader that is new, or has a new range.
+  static void reload_deadlines(Group& group) { own(group).expiry.begin(); }
+  // On a leader.
+  void on_applied(Group& group, Index entry);
+  // Sets Deadlines::expires_at to the time of the next expiry or stamp. GroupTimers calls expire() then.
   void arm_expiry(Group& group);
   void expire(Group& group);
-  // False: the log has refused the stamp.
-  bool stamp(Group& group);
 
   // Builds derived rows (partition/derived.h) and loads deadlines, in small steps.
   void work_soon();
   // These scans would take the processor from the election of a split's child.
   void postpone_work();
-  // The cache of keys gets the memory that the exactly-once records leave.
-  void size_cache();
   // Publishes the transactions whose coordinators seem to have failed, and the frozen partitions.
   void check_transactions_soon();
+  void publish_frozen(const Group& group);
 
  private:
+  static Deadlines& own(Group& group) { return group.leadership->deadlines.own_; }
   Time next_stamp_at(Group& group);
   bool stamp_if_due(Group& group);
   void work();
@@ -41,6 +56,14 @@ class Maintenance : GroupsPart {
   bool attempt(Step step);
   void check_transactions();
 
+  Host& host_;
+  GroupTable& groups_;
+  const engine::Engine& engine_;
+  const Options& options_;
+  DiskReads& disk_reads_;
+  ExpiryPace& pace_;
+  Proposer& proposer_;
+  StateSaver& saver_;
   Timer work_timer_{*host_.clock}, transactions_timer_{*host_.clock};
   bool is_fetching_ = false;
   uint8_t misses_ = 0;

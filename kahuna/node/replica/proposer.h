@@ -1,4 +1,4 @@
-// Proposes the commands of the groups that a loop leads, and gives each its log time and version (G7 of groups.h).
+// Proposes the commands of the groups that a loop leads, gives each its log time and version, and replies (G1 and G7 of groups.h).
 //
 // A command waits here while its leader has no timestamp of the present term, while a read barrier covers it,
 // or while it needs a new version and none is left.
@@ -6,27 +6,52 @@
 
 #include <vector>
 
-#include "kahuna/node/replica/groups_part.h"
+#include "kahuna/node/memory/expiry_pace.h"
+#include "kahuna/node/replica/disk_watch.h"
+#include "kahuna/node/replica/group_table.h"
 
 namespace kahuna::node {
 
-class Proposer : GroupsPart {
+class Proposer {
  public:
-  explicit Proposer(const GroupsPart& all) : GroupsPart(all) {}
+  class Listener {
+   public:
+    virtual ~Listener() = default;
+    // May refuse a write for the state of the disks.
+    virtual Result<> admit(Group& group, const partition::Command& command) = 0;
+    // The log has refused a command that had waited for the timestamp of the term.
+    virtual void on_held_refused(Group& group, partition::CommandKind kind, const Error& error) = 0;
+    // version_after() has failed for the group, and may succeed now.
+    virtual void on_new_versions(Group& group) = 0;
+  };
+
+  Proposer(Host& host, GroupTable& groups, GroupHooks& hooks, const DiskWatch& disk,
+           ExpiryPace& pace, Listener& listener)
+      : host_(host),
+        groups_(groups),
+        hooks_(hooks),
+        disk_(disk),
+        pace_(pace),
+        listener_(listener) {}
 
   // Ends in GroupHooks::on_write(token), unless it returns an error.
-  Result<> propose(PartitionId id, const partition::Command& command, Token token);
-  // Skips the admission checks and all waits.
-  Result<> propose_now(Group& group, const partition::Command& command, Token token);
+  Result<> propose(Group& group, partition::Command&& command, Token token);
+  // The checks with which propose() begins.
+  Result<> admit(Group& group, const partition::Command& command);
+  // Skips those checks and all waits. Sets the command's `heard`, and returns its entry.
+  Result<Index> propose_now(Group& group, partition::Command& command, Token token);
+  // Proposes an entry with only the log time. False: the log has refused it.
+  bool stamp(Group& group);
+  // Follows each entry that is applied in the term. The reply waits for release_replies().
+  void complete(Group& group, const raft::Entry& entry, const partition::Reply& reply);
+  void release_replies();
+  bool owes_replies() const { return !replies_.empty(); }
+
+  void begin_term(Group& group);
   // Leadership is lost.
   void fail_writes(Group& group);
   void begin_turn() { request_of_turn_ = 0; }
-
-  // The cluster's semantic level. No command of a later level is proposed.
-  void set_level(SemanticLevel level);
-  SemanticLevel level_of(const Group& group) const;
-  // The leader's clock (partition/log_time.h).
-  LogTime log_time(Group& group);
+  // The log time of a read.
   LogTime now(PartitionId id);
 
   // The highest watermark and version of the entries applied here and the snapshots read here.
@@ -42,7 +67,10 @@ class Proposer : GroupsPart {
   bool is_uncertain(PartitionId id, const partition::Answer& answer, Timestamp at);
   // Follows each applied entry.
   void note_versions(Group& group, bool has_new_range);
-  Result<> serve_barrier(Group& group, const partition::Query& query);
+  // Puts all later writes above the snapshot, and raises or lowers the query's barrier.
+  Result<> prepare_snapshot(Group& group, Timestamp at, const partition::Query* query);
+  // True: a barrier stands, and a write of any keys must wait.
+  bool waits_for_readers(Group& group);
 
   // Marks the versions that the answer shows (memory/shown_versions.h). Unless the result is 0, the
   // read is repeated once that entry is applied.
@@ -53,9 +81,9 @@ class Proposer : GroupsPart {
   std::optional<Timestamp> version_after(Group& group, Timestamp last);
 
  private:
+  static Proposals& own(Group& group) { return group.leadership->proposals.own_; }
   Result<> check_conditions_early(Group& group, partition::Command command, Token token);
-  static LogTime last_log_time(const Group& group);
-  void begin_to_lead(Group& group);
+  Result<> serve_barrier(Group& group, const partition::Query& query);
   void request_timestamp(Group& group);
   Result<> hold(std::vector<Held>& queue, const partition::Command& command, Token token);
   std::vector<Held> take_held(std::vector<Held>& queue);
@@ -66,10 +94,16 @@ class Proposer : GroupsPart {
   // True: the command is proposed later.
   bool waits_at_barrier(Group& group, const partition::Command& command, Token token);
   void propose_again(Group& group, std::vector<Held>& queue);
-  Result<> propose_versioned(Group& group, const partition::Command& command, Token token);
+  Result<> propose_versioned(Group& group, partition::Command&& command, Token token);
   void on_new_versions();
 
-  SemanticLevel level_ = kFirstSemanticLevel;
+  Host& host_;
+  GroupTable& groups_;
+  GroupHooks& hooks_;
+  const DiskWatch& disk_;
+  ExpiryPace& pace_;
+  Listener& listener_;
+  std::vector<std::pair<Token, partition::Reply>> replies_;
   HighWaterMarks high_water_;
   size_t held_bytes_ = 0;                        // of all waiting commands
   uint64_t requests_ = 0, request_of_turn_ = 0;  // numbers of timestamp requests; 0: none

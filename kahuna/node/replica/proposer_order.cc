@@ -16,9 +16,10 @@ namespace kahuna::node {
 
 bool Proposer::is_uncertain(PartitionId id, const partition::Answer& answer, Timestamp at) {
   Group& group = *groups_.find(id);
-  if (level_of(group) < partition::kConfirmLevel || MUTANT(all_versions_are_certain) ||
-      group.certain.is_certain(std::max(answer.version, answer.page.drawn), at))
+  if (groups_.level_of(group) < partition::kConfirmLevel || MUTANT(all_versions_are_certain))
     return false;
+  if (!group.leadership) return true;
+  if (own(group).certain.is_certain(std::max(answer.version, answer.page.drawn), at)) return false;
   SOMETIMES(read_is_uncertain);
   certify_soon(group);
   return true;
@@ -26,19 +27,19 @@ bool Proposer::is_uncertain(PartitionId id, const partition::Answer& answer, Tim
 
 void Proposer::note_versions(Group& group, bool has_new_range) {
   // Absorbed rows were written in another partition, so their versions are uncertain.
-  if (has_new_range) group.certain = {};
+  if (has_new_range) own(group).certain = {};
   const auto& changed = group.state.changed();
   const Timestamp last = group.state.last_version();
   if (std::ranges::find(changed, last, &partition::StateMachine::Changed::version) != changed.end())
-    group.certain.applied(last);
+    own(group).certain.applied(last);
   if (has_new_range || !changed.empty()) certify_soon(group);
 }
 
 void Proposer::certify_soon(Group& group) {
-  if (group.is_uncertified || group.id == kMetaPartition ||
-      level_of(group) < partition::kConfirmLevel)
+  if (own(group).is_uncertified || group.id == kMetaPartition ||
+      groups_.level_of(group) < partition::kConfirmLevel)
     return;
-  group.is_uncertified = true;
+  own(group).is_uncertified = true;
   uncertified_.push_back(&group);
   if (uncertified_.size() == 1 && certifying_.empty()) request_certification();
 }
@@ -50,17 +51,36 @@ void Proposer::request_certification() {
     if (groups_.stopped()) return;
     certifying_ = std::exchange(uncertified_, {});
     for (Group* group : certifying_) {
-      group->is_uncertified = false;
-      if (group->replica.role() == raft::Role::kLeader && !group->install)
-        group->certain.requested(group->state.last_version());
+      if (group->leadership) own(*group).is_uncertified = false;
+      if (group->leads()) own(*group).certain.requested(group->state.last_version());
     }
     hooks_.request_timestamp(certify_request_ = ++requests_, /*after_election=*/false);
   }));
 }
 
 void Proposer::certify(Timestamp issued) {
-  for (Group* group : std::exchange(certifying_, {})) group->certain.issued(issued);
+  for (Group* group : std::exchange(certifying_, {}))
+    if (group->leadership) own(*group).certain.issued(issued);
   if (!uncertified_.empty()) request_certification();
+}
+
+Result<> Proposer::prepare_snapshot(Group& group, Timestamp at, const partition::Query* query) {
+  if (group.state.level() <= kFirstSemanticLevel) {
+    // A later leader must find the level in the log. Otherwise it could write below this snapshot.
+    SOMETIMES(snapshot_brings_the_level);
+    (void)propose(group, {.kind = partition::kExpire, .body = partition::expiry_of({})},
+                  groups_.next_own_token());
+    return fail(ErrorCode::kUnavailable,
+                "the partition has not written anything since the upgrade; try again in a moment");
+  }
+  if (!MUTANT(snapshot_not_heard)) observe({.version = at});
+  return query && query->kind == partition::kTxnBarrier ? serve_barrier(group, *query) : Result<>();
+}
+
+bool Proposer::waits_for_readers(Group& group) {
+  if (own(group).barriers.empty()) return false;
+  own(group).barriers.delay(host_.clock->now());
+  return true;
 }
 
 Result<> Proposer::serve_barrier(Group& group, const partition::Query& query) {
@@ -72,17 +92,18 @@ Result<> Proposer::serve_barrier(Group& group, const partition::Query& query) {
   Time until = now + Duration::millis((*body)->linger_ms());
   bool stands = true;
   if ((*body)->lowers()) {
-    stands = group.barriers.lower(name, Index((*body)->applied()), until);
+    stands = own(group).barriers.lower(name, Index((*body)->applied()), until);
   } else {
     std::vector<partition::PositionRange> reads;
     for (const txn::Read* read : all((*body)->reads()))
       reads.push_back({text_of(read->from()), text_of(read->to())});
-    ASSIGN_OR_RETURN(until,
-                     group.barriers.raise(name, reads, group.replica.status().last.index, now));
+    ASSIGN_OR_RETURN(
+        until, own(group).barriers.raise(name, reads, group.replica.status().last.index, now));
   }
   host_.clock->call_at(until, groups_.guard([this, &group] {
-    group.barriers.expire(host_.clock->now());
-    if (!groups_.stopped()) propose_again(group, group.barred);
+    if (!group.leadership) return;
+    own(group).barriers.expire(host_.clock->now());
+    if (!groups_.stopped()) propose_again(group, own(group).barred);
   }));
   if (stands) return {};
   SOMETIMES(read_barrier_is_lost);
@@ -90,22 +111,22 @@ Result<> Proposer::serve_barrier(Group& group, const partition::Query& query) {
 }
 
 bool Proposer::waits_at_barrier(Group& group, const partition::Command& command, Token token) {
-  if (group.barriers.covers(command)) {
-    if (hold(group.barred, command, token)) {
+  if (own(group).barriers.covers(command)) {
+    if (hold(own(group).barred, command, token)) {
       SOMETIMES(write_waits_for_a_reader);
-      group.barriers.delay(host_.clock->now());
+      own(group).barriers.delay(host_.clock->now());
       return true;
     }
-    group.barriers = {};  // too many wait, and none may be refused
+    own(group).barriers = {};  // too many wait, and none may be refused
   }
   // Earlier writes of the same key go first.
-  if (group.barriers.empty()) propose_again(group, group.barred);
+  if (own(group).barriers.empty()) propose_again(group, own(group).barred);
   return false;
 }
 
 void Proposer::propose_again(Group& group, std::vector<Held>& queue) {
-  for (const Held& each : take_held(queue))
-    if (auto accepted = propose(group.id, each.command, each.token); !accepted)
+  for (Held& each : take_held(queue))
+    if (auto accepted = propose(group, std::move(each.command), each.token); !accepted)
       hooks_.on_write(each.token, fail(std::move(accepted.error())));
 }
 

@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/node/replica/ephemeral_stores.h"
 #include "kahuna/node/replica/proposer.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
@@ -16,21 +15,21 @@ Timestamp Proposer::heard() const {
 Result<Index> Proposer::mark_shown(const ReadRequest& request, const ReadAnswer& answer) {
   Group& group = *groups_.find(request.partition);
   const Timestamp last = group.state.last_version();
-  const bool leads = group.replica.role() == raft::Role::kLeader;
+  const bool leads = group.leads();
   // No write is under way, and the next one draws a higher version.
-  if (leads && group.writes.empty() && group.applied >= group.last_writes.anywhere() &&
+  if (leads && own(group).writes.empty() && group.applied() >= own(group).last_writes.anywhere() &&
       high_water_.version > last)
     return Index();
   const std::vector<std::string> keys = keys_shown(request, answer, last);
-  if (keys.empty() || level_of(group) < txn::kSpacingLevel) return Index();
+  if (keys.empty() || groups_.level_of(group) < txn::kSpacingLevel) return Index();
   if (!leads) return fail(ErrorCode::kNotLeader, "leadership was lost before the read had ended");
   Index needed;
   for (const std::string& key : keys)
-    needed = std::max(needed, group.shown.mark(key, last, group.last_writes.of(key)));
-  if (needed <= group.applied || MUTANT(version_shown_before_its_last_write)) return Index();
+    needed = std::max(needed, own(group).shown.mark(key, last, own(group).last_writes.of(key)));
+  if (needed <= group.applied() || MUTANT(version_shown_before_its_last_write)) return Index();
   SOMETIMES(read_waits_for_the_writes_of_its_version);
   if (answer.record) return needed;
-  return std::max(needed, group.shown.mark_all(group.replica.status().last.index));
+  return std::max(needed, own(group).shown.mark_all(group.replica.status().last.index));
 }
 
 std::optional<Timestamp> Proposer::version_after(Group& group, Timestamp last) {
@@ -47,19 +46,22 @@ std::optional<Timestamp> Proposer::version_after(Group& group, Timestamp last) {
   return std::nullopt;
 }
 
-Result<> Proposer::propose_versioned(Group& group, const partition::Command& command, Token token) {
-  if (level_of(group) < txn::kSpacingLevel) return propose_now(group, command, token);
-  group.drawn = std::max(group.drawn, group.state.last_version());
+Result<> Proposer::propose_versioned(Group& group, partition::Command&& command, Token token) {
+  if (!group.leads() || groups_.level_of(group) < txn::kSpacingLevel) {
+    RETURN_IF_ERROR(propose_now(group, command, token));
+    return {};
+  }
+  own(group).drawn = std::max(own(group).drawn, group.state.last_version());
   // A plan may read a key and then write it, and its reply has the version of that write.
   const std::vector<std::string> shown = keys_shown(command);
   const auto mark = [&] {
     for (const std::string& key : shown)
-      group.shown.mark(key, group.drawn, group.last_writes.of(key));
+      own(group).shown.mark(key, own(group).drawn, own(group).last_writes.of(key));
   };
   mark();
-  if (group.shown.needs_new_version(command, group.drawn, group.applied)) {
-    const std::optional<Timestamp> next = version_after(group, group.drawn);
-    if (!next) return hold(group.unversioned, command, token);
+  if (own(group).shown.needs_new_version(command, own(group).drawn, group.applied())) {
+    const std::optional<Timestamp> next = version_after(group, own(group).drawn);
+    if (!next) return hold(own(group).unversioned, command, token);
     observe({.version = *next});
   }
   RETURN_IF_ERROR(propose_now(group, command, token));
@@ -71,8 +73,8 @@ void Proposer::on_new_versions() {
   versions_request_ = 0;
   for (Group* group : std::exchange(out_of_versions_, {})) {
     if (groups_.stopped()) return;
-    propose_again(*group, group->unversioned);
-    ephemeral_.serve_waiting(*group);
+    if (group->leadership) propose_again(*group, own(*group).unversioned);
+    listener_.on_new_versions(*group);
   }
 }
 

@@ -4,10 +4,7 @@
 #include <utility>
 
 #include "kahuna/node/api/meta.h"
-#include "kahuna/node/replica/group_timers.h"
-#include "kahuna/node/replica/maintenance.h"
-#include "kahuna/node/replica/proposer.h"
-#include "kahuna/node/replica/reconfigurer.h"
+#include "kahuna/node/replica/load_meter.h"
 #include "kahuna/partition/keyspaces.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/reshape.h"
@@ -38,40 +35,38 @@ Result<> ReadIndex::read(PartitionId id, Token token, Timestamp at, const partit
                          const raft::Confirmation& confirmation) {
   Group* group = groups_.find(id);
   if (!group) return fail(ErrorCode::kWrongPartition, "this node does not host the partition");
-  if (groups_.stopped()) return fail(ErrorCode::kUnavailable, "this node is stopping");
-  if (group->replica.role() != raft::Role::kLeader) {
-    timers_.wake(*group);
-    return fail(ErrorCode::kNotLeader, "this node does not lead the partition");
-  }
-  if (disk_.is_full() && !group->stalled_entries.empty() && !group->is_fetching &&
+  if (groups_.stopped() || !group->leads()) return fail(groups_.refuse(*group));
+  if (disk_.is_full() && !group->apply->waiting.empty() && !group->apply->is_fetching &&
       !group->replica.transferring())
     return fail(ErrorCode::kNoSpace,
                 "the disk of node '" + options_.name +
                     "' is full: it could not apply all that was "
                     "written and answers no reads until there is room; free some space there");
   // Clients retry reads that time out, and a full disk or a busy engine may last.
-  if (group->reads.size() >= kReadsWaitingMax)
+  if (own(*group).confirmed.size() >= kReadsWaitingMax)
     return fail(ErrorCode::kOverloaded,
                 "too many reads wait until this node has applied what was written");
   if (query && query->kind == partition::kKeyspaceAwait && await_revision(*group, token, *query))
     return {};
   if (query && query->kind != partition::kReplicas && query->kind != partition::kListPart &&
       query->kind != partition::kUsage) {
-    group->load.note(query->key);
+    LoadMeter::on_request(*group, query->key);
     // Nodes request timestamps without a client, too.
-    if (id != kMetaPartition) maintenance_.pace.on_request(host_.clock->now());
+    if (id != kMetaPartition) pace_.on_request(host_.clock->now());
   }
   // A read of a transaction that is validated again at its commit need not be confirmed now.
   // Around a leader transfer it is, or it could miss its own client's last write.
   if (query && query->kind == partition::kTxnRead && query->limit == 0 &&
       group->replica.can_serve()) {
-    group->reads.push_back({group->replica.status().commit, token});
+    own(*group).confirmed.push_back({group->replica.status().commit, token});
     groups_.touch(*group);
     return {};
   }
   // The new holder of a lock waits only for the writes that went before it.
   if (query && query->kind == partition::kTxnCheck && at == kLatest) {
-    repeat_after(id, token, group->last_writes.before(*query, group->replica.status().last.index));
+    repeat_after(id, token,
+                 group->leadership->proposals->last_writes.before(
+                     *query, group->replica.status().last.index));
     groups_.touch(*group);
     return {};
   }
@@ -91,12 +86,12 @@ Result<> ReadIndex::read(PartitionId id, Token token, Timestamp at, const partit
   }
   if (index) {
     SOMETIMES(read_needs_no_round);
+    CHECK_LE(group->applied(), *index);  // G2
     grant(*group, token, *index);
     groups_.touch(*group);
     return {};
   }
-  queued_reads_.push_back({id, token});
-  groups_.touch(*group);
+  enqueue(*group, token);
   return {};
 }
 
@@ -108,20 +103,21 @@ Result<> ReadIndex::repeat(PartitionId id, Token token, const partition::Query& 
 
 void ReadIndex::repeat_after(PartitionId id, Token token, Index entry) {
   Group& group = *groups_.find(id);
-  group.snapshots[token] = {entry};
-  group.reads.push_back({entry, token});
+  own(group).snapshots[token] = {entry};
+  own(group).confirmed.push_back({entry, token});
 }
 
 Result<> ReadIndex::read_locally(PartitionId id, Token token) {
   Group* group = groups_.find(id);
   if (!group) return fail(ErrorCode::kWrongPartition, "this node does not host the partition");
   if (groups_.stopped()) return fail(ErrorCode::kUnavailable, "this node is stopping");
-  group->reads.push_back({group->applied, token});
+  own(*group).confirmed.push_back({group->applied(), token});
   groups_.touch(*group);
   return {};
 }
 
 void ReadIndex::start_round() {
+  CHECK(round_outstanding_ == 0 || host_.clock->now() >= round_deadline_);  // G3
   round_timer_.cancel();
   round_outstanding_ = 0;
   round_deadline_ = host_.clock->now() + kRoundTimeout;
@@ -150,10 +146,10 @@ void ReadIndex::round_part_done() {
 }
 
 void ReadIndex::release_reads(Group& group) {
-  if (!group.awaited.empty()) release_awaited(group);
-  if (group.reads.empty()) return;
-  std::vector<Group::WaitingRead> waiting;
-  waiting.swap(group.reads);
+  if (!own(group).awaited.empty()) release_awaited(group);
+  if (own(group).confirmed.empty()) return;
+  std::vector<ReadState::Confirmed> waiting;
+  waiting.swap(own(group).confirmed);
   if (group.install) {
     for (const auto& read : waiting)
       end_read(group, read.token,
@@ -161,23 +157,42 @@ void ReadIndex::release_reads(Group& group) {
     return;
   }
   for (const auto& read : waiting) {
-    if (group.applied >= read.index || MUTANT(read_before_applied)) {
+    if (group.applied() >= read.index || MUTANT(read_before_applied)) {
       end_read(group, read.token, {});
     } else {
       SOMETIMES(read_waits_for_the_state);
-      group.reads.push_back(read);
+      own(group).confirmed.push_back(read);
     }
   }
 }
 
 void ReadIndex::end_read(Group& group, Token token, Result<> granted) {
-  if (!group.snapshots.empty()) group.snapshots.erase(token);
-  if (!members_.on_confirmed(token, granted)) hooks_.on_read(token, std::move(granted));
+  if (granted) CHECK(!group.install);  // G6
+  if (!own(group).snapshots.empty())
+    if (const auto read = own(group).snapshots.extract(token);
+        read && granted && !MUTANT(read_before_applied))
+      CHECK(read.mapped().needed <= group.applied() ||
+            (read.mapped().at && is_closed(group, read.mapped().at)));  // G8
+  if (!confirmations_.empty())
+    if (const auto found = confirmations_.extract(token))
+      return found.mapped()(granted.has_value());
+  hooks_.on_read(token, std::move(granted));
+}
+
+void ReadIndex::confirm(Group& group, Callback<void(bool)> done) {
+  const Token token = groups_.next_own_token();
+  confirmations_.emplace(token, std::move(done));
+  enqueue(group, token);
+}
+
+void ReadIndex::enqueue(Group& group, Token token) {
+  queued_reads_.push_back({group.id, token});
+  groups_.touch(group);
 }
 
 Result<> ReadIndex::begin_snapshot(Group& group, Token token, Timestamp at,
                                    const partition::Query* query) {
-  if (proposer_.level_of(group) <= kFirstSemanticLevel)
+  if (groups_.level_of(group) <= kFirstSemanticLevel)
     return fail(ErrorCode::kVersion,
                 "this cluster keeps no earlier versions yet: it will once all of its members run a "
                 "version that does");
@@ -186,44 +201,33 @@ Result<> ReadIndex::begin_snapshot(Group& group, Token token, Timestamp at,
         ErrorCode::kUnavailable,
         "this node does not know yet how far back versions are kept; try again in a moment");
   RETURN_IF_ERROR(has_versions(group.id, at));
-  if (group.state.level() <= kFirstSemanticLevel) {
-    // A later leader must find the level in the log. Otherwise it could write below this snapshot.
-    SOMETIMES(snapshot_brings_the_level);
-    partition::Command nothing{.kind = partition::kExpire, .body = partition::expiry_of({})};
-    (void)proposer_.propose(group.id, nothing, groups_.next_own_token());
-    return fail(ErrorCode::kUnavailable,
-                "the partition has not written anything since the upgrade; try again in a moment");
-  }
-  if (!MUTANT(snapshot_not_heard)) proposer_.observe({.version = at});
-  if (query && query->kind == partition::kTxnBarrier)
-    RETURN_IF_ERROR(proposer_.serve_barrier(group, *query));
+  RETURN_IF_ERROR(prepare_snapshot_(group, at, query));
   const Index last = group.replica.status().last.index;
   const Index needed = MUTANT(snapshot_waits_for_commits_only) ? Index()
-                       : query ? group.last_writes.before(*query, last)
+                       : query ? group.leadership->proposals->last_writes.before(*query, last)
                                : last;
-  if (needed > group.applied) SOMETIMES(snapshot_waits_for_a_write);
-  group.snapshots[token] = {needed};
-  if (reads_versions(query)) group.snapshots[token].snapshot = {group.replica.term(), at};
+  if (needed > group.applied()) SOMETIMES(snapshot_waits_for_a_write);
+  own(group).snapshots[token] = {needed};
+  if (reads_versions(query)) own(group).snapshots[token] = {needed, group.replica.term(), at};
   return {};
 }
 
 bool ReadIndex::is_covered(Group& group, Timestamp at) const {
-  Group::TermSnapshot& confirmed = group.confirmed;
+  Timestamp& confirmed = group.leadership->confirmed.own_;
   // A new leader of meta requests no timestamp.
-  if (confirmed.term != group.replica.term() || group.id == kMetaPartition ||
-      !group.replica.can_serve())
-    return false;
-  if (const ElectionFreeSpan span = hooks_.election_free_span(); span.after < confirmed.at)
-    confirmed.at = std::max(confirmed.at, span.until);
-  return at <= confirmed.at;
+  if (!confirmed || group.id == kMetaPartition || !group.replica.can_serve()) return false;
+  if (const ElectionFreeSpan span = hooks_.election_free_span(); span.after < confirmed)
+    confirmed = std::max(confirmed, span.until);
+  return at <= confirmed;
 }
 
 void ReadIndex::grant(Group& group, Token token, Index index) {
-  if (const auto read = group.snapshots.find(token); read != group.snapshots.end()) {
+  if (const auto read = own(group).snapshots.find(token); read != own(group).snapshots.end()) {
     index = std::max(index, read->second.needed);
-    group.confirmed = std::max(group.confirmed, read->second.snapshot);
+    if (group.leadership && group.leadership->term == read->second.term)
+      group.leadership->confirmed.own_ = std::max(*group.leadership->confirmed, read->second.at);
   }
-  group.reads.push_back({index, token});
+  own(group).confirmed.push_back({index, token});
 }
 
 Result<> ReadIndex::has_versions(PartitionId id, Timestamp at) const {
@@ -238,11 +242,11 @@ Result<> ReadIndex::has_versions(PartitionId id, Timestamp at) const {
 }
 
 void ReadIndex::fail_snapshots(Group& group) {
-  std::vector<Group::WaitingRead> waiting;
-  waiting.swap(group.reads);
+  std::vector<ReadState::Confirmed> waiting;
+  waiting.swap(own(group).confirmed);
   for (const auto& read : waiting) {
-    if (!group.snapshots.contains(read.token))
-      group.reads.push_back(read);
+    if (!own(group).snapshots.contains(read.token))
+      own(group).confirmed.push_back(read);
     else
       end_read(group, read.token,
                fail(ErrorCode::kNotLeader, "leadership was lost before all was applied"));
@@ -250,8 +254,8 @@ void ReadIndex::fail_snapshots(Group& group) {
 }
 
 void ReadIndex::fail_waiting(Group& group) {
-  std::set<Token> tokens = std::exchange(group.fetching_reads, {});
-  for (const auto& read : std::exchange(group.reads, {})) tokens.insert(read.token);
+  std::set<Token> tokens = std::exchange(own(group).fetching, {});
+  for (const auto& read : std::exchange(own(group).confirmed, {})) tokens.insert(read.token);
   for (const Token token : tokens)
     end_read(group, token, fail(ErrorCode::kNotLeader, "this node's disk does not respond"));
 }
@@ -264,26 +268,27 @@ bool ReadIndex::await_revision(Group& group, Token token, const partition::Query
   const TimerId timer =
       host_.clock->call_at(host_.clock->now() + kAwaitTimeout, groups_.guard([this, &group, token] {
         if (groups_.stopped()) return;
-        std::erase_if(group.awaited, [token](const auto& each) { return each.token == token; });
-        confirm(group, token);
+        std::erase_if(own(group).awaited,
+                      [token](const auto& each) { return each.token == token; });
+        enqueue(group, token);
       }));
-  group.awaited.push_back({token, query.key, call->revision, timer});
+  own(group).awaited.push_back({token, query.key, call->revision, timer});
   groups_.touch(group);
   return true;
 }
 
 void ReadIndex::release_awaited(Group& group) {
   const bool leads = group.replica.role() == raft::Role::kLeader && !group.install;
-  std::erase_if(group.awaited, [&](Group::Awaited& each) {
-    if (leads && (std::exchange(each.looked_at, group.applied) == group.applied ||
+  std::erase_if(own(group).awaited, [&](ReadState::Awaited& each) {
+    if (leads && (std::exchange(each.looked_at, group.applied()) == group.applied() ||
                   (!group.state.is_frozen() &&
                    partition::is_keyspace_below(group.state, each.key, each.revision))))
       return false;
     host_.clock->cancel(each.timer);
     if (leads) {
-      group.reads.push_back({group.applied, each.token});
+      own(group).confirmed.push_back({group.applied(), each.token});
     } else {
-      confirm(group, each.token);
+      enqueue(group, each.token);
     }
     return true;
   });

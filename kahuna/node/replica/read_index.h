@@ -11,13 +11,30 @@
 
 #include <vector>
 
-#include "kahuna/node/replica/groups_part.h"
+#include "kahuna/engine/engine.h"
+#include "kahuna/node/api/options.h"
+#include "kahuna/node/memory/expiry_pace.h"
+#include "kahuna/node/replica/disk_watch.h"
+#include "kahuna/node/replica/group_table.h"
 
 namespace kahuna::node {
 
-class ReadIndex : GroupsPart {
+class ReadIndex {
  public:
-  explicit ReadIndex(const GroupsPart& all) : GroupsPart(all) {}
+  // Puts all later writes of the group above the snapshot (G7), or refuses the read.
+  using PrepareSnapshot = std::function<Result<>(Group&, Timestamp, const partition::Query*)>;
+
+  ReadIndex(Host& host, GroupTable& groups, GroupHooks& hooks, const engine::Engine& engine,
+            const Options& options, const DiskWatch& disk, ExpiryPace& pace,
+            PrepareSnapshot prepare_snapshot)
+      : host_(host),
+        groups_(groups),
+        hooks_(hooks),
+        engine_(engine),
+        options_(options),
+        disk_(disk),
+        pace_(pace),
+        prepare_snapshot_(std::move(prepare_snapshot)) {}
 
   // Ends in GroupHooks::on_read(token), unless it returns an error. `at`: a snapshot. Without `query`, the read
   // may concern any key.
@@ -30,11 +47,8 @@ class ReadIndex : GroupsPart {
   Result<> repeat(PartitionId id, Token token, const partition::Query& query);
   // Grants a read again once a proposed entry is applied, unless leadership is lost before.
   void repeat_after(PartitionId id, Token token, Index entry);
-  // Confirms leadership in the next round.
-  void confirm(Group& group, Token token) {
-    queued_reads_.push_back({group.id, token});
-    groups_.touch(group);
-  }
+  // Confirms leadership in the next round. False: it was lost.
+  void confirm(Group& group, Callback<void(bool)> done);
   // Fails if the engine may have dropped versions that a read at `at` shows.
   Result<> has_versions(PartitionId id, Timestamp at) const;
   // No snapshot below it is read from now on. Before the first call, none is read.
@@ -52,19 +66,21 @@ class ReadIndex : GroupsPart {
   // Leadership is lost, so the entries that snapshot reads wait for may never commit.
   void fail_snapshots(Group& group);
   // A granted read waits for the disk. end_fetch() returns false if the read has failed meanwhile.
-  void begin_fetch(PartitionId id, Token token) { groups_.find(id)->fetching_reads.insert(token); }
+  void begin_fetch(PartitionId id, Token token) { own(*groups_.find(id)).fetching.insert(token); }
   bool end_fetch(PartitionId id, Token token) {
-    return groups_.find(id)->fetching_reads.erase(token) > 0;
+    return own(*groups_.find(id)).fetching.erase(token) > 0;
   }
   // Fails the reads that wait for a stalled disk, so that they go to the leader.
   void fail_waiting(Group& group);
 
  private:
+  static ReadState& own(Group& group) { return group.reads.own_; }
   struct QueuedRead {
     PartitionId group;
     Token token;
   };
 
+  void enqueue(Group& group, Token token);
   void start_round();
   void round_part_done();
   void end_read(Group& group, Token token, Result<> granted);
@@ -77,7 +93,16 @@ class ReadIndex : GroupsPart {
   bool await_revision(Group& group, Token token, const partition::Query& query);
   void release_awaited(Group& group);
 
+  Host& host_;
+  GroupTable& groups_;
+  GroupHooks& hooks_;
+  const engine::Engine& engine_;
+  const Options& options_;
+  const DiskWatch& disk_;
+  ExpiryPace& pace_;
+  const PrepareSnapshot prepare_snapshot_;
   std::vector<QueuedRead> queued_reads_;  // for the next round
+  std::map<Token, Callback<void(bool)>> confirmations_;
   size_t round_outstanding_ = 0;
   Time round_deadline_;
   Timer round_timer_{*host_.clock};

@@ -3,15 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/node/replica/applier.h"
-#include "kahuna/node/replica/leader_transfer.h"
-#include "kahuna/node/replica/log_writer.h"
-#include "kahuna/node/replica/maintenance.h"
-#include "kahuna/node/replica/read_index.h"
-#include "kahuna/node/replica/reconfigurer.h"
-#include "kahuna/node/replica/snapshot_installer.h"
-#include "kahuna/node/replica/split_merge.h"
-#include "kahuna/node/replica/state_saver.h"
 #include "kahuna/raft/recovery.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
@@ -48,7 +39,7 @@ Result<partition::StateMachine> ReplicaLifecycle::open_state(
                 "partition " + std::to_string(descriptor.id.value()) + ": malformed members row");
   if (state)
     state->confirm_before_range_changes(
-        [this](const auto& next) { return splits_.may_apply(*groups_.find(next.id), next); });
+        [this](const auto& next) { return may_apply(*groups_.find(next.id), next); });
   return state;
 }
 
@@ -69,12 +60,12 @@ Result<> ReplicaLifecycle::add(const partition::Descriptor& descriptor, bool alo
 
   // A child's log begins in the founding term. If a crash has taken the split, its parent applies the split again.
   const bool is_unopened_child = !is_known && recovered.base.term == raft::kFoundingBase.term;
-  if (is_unopened_child && !nothing) range_owners_->expect_child(id, recovered.base.index);
+  if (is_unopened_child && !nothing) claims_.expect_child(id, recovered.base.index);
   const bool state_lost = recovered.stateless && !is_unopened_child && !vacant;
-  const auto founder = std::ranges::find(members_.founders(), self_, &ReplicaId::node);
+  const auto founder = std::ranges::find(placements_.founders(), self_, &ReplicaId::node);
   // Only founders have the state in which a founded group begins.
   const bool comes =
-      !marked && (founder == members_.founders().end() || descriptor.generation != 1);
+      !marked && (founder == placements_.founders().end() || descriptor.generation != 1);
   // Entries leave a journal only by a release. A commit index alone proves no loss: earlier
   // versions wrote it ahead of a log's first entries, and a crash could come between the two.
   const bool had_entries =
@@ -86,8 +77,8 @@ Result<> ReplicaLifecycle::add(const partition::Descriptor& descriptor, bool alo
   if (gone && !MUTANT(lost_state_counts_as_held)) return fail(promises_lost(id, before));
   recovered.stateless |= install || (comes && !(is_known && MUTANT(comes_with_the_founding_state)));
   // After damage to the engine, a later partition may have a part of a founded range.
-  const bool claims = !vacant && (marked || install || !recovered.stateless) &&
-                      range_owners_->claim(descriptor).granted;
+  const bool claims =
+      !vacant && (marked || install || !recovered.stateless) && claims_.reserve(descriptor);
   recovered.stateless |= !claims;
   ASSIGN_OR_RETURN(partition::StateMachine state,
                    recovered.stateless ? partition::StateMachine::make_empty(engine_, descriptor)
@@ -95,7 +86,7 @@ Result<> ReplicaLifecycle::add(const partition::Descriptor& descriptor, bool alo
 
   recovered.promise = promise;
   if (install && !MUTANT(committed_by_index_alone)) recovered.seen = install->position.term;
-  recovered.configuration = members_.configuration_of(state, recovered.stateless);
+  recovered.configuration = placements_.configuration_of(state, recovered.stateless);
   const raft::LogPosition base = recovered.base;
   const Index applied = recovered.applied;
   const Index journaled = recovered.entries.empty() ? base.index : recovered.entries.back().index;
@@ -103,22 +94,19 @@ Result<> ReplicaLifecycle::add(const partition::Descriptor& descriptor, bool alo
   Group& group = groups_.add(std::make_unique<Group>(
       groups_.size(), id,
       raft::Replica(options_.raft, id,
-                    founder == members_.founders().end() ? ReplicaId{self_, 1} : *founder,
+                    founder == placements_.founders().end() ? ReplicaId{self_, 1} : *founder,
                     std::move(recovered), host_.random("raft", id.value()), host_.clock->now()),
       std::move(state), applied));
-  if (claims) group.claim = descriptor;
-  group.journaled = journaled;
-  group.journaled_hard_state = found.hard_state;
-  group.install = std::move(install);
+  if (claims) RangeClaims::adopt(group, descriptor);
+  LogWriter::recovered(group, journaled, found.hard_state);
   if (cut) log_.cut_journal(group, base, false, false);
   // Recovery skips lost entries that the state covers, and all before them. No replica sends them
   // again, so they would keep their damaged segment.
   if (!nothing && !MUTANT(skipped_entries_stay)) journal_.release(id, base.index.prev());
-  group.faulty = !group.replica.is_whole();
-  group.damage = std::move(found.damage);
-  if (state_lost) report_lost_state(group);
-  if (group.replica.status().stateless) begin_without_state(group);
-  members_.acquaint(group, members_.founders());
+  damage_.on_recovered(group, std::move(found.damage), state_lost);
+  if (state_lost && observer_) observer_->on_state_lost(self_, id);
+  if (group.replica.status().stateless) installer_.begin_without_state(group, std::move(install));
+  Placements::acquaint(group, placements_.founders());
   return {};
 }
 
@@ -127,8 +115,8 @@ Group& ReplicaLifecycle::find_or_add(PartitionId id) {
   SOMETIMES(replica_comes);
   CHECK(add({.id = id, .generation = 0}, /*alone=*/false, {}, {}).has_value());  // it reads nothing
   Group& group = *groups_.find(id);
-  if (transfers_.is_retired()) group.replica.retire();
-  members_.acquaint(group, members_.placement_of(id).wanted.voters);
+  if (groups_.is_retired()) group.replica.retire();
+  Placements::acquaint(group, placements_.of(id).wanted.voters);
   return group;
 }
 
@@ -136,56 +124,85 @@ void ReplicaLifecycle::open_child(SplitSaved saved) {
   if (groups_.stopped()) return;
   const partition::Descriptor& child = saved.split.right;
   Group& group = find_or_add(child.id);
-  CHECK(!group.claim);
-  group.claim = child;
-  range_owners_->child_opened(child);
+  claims_.open_child(group, child);
   if (group.replica.status().applied > saved.split.index) {
     // The engine was lost, and the child's log does not go back so far any more.
     SOMETIMES(child_is_born_behind_its_log);
-    group.install.reset();
-    begin_without_state(group);
+    installer_.begin_without_state(group);
     return groups_.touch(group);
   }
   if (group.replica.status().last.index > saved.split.index) SOMETIMES(child_is_born_again);
   maintenance_.postpone_work();
   const bool has_events = events_.has(child.id);
-  installer_.restore(group, {saved.split.index, raft::kFoundingBase.term},
-                     saved.split.operations.get());
+  restore(group, {saved.split.index, raft::kFoundingBase.term}, saved.split.operations.get());
   if (groups_.stopped()) return;
   if (!has_events) events_.begin_child(child, saved.parent);
-  splits_.recover_splits(group);
+  claims_.recover_splits(group);
   if (!MUTANT(child_without_its_ephemeral_half))
     group.state.inherit_ephemeral(std::move(saved.split.ephemeral));
   const Time now = host_.clock->now();
-  group.young_until = now + options_.raft.election_timeout_min;
+  group.young_until.own_ = now + options_.raft.election_timeout_min;
   if (saved.campaigns) group.replica.campaign(now);
 }
 
-bool ReplicaLifecycle::claim(Group& group, const partition::Descriptor& descriptor,
-                             bool* outdated) {
-  const RangeOwners::Verdict verdict = range_owners_->claim(descriptor);
-  for (const PartitionId id : verdict.absorbed) hooks_.publish(PartitionAbsorbed{id});
-  if (outdated) *outdated = verdict.outdated;
-  if (verdict.granted)
-    group.claim = widened(descriptor, group.claim.value_or(descriptor));
-  else
-    SOMETIMES(range_is_held_by_another_replica);
-  return verdict.granted;
+bool ReplicaLifecycle::may_apply(Group& group, const partition::Descriptor& next) {
+  if (group.unsaved_split || FAULT_POINT(reshape_waits)) return false;
+  bool outdated = false;
+  if (claims_.claim(group, next, &outdated)) return true;
+  if (!outdated) return false;
+  // A later owner of the range has come to this node first. The replica skips the merge with a newer snapshot.
+  SOMETIMES(merge_is_overtaken_on_a_node);
+  host_.scheduler->post(groups_.guard([this, &group, applied = group.applied()] {
+    if (!groups_.stopped() && group.applied() == applied) (void)reseed(group.id);
+  }));
+  return false;
 }
 
-void ReplicaLifecycle::report_lost_state(Group& group) {
-  SOMETIMES(replica_starts_without_its_state);
-  group.state_lost = true;
-  hooks_.publish(DamageNotice{"partition " + std::to_string(group.id.value()) +
-                              ": the state on node '" + options_.name +
-                              "' is lost; it is fetched from the leader"});
-  if (observer_) observer_->on_state_lost(self_, group.id);
+Result<> ReplicaLifecycle::reseed(PartitionId id) {
+  Group* group = groups_.find(id);
+  if (!group) return fail(ErrorCode::kWrongPartition, "this node does not host the partition");
+  if (std::ranges::all_of(group->replica.configuration().voters,
+                          [this](ReplicaId voter) { return voter.node == self_; }))
+    return fail(ErrorCode::kUnavailable, "no other replica of the partition has its state");
+  if (group->install) return {};
+  group->replica.resign(host_.clock->now());
+  listener_.process_group(*group);
+  listener_.finish_applied();
+  if (groups_.stopped() || group->unsaved_split)
+    return fail(ErrorCode::kUnavailable, "the replica is busy");
+  installer_.begin_reseed(*group);
+  groups_.touch(*group);
+  return {};
 }
 
-void ReplicaLifecycle::begin_without_state(Group& group) {
-  if (group.install) return;  // it was being replaced
-  group.install.emplace();
-  if (group.claim) installer_.save_soon(group);
+void ReplicaLifecycle::restore(Group& group, raft::LogPosition position,
+                               const partition::OperationTable* inherited) {
+  auto state = open_state(*group.claim, inherited);
+  if (!state) return groups_.engine_failed(state.error());
+  DamageReports::forget_lost_state(group);
+  listener_.process_group(group);  // pending appends go first
+  if (groups_.stopped()) return;
+  const bool held = group.replica.term_at(position.index) == position.term;
+  const raft::FaultyTail& tail = group.replica.tail();
+  // The replica has acknowledged the lost entries behind the position. The journal must keep that record.
+  const bool in_place = tail.term_at(position.index) == position.term || (held && !tail.empty());
+  group.replica.restore(position, placements_.configuration_of(*state, false));
+  if (!MUTANT(restore_without_journal_cut)) log_.cut_journal(group, position, held, in_place);
+  if (groups_.stopped()) return;
+  SnapshotInstaller::end(group, *std::move(state), position.index);
+  LogWriter::on_restored(group, position.index);
+  listener_.on_restored(group);
+  groups_.touch(group);
+}
+
+void ReplicaLifecycle::finish_installs() {
+  for (auto& group : groups_) {
+    if (!installer_.is_flushed(*group)) continue;
+    const Install install = *group->install;
+    restore(*group, install.position);
+    if (groups_.stopped()) return;
+    installer_.acknowledge(*group, install);
+  }
 }
 
 void ReplicaLifecycle::dismiss(PartitionId id, const std::string& members, raft::LogPosition at) {
@@ -193,7 +210,7 @@ void ReplicaLifecycle::dismiss(PartitionId id, const std::string& members, raft:
   if (!group || groups_.stopped()) return;
   const raft::Status status = group->replica.status();
   const auto configuration = raft::decode_configuration(as_bytes(members))
-                                 .value_or(raft::Configuration{members_.founders(), {}, {}});
+                                 .value_or(raft::Configuration{placements_.founders(), {}, {}});
   if (configuration.contains(status.self) && !MUTANT(member_is_vacated)) return;
   // The replica may have been added again since.
   const auto is_later = [at](raft::LogPosition its) {
@@ -206,30 +223,15 @@ void ReplicaLifecycle::dismiss(PartitionId id, const std::string& members, raft:
 void ReplicaLifecycle::vacate(Group& group) {
   if (!group.claim || (group.install && (group.install->last || group.install->vacates))) return;
   group.replica.resign(host_.clock->now());
-  groups_.process_now(group);
-  applier_.finish_applied();
+  listener_.process_group(group);
+  listener_.finish_applied();
   groups_.touch(group);
-  if (groups_.stopped() || splits_.has_unfinished_split(group)) return;
+  if (groups_.stopped() || RangeClaims::has_unfinished_split(group)) return;
   SOMETIMES(replica_is_vacated);
-  Install vacancy{.position = group.install ? group.install->position : group.state.applied(),
-                  .vacates = true};
-  vacancy.had_state = !group.install && vacancy.position.index;
-  if (!group.install) installer_.discard(group);
-  group.install = std::move(vacancy);
-  group.state_lost = false;
-  reads_.release_reads(group);
-  installer_.save_soon(group);
+  DamageReports::forget_lost_state(group);
+  installer_.begin_vacancy(group);
   events_.end(group.id);
   if (observer_) observer_->on_vacated(self_, group.id);
-}
-
-void ReplicaLifecycle::vacated(Group& group) {
-  const partition::Descriptor gone = *std::exchange(group.claim, {});
-  range_owners_->vacate(gone);
-  group.install->vacates = false;
-  group.state = partition::StateMachine::make_empty(engine_, gone);
-  group.load.sample = {};
-  saver_.flush_soon();
 }
 
 }  // namespace kahuna::node

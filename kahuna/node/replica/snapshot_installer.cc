@@ -3,16 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/node/api/meta.h"
 #include "kahuna/node/replica/applier.h"
-#include "kahuna/node/replica/log_writer.h"
-#include "kahuna/node/replica/maintenance.h"
-#include "kahuna/node/replica/proposer.h"
-#include "kahuna/node/replica/read_index.h"
-#include "kahuna/node/replica/reconfigurer.h"
-#include "kahuna/node/replica/replica_lifecycle.h"
-#include "kahuna/node/replica/split_merge.h"
-#include "kahuna/node/replica/state_saver.h"
+#include "kahuna/node/replica/load_meter.h"
 #include "kahuna/partition/names.h"
 #include "kahuna/partition/reshape.h"
 #include "kahuna/partition/rows.h"
@@ -43,7 +35,7 @@ bool read_rows(const SnapshotPart& part, const partition::Descriptor& descriptor
 }  // namespace
 
 Result<> SnapshotInstaller::recover_install(const partition::Descriptor& descriptor,
-                                 std::optional<Install>& install) {
+                                            std::optional<Install>& install) {
   std::string value;
   ASSIGN_OR_RETURN(bool found, engine_.get(partition::make_install_row(descriptor.id), value));
   if (!found) return {};
@@ -63,59 +55,58 @@ Result<> SnapshotInstaller::recover_install(const partition::Descriptor& descrip
   return {};
 }
 
-void SnapshotInstaller::answer(Group& group, const SnapshotPart& part, SnapshotAnswer answer, uint64_t parts,
-                    const std::string& row, raft::LogPosition position) {
+void SnapshotInstaller::answer(Group& group, const SnapshotPart& part, SnapshotAnswer answer,
+                               uint64_t parts, const std::string& row, raft::LogPosition position) {
   hooks_.send(SnapshotReply{group.id, group.replica.status().self, part.from, part.stream, answer,
                             parts, row, position});
   groups_.schedule();  // ends the turn's messages
 }
 
-void SnapshotInstaller::receive(SnapshotPart part) {
-  if (groups_.stopped() || members_.placement_of(part.group).absorbed) return;
-  Group* group = &lifecycle_.find_or_add(part.group);
-  if (part.to != group->replica.status().self) return;
+void SnapshotInstaller::receive(Group& group, SnapshotPart part) {
+  if (part.to != group.replica.status().self) return;
   if (checksum_of(part) != part.checksum && !MUTANT(snapshot_checksum_ignored)) {
     SOMETIMES(snapshot_part_was_damaged);
     return;  // as if lost
   }
   if (part.stream == 0 || part.position.term < Term(1)) return;
   raft::Offer offer =
-      group->replica.snapshot_offered(host_.clock->now(), part.from, part.term, part.position);
-  groups_.touch(*group);
+      group.replica.snapshot_offered(host_.clock->now(), part.from, part.term, part.position);
+  groups_.touch(group);
   if (offer == raft::Offer::kStale) {
     SOMETIMES(snapshot_refused_as_stale);
-    return answer(*group, part, SnapshotAnswer::kStale, 0, {});
+    return answer(group, part, SnapshotAnswer::kStale, 0, {});
   }
   if (offer == raft::Offer::kHave && !MUTANT(install_over_newer_state))
-    return answer(*group, part, SnapshotAnswer::kHave, 0, {});
-  std::optional<Install>& install = group->install;
+    return answer(group, part, SnapshotAnswer::kHave, 0, {});
+  std::optional<Install>& install = own(group);
   if (!install || install->stream != part.stream || install->position != part.position) {
     // A complete snapshot, a removal or a split finishes first.
-    if ((install && (install->last || install->vacates)) || splits_.has_unfinished_split(*group))
-      return answer(*group, part, SnapshotAnswer::kBusy, 0, {});
+    if ((install && (install->last || install->vacates)) ||
+        RangeClaims::has_unfinished_split(group))
+      return answer(group, part, SnapshotAnswer::kBusy, 0, {});
     // An older snapshot does not replace a newer one, whose rows may stay visible (E7 of engine.h).
     // A new leader's applied state may be older for a moment.
     if (install && part.position.index < install->position.index &&
         !MUTANT(older_state_installed)) {
       SOMETIMES(snapshot_refused_as_older);
-      return answer(*group, part, SnapshotAnswer::kBusy, 0, {}, install->position);
+      return answer(group, part, SnapshotAnswer::kBusy, 0, {}, install->position);
     }
-    if (part.number != 0) return answer(*group, part, SnapshotAnswer::kResend, 0, {});
-    if (!begin_install(*group, part)) {
+    if (part.number != 0) return answer(group, part, SnapshotAnswer::kResend, 0, {});
+    if (!begin_install(group, part)) {
       SOMETIMES(snapshot_refused_for_others);
-      return answer(*group, part, SnapshotAnswer::kBusy, 0, {});
+      return answer(group, part, SnapshotAnswer::kBusy, 0, {});
     }
   }
   install->from = part.from;
   install->heard = host_.clock->now();
   if (install->last || part.number < install->accepted)
-    return answer(*group, part, SnapshotAnswer::kParts, install->written, install->written_row);
+    return answer(group, part, SnapshotAnswer::kParts, install->written, install->written_row);
   const bool gap = part.number > install->accepted && !MUTANT(snapshot_gap_ignored);
   const bool made_again = part.number == install->accepted && part.after != install->accepted_row;
   if (made_again) SOMETIMES(snapshot_part_follows_another_row);
   if (gap || (made_again && !MUTANT(snapshot_parts_not_joined)))
-    return answer(*group, part, SnapshotAnswer::kResend, install->accepted, install->accepted_row);
-  accept_part(*group, std::move(part));
+    return answer(group, part, SnapshotAnswer::kResend, install->accepted, install->accepted_row);
+  accept_part(group, std::move(part));
 }
 
 // False: too many installs are in progress, or another replica owns a part of the range.
@@ -130,32 +121,32 @@ bool SnapshotInstaller::begin_install(Group& group, const SnapshotPart& part) {
   const partition::Descriptor& known = group.claim ? *group.claim : group.state.descriptor();
   auto descriptor = partition::decode_descriptor(part.descriptor);
   if (part.descriptor.empty() && known.generation == 1) descriptor = known;
-  if (!descriptor || descriptor->id != group.id || !lifecycle_.claim(group, *descriptor)) return false;
-  hooks_.publish(RangeChanged{*descriptor});
+  if (!descriptor || descriptor->id != group.id || !claims_.claim(group, *descriptor)) return false;
+  groups_.publish(RangeChanged{*descriptor});
   if (group.install) {
     SOMETIMES(snapshot_install_begins_anew);
   } else {
     SOMETIMES(snapshot_install_begins);
     discard(group);
   }
-  std::string names_removed_to = group.install ? std::move(group.install->names_removed_to) : "";
-  group.install.emplace();
-  group.install->names_removed_to = std::move(names_removed_to);
-  group.install->stream = part.stream;
-  group.install->position = part.position;
-  group.install->descriptor = *std::move(descriptor);
+  std::string names_removed_to = group.install ? std::move(own(group)->names_removed_to) : "";
+  own(group).emplace();
+  own(group)->names_removed_to = std::move(names_removed_to);
+  own(group)->stream = part.stream;
+  own(group)->position = part.position;
+  own(group)->descriptor = *std::move(descriptor);
   reads_.release_reads(group);
   return true;
 }
 
 void SnapshotInstaller::discard(Group& group) {
   group.replica.discard_state(host_.clock->now());
-  group.stalled_entries.clear();
+  Applier::discard(group);
   saver_.forget_unsaved(group);
 }
 
 void SnapshotInstaller::accept_part(Group& group, SnapshotPart part) {
-  Install& install = *group.install;
+  Install& install = *own(group);
   std::string last_row;
   if (!read_rows(part, install.descriptor, install.accepted_row, last_row))
     return;  // its sender is at fault
@@ -168,29 +159,39 @@ void SnapshotInstaller::accept_part(Group& group, SnapshotPart part) {
   if (FAULT_POINT(snapshot_part_is_flushed)) saver_.start_flush();
 }
 
-Result<> SnapshotInstaller::reseed(PartitionId id) {
-  Group* group = groups_.find(id);
-  if (!group) return fail(ErrorCode::kWrongPartition, "this node does not host the partition");
-  if (std::ranges::all_of(group->replica.configuration().voters,
-                          [this](ReplicaId voter) { return voter.node == self_; }))
-    return fail(ErrorCode::kUnavailable, "no other replica of the partition has its state");
-  if (group->install) return {};
-  group->replica.resign(host_.clock->now());
-  groups_.process_now(*group);
-  applier_.finish_applied();
-  if (groups_.stopped() || group->unsaved_split) return fail(ErrorCode::kUnavailable, "the replica is busy");
-  discard(*group);
-  group->install.emplace();
-  reads_.release_reads(*group);
-  save_soon(*group);
-  groups_.touch(*group);
-  return {};
+void SnapshotInstaller::begin_reseed(Group& group) {
+  discard(group);
+  own(group).emplace();
+  reads_.release_reads(group);
+  save_soon(group);
+}
+
+void SnapshotInstaller::begin_without_state(Group& group, std::optional<Install> recovered) {
+  if (!recovered && group.claim) save_soon(group);
+  own(group) = std::move(recovered).value_or(Install());
+}
+
+void SnapshotInstaller::begin_vacancy(Group& group) {
+  Install vacancy{.position = group.install ? group.install->position : group.state.applied(),
+                  .vacates = true};
+  vacancy.had_state = !group.install && vacancy.position.index;
+  if (!group.install) discard(group);
+  own(group) = std::move(vacancy);
+  reads_.release_reads(group);
+  save_soon(group);
+}
+
+void SnapshotInstaller::end_vacancy(Group& group) {
+  group.state = partition::StateMachine::make_empty(engine_, *group.claim);
+  claims_.release(group);
+  own(group)->vacates = false;
+  LoadMeter::forget_keys(group);
+  saver_.flush_soon();
 }
 
 void SnapshotInstaller::collect_installs(engine::WriteBatch& batch) {
   for (Group* group : std::exchange(installs_due_, {})) {
-    group->install_due = false;
-    Install& install = *group->install;
+    Install& install = *own(*group);
     if (install.vacates) {
       if (!collect_vacancy(*group, batch)) save_soon(*group);
       continue;
@@ -228,8 +229,7 @@ void SnapshotInstaller::collect_installs(engine::WriteBatch& batch) {
 
 // False: another step follows. After an error some names stay, which is harmless.
 bool SnapshotInstaller::collect_name_removals(Group& group, engine::WriteBatch& batch) {
-  return !partition::remove_shared_names(engine_, *group.claim, group.install->names_removed_to,
-                                         batch)
+  return !partition::remove_shared_names(engine_, *group.claim, own(group)->names_removed_to, batch)
               .value_or(false);
 }
 
@@ -251,11 +251,10 @@ void SnapshotInstaller::installs_saved() {
   std::vector<InstallSaving> saved;
   saved.swap(installs_saving_);
   for (InstallSaving& each : saved) {
-    std::optional<Install>& install = each.group->install;
-    if (each.vacates) lifecycle_.vacated(*each.group);
+    std::optional<Install>& install = own(*each.group);
+    if (each.vacates) end_vacancy(*each.group);
     if (each.vacates || !install || install->stream != each.stream) continue;
-    if (each.parts > 0 && each.group->claim != install->descriptor)
-      lifecycle_.range_owners().narrow(each.group->claim.emplace(install->descriptor));
+    if (each.parts > 0) claims_.narrow(*each.group, install->descriptor);
     install->written = each.parts;
     install->written_row = std::move(each.row);
     install->whole = each.whole;
@@ -268,56 +267,23 @@ void SnapshotInstaller::installs_saved() {
   }
 }
 
-void SnapshotInstaller::finish_installs() {
-  for (auto& group : groups_) {
-    if (!group->install || !group->install->whole) continue;
-    auto mark = engine_.flushed().find(group->id);
-    if (mark == engine_.flushed().end() || mark->second != group->install->position) continue;
-    finish_install(*group);
-    if (groups_.stopped()) return;
-  }
+bool SnapshotInstaller::is_flushed(const Group& group) const {
+  if (!group.install || !group.install->whole) return false;
+  const auto mark = engine_.flushed().find(group.id);
+  return mark != engine_.flushed().end() && mark->second == group.install->position;
 }
 
-void SnapshotInstaller::finish_install(Group& group) {
-  const Install install = std::move(*group.install);
-  restore(group, install.position);
-  if (groups_.stopped()) return;
+void SnapshotInstaller::acknowledge(const Group& group, const Install& ended) {
   SOMETIMES(snapshot_installed);
-  if (install.from)
-    hooks_.send(SnapshotReply{group.id,
-                              group.replica.status().self,
-                              install.from,
-                              install.stream,
-                              SnapshotAnswer::kHave,
-                              0,
-                              {}});
+  if (ended.from)
+    hooks_.send(SnapshotReply{group.id, group.replica.status().self, ended.from, ended.stream,
+                              SnapshotAnswer::kHave});
 }
 
-void SnapshotInstaller::restore(Group& group, raft::LogPosition position,
-                                const partition::OperationTable* inherited) {
-  auto state = lifecycle_.open_state(*group.claim, inherited);
-  if (!state) return groups_.engine_failed(state.error());
-  if (std::exchange(group.state_lost, false)) group.stop_told = false;
-  groups_.process_now(group);  // pending appends go first
-  if (groups_.stopped()) return;
-  const bool held = group.replica.term_at(position.index) == position.term;
-  const raft::FaultyTail& tail = group.replica.tail();
-  // The replica has acknowledged the lost entries behind the position. The journal must keep that record.
-  const bool in_place = tail.term_at(position.index) == position.term || (held && !tail.empty());
-  group.replica.restore(position, members_.configuration_of(*state, false));
-  if (!MUTANT(restore_without_journal_cut)) log_.cut_journal(group, position, held, in_place);
-  if (groups_.stopped()) return;
-  group.install.reset();
-  if (!MUTANT(state_kept_after_install)) group.state = std::move(*state);
-  group.applied = position.index;
-  group.released = std::max(group.released, position.index);
-  proposer_.observe({group.state.last_stamp(), group.state.last_version()});
-  events_.begin(group.id, group.applied, group.state.last_version());
-  if (!group.state.is_derived()) maintenance_.work_soon();
-  if (group.id == kMetaPartition) hooks_.publish(MetaApplied{});
-  if (observer_) observer_->on_state(self_, group.id, group.state);
-  if (group.id == kMetaPartition) hooks_.publish(MapRecordWritten{});
-  groups_.touch(group);
+void SnapshotInstaller::end(Group& group, partition::StateMachine state, Index applied) {
+  own(group).reset();
+  if (!MUTANT(state_kept_after_install)) group.state = std::move(state);
+  Applier::restart(group, applied);
 }
 
 }  // namespace kahuna::node

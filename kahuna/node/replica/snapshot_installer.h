@@ -8,36 +8,49 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/node/replica/groups_part.h"
+#include "kahuna/engine/engine.h"
+#include "kahuna/node/api/options.h"
+#include "kahuna/node/replica/group_table.h"
+#include "kahuna/node/replica/range_claims.h"
+#include "kahuna/node/replica/read_index.h"
+#include "kahuna/node/replica/state_saver.h"
 
 namespace kahuna::node {
 
-class SnapshotInstaller : GroupsPart {
+class SnapshotInstaller {
  public:
-  explicit SnapshotInstaller(const GroupsPart& all) : GroupsPart(all) {}
+  SnapshotInstaller(Host& host, GroupTable& groups, GroupHooks& hooks, engine::Engine& engine,
+                    const Options& options, RangeClaims& claims, ReadIndex& reads,
+                    StateSaver& saver)
+      : host_(host),
+        groups_(groups),
+        hooks_(hooks),
+        engine_(engine),
+        options_(options),
+        claims_(claims),
+        reads_(reads),
+        saver_(saver) {}
 
   // At a start: reads the install that a crash has interrupted.
   Result<> recover_install(const partition::Descriptor& descriptor,
                            std::optional<Install>& install);
-  void receive(SnapshotPart part);
-  // Discards the state and requests a snapshot. Log and vote stay. kUnavailable: no other replica has a state.
-  Result<> reseed(PartitionId id);
-  void discard(Group& group);
-  // The engine has the state at `position`, and the replica continues from there.
-  void restore(Group& group, raft::LogPosition position,
-               const partition::OperationTable* inherited = nullptr);
+  void receive(Group& group, SnapshotPart part);
+  // These three leave the replica without a state. Log and vote stay.
+  void begin_without_state(Group& group, std::optional<Install> recovered = {});
+  void begin_reseed(Group& group);
+  void begin_vacancy(Group& group);
+  // G6: the snapshot is whole and durable, so the replica may continue from it.
+  bool is_flushed(const Group& group) const;
+  static void end(Group& group, partition::StateMachine state, Index applied);
+  void acknowledge(const Group& group, const Install& ended);
 
-  // The group's install has rows for the next batch.
-  void save_soon(Group& group) {
-    if (!std::exchange(group.install_due, true)) installs_due_.push_back(&group);
-  }
   const std::vector<Group*>& due() const { return installs_due_; }
-  // StateSaver calls these before a batch, after the batch, and after a flush.
+  // These two precede and follow each batch of StateSaver.
   void collect_installs(engine::WriteBatch& batch);
   void installs_saved();
-  void finish_installs();
 
  private:
+  static std::optional<Install>& own(Group& group) { return group.install.own_; }
   struct InstallSaving {
     Group* group;
     uint64_t stream, parts;
@@ -53,8 +66,21 @@ class SnapshotInstaller : GroupsPart {
   // False: another batch follows.
   bool collect_vacancy(Group& group, engine::WriteBatch& batch);
   bool collect_name_removals(Group& group, engine::WriteBatch& batch);
-  void finish_install(Group& group);
+  void discard(Group& group);
+  void end_vacancy(Group& group);
+  // The group's install has rows for the next batch.
+  void save_soon(Group& group) {
+    if (std::ranges::count(installs_due_, &group) == 0) installs_due_.push_back(&group);
+  }
 
+  Host& host_;
+  GroupTable& groups_;
+  GroupHooks& hooks_;
+  engine::Engine& engine_;
+  const Options& options_;
+  RangeClaims& claims_;
+  ReadIndex& reads_;
+  StateSaver& saver_;
   std::vector<Group*> installs_due_;
   std::vector<InstallSaving> installs_saving_;  // in the batch in progress
 };

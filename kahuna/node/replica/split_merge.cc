@@ -2,14 +2,7 @@
 
 #include <utility>
 
-#include "kahuna/node/replica/ephemeral_stores.h"
-#include "kahuna/node/replica/leader_transfer.h"
-#include "kahuna/node/replica/maintenance.h"
-#include "kahuna/node/replica/proposer.h"
-#include "kahuna/node/replica/reconfigurer.h"
-#include "kahuna/node/replica/replica_lifecycle.h"
-#include "kahuna/node/replica/snapshot_installer.h"
-#include "kahuna/node/replica/state_saver.h"
+#include "kahuna/node/replica/load_meter.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/middle.h"
 #include "kahuna/partition/reshape.h"
@@ -18,18 +11,15 @@
 namespace kahuna::node {
 namespace {
 
-using Phase = Group::SplitOrMerge::Phase;
+using Phase = SplitOrMerge::Phase;
 
 // With more unsaved entries, the followers get kSplitNotice to save their states before a split.
 constexpr size_t kUnsavedAtASplitMax = 256;
 constexpr Duration kSplitNotice = Duration::millis(250);
 
-// None: the entry is no split.
-PartitionId child_in(const raft::Entry* entry) {
-  if (!entry || entry->kind != raft::EntryKind::kCommand) return {};
-  const auto command = partition::read_command(entry->payload.view(), entry->level);
-  return command && command->kind == partition::kSplit ? partition::read_split(command->body).child
-                                                       : PartitionId();
+bool is_under_way(const Group& group, Token token) {
+  return group.leadership && group.leadership->split_or_merge &&
+         group.leadership->split_or_merge->token == token;
 }
 
 }  // namespace
@@ -37,7 +27,8 @@ PartitionId child_in(const raft::Entry* entry) {
 Result<> SplitMerge::may_begin(Group& group, const partition::Command& command) {
   const raft::Replica& replica = group.replica;
   if (!replica.can_serve() || !proposer_.has_timestamp(group) || replica.transferring() ||
-      group.ephemeral_transfer || group.begins_ephemeral || transfers_.is_retired())
+      group.leadership->ephemeral->transfer || group.leadership->ephemeral->begins ||
+      groups_.is_retired())
     return fail(ErrorCode::kUnavailable,
                 "the partition is changing its leader; try again in a moment");
   if (command.kind == partition::kAbsorb) return {};
@@ -45,11 +36,12 @@ Result<> SplitMerge::may_begin(Group& group, const partition::Command& command) 
   if (!replica.settled())
     return fail(ErrorCode::kUnavailable,
                 "the partition's replicas are moving; try again in a moment");
-  if (members_.placement_of(group.id).recorded != group.state.descriptor())
+  if (placements_.of(group.id).recorded != group.state.descriptor())
     return fail(ErrorCode::kUnavailable,
                 "the partition's last split or merge is not on record yet; try again in a moment");
   if (command.kind == partition::kSplit) return {};
-  if (group.ephemeral ? !group.ephemeral->empty() : group.state.has_whole_ephemeral())
+  if (group.leadership->ephemeral->store ? !group.leadership->ephemeral->store->empty()
+                                         : group.state.has_whole_ephemeral())
     return fail(ErrorCode::kInvalid,
                 "the partition has ephemeral keys or locks, which a merge would lose");
   ASSIGN_OR_RETURN(const bool is_small, group.state.is_smaller_than(options_.value_bytes_max));
@@ -60,9 +52,10 @@ Result<> SplitMerge::may_begin(Group& group, const partition::Command& command) 
 }
 
 Result<> SplitMerge::begin(Group& group, const partition::Command& command, Token token) {
-  if (group.split_or_merge)
+  RETURN_IF_ERROR(proposer_.admit(group, command));
+  if (own(group))
     return fail(ErrorCode::kUnavailable, "the partition is being split or merged already");
-  group.split_or_merge = {command, token};
+  own(group) = {command, token};
   saver_.save_first(group);
   if (command.kind != partition::kSplit) return {};
   if (group.state.unsaved_entries() <= kUnsavedAtASplitMax && !FAULT_POINT(split_is_announced))
@@ -75,15 +68,14 @@ Result<> SplitMerge::begin(Group& group, const partition::Command& command, Toke
     groups_.touch(group);
   };
   announce();
-  group.split_or_merge->phase = Phase::kAnnounced;
-  host_.clock->call_at(
-      host_.clock->now() + kSplitNotice, groups_.guard([this, &group, token, announce] {
-        if (groups_.stopped() || !group.split_or_merge || group.split_or_merge->token != token)
-          return;
-        group.split_or_merge->phase = Phase::kSaving;
-        announce();
-        saver_.save_first(group);
-      }));
+  own(group)->phase = Phase::kAnnounced;
+  host_.clock->call_at(host_.clock->now() + kSplitNotice,
+                       groups_.guard([this, &group, token, announce] {
+                         if (groups_.stopped() || !is_under_way(group, token)) return;
+                         own(group)->phase = Phase::kSaving;
+                         announce();
+                         saver_.save_first(group);
+                       }));
   return {};
 }
 
@@ -91,7 +83,7 @@ Result<> SplitMerge::choose_boundary(Group& group, partition::Command& command) 
   partition::Split split = partition::read_split(command.body);
   if (!split.at.empty()) return {};
   if (split.by_load) {
-    split.at = partition::middle_of_load(group.load.sample, group.state.descriptor());
+    split.at = partition::middle_of_load(group.load->sample, group.state.descriptor());
   } else {
     ASSIGN_OR_RETURN(split.at, partition::middle_of_bytes(engine_, group.state.descriptor()));
   }
@@ -103,55 +95,43 @@ Result<> SplitMerge::choose_boundary(Group& group, partition::Command& command) 
 }
 
 void SplitMerge::propose_when_saved(Group& group) {
-  partition::Command& command = group.split_or_merge->command;
+  partition::Command& command = own(group)->command;
   Result<> ready = may_begin(group, command);
-  const auto again = [this, &group, token = group.split_or_merge->token] {
-    if (groups_.stopped() || !group.split_or_merge || group.split_or_merge->token != token) return;
-    group.split_or_merge->phase = Phase::kSaving;
+  const auto again = [this, &group, token = own(group)->token] {
+    if (groups_.stopped() || !is_under_way(group, token)) return;
+    own(group)->phase = Phase::kSaving;
     saver_.save_first(group);
   };
   const auto choose = [&] { ready = choose_boundary(group, command); };
   if (ready && command.kind == partition::kSplit &&
-      !disk_reads_.attempt(group.split_or_merge->misses, choose, again)) {
-    group.split_or_merge->phase = Phase::kFetching;
+      !disk_reads_.attempt(own(group)->misses, choose, again)) {
+    own(group)->phase = Phase::kFetching;
     return;
   }
   if (!ready) return end(group, std::move(ready));
-  group.split_or_merge->phase = Phase::kProposing;
-  const bool has_ephemeral = group.ephemeral && command.kind != partition::kFreeze;
-  const auto propose = [this, &group, has_ephemeral, token = group.split_or_merge->token] {
-    if (!group.split_or_merge || group.split_or_merge->token != token) return;
+  own(group)->phase = Phase::kProposing;
+  const bool has_ephemeral =
+      group.leadership->ephemeral->store && command.kind != partition::kFreeze;
+  const auto propose = [this, &group, has_ephemeral, token = own(group)->token] {
+    if (!is_under_way(group, token)) return;
     if (has_ephemeral && !group.state.has_whole_ephemeral())
       return end(group, fail(ErrorCode::kOverloaded,
                              "the partition's log does not take its ephemeral keys now"));
-    if (auto proposed = proposer_.propose_now(group, group.split_or_merge->command, token);
-        !proposed)
-      return end(group, std::move(proposed));
-    group.split_or_merge->at = group.writes.back().at.index;
+    const auto entry = proposer_.propose_now(group, own(group)->command, token);
+    if (!entry) return end(group, fail(entry.error()));
+    own(group)->at = *entry;
   };
   has_ephemeral ? ephemeral_.write_to_log(group, propose) : propose();
 }
 
 // A command that was proposed is answered like any write.
 void SplitMerge::end(Group& group, Result<> proposed) {
-  const auto ended = std::exchange(group.split_or_merge, {});
+  const auto ended = std::exchange(own(group), {});
   if (!ended) return;
   if (!ended->at) hooks_.on_write(ended->token, fail(std::move(proposed.error())));
   groups_.touch(group);
   // In a turn of its own, for an entry may be in the middle of being applied.
-  host_.scheduler->post(groups_.guard([this, &group] {
-    for (auto& [request, done] : std::exchange(group.ephemeral_requests, {}))
-      ephemeral_.serve(std::move(request), std::move(done));
-  }));
-}
-
-// Until meta records the child, only this log may be able to rebuild the child's state. So the log and the
-// members stay. A removed node does not wait, because it receives no updates from meta.
-bool SplitMerge::awaits_child(const Group& group) const {
-  const partition::Descriptor& own = group.state.descriptor();
-  if (own.generation == 1 || own.end.empty() || members_.is_removed()) return false;
-  const auto& recorded = members_.placement_of(group.id).recorded;
-  return !recorded || (recorded->generation <= own.generation && recorded->contains(own.end));
+  host_.scheduler->post(groups_.guard([this, &group] { ephemeral_.serve_waiting(group); }));
 }
 
 // No replica replays the log of an absorbed partition, so a crash of all replicas would lose its last events.
@@ -161,9 +141,9 @@ Result<> SplitMerge::flush_before_merge(PartitionId id) {
   if (!group.state.is_frozen() || MUTANT(merge_precedes_its_flush) || MUTANT(content_read_unsaved))
     return {};
   const auto mark = engine_.flushed().find(id);
-  if (mark != engine_.flushed().end() && mark->second.index >= group.applied) return {};
+  if (mark != engine_.flushed().end() && mark->second.index >= group.applied()) return {};
   const Time now = host_.clock->now();
-  if (!group.flushes_for_merge) group.flushes_for_merge = now;
+  if (!group.flushes_for_merge) group.flushes_for_merge.own_ = now;
   if (now - *group.flushes_for_merge >= kWaitMax) {
     SOMETIMES(merge_outruns_its_flush);
     return {};
@@ -172,86 +152,44 @@ Result<> SplitMerge::flush_before_merge(PartitionId id) {
   return fail(ErrorCode::kUnavailable, "the partition is being flushed before its merge");
 }
 
-bool SplitMerge::may_apply(Group& group, const partition::Descriptor& next) {
-  if (group.unsaved_split || FAULT_POINT(reshape_waits)) return false;
-  bool outdated = false;
-  if (lifecycle_.claim(group, next, &outdated)) return true;
-  if (!outdated) return false;
-  // A later owner of the range has come to this node first. The replica skips the merge with a newer snapshot.
-  SOMETIMES(merge_is_overtaken_on_a_node);
-  host_.scheduler->post(groups_.guard([this, &group, applied = group.applied] {
-    if (!groups_.stopped() && group.applied == applied) (void)installer_.reseed(group.id);
-  }));
-  return false;
-}
-
-// A child acknowledges entries before its first state is flushed. After a crash only the parent can make that state again,
-// and the parent's leader may never speak to it again. The child's log proves that the split is committed.
-void SplitMerge::recover_splits(Group& group) {
-  if (MUTANT(crashed_split_not_replayed)) return;
-  for (const auto& [child, split] : lifecycle_.range_owners().expected_children()) {
-    if (split <= group.replica.status().commit || child_in(group.replica.entry(split)) != child)
-      continue;
-    SOMETIMES(split_is_recalled_by_its_child);
-    group.replica.applied_before(split);
-  }
-}
-
-bool SplitMerge::has_unfinished_split(const Group& group) {
-  if (group.unsaved_split) return true;
-  if (group.install || MUTANT(crashed_split_not_replayed)) return false;
-  for (Index i = group.replica.status().commit; i > group.applied; i = i.prev())
-    if (child_in(group.replica.entry(i))) return true;
-  return false;
-}
-
 void SplitMerge::on_applied(Group& group, uint64_t generation_before, bool was_frozen) {
-  if (group.split_or_merge && group.split_or_merge->at == group.applied) end(group, {});
+  if (group.leadership && own(group) && own(group)->at == group.applied()) end(group, {});
   const partition::Descriptor& descriptor = group.state.descriptor();
   const bool has_other_range = descriptor.generation != generation_before;
   if (!has_other_range && group.state.is_frozen() == was_frozen) return;
-  group.flushes_for_merge.reset();
+  group.flushes_for_merge.own_.reset();
   saver_.save_first(group);
   groups_.touch(group);
-  hooks_.publish(RangeChanged{descriptor});
+  groups_.publish(RangeChanged{descriptor});
   if (const partition::Reshaped* done = group.state.reshaped(); done && done->is_split) {
-    group.unsaved_split = *done;
+    group.unsaved_split.own_ = *done;
     maintenance_.postpone_work();
-    hooks_.publish(RangeChanged{done->right});
+    groups_.publish(RangeChanged{done->right});
   }
-  // The leader reloads the ephemeral store from the log, with the new range.
-  if (has_other_range && group.ephemeral && !MUTANT(ephemeral_half_keeps_its_range)) {
-    group.ephemeral.reset();
-    if (auto left = std::exchange(group.ephemeral_transfer, {}); left && left->then)
-      host_.scheduler->post(groups_.guard(std::move(left->then)));
-  }
-  if (group.replica.role() != raft::Role::kLeader) return;
-  if (group.state.is_frozen() && group.begins_ephemeral) ephemeral_.close(group, being_merged());
-  if (!group.unsaved_split && !MUTANT(absorbed_deadlines_unknown)) group.expiry.begin();
-  group.load.sample.clear();
-  hooks_.publish(ShapeChanged{});
+  if (has_other_range) ephemeral_.on_new_range(group);
+  if (!group.leads()) return;
+  if (group.state.is_frozen() && group.leadership->ephemeral->begins)
+    ephemeral_.close(group, being_merged());
+  if (!group.unsaved_split && !MUTANT(absorbed_deadlines_unknown))
+    Maintenance::reload_deadlines(group);
+  LoadMeter::forget_keys(group);
+  groups_.publish(ShapeChanged{});
   // The followers learn of the commit with this entry, and not with the next heartbeat.
   (void)group.replica.propose(host_.clock->now(), raft::EntryKind::kNoop, {});
 }
 
-void SplitMerge::on_state_saved(Group& group) {
+void SplitMerge::on_state_saved(Group& group, bool has_split) {
   const bool leads = group.replica.role() == raft::Role::kLeader;
-  if (std::exchange(group.saves_split, false)) {
-    SplitSaved saved{*std::exchange(group.unsaved_split, {}), leads, group.id};
-    lifecycle_.range_owners().split(group.claim.emplace(group.state.descriptor()),
-                                    saved.split.right);
-    hooks_.publish(std::move(saved));
+  if (has_split) {
+    SplitSaved saved{*std::exchange(group.unsaved_split.own_, {}), leads, group.id};
+    claims_.split(group, saved.split.right);
+    groups_.publish(std::move(saved));
     saver_.flush_soon();
   }
-  if (leads && group.state.is_frozen()) publish_frozen(group);
-  if (group.split_or_merge && group.split_or_merge->phase == Phase::kSaving &&
+  if (leads && group.state.is_frozen()) maintenance_.publish_frozen(group);
+  if (group.leadership && own(group) && own(group)->phase == Phase::kSaving &&
       !saver_.saves_first(group))
     propose_when_saved(group);
-}
-
-void SplitMerge::publish_frozen(const Group& group) {
-  hooks_.publish(PartitionFrozen{group.state.descriptor()});
-  maintenance_.check_transactions_soon();
 }
 
 }  // namespace kahuna::node

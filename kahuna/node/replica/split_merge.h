@@ -5,39 +5,68 @@
 // publishes SplitSaved. ReplicaLifecycle then opens the child on the loop of its id.
 #pragma once
 
-#include "kahuna/node/replica/groups_part.h"
+#include "kahuna/engine/engine.h"
+#include "kahuna/node/api/options.h"
+#include "kahuna/node/replica/disk_reads.h"
+#include "kahuna/node/replica/ephemeral_stores.h"
+#include "kahuna/node/replica/group_table.h"
+#include "kahuna/node/replica/maintenance.h"
+#include "kahuna/node/replica/placements.h"
+#include "kahuna/node/replica/proposer.h"
+#include "kahuna/node/replica/range_claims.h"
+#include "kahuna/node/replica/state_saver.h"
 
 namespace kahuna::node {
 
-// The error of a frozen partition.
-inline Error being_merged() {
-  return {ErrorCode::kWrongPartition, "the partition is being merged; try again in a moment"};
-}
-
-class SplitMerge : GroupsPart {
+class SplitMerge {
  public:
-  explicit SplitMerge(const GroupsPart& all) : GroupsPart(all) {}
+  SplitMerge(Host& host, GroupTable& groups, GroupHooks& hooks, engine::Engine& engine,
+             const Options& options, const Placements& placements, DiskReads& disk_reads,
+             RangeClaims& claims, Proposer& proposer, StateSaver& saver, EphemeralStores& ephemeral,
+             Maintenance& maintenance)
+      : host_(host),
+        groups_(groups),
+        hooks_(hooks),
+        engine_(engine),
+        options_(options),
+        placements_(placements),
+        disk_reads_(disk_reads),
+        claims_(claims),
+        proposer_(proposer),
+        saver_(saver),
+        ephemeral_(ephemeral),
+        maintenance_(maintenance) {}
 
   // On the leader. `command` is a split, a freeze or an absorb.
   Result<> begin(Group& group, const partition::Command& command, Token token);
   void end(Group& group, Result<> proposed);
-  bool awaits_child(const Group& group) const;
   // Precedes the read of a frozen partition's content. kUnavailable: its events are being flushed.
   Result<> flush_before_merge(PartitionId id);
 
-  // On every replica. False: the entry that leads to `next` must wait until that range is free on this node.
-  bool may_apply(Group& group, const partition::Descriptor& next);
+  // On every replica.
   void on_applied(Group& group, uint64_t generation_before, bool was_frozen);
-  void on_state_saved(Group& group);
-  void publish_frozen(const Group& group);
-  void recover_splits(Group& group);
-  // Such a replica keeps its state until the child has its own.
-  static bool has_unfinished_split(const Group& group);
+  void on_state_saved(Group& group, bool has_split);
 
  private:
+  static std::optional<SplitOrMerge>& own(Group& group) {
+    return group.leadership->split_or_merge.own_;
+  }
   Result<> may_begin(Group& group, const partition::Command& command);
   Result<> choose_boundary(Group& group, partition::Command& command);
   void propose_when_saved(Group& group);
+
+  Host& host_;
+  GroupTable& groups_;
+  GroupHooks& hooks_;
+  engine::Engine& engine_;
+  const Options& options_;
+  const Placements& placements_;
+  DiskReads& disk_reads_;
+  RangeClaims& claims_;
+  Proposer& proposer_;
+  StateSaver& saver_;
+  EphemeralStores& ephemeral_;
+  Maintenance& maintenance_;
 };
 
 }  // namespace kahuna::node

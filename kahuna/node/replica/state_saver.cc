@@ -3,12 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/node/replica/applier.h"
-#include "kahuna/node/replica/disk_policy.h"
-#include "kahuna/node/replica/log_writer.h"
-#include "kahuna/node/replica/maintenance.h"
-#include "kahuna/node/replica/snapshot_installer.h"
-#include "kahuna/node/replica/split_merge.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 
@@ -47,7 +41,8 @@ void StateSaver::await_batch() {
 
 void StateSaver::consider_save() {
   if (too_much_unsaved()) await_batch();
-  if (!batch_ && (states_due() || !installer_.due().empty() || !save_first_.empty())) save();
+  if (!batch_ && (states_due() || !listener_.installs_due().empty() || !save_first_.empty()))
+    save();
 }
 
 void StateSaver::save_first(Group& group) {
@@ -64,20 +59,19 @@ void StateSaver::save() {
     if (group->install) continue;
     forget_unsaved(*group);
     group->state.collect(*batch_);
-    group->saves_split = group->unsaved_split.has_value();
-    saving_.push_back(group);
+    saving_.push_back({group, static_cast<bool>(group->unsaved_split)});
   }
   if (saving_.empty() && states_due()) collect_states();
   flush_follows_ = flush_wanted_ && unsaved_before_flush_ == 0;
   collect_events();
-  installer_.collect_installs(*batch_);
+  listener_.collect_installs(*batch_);
   write_batch();
 }
 
 void StateSaver::collect_events() {
-  for (const Group* group : saving_) events_.collect_rows(group->id, *batch_);
+  for (const Saving& each : saving_) events_.collect_rows(each.group->id, *batch_);
   // These replicas give up their states, so no replay could rebuild their events.
-  for (const Group* group : installer_.due())
+  for (const Group* group : listener_.installs_due())
     if (events_.waive_budget(group->id)) events_.collect_rows(group->id, *batch_);
   events_.collect_other_rows(*batch_);
 }
@@ -85,7 +79,8 @@ void StateSaver::collect_events() {
 // For a loop that is not busy, or that stops.
 void StateSaver::flush_with_all_events() {
   for (const PartitionId id : events_.backlog())
-    if (Group* group = groups_.find(id); !group->install && !std::exchange(group->unsaved, true))
+    if (Group* group = groups_.find(id);
+        !group->install && !std::exchange(group->unsaved.own_, true))
       unsaved_.push_back(group);
   for (const Group* group : unsaved_) events_.waive_budget(group->id);
   start_flush();
@@ -102,13 +97,13 @@ void StateSaver::collect_states() {
     Group& group = *unsaved_.front();
     forget_unsaved(group);
     group.state.collect(*batch_);
-    saving_.push_back(&group);
+    saving_.push_back({&group});
   } while (!unsaved_.empty() && unsaved_entries_ > entries && unsaved_bytes_ > bytes);
   if (!unsaved_.empty()) SOMETIMES(states_are_saved_in_parts);
 }
 
 void StateSaver::forget_unsaved(Group& group) {
-  if (!std::exchange(group.unsaved, false)) return;
+  if (!std::exchange(group.unsaved.own_, false)) return;
   const auto at = std::find(unsaved_.begin(), unsaved_.end(), &group);
   if (size_t(at - unsaved_.begin()) < unsaved_before_flush_) --unsaved_before_flush_;
   unsaved_.erase(at);
@@ -133,25 +128,18 @@ void StateSaver::on_saved(Result<> result) {
     // A flush without the refused batch makes room.
     bool retried = disk_.is_full(DiskWatch::Part::kEngine);
     if (!flushing_ && !retried && host_.clock->now() >= extra_flush_from_) flush_engine();
-    return log_.retry_soon();
+    return listener_.on_batch_refused();
   }
   batch_.reset();
   stalls_.end(batch_due_);
-  std::vector<Group*> groups;
-  groups.swap(saving_);
-  for (Group* group : groups) group->state.saved();
-  for (Group* group : groups) splits_.on_state_saved(*group);
+  const std::vector<Saving> saved = std::exchange(saving_, {});
+  for (const Saving& each : saved) each.group->state.saved();
+  for (const Saving& each : saved) listener_.on_state_saved(*each.group, each.has_split);
   // A flush was requested during the last batch, so no later batch will start it.
   bool nothing_left = flush_wanted_ && unsaved_before_flush_ == 0 && !MUTANT(last_flush_forgotten);
   if (nothing_left && !flush_follows_) SOMETIMES(flush_asked_for_while_saving);
   if ((flush_follows_ || nothing_left) && !flushing_) flush_engine();
-  installer_.installs_saved();
-  streams_.saved();
-  consider_save();  // makes room for stalled entries
-  if (groups_.stopped()) return;
-  if (!MUTANT(stalled_entries_forgotten)) applier_.apply_stalled();
-  if (groups_.stopped()) return;
-  consider_save();
+  listener_.on_batch_saved();
 }
 
 void StateSaver::consider_flush() {
@@ -162,7 +150,7 @@ void StateSaver::consider_flush() {
       engine_.unflushed_bytes() >= options_.flush_bytes ||
       (unflushed && host_.clock->now() >= extra_flush_from_ && FAULT_POINT(engine_flushes_early))) {
     start_flush();
-  } else if (unflushed && disk_policy_.health().is_full) {
+  } else if (unflushed && is_short_of_room_) {
     const Time due = host_.clock->now() + std::min(options_.flush_interval, kFullFlushInterval);
     if (due < flush_timer_.deadline())
       flush_timer_.start_at(due, [this] { flush_with_all_events(); });
@@ -215,30 +203,25 @@ void StateSaver::on_flushed(Result<> flushed) {
   } else if (flushed.error().code != ErrorCode::kOverloaded) {
     return groups_.engine_failed(flushed.error());
   }
-  log_.release_flushed();
-  maintenance_.size_cache();
-  installer_.finish_installs();
+  listener_.on_flushed();
   if (groups_.stopped()) return;
   if (flush_wanted_ && !batch_) return unsaved_before_flush_ == 0 ? flush_engine() : save();
   // For the writes of the meantime, since an idle loop has no further turn.
   if (flushed) consider_flush();
 }
 
-void StateSaver::flushed() {
-  if (groups_.stopped()) return;
-  log_.release_flushed();
-  maintenance_.size_cache();
-  installer_.finish_installs();
+// A flush frees segments of the journal.
+void StateSaver::set_short_of_room(bool is_short) {
+  if (!std::exchange(is_short_of_room_, is_short) && is_short) flush_soon();
 }
 
 void StateSaver::flush(Callback<void()> done) {
-  applier_.apply_deferred();
   flush_waiters_.push_back(std::move(done));
   flush_with_all_events();
 }
 
 void StateSaver::on_applied(Group& group) {
-  if (!std::exchange(group.unsaved, true)) unsaved_.push_back(&group);
+  if (!std::exchange(group.unsaved.own_, true)) unsaved_.push_back(&group);
   if (group.state.unsaved_entries() >= kSaveStepEntries && !states_due()) save_first(group);
 }
 
@@ -249,7 +232,7 @@ void StateSaver::on_listed(PartitionId id) {
 }
 
 void StateSaver::save_derived(Group& group) {
-  if (!std::exchange(group.unsaved, true)) unsaved_.push_back(&group);
+  if (!std::exchange(group.unsaved.own_, true)) unsaved_.push_back(&group);
   save_derived_ = true;
   consider_save();
 }

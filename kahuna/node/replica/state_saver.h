@@ -8,13 +8,44 @@
 #include <memory>
 #include <vector>
 
-#include "kahuna/node/replica/groups_part.h"
+#include "kahuna/engine/engine.h"
+#include "kahuna/node/api/options.h"
+#include "kahuna/node/memory/event_log.h"
+#include "kahuna/node/replica/disk_watch.h"
+#include "kahuna/node/replica/group_table.h"
+#include "kahuna/node/replica/stall_detector.h"
+#include "kahuna/node/transport/snapshot_streams.h"
 
 namespace kahuna::node {
 
-class StateSaver : GroupsPart {
+class StateSaver {
  public:
-  explicit StateSaver(const GroupsPart& all) : GroupsPart(all) {}
+  class Listener {
+   public:
+    virtual ~Listener() = default;
+    // The rows of snapshots share the batches.
+    virtual const std::vector<Group*>& installs_due() const = 0;
+    virtual void collect_installs(engine::WriteBatch& batch) = 0;
+    // `has_split`: the batch had Group::unsaved_split.
+    virtual void on_state_saved(Group& group, bool has_split) = 0;
+    virtual void on_batch_saved() = 0;
+    // Requests retry_refused().
+    virtual void on_batch_refused() = 0;
+    virtual void on_flushed() = 0;
+  };
+
+  StateSaver(Host& host, GroupTable& groups, engine::Engine& engine, const Options& options,
+             EventLog& events, const SnapshotStreams& streams, DiskWatch& disk,
+             StallDetector& stalls, Listener& listener)
+      : host_(host),
+        groups_(groups),
+        engine_(engine),
+        options_(options),
+        events_(events),
+        streams_(streams),
+        disk_(disk),
+        stalls_(stalls),
+        listener_(listener) {}
 
   // An entry has added so much unsaved state.
   void count(size_t entries, size_t bytes) {
@@ -50,14 +81,18 @@ class StateSaver : GroupsPart {
   void flush_soon();
   // `done` runs when the flush has ended, also with an error.
   void flush(Callback<void()> done);
-  // Another loop has flushed the engine.
-  void flushed();
+  void set_short_of_room(bool is_short);
   bool is_flushing() const { return flushing_; }
   void retry_full_disk() {
     if (!flushing_) batch_ ? flush_engine() : start_flush();
   }
 
  private:
+  struct Saving {
+    Group* group = nullptr;
+    bool has_split = false;
+  };
+
   bool states_due() const;
   void save();
   void collect_states();
@@ -68,13 +103,22 @@ class StateSaver : GroupsPart {
   void flush_engine();
   void on_flushed(Result<> flushed);
 
+  Host& host_;
+  GroupTable& groups_;
+  engine::Engine& engine_;
+  const Options& options_;
+  EventLog& events_;
+  const SnapshotStreams& streams_;
+  DiskWatch& disk_;
+  StallDetector& stalls_;
+  Listener& listener_;
   size_t unsaved_entries_ = 0, unsaved_bytes_ = 0;
   std::deque<Group*> unsaved_;  // in the order of their first unsaved entries
   std::vector<Group*> save_first_;
-  std::vector<Group*> saving_;                 // groups in batch_
+  std::vector<Saving> saving_;                 // groups in batch_
   std::shared_ptr<engine::WriteBatch> batch_;  // null: no save is in progress
   bool save_refused_ = false;                  // batch_ waits for a retry
-  bool save_derived_ = false;
+  bool save_derived_ = false, is_short_of_room_ = false;
   Time batch_due_, flush_due_;  // for StallDetector
 
   Timer flush_timer_{*host_.clock}, flush_soon_timer_{*host_.clock};

@@ -1,11 +1,8 @@
-// Logs of which the disk has lost a part, and what is said about them (the repair itself is the
-// replica's, kahuna/raft/repair.h).
-#include "kahuna/node/replica/groups.h"
+#include "kahuna/node/replica/damage_reports.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/node/replica/reconfigurer.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -35,33 +32,46 @@ std::string nowhere(const raft::Status& status) {
 
 }  // namespace
 
-void Groups::report_damage(Group& group) {
+void DamageReports::on_recovered(Group& group, std::string place, bool is_state_lost) {
+  own(group).faulty = !group.replica.is_whole();
+  own(group).place = std::move(place);
+  if (!is_state_lost) return;
+  SOMETIMES(replica_starts_without_its_state);
+  own(group).state_lost = true;
+  groups_.publish(DamageNotice{"partition " + std::to_string(group.id.value()) +
+                               ": the state on node '" + options_.name +
+                               "' is lost; it is fetched from the leader"});
+}
+
+void DamageReports::report_damage(Group& group) {
   SOMETIMES(replica_starts_with_a_faulty_log);
   raft::Status status = group.replica.status();
-  hooks_.publish(DamageNotice{"partition " + std::to_string(group.id.value()) + ": the disk of node '" +
+  groups_.publish(
+      DamageNotice{"partition " + std::to_string(group.id.value()) + ": the disk of node '" +
                    options_.name + "' has lost " + std::to_string(status.lost) +
                    " entries of its log behind entry " + std::to_string(status.last.index.value()) +
-                   (group.damage.empty() ? "" : " (" + group.damage + ")") +
+                   (own(group).place.empty() ? "" : " (" + own(group).place + ")") +
                    ", perhaps acknowledged ones; they are fetched from the other replicas"});
 }
 
-void Groups::report_garbled_write() {
+void DamageReports::report_garbled_write() {
   const auto count = std::ranges::count_if(groups_, [](const auto& group) {
     return group->claim && group->replica.status().hard_state.is_uncertain;
   });
   if (count == 0) return;
-  hooks_.publish(DamageNotice{
+  groups_.publish(DamageNotice{
       "the last write to the log of node '" + options_.name + "' is garbled. " +
       std::to_string(count) +
       " partitions compare their logs with their other replicas before they vote. After a power "
       "loss, no action is needed; otherwise replace the disk"});
 }
 
-void Groups::report_repaired(Group& group) {
+void DamageReports::report_repaired(Group& group) {
   SOMETIMES(replica_has_repaired_its_log);
-  group.faulty = group.stop_told = false;
-  group.stopped_since.reset();
-  hooks_.publish(DamageNotice{"partition " + std::to_string(group.id.value()) + ": the log on node '" +
+  own(group).faulty = own(group).is_stop_reported = false;
+  own(group).stopped_since.reset();
+  groups_.publish(
+      DamageNotice{"partition " + std::to_string(group.id.value()) + ": the log on node '" +
                    options_.name + "' is whole again" +
                    (group.replica.took_as_torn()
                         ? "; no other replica had more, so the garbled write is taken as torn"
@@ -71,18 +81,18 @@ void Groups::report_repaired(Group& group) {
 // A majority with damage, or nobody with a state: nobody can lead, and what clients hear is that
 // nobody does. Here it says why. Others may be about to lead, or to say that nobody ever had what
 // is lost: it is told when that did not come for a while.
-void Groups::look_at_damage(Group& group) {
-  if (group.faulty && group.replica.is_whole()) report_repaired(group);
-  if (group.stop_told || (!group.faulty && !group.state_lost)) return;
+void DamageReports::look_at(Group& group) {
+  if (own(group).faulty && group.replica.is_whole()) report_repaired(group);
+  if (own(group).is_stop_reported || (!own(group).faulty && !own(group).state_lost)) return;
   const raft::Status status = group.replica.status();
-  if (!is_stopped(status) || (!group.claim && !group.state_lost && status.lost == 0))
-    return group.stopped_since.reset();
+  if (!is_stopped(status) || (!group.claim && !own(group).state_lost && status.lost == 0))
+    return own(group).stopped_since.reset();
   const Time now = host_.clock->now();
-  if (!group.stopped_since) group.stopped_since = now;
-  if (now - *group.stopped_since < options_.raft.election_timeout_max * kStoppedTimeouts ||
+  if (!own(group).stopped_since) own(group).stopped_since = now;
+  if (now - *own(group).stopped_since < options_.raft.election_timeout_max * kStoppedTimeouts ||
       MUTANT(lost_majority_untold))
     return;
-  group.stop_told = true;
+  own(group).is_stop_reported = true;
   std::string text = "partition " + std::to_string(group.id.value()) + ": ";
   if (status.lost_with_most && status.lost > 0) {
     SOMETIMES(damage_is_on_a_majority);
@@ -91,27 +101,29 @@ void Groups::look_at_damage(Group& group) {
             nowhere(status) +
             "; the partition serves nothing until one that has it is back: start the nodes that "
             "are down, or give one its disk back";
-  } else if (!group.state_lost && status.hard_state.is_uncertain) {
-    text += "the last write of node '" + options_.name + "' is garbled; " + std::string(kAwaitsVoters);
+  } else if (!own(group).state_lost && status.hard_state.is_uncertain) {
+    text +=
+        "the last write of node '" + options_.name + "' is garbled; " + std::string(kAwaitsVoters);
   } else {
     SOMETIMES(lost_state_is_nowhere);
     text += "the state on node '" + options_.name + "' is lost, and " + std::string(kNoHolder);
   }
-  hooks_.publish(DamageNotice{text});
+  groups_.publish(DamageNotice{text});
 }
 
-std::vector<Damage> Groups::damaged() const {
+std::vector<Damage> DamageReports::damaged() const {
   std::vector<Damage> out;
   for (const auto& group : groups_) {
-    if ((!group->faulty && !group->state_lost) || members_.is_resting(*group)) continue;
+    if ((!own(*group).faulty && !own(*group).state_lost) || placements_.is_resting(*group))
+      continue;
     const raft::Status status = group->replica.status();
     // Others may lead since it was told.
-    const bool stopped = group->stop_told && is_stopped(status);
+    const bool stopped = own(*group).is_stop_reported && is_stopped(status);
     std::string text;
     if (status.lost == 0 && status.hard_state.is_uncertain) {
       text = "the last write to the log is garbled; " +
              std::string(stopped ? kAwaitsVoters : "comparing the log with the other replicas");
-    } else if (group->faulty) {
+    } else if (own(*group).faulty) {
       text = "repairing " + std::to_string(status.lost) + " entries of the log behind entry " +
              std::to_string(status.last.index.value());
       if (status.lost_asked > 0) text += "; " + nowhere(status);
