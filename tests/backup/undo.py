@@ -157,6 +157,7 @@ class Undo(unittest.TestCase):
                 self.assertTrue(watch.poll(120))
             first.kill()
             first.wait()
+            self.cluster.run("delete", "lost/1", "--prefix", check=False)  # a small undo may have ended before the signal
             second = pool.submit(self.undo, "lost/", *source)
             time.sleep(0.1)
             node.kill()
