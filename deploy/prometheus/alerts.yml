@@ -126,6 +126,13 @@ groups:
         annotations:
           summary: "The last good backup is {{ $value | humanizeDuration }} old"
           description: "kahuna backup schedule prints the error of the last attempt."
+      - alert: KahunaBackupsNotPruned
+        expr: max by (job) (kahuna_backup_prune_failing) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Expired backups could not be deleted"
+          description: "kahuna backup schedule prints the reason."
       - alert: KahunaQuotaFull
         expr: max by (job) (kahuna_quotas_full) > 0
         for: 5m

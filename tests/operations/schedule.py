@@ -16,7 +16,7 @@ import unittest.mock
 from typing import Any
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from harness import Process, run, until
+from harness import Node, Process, run, until
 from operations import seaweed
 from operations.servers import PROGRAM, WithNodes, fetch
 
@@ -113,35 +113,126 @@ class InDirectory(WithBackups):
         self.assertRegex(self.done("quota", "list"), "ok +team/")
         self.assertIn("there is no schedule", self.done("backup", "schedule"))
 
+    def kill_during_a_backup(self, target: pathlib.Path) -> Node | None:
+        """Kills the node that has an unfinished file open. It is paused first, so that the backup cannot end meanwhile."""
+        def writes(node: Node) -> bool:
+            return bool(run("find", f"/proc/{node.pid}/fd", "-lname", f"*/{target.name}/*.partial", check=False).stdout)
+
+        for node in filter(writes, self.founders):
+            node.pause()
+            if writes(node):
+                node.kill()
+                return node
+            node.resume()
+        return None
+
     def test_another_node_takes_over_from_a_killed_one(self) -> None:
         self.start_cluster()
         self.write(noise(2))
         target = self.place / "saved"
-        with Process(PROGRAM, "backup", "schedule", target, "--every=1h", "--keep=7d", "--mib-per-second=1",
-                     "--endpoints", self.founders[0].address()):
-            until("a backup is being written", lambda: list(target.glob("*.partial")))
-            name = self.last()["running_on"]
-            runner = next(node for node in self.founders if node.name == name)
-            runner.kill()
+        with Process(PROGRAM, "backup", "schedule", target, "--every=1s", "--keep=all", "--mib-per-second=1",
+                     "--timeout=60", "--endpoints", self.founders[0].address()):
+            runner = until("a node is killed during its backup", lambda: self.kill_during_a_backup(target))
+        unfinished = set(target.glob("*.partial"))
         self.founders.remove(runner)
-        until("there is a backup", lambda: self.last()["id"])
-        last = self.last()
-        self.assertNotEqual(last["node"], runner.name)
-        self.assertEqual([file.name for file in target.iterdir()], [f"{last['id']}.backup"])
-        self.assertGreaterEqual(self.metric("age_seconds"), 1)
+        until("another node has taken a backup", lambda: self.last().get("node", "") not in ("", runner.name))
+        until("the unfinished file is gone", lambda: not unfinished & set(target.iterdir()))
+        until("the age counts from the backup's start", lambda: self.metric("age_seconds") >= 1)
         self.assert_restores(str(target))
+
+    def schedule(self, *words: str) -> Any:
+        """Sets the schedule, whether or not its first attempt fails, and returns it as stored."""
+        return self.json("backup", "schedule", *words)["schedule"]
+
+    def findings(self) -> str:
+        found = self.json("doctor", "cluster")["findings"]
+        return "\n".join(f"{each['level']}: {each['text']}" for each in found if each["check"] == "backup")
+
+    def mount(self, *words: object) -> None:
+        if run("mount", *words, check=False).returncode != 0:
+            self.skipTest("only root can mount a file system")
+        self.addCleanup(run, "umount", "-l", words[-1], check=False)
+
+    def test_young_backups_stay_and_a_change_keeps_the_encryption(self) -> None:
+        target = self.place / "saved"
+        self.start_alone(f"--backup-key-file={self.key_file('a')}")
+        for _ in range(3):
+            self.done("backup", str(target), "--full")
+        earlier = set(target.iterdir())
+        self.assertIn("backups stay for 2d", self.done("backup", "schedule", str(target), "--every=1d", "--keep=2d", "--encrypt"))
+        until("there is a backup", lambda: "ok: the last good backup" in self.findings())
+        self.assertLess(earlier, set(target.iterdir()))
+        changed = str(target), "--every=1h", "--keep=all"
+        self.assertTrue(self.schedule(*changed)["encrypted"])
+        self.stop_schedule()
+        self.assertTrue(self.schedule(*changed)["encrypted"])
+        self.assertFalse(self.schedule(*changed, "--no-encrypt")["encrypted"])
+        with tempfile.NamedTemporaryFile(dir="/tmp") as file:
+            self.assertIn("private /tmp", self.kahuna("backup", "schedule", file.name, *changed[1:], "--timeout=60").stderr)
+
+    def test_a_refused_deletion_is_a_warning(self) -> None:
+        target = self.place / "saved"
+        self.start_alone()
+        gone, parent, refused = (target / f"{self.json('backup', str(target), *flags)['id']}.backup" for flags in ([], ["--full"], []))
+        refused.unlink()
+        refused.mkdir()  # not even root can unlink it
+        self.schedule(str(target), "--every=1d", "--keep=1")
+        until("the metric shows it", lambda: self.metric("prune_failing") == 1)
+        self.assertIn("warning: expired backups remain (2)", self.done("backup", "schedule"))
+        self.assertIn("warning: expired backups remain", self.findings())
+        self.assertEqual((gone.exists(), parent.exists(), self.metric("failing")), (False, True, 0))
+        self.assertNotIn("warning", self.done("backup", "schedule", str(target), "--every=1d", "--keep=all"))
+
+    def test_a_full_target_is_pruned_down_to_its_last_good_backup(self) -> None:
+        (target := self.place / "small").mkdir()
+        self.mount("-t", "tmpfs", "-o", "size=3700k", "tmpfs", target)
+        self.start_alone()
+        self.write(noise(1))
+        oldest, good, damaged = (target / f"{self.json('backup', str(target), '--full')['id']}.backup" for _ in range(3))
+        self.refused(1, "No space", "backup", str(target), "--full")
+        with damaged.open("r+b") as file:
+            file.seek(500_000)
+            file.write(b"damage")
+        self.write(noise(2))
+        self.schedule(str(target), "--every=1d", "--keep=1")
+        until("doctor reports it", lambda: re.search("problem: .*No space.*lower --keep", self.findings()))
+        self.assertEqual((oldest.exists(), good.exists()), (False, True))
+        damaged.unlink()
+        self.schedule(str(target), "--every=1d", "--keep=1")
+        until("there is a backup", lambda: self.last()["id"])
+        self.assert_restores(str(target))
+
+    def test_a_read_only_target_names_the_setting_of_the_unit(self) -> None:
+        (target := self.place / "protected").mkdir()
+        self.mount("-t", "tmpfs", "-o", "ro", "tmpfs", target)
+        self.start_alone()
+        self.schedule(f"{target}/saved", "--every=1d", "--keep=1")
+        until("the error has advice", lambda: "ReadWritePaths=" in self.last()["error"])
+
+    def test_restore_asks_for_one_of_two_clusters(self) -> None:
+        target, data = str(self.place / "saved"), f"--data={self.place}/chosen"
+        self.start_alone()
+        first = self.json("backup", target)
+        self.start_restored(target)
+        second = self.json("backup", target)
+        self.assertRegex(self.done("backup", "list", target), f"(?s)CLUSTER.*{first['cluster']}.*{second['cluster']}")
+        self.refused(2, "2 clusters.*--cluster", "restore", target, data)
+        self.refused(1, "no backup of cluster 'x'", "restore", target, data, "--cluster=x")
+        self.assertEqual(self.json("restore", target, data, f"--cluster={first['cluster'][:12]}")["version"], first["version"])
 
     def test_a_schedule_that_cannot_work_says_why(self) -> None:
         for line, reason in {
             "/a": "--every 1h --keep 7d", "off --keep 1": "backup schedule off", "a --every 1h --keep 1": "absolute path",
             "/a --every 1ms --keep 1": "--every must", "/a --every 24 --keep 1": "needs a unit",
             "/a --every 1h --keep 0": "--keep is", "/a --every 1s --keep 7d": "--keep is",
+            "/a --every 1h --keep ever": "or 'all'", "/a --every 1h --keep 1 --encrypt --no-encrypt": "not both",
             "gs://a --every 1h --keep 1": "is a URL", "s3:// --every 1h --keep 1": "s3://BUCKET",
         }.items():
             with self.subTest(line):
                 self.refused(2, reason, "backup", "schedule", *line.split())
         self.start_alone()
-        for words, reason in ([f"{self.place}/saved", "--encrypt"], "no --backup-key-file"), ([f"{self.key_file('a')}/b"], "Not a directory"):
+        for words, reason in (([f"{self.place}/saved", "--encrypt"], "no --backup-key-file"),
+                              ([f"{self.key_file('a')}/b", "--no-encrypt"], "Not a directory")):
             self.kahuna("backup", "schedule", *words, "--every=1h", "--keep=1")
             until(reason, lambda reason=reason: reason in self.last()["error"])
             self.refused(1, f"last attempt: failed .* on n1: .*{reason}", "backup", "schedule")
