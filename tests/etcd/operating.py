@@ -213,6 +213,18 @@ class Operating(Case):
         self.assertEqual(content(self.k), content(source))
 
     @only_kahuna
+    def test_import_warns_that_the_database_of_a_killed_etcd_may_lack_writes(self) -> None:
+        with EtcdCluster(etcd_program(), 1, flags=["--heartbeat-interval=20", "--election-timeout=200"]) as etcd:
+            source = Caller([etcd.endpoints()])
+            source.put("k")
+            self.save(source, "saved.db")
+            etcd.nodes[0].kill()
+            shutil.copy(etcd.directory / "m1/member/snap/db", "killed.db")
+        self.assertEqual(self.cluster.run("import", "saved.db", "--dry-run").stderr, "")
+        for flags in ["--dry-run"], ["--keyspace", self.k.name, "--timeout", TIMEOUT_S]:
+            self.assertRegex(self.cluster.run("import", "killed.db", *flags).stderr, "warning: .* revision 2.*etcdctl snapshot save")
+
+    @only_kahuna
     def test_an_imported_lease_expires(self) -> None:
         self.k.put("k", lease=self.k("lease/grant", ID=7, TTL=127)["ID"])
         bare = self.save(self.k, "long.db")[:-32]
