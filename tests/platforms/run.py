@@ -88,9 +88,9 @@ def deb(release: str = HOST_RELEASE, package: Path = PACKAGE) -> None:
 def debian13() -> None:
     root = Root("debian13", "trixie", is_kept=True)
     shutil.copy(weed_program(), root.at("/usr/local/bin/weed"))  # the tests of S3 must meet this release's libcurl
-    root.run(". cmake/packages.sh; need ca-certificates; ./dev build release kahuna")
+    root.run(". cmake/packages.sh; need ca-certificates; ./dev build release kahuna -k0")
     with step("debian13 (tests)"):
-        root.run("./dev test")
+        root.run("./dev build release -k0; ./dev test")
     with step("debian13 (package)"):
         root.run("./dev package --quick" if "--quick" in sys.argv else "./dev package")
         deb("trixie", root.build / "package")
@@ -102,7 +102,7 @@ def aarch64() -> None:
     root = Root("aarch64", "bookworm" if HOST_RELEASE == "bookworm" else "trixie", is_kept=True)
     root.run(CROSS_PACKAGES + """
         [ -f build/aarch64/build.ninja ] || cmake --preset aarch64 >/dev/null
-        ninja -C build/aarch64 -j "$(compile_jobs)" kahuna {runtime,journal,engine,raft,partition}_tests
+        ninja -C build/aarch64 -k0 -j "$(compile_jobs)" kahuna {runtime,journal,engine,raft,partition}_tests
         deploy/archive/make.py build/aarch64 /package""")
     root.run(f"{UNPACK}; tests/platforms/aarch64.py /opt/host/bin/kahuna build/aarch64 /package/kahuna-*-aarch64.tar.gz")
 
