@@ -111,6 +111,8 @@ kahuna_script_test(operations_clocks operations/clocks.py ${server} COVERS kahun
 kahuna_script_test(operations_copies operations/copies.py ${server} COVERS kahuna/node/cluster kahuna/node/peers)
 kahuna_script_test(operations_port_forward operations/port_forward.py ${server} COVERS kahuna/client kahuna/node/routing)
 kahuna_script_test(backup backup/stories.py ${server} PACKAGES curl openssl redis-tools etcd-client zstd COVERS kahuna/backup)
+kahuna_script_test(backup_buckets backup/buckets.py ${server} PACKAGES openssl COVERS kahuna/backup)
+kahuna_script_test(backup_credentials backup/credentials.py ${server} PACKAGES iproute2 COVERS kahuna/backup/s3)
 foreach(story rights certificates browsers entry)
   kahuna_script_test(security_${story} security/${story}.py ${server} PACKAGES openssl curl
                      COVERS kahuna/access kahuna/node/auth docs/security.md)
