@@ -21,7 +21,7 @@ import traceback
 from collections.abc import Iterator
 from pathlib import Path
 
-sys.path[0] = str(Path(__file__).resolve().parents[1])
+sys.path.append(str(Path(__file__).resolve().parents[1]))
 from harness import run
 from platforms.image import ComposeService, Container, Image, Pod
 from platforms.installation import STATE, Installation
