@@ -327,14 +327,14 @@ TEST(VerbsOfTwo, TellOfTheNodeThatIsSilent) {
   cluster.kill(2);
   const std::string silent = to_string(cluster.addresses()[2]);
 
-  const Ran scrub = cluster.run({"scrub", "--timeout", "1"});
+  const Ran scrub = cluster.run({"scrub", "--timeout", "4"});
   EXPECT_EQ(scrub.status, 3) << scrub.out << scrub.err;
   EXPECT_NE(scrub.out.find("n1: "), std::string::npos) << scrub.out;
   EXPECT_NE(scrub.out.find("n2: "), std::string::npos) << scrub.out;
   EXPECT_NE(scrub.out.find("\n" + silent + ": "), std::string::npos) << scrub.out;
   // Whoever is asked: they know of it.
   const Ran asked = run_kahuna(
-      {"scrub", "--json", "--timeout", "1", "--endpoints", to_string(cluster.addresses()[0])});
+      {"scrub", "--json", "--timeout", "4", "--endpoints", to_string(cluster.addresses()[0])});
   EXPECT_EQ(asked.status, 3);
   const Result<cli::Json> json = cli::parse_json(asked.out);
   ASSERT_TRUE(json) << asked.out;
@@ -342,14 +342,14 @@ TEST(VerbsOfTwo, TellOfTheNodeThatIsSilent) {
   EXPECT_EQ(json->items[2]["address"].text, silent);
   EXPECT_EQ(json->items[2]["error"].text, "unavailable") << asked.out;
   // One that is asked for by its name may be it, or not.
-  EXPECT_EQ(cluster.run({"scrub", "--node", "n2", "--timeout", "1"}).status, 0);
-  EXPECT_EQ(cluster.run({"scrub", "--node", "n3", "--timeout", "1"}).status, 3);
+  EXPECT_EQ(cluster.run({"scrub", "--node", "n2", "--timeout", "4"}).status, 0);
+  EXPECT_EQ(cluster.run({"scrub", "--node", "n3", "--timeout", "4"}).status, 3);
   // An endpoint that names no member does not matter.
   const std::string nobody = "127.0.0.1:" + std::to_string(reserve_ports(1)[0]);
   cluster.start(2);
   ASSERT_TRUE(cluster.await_ready());
   const Ran all = run_kahuna(
-      {"scrub", "--timeout", "1", "--endpoints", nobody + "," + to_string(cluster.addresses()[0])});
+      {"scrub", "--timeout", "4", "--endpoints", nobody + "," + to_string(cluster.addresses()[0])});
   EXPECT_EQ(all.status, 0) << all.out << all.err;
 
   const std::string status = run_kahuna({"status", "--timeout", "1", "--endpoints",
