@@ -33,6 +33,10 @@ class KeysUndo {
     Cursor past(job_.past, all), present(job_.present, all);
     const StoredKey absent{};
     ASSIGN_OR_RETURN(auto then, next_key(s_, past));
+    while (then && !then->record.is_alive) {
+      ASSIGN_OR_RETURN(then, next_key(s_, past));
+    }
+    if (!then) RETURN_IF_ERROR(job_.accept_empty_past());
     ASSIGN_OR_RETURN(auto now, next_key(s_, present));
     while (then || now) {
       const bool takes_past = then && (!now || then->record.position <= now->record.position);
@@ -66,12 +70,12 @@ class KeysUndo {
 
   Result<> restore(const StoredKey& past, const Record& present) {
     const Record& record = past.record;
+    const std::string key = partition::key_of(record.position);
     ASSIGN_OR_RETURN(const bool has_lease, is_lease_alive(record.lease));
     if (!has_lease || (record.deadline && *record.deadline <= time())) {
-      ++job_.counts.expired;
+      job_.leave_expired(key);
       return {};
     }
-    const std::string key = partition::key_of(record.position);
     if (!job_.decide(present.is_alive ? Action::kReplace : Action::kCreate, key)) return {};
     if (partition::tree_of(record.value)) {
       ASSIGN_OR_RETURN(const bool is_done,

@@ -1,4 +1,6 @@
 // Keeps a hash of each present value in memory, and streams the past against these.
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -43,10 +45,17 @@ class KeyspaceUndo {
     if (past_.status().id == 0)
       return fail(ErrorCode::kNotFound,
                   "the keyspace '" + name_ + "' did not exist at that moment");
+    if (!past_.has_keys()) RETURN_IF_ERROR(job_.accept_empty_past());
     RETURN_IF_ERROR(present_.open(s_, job_.prefix));
     stored_bytes_ = present_.status().bytes;
     job_.counts.creates_keyspace = present_.status().id == 0;
-    if (was_deleted() && !job_.is_dry) RETURN_IF_ERROR(create());
+    if (job_.counts.creates_keyspace && !job_.is_dry) RETURN_IF_ERROR(create());
+    // The accounts come back before the keys, so that the keys are never open to all.
+    if (job_.counts.creates_keyspace || (was_deleted() && past_.has_keys()))
+      RETURN_IF_ERROR(restore_directory_entries());
+    if (!job_.counts.creates_keyspace && present_.status().revision < past_.status().revision)
+      job_.warnings.emplace_back(
+          "the keyspace's revision is below the earlier one; restart its clients");
     RETURN_IF_ERROR(present_.visit(s_, [&](const Pair& pair) -> Result<> {
       unmatched_[pair.key] = {pair.modified, hash_of(pair)};
       return {};
@@ -93,7 +102,6 @@ class KeyspaceUndo {
     }
   }
 
-  // The accounts come back before the keys, so that the keys are never open to all.
   Result<> create() {
     constexpr int kAttemptsMax = 600;
     // No client sees a revision again, as after a restore.
@@ -107,25 +115,46 @@ class KeyspaceUndo {
         .seconds = past_.status().history_seconds};
     for (int attempt = 1;; ++attempt) {
       const auto created = send(name_, request, Refusal::kKeyspaceExists);
-      if (created) return restore_directory_entries();
+      if (created) return {};
       if (created.error().code != ErrorCode::kInUse || attempt == kAttemptsMax)
         return fail(created.error());
       s_.sleep_until(s_.fibers().clock().now() + Duration::millis(100));
     }
   }
 
-  // A port or user that belongs to another keyspace now stays there.
-  Result<> restore_directory_entries() {
-    KeyspaceReader directory(job_.past, keyspace::kDirectoryName);
+  using Entries = std::map<std::string, std::string>;
+  Result<Entries> read_directory(Source& source) {
+    KeyspaceReader directory(source, keyspace::kDirectoryName);
     RETURN_IF_ERROR(directory.open(s_, ""));
-    Step all{.what = Step::What::kTxn};
+    Entries entries;
     RETURN_IF_ERROR(directory.visit(s_, [&](const Pair& entry) -> Result<> {
-      if (entry.key == std::string(keyspace::kAccountsEntry) + name_ ||
-          (job_.counts.creates_keyspace && entry.value == name_))
-        all.then.push_back(if_unchanged({Step::What::kPut, {entry.key}, entry.value}, 0));
+      entries[entry.key] = entry.value;
       return {};
     }));
-    if (all.then.empty()) return {};
+    return entries;
+  }
+
+  // A port or user that belongs to another keyspace now stays there.
+  Result<> restore_directory_entries() {
+    ASSIGN_OR_RETURN(const Entries then, read_directory(job_.past));
+    ASSIGN_OR_RETURN(const Entries now, read_directory(job_.present));
+    Step all{.what = Step::What::kTxn};
+    for (const auto& [entry, value] : then) {
+      const bool has_accounts = entry == std::string(keyspace::kAccountsEntry) + name_;
+      if (!has_accounts && !(job_.counts.creates_keyspace && value == name_)) continue;
+      if (!now.contains(entry)) {
+        all.then.push_back(if_unchanged({Step::What::kPut, {entry}, value}, 0));
+        if (has_accounts)
+          job_.warnings.emplace_back(
+              "the keyspace gets its earlier users and roles back, and requires a login if it did "
+              "then");
+      } else if (!has_accounts) {
+        job_.warnings.push_back(fmt::format(
+            "{} belongs to the keyspace '{}' now; choose another with 'kahuna keyspace alter {}'",
+            entry, now.at(entry), name_));
+      }
+    }
+    if (all.then.empty() || job_.is_dry) return {};
     RETURN_IF_ERROR(send(keyspace::kDirectoryName,
                          {.what = What::kCreate, .seconds = keyspace::kDirectoryHistorySeconds},
                          Refusal::kKeyspaceExists));
@@ -140,7 +169,7 @@ class KeyspaceUndo {
       return {};
     }
     ASSIGN_OR_RETURN(const bool has_lease, provide_lease(pair.lease));
-    if (!has_lease) ++job_.counts.expired;
+    if (!has_lease) job_.leave_expired(pair.key);
     if (!has_lease || !job_.decide(found ? Action::kReplace : Action::kCreate, pair.key)) return {};
     return gather({Step::What::kPut, {std::move(pair.key)}, std::move(pair.value), pair.lease},
                   found ? found.mapped().modified : 0);

@@ -24,6 +24,7 @@ class KeyspaceReader {
   Result<> open(Suspend s, std::string_view prefix);
   // Its id is 0 if the keyspace does not exist.
   const keyspace::Status& status() const { return status_; }
+  bool has_keys() const { return !live_.empty(); }
   // Null: it has ended.
   const Lease* lease(int64_t id) const;
   // Passes on those keys, in the order of their last changes.

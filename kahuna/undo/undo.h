@@ -22,7 +22,7 @@ struct Counts {
   bool creates_keyspace = false;
 };
 
-enum class Action : uint8_t { kCreate, kReplace, kDelete };
+enum class Action : uint8_t { kCreate, kReplace, kDelete, kLeaveExpired };
 
 struct Job {
   client::Client& client;
@@ -33,6 +33,7 @@ struct Job {
   // Runs before each write, and in a dry run in its place. May be empty.
   std::function<void(Action, std::string_view key)> on_action;
   Counts counts;
+  std::vector<std::string> warnings;
 
   // Counts a difference, and returns whether to write it.
   bool decide(Action action, std::string_view key) {
@@ -42,6 +43,17 @@ struct Job {
     if (action == Action::kDelete && !deletes_added) return false;
     if (on_action) on_action(action, key);
     return !is_dry;
+  }
+  void leave_expired(std::string_view key) {
+    ++counts.expired;
+    if (on_action) on_action(Action::kLeaveExpired, key);
+  }
+  // An empty past is more often a wrong moment or backup than the wanted state.
+  Result<> accept_empty_past() const {
+    if (!deletes_added) return {};
+    return fail(ErrorCode::kInvalid,
+                "no such key existed then, so --delete-new would delete them all; check the moment "
+                "or backup, or delete the keys by hand");
   }
   void count_writes(uint64_t sent, uint64_t done) {
     counts.written += done;

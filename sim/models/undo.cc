@@ -48,6 +48,7 @@ class UndoModel {
   void run() {
     if (is_keyspace_) send({.what = keyspace::Request::What::kCreate});
     for (uint64_t i = 0; i < kKeys; ++i) change(i);
+    if (keys_[0].value.empty()) write(0, {"first"});  // an undo refuses to delete all keys
     Keys expected = keys_;
     const Timestamp before = test_.timestamp();
     if (!test_.going()) return;

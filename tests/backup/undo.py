@@ -13,7 +13,7 @@ import unittest
 from typing import Any
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from harness import Cluster, run, spawn, until
+from harness import Cluster, reserve_range, run, spawn, until
 from harness.resp import Client
 from operations.servers import PROGRAM
 
@@ -99,7 +99,7 @@ class Undo(unittest.TestCase):
         lines = "".join(json.dumps({"key": f"/k/{i}", "value": "v" * i}) + "\n" for i in range(300))
         for name in "default", "pg":
             self.cluster.run("import", "-", "--keyspace", name, input=lines + '{"key":"/k/leased","value":"v","ttl_ms":3600000}')
-        self.cluster.run("keyspace", "alter", "pg", "--port", 23790)
+        self.cluster.run("keyspace", "alter", "pg", "--port", port := reserve_range(1)[0])
         etcdctl("put", "/k/7", "second")
         before = {name: self.export("--keyspace", name) for name in ("default", "pg")}
         for source in self.sources():
@@ -113,7 +113,10 @@ class Undo(unittest.TestCase):
             self.assertEqual(self.undo("--keyspace", "pg", *source), {"missing": 301, "writes": 301, "creates_keyspace": True})
             self.assertEqual(self.undo("--keyspace", "pg", *source), {"equal": 301})
             self.assertEqual({name: self.export("--keyspace", name) for name in before}, before)
-            self.assertIn("23790", self.cluster.run("keyspace", "list").stdout)
+            self.assertIn(str(port), self.cluster.run("keyspace", "list").stdout)
+        self.cluster.run("keyspace", "delete", "pg")
+        self.cluster.run("keyspace", "create", "other", "--port", port)
+        self.assertIn(f"{port} belongs to the keyspace 'other'", self.cluster.run("undo", "--keyspace", "pg", *source).stderr)
 
     def test_bad_input_is_refused_with_its_cause(self) -> None:
         self.start()
@@ -125,6 +128,7 @@ class Undo(unittest.TestCase):
         damaged[-150] ^= 1
         file.write_bytes(damaged)
         for words, cause in [(["a/"], "--as-of"), (["--as-of=1s"], "name a prefix"), (["", "--as-of=1s"], "empty"),
+                             (["a/", "--as-of=0s", "--delete-new"], "delete them all"),
                              (["a/", "--as-of=2200-01-01"], "future"), (["--db=16", "--as-of=1s"], "--db"),
                              (["--keyspace=none", "--as-of=0s"], "did not exist"), (["a/", "--from", self.backups], file.name)]:
             done = self.cluster.run("undo", *words, check=False)

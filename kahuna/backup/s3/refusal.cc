@@ -53,7 +53,7 @@ std::string_view advice_for(const Request& request, const Response& response) {
     return "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
   if (refuses_credentials(response))
     return "renew AWS_SESSION_TOKEN, or check the source of the credentials";
-  if (code == "NoSuchBucket") return "create the bucket first";
+  if (code == "NoSuchBucket") return "check its name, or create the bucket first";
   if (is_full(response)) return "raise the bucket's quota, or keep fewer backups";
   if (code == "RequestTimeTooSkewed") return "set this machine's clock";
   if (code == "InvalidObjectState")

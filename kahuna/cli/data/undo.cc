@@ -28,7 +28,7 @@ class UndoReport {
   }
 
   void add(Suspend s, undo::Action action, std::string_view key) {
-    constexpr std::array kActions{"create", "replace", "delete"};
+    constexpr std::array kActions{"create", "replace", "delete", "expired"};
     constexpr size_t kBufferedBytes = size_t{64} << 10;
     const char* name = kActions.at(static_cast<size_t>(action));
     lines_ += is_json_ ? Object().text("action", name).key(key).take()
@@ -55,6 +55,10 @@ class UndoReport {
       console::print(
           "no such key existed then; check the prefix, --db and --keyspace, or choose a moment "
           "before the mistake\n");
+    else if (n.missing + n.changed + n.added + n.expired == 0)
+      console::print(
+          "nothing differs; if the mistake is still there, choose an earlier --as-of or "
+          "--backup\n");
     if (n.creates_keyspace)
       console::print("the keyspace {} created again\n", job_.is_dry ? "would be" : "was");
     if (n.added > 0 && !job_.deletes_added)
@@ -102,8 +106,8 @@ class Undo final : public Verb {
     return {
         {"--as-of", "a moment before the mistake: 5m (ago), 2026-12-21T08:30:00Z, or a version",
          &as_of_, false},
-        {"--from", "a directory of backups, s3://BUCKET/PREFIX, or a file", &source_.path, false,
-         Takes::kBackupPlace},
+        {"--from", "a directory of backups, s3://BUCKET/PREFIX, or a file; not -", &source_.path,
+         false, Takes::kBackupPlace},
         {"--backup", "with --from: an id of 'kahuna backup list'; without it, the newest",
          &source_.id, false},
         {"--cluster", "with --from: only the backups of this cluster", &source_.cluster, false},
@@ -204,6 +208,8 @@ class Undo final : public Verb {
     const Result<> done = keyspace_.empty() ? undo::undo_keys(s, job)
                                             : undo::undo_keyspace(s, job, keyspace_, quota_);
     present.release(s);
+    for (const std::string& warning : job.warnings)
+      console::print_error("kahuna: warning: {}\n", warning);
     if (!done && job.counts.written == 0) return fail(done.error());
     if (!done)
       return fail(done.error().code, fmt::format("the undo has stopped after {} keys: {}",
