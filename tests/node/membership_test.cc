@@ -24,9 +24,9 @@ std::vector<ReplicaId> ids(std::vector<uint64_t> list) {
 }
 
 // Replicas of one group whose disks are immediate and whose messages arrive unless a node is dead.
-class Group {
+class Replicas {
  public:
-  explicit Group(std::vector<uint64_t> voters) {
+  explicit Replicas(std::vector<uint64_t> voters) {
     founders_ = raft::Configuration{ids(voters), {}, {}};
     for (uint64_t n : voters) start(n);
     now_ = leader().deadline();
@@ -103,7 +103,7 @@ class Group {
 };
 
 TEST(MemberSteps, ANewMemberLearnsBeforeItVotes) {
-  Group group({1, 2, 3});
+  Replicas group({1, 2, 3});
   const Wanted wanted{ids({1, 2, 3, 4}), {}};
   auto step = group.next(wanted);
   ASSERT_TRUE(step);
@@ -125,7 +125,7 @@ TEST(MemberSteps, ANewMemberLearnsBeforeItVotes) {
 }
 
 TEST(MemberSteps, ALearnerVotesOnlyOnceItHasTheLatestConfiguration) {
-  Group group({1, 2, 3});
+  Replicas group({1, 2, 3});
   group.start(4);
   group.walk({ids({1, 2, 3}), ids({4})});
   group.pass(Duration::millis(300));
@@ -140,7 +140,7 @@ TEST(MemberSteps, ALearnerVotesOnlyOnceItHasTheLatestConfiguration) {
 }
 
 TEST(MemberSteps, ADeadMemberIsReplaced) {
-  Group group({1, 2, 3});
+  Replicas group({1, 2, 3});
   group.kill(3);
   group.pass(kPatience + Duration::millis(200));
   group.start(4);
@@ -154,7 +154,7 @@ TEST(MemberSteps, ADeadMemberIsReplaced) {
 // 2 lives and leaves; 4 comes, and is slow: without 2 there would be less of a majority than
 // before.
 TEST(MemberSteps, WhoLeavesStaysUntilWhoComesIsReady) {
-  Group group({1, 2, 3});
+  Replicas group({1, 2, 3});
   group.start(4);
   const Wanted wanted{ids({1, 3, 4}), {}};
   auto step = group.next(wanted);
@@ -166,7 +166,7 @@ TEST(MemberSteps, WhoLeavesStaysUntilWhoComesIsReady) {
 }
 
 TEST(MemberSteps, NoStepIsTakenIntoADeadMajority) {
-  Group group({1, 2, 3, 4, 5});
+  Replicas group({1, 2, 3, 4, 5});
   group.kill(2);
   group.kill(3);
   group.pass(kPatience + Duration::millis(200));
@@ -176,7 +176,7 @@ TEST(MemberSteps, NoStepIsTakenIntoADeadMajority) {
 }
 
 TEST(MemberSteps, ALeaderThatLeavesNamesWhoFollows) {
-  Group group({1, 2, 3});
+  Replicas group({1, 2, 3});
   group.kill(2);
   group.pass(kPatience + Duration::millis(200));
   auto step = group.next({ids({2, 3}), {}});
@@ -187,7 +187,7 @@ TEST(MemberSteps, ALeaderThatLeavesNamesWhoFollows) {
 }
 
 TEST(MemberSteps, ALeaderHandsOverAlthoughNoVoterStays) {
-  Group group({1});
+  Replicas group({1});
   group.start(2);
   const Wanted wanted{ids({2}), {}};
   group.walk(wanted);
@@ -200,7 +200,7 @@ TEST(MemberSteps, ALeaderHandsOverAlthoughNoVoterStays) {
 }
 
 TEST(MemberSteps, ALearnerThatIsToLearnStaysOne) {
-  Group group({1, 2, 3});
+  Replicas group({1, 2, 3});
   group.start(4);
   const Wanted wanted{ids({1, 2, 3}), ids({4})};
   group.walk(wanted);
@@ -211,7 +211,7 @@ TEST(MemberSteps, ALearnerThatIsToLearnStaysOne) {
 }
 
 TEST(MemberSteps, NoStepIsTakenIntoThoseWhoHaveNoState) {
-  Group group({1, 2});
+  Replicas group({1, 2});
   group.lose_state(2);
   group.pass(Duration::millis(500));
   EXPECT_FALSE(group.next({ids({2}), {}}));
@@ -225,7 +225,7 @@ TEST(MemberSteps, NoStepIsTakenIntoThoseWhoHaveNoState) {
 
 // Of those who leave, whose numbers are lower, none takes the place of one who is to stay.
 TEST(MemberSteps, WhoLeavesTakesNobodysPlace) {
-  Group group({1, 2, 3, 4, 5, 11, 12, 13, 14});
+  Replicas group({1, 2, 3, 4, 5, 11, 12, 13, 14});
   const Wanted wanted{ids({1, 11, 12, 13, 14, 21, 22, 23, 24}), {}};
   for (uint64_t n : {21, 22, 23, 24}) group.start(n);
   for (uint64_t n : {22, 23, 24}) group.lose_state(n);
@@ -244,7 +244,7 @@ TEST(MemberSteps, WhoLeavesTakesNobodysPlace) {
 
 // With two voters, the loss of either would stop the partition even after 3 has returned.
 TEST(MemberSteps, AMoveKeepsASilentVoterUntilItsSuccessorVotes) {
-  Group group({1, 2, 3});
+  Replicas group({1, 2, 3});
   group.kill(3);
   const Wanted wanted{ids({1, 2, 4}), {}, ids({3})};
   EXPECT_EQ(group.walk(wanted), 1) << "4 comes to learn";
@@ -263,7 +263,7 @@ TEST(MemberSteps, AMoveKeepsASilentVoterUntilItsSuccessorVotes) {
 
 // 4 and 5 come, and do not answer yet: 1 would be alone.
 TEST(MemberSteps, ThreeStayWhileTheyAnswer) {
-  Group group({1, 2, 3});
+  Replicas group({1, 2, 3});
   const Wanted wanted{ids({1, 4, 5}), {}};
   EXPECT_EQ(group.walk(wanted), 1) << "two come to learn";
   group.pass(kPatience + Duration::millis(200));
