@@ -87,7 +87,8 @@ class Copies(unittest.TestCase):
         n2.data.mkdir()
         self.assert_stops(n2, "moved, removed or replaced while this node ran")
         self.put("new")
-        away.replace(n2.data)
+        shutil.rmtree(n2.data)  # the node may have made a file there before it stopped
+        away.rename(n2.data)
         self.cluster.start()
 
         (n3.data / "identity").unlink()

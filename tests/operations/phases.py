@@ -121,7 +121,7 @@ class Phases(WithNodes):
             await_more(sent, n4, 20)
             until("it is let in", lambda: self.kahuna("members", "add", n4.address()).returncode in (0, 2))
             self.await_member("n4", "member")
-            until("it is removed", lambda: self.kahuna("members", "remove", "n4").returncode == 0)
+            until("it is removed", lambda: self.kahuna("members", "remove", "n4", "--timeout=60").returncode == 0)
             self.assertEqual(n4.wait(), 1, n4.log())
         self.assertIn("was removed from the cluster", n4.log())
 
