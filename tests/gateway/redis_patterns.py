@@ -97,6 +97,8 @@ class Draws:
         self.random = random.Random(seed)
         self.patterns = split(";".join([PLAIN] + [text for since, text in SINCE.items() if version >= since]))
         self.unspoiled = REFUSED_OTHERWISE_IN_7 if version < (8, 0) else set()
+        # Redis 8.0 may count a negative offset from the end of a large sorted set. Of a small one it returns nothing.
+        self.has_negative_offsets = version < (7, 4)
         self.range = 0  # of `many`
 
     def word(self, name: str) -> str:
@@ -205,6 +207,8 @@ class Draws:
         command = self.expand(self.random.choice(self.patterns))
         if self.random.random() < 0.06 and command[0] not in self.unspoiled:
             command = self.spoiled(command)
+        if command[0].startswith("Z") and not self.has_negative_offsets:
+            command = [word.lstrip("-") if before == "LIMIT" else word for before, word in zip(["", *command], command)]
         if chance < 0.19 and command[0] not in UNORDERED and command[0] not in TIMES and len(command) < 1000:
             return [self.random.choice(["EVAL"] * 9 + ["EVAL_RO"]), self.random.choice(WRAPPERS), "0"] + command
         return command

@@ -4,7 +4,7 @@ import inspect
 import os
 import ssl
 from collections.abc import Awaitable, Callable, Iterable, Mapping
-from typing import TypeVar, cast
+from typing import Any, TypeVar
 
 from . import _batches, _leases, _schema, _writes
 from ._dispatcher import Dispatcher
@@ -292,8 +292,8 @@ class Client:
             while True:
                 attempt = await run.begin()
                 with run:
-                    work = body(attempt)
-                    result = cast(T, await work if inspect.isawaitable(work) else work)
+                    work: Any = body(attempt)
+                    result: T = await work if inspect.isawaitable(work) else work
                 if await run.commit():
                     return result
         finally:

@@ -110,9 +110,11 @@ class Loop(asyncio.BaseEventLoop):
             current().sleep(0.001)
         return []
 
-    def call_soon(self, callback: Any, *args: Any, context: Any = None) -> asyncio.Handle:
+    def _wake_and_call_soon(self, callback: Any, *args: Any, context: Any = None) -> asyncio.Handle:
         self._write_to_self()
         return super().call_soon(callback, *args, context=context)
+
+    call_soon: Any = _wake_and_call_soon  # the versions of mypy disagree on its signature
 
     async def create_connection(  # type: ignore[override]
         self, protocol_factory: Callable[[], Any], host: str = "", port: int = 0, **options: Any
