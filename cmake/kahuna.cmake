@@ -24,6 +24,13 @@ if(PROJECT_IS_TOP_LEVEL)
   # The allocator of our own programs. Sanitizers bring theirs.
   if(NOT KAHUNA_SANITIZE)
     find_library(KAHUNA_ALLOCATOR mimalloc REQUIRED)
+    # Debian 13 has mimalloc 3.0.1, which returns overlapping blocks. No later one is tested.
+    include(CheckSourceCompiles)
+    check_source_compiles(CXX "#include <mimalloc.h>
+      int main() { static_assert(MI_MALLOC_VERSION < 300); }" KAHUNA_HAS_MIMALLOC_2)
+    if(NOT KAHUNA_HAS_MIMALLOC_2)
+      set(KAHUNA_ALLOCATOR "")
+    endif()
   endif()
   find_package(GTest REQUIRED)
   find_package(rapidcheck CONFIG REQUIRED)

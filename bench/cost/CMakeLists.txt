@@ -4,8 +4,8 @@ target_link_libraries(cost PRIVATE ${KAHUNA_ALLOCATOR} kahuna_cli kahuna_sim kah
   kahuna_engine kahuna_partition kahuna_schemas kahuna_runtime)
 target_link_options(cost PRIVATE -rdynamic)  # for the simulated RocksDB
 target_precompile_headers(cost REUSE_FROM kahuna_precompiled)
-# Sanitizers replace the same functions, and link-time optimisation drops a memcpy that the program defines.
-if(NOT KAHUNA_SANITIZE AND NOT KAHUNA_PROFILE)
+# The counters need mimalloc, and link-time optimisation drops a memcpy that the program defines.
+if(KAHUNA_ALLOCATOR AND NOT KAHUNA_PROFILE)
   target_sources(cost PRIVATE counted_memory.cc)
   set_source_files_properties(counted_memory.cc PROPERTIES COMPILE_OPTIONS -fno-builtin SKIP_PRECOMPILE_HEADERS ON)
 endif()
