@@ -26,6 +26,7 @@ if(PROJECT_IS_TOP_LEVEL)
     find_library(KAHUNA_ALLOCATOR mimalloc REQUIRED)
     # Debian 13 has mimalloc 3.0.1, which returns overlapping blocks. No later one is tested.
     include(CheckSourceCompiles)
+    unset(KAHUNA_HAS_MIMALLOC_2 CACHE)  # an upgrade of the system changes the answer
     check_source_compiles(CXX "#include <mimalloc.h>
       int main() { static_assert(MI_MALLOC_VERSION < 300); }" KAHUNA_HAS_MIMALLOC_2)
     if(NOT KAHUNA_HAS_MIMALLOC_2)
