@@ -98,7 +98,7 @@ class Draws:
         self.patterns = split(";".join([PLAIN] + [text for since, text in SINCE.items() if version >= since]))
         self.unspoiled = REFUSED_OTHERWISE_IN_7 if version < (8, 0) else set()
         # Redis 8.0 may count a negative offset from the end of a large sorted set. Of a small one it returns nothing.
-        self.has_negative_offsets = version < (7, 4)
+        self.has_negative_offsets = version < (8, 0)
         self.range = 0  # of `many`
 
     def word(self, name: str) -> str:

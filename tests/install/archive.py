@@ -20,7 +20,7 @@ def check(prefix):
     assert len(hashes) == 1, hashes
     doc = prefix / "share/doc/kahuna"
     assert "glibc 2." in (doc / "REQUIREMENTS").read_text()
-    for library in "librocksdb", "libssl", "libcurl", "libboost", "libflatbuffers", "libstdc++":
+    for library in "librocksdb", "libssl", "libcurl", "libboost", "libflatbuffers", "libstdc++", *re.findall("libmimalloc", loaded):
         assert "opyright" in next(doc.glob(f"notices/{library}*.txt")).read_text(), library
 
 
