@@ -7,8 +7,8 @@ endif()
 set(http_reader_fuzz_parts net/codec/http/h1.cc net/codec/http/exchange.cc)
 set(json_reader_fuzz_parts "")
 set(protobuf_reader_fuzz_parts kahuna/gateway/grpc/entries.cc net/codec/grpc/frames.cc net/codec/grpc/message.cc)
-set(etcd_reader_fuzz_parts kahuna/gateway/etcd/failures.cc kahuna/gateway/etcd/json.cc kahuna/gateway/etcd/protobuf.cc
-  kahuna/gateway/etcd/shapes.cc kahuna/gateway/server/protobuf_json.cc net/codec/grpc/message.cc
+set(etcd_reader_fuzz_parts kahuna/gateway/etcd/codec/failures.cc kahuna/gateway/etcd/codec/json.cc kahuna/gateway/etcd/codec/protobuf.cc
+  kahuna/gateway/etcd/codec/shapes.cc kahuna/gateway/server/protobuf_json.cc net/codec/grpc/message.cc
   kahuna/keyspace/checks.cc kahuna/keyspace/messages.cc)
 file(GLOB sources CONFIGURE_DEPENDS *_fuzz.cc)
 foreach(source ${sources})

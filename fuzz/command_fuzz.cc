@@ -7,9 +7,9 @@
 #include <string_view>
 
 #include "kahuna/engine/memory_engine.h"
-#include "kahuna/partition/map.h"
-#include "kahuna/partition/position.h"
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/format/map.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/state/state_machine.h"
 #include "runtime/check.h"
 
 namespace kahuna {

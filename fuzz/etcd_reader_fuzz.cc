@@ -5,8 +5,8 @@
 // 1. A body gives the same JSON objects however it is cut.
 // 2. A message that JSON gave is the same after a round trip through JSON.
 // 3. A request that passes keyspace::check() is the same after a round trip to the leader, and passes there too.
-#include "kahuna/gateway/etcd/json.h"
-#include "kahuna/gateway/etcd/protobuf.h"
+#include "kahuna/gateway/etcd/codec/json.h"
+#include "kahuna/gateway/etcd/codec/protobuf.h"
 #include "runtime/check.h"
 #include "runtime/hash.h"
 #include "runtime/random.h"

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/gateway/redis/reader.h"
+#include "kahuna/gateway/redis/protocol/reader.h"
 #include "runtime/check.h"
 #include "runtime/random.h"
 

@@ -28,7 +28,7 @@ using NodeId = Id<struct NodeIdTag>;        // minted at format, random; 0 = non
 using PartitionId = Id<struct PartitionIdTag>;  // never reused; 0 = the meta partition
 using Term = Id<struct TermTag>;                // Raft term; 0 = before any election
 using Index = Id<struct IndexTag>;              // Raft log index; 0 = before any log
-// A Lamport clock for exactly-once records (kahuna/partition/operation_table.h).
+// A Lamport clock for exactly-once records (kahuna/partition/indexes/operation_table.h).
 using Watermark = Id<struct WatermarkTag>;
 // Orders versions of keys and snapshots (kahuna/txn/timeline.h): 48 bits of milliseconds since 1970,
 // then 16 of a counter. The cluster's timeline issues even ones, each once; partitions draw odd ones.
@@ -39,19 +39,19 @@ using Timestamp = Id<struct TimestampTag>;
 inline constexpr Timestamp kTimelineBegins{uint64_t{1} << 55};
 inline constexpr Timestamp kLatest{UINT64_MAX};     // reads: what is newest
 inline constexpr Timestamp kFresh{UINT64_MAX - 1};  // ... at a new time, which the answer tells
-// Milliseconds of a partition's log time (kahuna/partition/log_time.h); 0 = nothing was stamped
+// Milliseconds of a partition's log time (kahuna/partition/format/log_time.h); 0 = nothing was stamped
 // yet.
 using LogTime = Id<struct LogTimeTag>;
 // The rules under which an entry is evaluated, and which kinds of commands there are:
 //   1  commands carry no log time, and leave it as it is;
 //   2  they do;
-//   3  kinds of commands with a body (kahuna/partition/kinds.h), whose replies are remembered with
-//      theirs; versions are timestamps; records have further fields (kahuna/partition/rows.h);
-//   4  partitions split, merge and move (kahuna/partition/reshape.h);
-//   5  keyspaces for the clients of etcd (kahuna/partition/keyspaces.h);
+//   3  kinds of commands with a body (kahuna/partition/state/kinds.h), whose replies are remembered with
+//      theirs; versions are timestamps; records have further fields (kahuna/partition/format/rows.h);
+//   4  partitions split, merge and move (kahuna/partition/state/reshape.h);
+//   5  keyspaces for the clients of etcd (kahuna/partition/state/keyspaces.h);
 //   6  state that outlives a leader, a restart or a restore (docs/upgrades.md);
 //   7  journals defer their headers, and replicas pack their messages;
-//   8  databases and collections of Redis (kahuna/partition/redis_keys.h).
+//   8  databases and collections of Redis (kahuna/partition/format/redis_keys.h).
 // A cluster is at one level (kahuna/node/cluster/registry.h), which rises when all its members know the next.
 using SemanticLevel = Id<struct SemanticLevelTag>;
 // Of the first release: whoever is a member of any cluster knows it.

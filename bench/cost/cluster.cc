@@ -10,7 +10,7 @@
 #include "kahuna/engine/rocks_engine.h"
 #include "kahuna/gateway/native/native.h"
 #include "kahuna/gateway/redis/server.h"
-#include "kahuna/partition/map.h"
+#include "kahuna/partition/format/map.h"
 #include "sim/world/sim_disk_sync.h"
 
 namespace kahuna::cost {

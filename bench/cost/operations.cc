@@ -5,7 +5,7 @@
 
 #include "kahuna/client/locks.h"
 #include "kahuna/client/transactions.h"
-#include "kahuna/partition/map.h"
+#include "kahuna/partition/format/map.h"
 
 namespace kahuna::cost {
 namespace {

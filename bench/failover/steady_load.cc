@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "kahuna/partition/map.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/map.h"
+#include "kahuna/partition/format/position.h"
 
 namespace kahuna::bench {
 namespace {

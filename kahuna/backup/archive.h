@@ -17,7 +17,7 @@
 
 #include "kahuna/backup/cipher.h"
 #include "kahuna/backup/storage.h"
-#include "kahuna/partition/dump.h"
+#include "kahuna/partition/state/dump.h"
 
 namespace kahuna::backup {
 

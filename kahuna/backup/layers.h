@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "kahuna/partition/dump.h"
+#include "kahuna/partition/state/dump.h"
 
 namespace kahuna::backup {
 

@@ -4,8 +4,8 @@
 
 #include "kahuna/backup/survivor.h"
 #include "kahuna/node/clock/oracle.h"
-#include "kahuna/partition/redis_keys.h"
-#include "kahuna/partition/transactions.h"
+#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/indexes/transactions.h"
 
 namespace kahuna::backup {
 namespace {

@@ -3,14 +3,14 @@
 //   NC3 the logs begin above the founding index, so no replica takes an empty state for a start;
 //   NC4 records keep their versions. The timeline continues above them and the restore's time;
 //   NC5 fencing tokens and keyspace revisions continue at that time's floors
-//      (partition/restored.h);
+//      (partition/format/restored.h);
 //   NC6 a reset of the clock lowers all later versions to the restore's time. It lowers no token and
 //       no revision: those above their floor rise with the time, as the floor does.
 #pragma once
 
 #include "kahuna/engine/engine.h"
 #include "kahuna/node/cluster/identity.h"
-#include "kahuna/partition/dump.h"
+#include "kahuna/partition/state/dump.h"
 #include "runtime/host.h"
 
 namespace kahuna::backup {

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "kahuna/partition/map.h"
+#include "kahuna/partition/format/map.h"
 #include "schemas/body.h"
 #include "schemas/meta_generated.h"
 

@@ -5,7 +5,7 @@
 
 #include "kahuna/client/keys.h"
 #include "kahuna/client/partitions.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "runtime/check.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"

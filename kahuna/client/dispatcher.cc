@@ -4,7 +4,7 @@
 
 #include "kahuna/client/limits.h"
 #include "kahuna/client/request.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 #include "runtime/retry_pause.h"

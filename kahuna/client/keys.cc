@@ -11,7 +11,7 @@
 namespace kahuna::client {
 namespace {
 
-// kahuna/partition/kinds.cc and schemas/wire.fbs
+// kahuna/partition/state/kinds.cc and schemas/wire.fbs
 constexpr uint8_t kDelete = uint8_t(wire::RequestKind::Delete),
                   kGet = uint8_t(wire::RequestKind::Get),
                   kTimestamp = uint8_t(wire::RequestKind::Timestamp),

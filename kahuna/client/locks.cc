@@ -6,7 +6,7 @@
 
 #include "kahuna/client/keys.h"
 #include "kahuna/client/request.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/kinds_generated.h"
@@ -16,7 +16,7 @@
 namespace kahuna::client {
 namespace {
 
-// kahuna/partition/kinds.cc
+// kahuna/partition/state/kinds.cc
 constexpr uint8_t kLock = uint8_t(wire::RequestKind::Lock),
                   kRenew = uint8_t(wire::RequestKind::LockRenew),
                   kUnlock = uint8_t(wire::RequestKind::Unlock),

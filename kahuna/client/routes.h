@@ -1,4 +1,4 @@
-// Which node leads which positions (kahuna/partition/position.h), as far as this client has heard
+// Which node leads which positions (kahuna/partition/format/position.h), as far as this client has heard
 // (C4): an interval map.
 //
 // 1. Intervals never overlap.

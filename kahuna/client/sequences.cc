@@ -6,7 +6,7 @@
 
 #include "kahuna/client/keys.h"
 #include "kahuna/client/request.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "schemas/body.h"
 #include "schemas/kinds_generated.h"
 #include "schemas/sequences_generated.h"
@@ -14,7 +14,7 @@
 namespace kahuna::client {
 namespace {
 
-// kahuna/partition/kinds.cc
+// kahuna/partition/state/kinds.cc
 constexpr uint8_t kCreate = uint8_t(wire::RequestKind::SequenceCreate),
                   kAlter = uint8_t(wire::RequestKind::SequenceAlter),
                   kNext = uint8_t(wire::RequestKind::SequenceNext),

@@ -34,7 +34,7 @@
 #include "kahuna/main/process_figures.h"
 #include "kahuna/main/protection.h"
 #include "kahuna/node/node.h"
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/state/state_machine.h"
 #include "net/posix_volume.h"
 #include "net/sockets.h"
 

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "kahuna/node/engine_damage.h"
-#include "kahuna/partition/rows.h"
+#include "kahuna/partition/format/rows.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

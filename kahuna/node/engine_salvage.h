@@ -18,7 +18,7 @@
 
 #include "kahuna/engine/engine.h"
 #include "kahuna/node/node.h"
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/state/state_machine.h"
 #include "runtime/fiber.h"
 #include "runtime/host.h"
 

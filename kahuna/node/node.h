@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "kahuna/node/api/options.h"
-#include "kahuna/node/replica/slow_disk.h"
+#include "kahuna/node/replica/disk/slow_disk.h"
 
 namespace kahuna::node {
 

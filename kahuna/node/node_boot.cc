@@ -3,7 +3,7 @@
 #include "kahuna/node/cluster/once_free.h"
 #include "kahuna/node/engine_damage.h"
 #include "kahuna/node/node_impl.h"
-#include "kahuna/partition/map.h"
+#include "kahuna/partition/format/map.h"
 
 namespace kahuna::node {
 

@@ -4,7 +4,7 @@
 #include "kahuna/node/engine_damage.h"
 #include "kahuna/node/engine_salvage.h"
 #include "kahuna/node/node_impl.h"
-#include "kahuna/partition/map.h"
+#include "kahuna/partition/format/map.h"
 
 namespace kahuna::node {
 namespace {

@@ -43,7 +43,7 @@ struct Item {
   std::string key;
   Value value;
   Duration ttl = {};      // remaining; zero: no expiry, or a scan of the first release
-  uint64_t identity = 0;  // for a transaction (partition/identity.h)
+  uint64_t identity = 0;  // for a transaction (partition/format/identity.h)
 };
 
 struct Page {
@@ -51,7 +51,7 @@ struct Page {
   std::string cursor;  // empty: complete
 };
 
-// A request of any kind about a key. Its sender knows the kind's number (partition/kinds.cc) and
+// A request of any kind about a key. Its sender knows the kind's number (partition/state/kinds.cc) and
 // its bodies' tables (schemas/). Programs call wrappers, such as add() of counters.h, not ask().
 struct Request {
   uint8_t kind = 0;

@@ -198,7 +198,7 @@ void Attempt::expect(std::string_view name, Revision revision) {
   state_->expects = true;
 }
 
-// As partition/fence.h describes it.
+// As partition/format/fence.h describes it.
 void Attempt::require(std::string_view lock, Revision token, std::optional<Revision> newest) {
   const std::string name = std::string(partition::kLockPrefix).append(lock);
   if (MUTANT(fence_compares_the_newest_token)) return expect(name, newest.value_or(token));

@@ -40,7 +40,7 @@ struct TransactionOptions {
   bool checks_at_commit = false;
   // No attempt follows at once, so a failed commit requests no timestamp for its Restart.
   bool runs_once = false;
-  bool from_redis = false;  // its writes mark their keys (partition/redis_keys.h)
+  bool from_redis = false;  // its writes mark their keys (partition/format/redis_keys.h)
   // A loop of attempts sets these two. It calls claim() after a conflict, and give_up() at the end.
   bool restarts = false;
   bool queues = false;  // reads take the automatic locks of contended keys
@@ -148,7 +148,7 @@ class Attempt {
   void put_keeping_lease(std::string_view key, std::string_view value, std::optional<Duration> ttl);
   // Only its expiry changes; none: it does not expire.
   void extend(std::string_view key, std::optional<Duration> ttl);
-  // Changes a page of a collection (partition/pages.h).
+  // Changes a page of a collection (partition/state/pages.h).
   void patch(std::string_view page, std::string patch);
 
   // The writes so far keep revisions of their own if their keys are written again. Needs level 10.

@@ -1,6 +1,6 @@
 #include "kahuna/txn/fence.h"
 
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "schemas/body.h"
 #include "schemas/kinds_generated.h"
 #include "schemas/locks_generated.h"

@@ -6,7 +6,7 @@
 
 #include "kahuna/client/batches.h"
 #include "kahuna/client/keys.h"
-#include "kahuna/partition/redis_keys.h"
+#include "kahuna/partition/format/redis_keys.h"
 #include "kahuna/undo/snapshot_source.h"
 #include "runtime/hash.h"
 #include "runtime/probe.h"

@@ -4,7 +4,7 @@
 
 #include "kahuna/client/batches.h"
 #include "kahuna/client/leases.h"
-#include "kahuna/partition/redis_keys.h"
+#include "kahuna/partition/format/redis_keys.h"
 #include "kahuna/undo/collection.h"
 #include "kahuna/undo/undo.h"
 #include "runtime/probe.h"

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "kahuna/keyspace/directory.h"
-#include "kahuna/partition/restored.h"
+#include "kahuna/partition/format/restored.h"
 #include "kahuna/undo/keyspace_reader.h"
 #include "kahuna/undo/snapshot_source.h"
 #include "kahuna/undo/undo.h"

@@ -1,6 +1,6 @@
 #include "kahuna/undo/keyspace_reader.h"
 
-#include "kahuna/partition/keyspaces.h"
+#include "kahuna/partition/state/keyspaces.h"
 
 namespace kahuna::undo {
 namespace {

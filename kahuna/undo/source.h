@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/partition/dump.h"
+#include "kahuna/partition/state/dump.h"
 #include "runtime/fiber.h"
 
 namespace kahuna::undo {

@@ -6,7 +6,7 @@
 #include <map>
 #include <optional>
 
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "runtime/check.h"
 
 namespace kahuna::sim {

@@ -4,12 +4,12 @@
 #include <tuple>
 
 #include "kahuna/engine/memory_engine.h"
-#include "kahuna/partition/command.h"
-#include "kahuna/partition/dump.h"
-#include "kahuna/partition/lock.h"
-#include "kahuna/partition/operation_merge.h"
-#include "kahuna/partition/reshape_tables.h"
-#include "kahuna/partition/transactions.h"
+#include "kahuna/partition/format/lock.h"
+#include "kahuna/partition/indexes/operation_merge.h"
+#include "kahuna/partition/indexes/transactions.h"
+#include "kahuna/partition/state/command.h"
+#include "kahuna/partition/state/dump.h"
+#include "kahuna/partition/state/reshape_tables.h"
 
 namespace kahuna::sim {
 namespace {

@@ -5,8 +5,8 @@
 #include <algorithm>
 
 #include "kahuna/node/api/meta.h"
-#include "kahuna/partition/position.h"
-#include "kahuna/partition/transactions.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/indexes/transactions.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 #include "sim/cluster/carried_state.h"

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "kahuna/node/node.h"
-#include "kahuna/partition/map.h"
+#include "kahuna/partition/format/map.h"
 #include "kahuna/raft/invariants.h"
 #include "sim/cluster/cluster_applies.h"
 #include "sim/cluster/cluster_damage.h"

@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/state/state_machine.h"
 #include "kahuna/raft/types.h"
 
 namespace kahuna::sim {

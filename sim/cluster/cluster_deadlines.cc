@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "kahuna/partition/lease.h"
+#include "kahuna/partition/format/lease.h"
 #include "runtime/probe.h"
 
 namespace kahuna::sim {

@@ -1,4 +1,4 @@
-// Checks that no time to live lasts longer than promised (L4 and L5 of partition/log_time.h).
+// Checks that no time to live lasts longer than promised (L4 and L5 of partition/format/log_time.h).
 //
 // LogTimes checks that a new leader goes on from the last stamp in its log. This checker bounds the
 // rest. For every live key, lease and lock with a deadline, by the leader's own clock:
@@ -20,7 +20,7 @@
 #include <string>
 #include <utility>
 
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/state/state_machine.h"
 #include "sim/cluster/cluster_log_time.h"
 
 namespace kahuna::sim {

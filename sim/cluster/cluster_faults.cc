@@ -6,7 +6,7 @@
 #include <memory>
 #include <set>
 
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 #include "sim/cluster/cluster.h"

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "kahuna/partition/command.h"
+#include "kahuna/partition/state/command.h"
 #include "runtime/probe.h"
 
 namespace kahuna::sim {

@@ -1,4 +1,4 @@
-// Log time as leaders stamp it and replicas hold it (kahuna/partition/log_time.h):
+// Log time as leaders stamp it and replicas hold it (kahuna/partition/format/log_time.h):
 //
 //   - a leader's stamps are the greatest in its log when it was elected, and what its own monotonic
 //   clock

@@ -13,7 +13,7 @@
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/node/transport/snapshot.h"
 #include "sim/cluster/cluster.h"
-#include "sim/frontends/http_workload.h"
+#include "sim/frontends/http/workload.h"
 #include "sim/models/workload.h"
 
 namespace kahuna::sim {

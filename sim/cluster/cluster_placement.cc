@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "kahuna/node/cluster/partition_map.h"
-#include "kahuna/partition/rows.h"
+#include "kahuna/partition/format/rows.h"
 #include "kahuna/text/encoding.h"
 #include "sim/cluster/cluster.h"
 

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "runtime/probe.h"
 #include "sim/cluster/cluster.h"
 #include "sim/workloads/family.h"

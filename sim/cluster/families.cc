@@ -2,8 +2,8 @@
 
 #include "sim/contention/workload.h"
 #include "sim/etcd/workload.h"
-#include "sim/frontends/http_workload.h"
-#include "sim/frontends/redis_workload.h"
+#include "sim/frontends/http/workload.h"
+#include "sim/frontends/redis/workload.h"
 #include "sim/models/workload.h"
 #include "sim/records/workload.h"
 #include "sim/workloads/family.h"

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "kahuna/partition/list.h"
+#include "kahuna/partition/state/list.h"
 #include "runtime/probe.h"
 
 namespace kahuna::sim {

@@ -1,4 +1,4 @@
-// Checks a replica's names and counts (kahuna/partition/derived.h) against its records. Now and then it lists and
+// Checks a replica's names and counts (kahuna/partition/indexes/derived.h) against its records. Now and then it lists and
 // counts all keys at some time, and compares the results with a read of every key that was ever written.
 #pragma once
 
@@ -6,7 +6,7 @@
 #include <set>
 #include <string>
 
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/state/state_machine.h"
 
 namespace kahuna::sim {
 

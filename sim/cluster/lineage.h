@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/state/state_machine.h"
 #include "kahuna/raft/configuration.h"
 
 namespace kahuna::sim {

@@ -10,7 +10,7 @@
 #include "kahuna/client/sequences.h"
 #include "kahuna/client/watch.h"
 #include "kahuna/keyspace/messages.h"
-#include "kahuna/partition/dump.h"
+#include "kahuna/partition/state/dump.h"
 #include "runtime/probe.h"
 #include "sim/cluster/restore_bucket.h"
 

@@ -20,7 +20,7 @@
 
 #include "kahuna/backup/restore.h"
 #include "kahuna/client/keys.h"
-#include "kahuna/partition/dump.h"
+#include "kahuna/partition/state/dump.h"
 #include "sim/cluster/cluster.h"
 
 namespace kahuna::sim {

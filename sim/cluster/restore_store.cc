@@ -3,7 +3,7 @@
 
 #include "kahuna/backup/restored_state.h"
 #include "kahuna/journal/journal.h"
-#include "kahuna/partition/lock.h"
+#include "kahuna/partition/format/lock.h"
 #include "kahuna/text/encoding.h"
 #include "sim/cluster/restore.h"
 

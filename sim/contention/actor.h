@@ -2,7 +2,7 @@
 #pragma once
 
 #include "sim/contention/transcript.h"
-#include "sim/frontends/redis_client.h"
+#include "sim/frontends/redis/client.h"
 
 namespace kahuna::sim::contention {
 

@@ -5,7 +5,7 @@
 #include <charconv>
 #include <utility>
 
-#include "kahuna/gateway/etcd/json.h"
+#include "kahuna/gateway/etcd/codec/json.h"
 #include "kahuna/gateway/etcd/methods.h"
 #include "kahuna/text/writer.h"
 #include "net/codec/http/url.h"

@@ -7,7 +7,7 @@
 
 #include "kahuna/client/scripts.h"
 #include "kahuna/client/transactions.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "runtime/probe.h"
 #include "sim/models/model_test.h"
 

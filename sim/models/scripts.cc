@@ -4,7 +4,7 @@
 #include "kahuna/client/locks.h"
 #include "kahuna/client/sequences.h"
 #include "kahuna/node/transactions/txn_locks.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "schemas/body.h"
 #include "schemas/kinds_generated.h"
 #include "schemas/scripts_generated.h"

@@ -6,7 +6,7 @@
 #include <limits>
 #include <map>
 
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "sim/models/model_test.h"
 
 namespace kahuna::sim {

@@ -2,8 +2,8 @@
 // the Round and in the History.
 #pragma once
 
-#include "sim/frontends/http_operations.h"
-#include "sim/frontends/redis_client.h"
+#include "sim/frontends/http/operations.h"
+#include "sim/frontends/redis/client.h"
 #include "sim/records/transcript.h"
 
 namespace kahuna::sim::records {

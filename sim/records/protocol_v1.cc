@@ -1,6 +1,6 @@
 // Calls through kahuna.v1, by gRPC or Connect. Most writes have a request id, and some are repeated.
 #include "kahuna/client/leases.h"
-#include "sim/frontends/http_v1_client.h"
+#include "sim/frontends/http/v1_client.h"
 #include "sim/records/protocol.h"
 
 namespace kahuna::sim::records {

@@ -15,7 +15,7 @@
 #include "kahuna/node/auth/directory.h"
 #include "kahuna/node/transport/wire.h"
 #include "kahuna/node/transport/wire_requests.h"
-#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/state/kinds.h"
 #include "sim/scenarios/redis_connection.h"
 #include "sim/scenarios/scenario.h"
 #include "sim/workloads/authority.h"

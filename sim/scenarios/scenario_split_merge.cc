@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <memory>
 
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {

@@ -11,8 +11,8 @@
 #include "kahuna/client/scripts.h"
 #include "kahuna/client/transactions.h"
 #include "kahuna/client/watch.h"
-#include "kahuna/partition/transactions.h"
-#include "sim/frontends/http_connection.h"
+#include "kahuna/partition/indexes/transactions.h"
+#include "sim/frontends/http/connection.h"
 #include "sim/scenarios/redis_connection.h"
 
 namespace kahuna::sim {

@@ -1,4 +1,4 @@
-// Log time (kahuna/partition/log_time.h): whoever leads, and whatever clocks do, it goes on where
+// Log time (kahuna/partition/format/log_time.h): whoever leads, and whatever clocks do, it goes on where
 // it was.
 #include "sim/scenarios/scenario.h"
 

@@ -8,7 +8,7 @@
 #include <map>
 
 #include "kahuna/client/transactions.h"
-#include "kahuna/partition/dump.h"
+#include "kahuna/partition/state/dump.h"
 #include "sim/workloads/anomaly.h"
 #include "sim/workloads/native_families.h"
 #include "sim/workloads/workload.h"

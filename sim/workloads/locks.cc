@@ -10,7 +10,7 @@
 #include <memory>
 #include <vector>
 
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "runtime/probe.h"
 #include "sim/workloads/anomaly.h"
 #include "sim/workloads/native_families.h"

@@ -10,7 +10,7 @@
 #include <set>
 #include <vector>
 
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "sim/workloads/anomaly.h"
 #include "sim/workloads/native_families.h"
 #include "sim/workloads/workload.h"

@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "kahuna/placement/survey.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"

@@ -7,8 +7,8 @@
 
 #include "kahuna/engine/rocks_engine.h"
 #include "kahuna/node/clock/oracle.h"
-#include "kahuna/partition/position.h"
-#include "kahuna/partition/rows.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/format/rows.h"
 #include "net/loop.h"
 #include "runtime/check.h"
 

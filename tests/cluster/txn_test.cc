@@ -4,8 +4,8 @@
 #include <fstream>
 
 #include "kahuna/cli/json.h"
-#include "kahuna/partition/map.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/map.h"
+#include "kahuna/partition/format/position.h"
 #include "tests/cluster/shared_cluster.h"
 
 namespace kahuna::testing {

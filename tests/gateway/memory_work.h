@@ -4,7 +4,7 @@
 #include <map>
 #include <string>
 
-#include "kahuna/gateway/redis/database.h"
+#include "kahuna/gateway/redis/commands/database.h"
 
 namespace kahuna::gateway::redis {
 

@@ -2,9 +2,9 @@
 #include <gtest/gtest.h>
 
 #include "kahuna/collections/collection.h"
-#include "kahuna/gateway/redis/commands.h"
-#include "kahuna/gateway/redis/limits.h"
-#include "kahuna/gateway/redis/values.h"
+#include "kahuna/gateway/redis/commands/commands.h"
+#include "kahuna/gateway/redis/commands/values.h"
+#include "kahuna/gateway/redis/protocol/limits.h"
 #include "tests/client/memory_host.h"
 #include "tests/gateway/memory_work.h"
 

@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
-#include "kahuna/gateway/redis/limits.h"
-#include "kahuna/gateway/redis/reader.h"
+#include "kahuna/gateway/redis/protocol/limits.h"
+#include "kahuna/gateway/redis/protocol/reader.h"
 
 namespace kahuna::gateway::redis {
 namespace {

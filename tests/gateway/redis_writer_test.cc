@@ -2,9 +2,9 @@
 
 #include <limits>
 
-#include "kahuna/gateway/redis/text.h"
-#include "kahuna/gateway/redis/values.h"
-#include "kahuna/gateway/redis/writer.h"
+#include "kahuna/gateway/redis/commands/values.h"
+#include "kahuna/gateway/redis/protocol/text.h"
+#include "kahuna/gateway/redis/protocol/writer.h"
 
 namespace kahuna::gateway::redis {
 namespace {

@@ -175,7 +175,7 @@ TEST(CoordinatorDoubt, AnOperationThatIsTooOldWasNotExecuted) {
   EXPECT_EQ(node.value(one) + " " + node.value(two), "newer (none)");
 }
 
-// I2 of partition/transactions.h.
+// I2 of partition/indexes/transactions.h.
 TEST_F(CoordinatorTest, TheAnchorRemembersItWhileAnythingIsNotSettled) {
   node_.on_command = [](const partition::Command& command) {
     return command.kind != partition::kSettle;

@@ -1,4 +1,4 @@
-#include "kahuna/node/replica/disk_watch.h"
+#include "kahuna/node/replica/disk/disk_watch.h"
 
 #include <gtest/gtest.h>
 

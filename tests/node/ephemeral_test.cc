@@ -3,8 +3,8 @@
 
 #include <gtest/gtest.h>
 
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/lock.h"
+#include "kahuna/partition/format/lock.h"
+#include "kahuna/partition/state/kinds.h"
 #include "schemas/body.h"
 #include "schemas/locks_generated.h"
 #include "tests/node/manual_host.h"

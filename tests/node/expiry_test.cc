@@ -5,8 +5,8 @@
 #include <gtest/gtest.h>
 
 #include "kahuna/node/memory/expiry_pace.h"
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/lease.h"
+#include "kahuna/partition/format/lease.h"
+#include "kahuna/partition/state/kinds.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "schemas/leases_generated.h"

@@ -4,9 +4,9 @@
 #include <gtest/gtest.h>
 
 #include "kahuna/engine/memory_engine.h"
-#include "kahuna/partition/map.h"
-#include "kahuna/partition/position.h"
-#include "kahuna/partition/redis_keys.h"
+#include "kahuna/partition/format/map.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/format/redis_keys.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 #include "tests/node/manual_host.h"

@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "kahuna/engine/memory_engine.h"
-#include "kahuna/partition/map.h"
+#include "kahuna/partition/format/map.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/check.h"
 #include "tests/node/manual_host.h"

@@ -9,8 +9,8 @@
 
 #include "kahuna/engine/memory_engine.h"
 #include "kahuna/node/replica/groups.h"
-#include "kahuna/partition/map.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/map.h"
+#include "kahuna/partition/format/position.h"
 #include "runtime/check.h"
 #include "tests/node/manual_host.h"
 
@@ -239,7 +239,7 @@ TEST_F(InstallTest, WhoLacksWhatIsCompactedIsSentTheState) {
   expect_equal();
 }
 
-// The partition has half of a slot of names (partition/names.h).
+// The partition has half of a slot of names (partition/indexes/names.h).
 class InstallInSharedSlotTest : public InstallTest {
  protected:
   InstallInSharedSlotTest() : InstallTest(32) {

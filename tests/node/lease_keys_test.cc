@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "kahuna/partition/lease.h"
+#include "kahuna/partition/format/lease.h"
 #include "schemas/leases_generated.h"
 #include "tests/node/txn_node.h"
 

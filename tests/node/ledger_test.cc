@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 
 namespace kahuna::node {
 namespace {

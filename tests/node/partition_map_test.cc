@@ -6,7 +6,7 @@
 #include <map>
 
 #include "kahuna/engine/memory_engine.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "runtime/check.h"
 #include "tests/node/manual_host.h"
 

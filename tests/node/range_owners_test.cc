@@ -1,5 +1,5 @@
 // The claims of one node's replicas.
-#include "kahuna/node/replica/range_owners.h"
+#include "kahuna/node/replica/state/range_owners.h"
 
 #include <gtest/gtest.h>
 

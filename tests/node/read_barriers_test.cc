@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/state/kinds.h"
 
 namespace kahuna::node {
 namespace {

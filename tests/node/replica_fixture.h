@@ -6,9 +6,9 @@
 #include "kahuna/engine/memory_engine.h"
 #include "kahuna/node/api/options.h"
 #include "kahuna/node/memory/expiry_pace.h"
-#include "kahuna/node/replica/disk_watch.h"
-#include "kahuna/node/replica/group_table.h"
-#include "kahuna/partition/map.h"
+#include "kahuna/node/replica/disk/disk_watch.h"
+#include "kahuna/node/replica/state/group_table.h"
+#include "kahuna/partition/format/map.h"
 #include "kahuna/raft/recovery.h"
 #include "tests/node/manual_host.h"
 

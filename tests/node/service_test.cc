@@ -6,10 +6,10 @@
 
 #include "kahuna/node/routing/router.h"
 #include "kahuna/node/transport/wire_requests.h"
-#include "kahuna/partition/map.h"
-#include "kahuna/partition/position.h"
-#include "net/codec/frame.h"
+#include "kahuna/partition/format/map.h"
+#include "kahuna/partition/format/position.h"
 #include "kahuna/txn/timeline.h"
+#include "net/codec/frame.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "tests/node/manual_host.h"

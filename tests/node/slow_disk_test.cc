@@ -1,4 +1,4 @@
-#include "kahuna/node/replica/slow_disk.h"
+#include "kahuna/node/replica/disk/slow_disk.h"
 
 #include <gtest/gtest.h>
 

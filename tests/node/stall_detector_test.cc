@@ -1,4 +1,4 @@
-#include "kahuna/node/replica/stall_detector.h"
+#include "kahuna/node/replica/disk/stall_detector.h"
 
 #include <gtest/gtest.h>
 

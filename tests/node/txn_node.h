@@ -15,7 +15,7 @@
 #include "kahuna/node/scripting/scripts.h"
 #include "kahuna/node/services/listing.h"
 #include "kahuna/node/transactions/txn_service.h"
-#include "kahuna/partition/reshape.h"
+#include "kahuna/partition/state/reshape.h"
 #include "tests/node/manual_host.h"
 #include "tests/partition/replica.h"
 #include "tests/partition/txn_commands.h"

@@ -1,7 +1,7 @@
 // Addition, judged at apply (kahuna/partition/commands/counters.cc).
 #include <gtest/gtest.h>
 
-#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/state/kinds.h"
 #include "schemas/body.h"
 #include "schemas/counters_generated.h"
 #include "tests/partition/replica.h"

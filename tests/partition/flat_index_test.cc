@@ -1,4 +1,4 @@
-#include "kahuna/partition/flat_index.h"
+#include "kahuna/partition/indexes/flat_index.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck.h>

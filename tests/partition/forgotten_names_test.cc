@@ -1,4 +1,4 @@
-#include "kahuna/partition/forgotten_names.h"
+#include "kahuna/partition/indexes/forgotten_names.h"
 
 #include <gtest/gtest.h>
 

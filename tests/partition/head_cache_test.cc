@@ -1,4 +1,4 @@
-#include "kahuna/partition/head_cache.h"
+#include "kahuna/partition/indexes/head_cache.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck.h>

@@ -1,13 +1,13 @@
 // Names, counts and deadlines: what they answer, and how many rows that takes.
 #include <gtest/gtest.h>
 
-#include "kahuna/partition/head_cache.h"
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/list.h"
-#include "kahuna/partition/names.h"
-#include "kahuna/partition/operation_table.h"
-#include "kahuna/partition/reshape.h"
-#include "kahuna/partition/rows.h"
+#include "kahuna/partition/format/rows.h"
+#include "kahuna/partition/indexes/head_cache.h"
+#include "kahuna/partition/indexes/names.h"
+#include "kahuna/partition/indexes/operation_table.h"
+#include "kahuna/partition/state/kinds.h"
+#include "kahuna/partition/state/list.h"
+#include "kahuna/partition/state/reshape.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "tests/partition/replica.h"

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "kahuna/partition/usage.h"
+#include "kahuna/partition/state/usage.h"
 #include "schemas/keys_generated.h"
 #include "tests/partition/txn_fixture.h"
 

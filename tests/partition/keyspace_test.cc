@@ -5,10 +5,10 @@
 
 #include "kahuna/keyspace/evaluation.h"
 #include "kahuna/keyspace/pages.h"
-#include "kahuna/partition/keyspaces.h"
-#include "kahuna/partition/middle.h"
-#include "kahuna/partition/restored.h"
-#include "kahuna/partition/rows.h"
+#include "kahuna/partition/format/restored.h"
+#include "kahuna/partition/format/rows.h"
+#include "kahuna/partition/indexes/middle.h"
+#include "kahuna/partition/state/keyspaces.h"
 #include "runtime/random.h"
 #include "tests/partition/replica.h"
 

@@ -1,8 +1,8 @@
 // The steps that detach a key from a living lease, and the writes that race with them (J4 of lease.h).
 #include <gtest/gtest.h>
 
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/lease.h"
+#include "kahuna/partition/format/lease.h"
+#include "kahuna/partition/state/kinds.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "schemas/leases_generated.h"

@@ -1,9 +1,9 @@
-// Locks, judged at apply (kahuna/partition/lock.h).
+// Locks, judged at apply (kahuna/partition/format/lock.h).
 #include <gtest/gtest.h>
 
-#include "kahuna/partition/fence.h"
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/lock.h"
+#include "kahuna/partition/format/fence.h"
+#include "kahuna/partition/format/lock.h"
+#include "kahuna/partition/state/kinds.h"
 #include "schemas/body.h"
 #include "schemas/locks_generated.h"
 #include "schemas/txn_generated.h"

@@ -1,4 +1,4 @@
-#include "kahuna/partition/log_time.h"
+#include "kahuna/partition/format/log_time.h"
 
 #include <gtest/gtest.h>
 

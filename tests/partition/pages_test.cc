@@ -1,9 +1,9 @@
 // The keys of Redis clients in a partition: databases, marks, and the pages of collections.
-#include "kahuna/partition/pages.h"
+#include "kahuna/partition/state/pages.h"
 
 #include <gtest/gtest.h>
 
-#include "kahuna/partition/redis_keys.h"
+#include "kahuna/partition/format/redis_keys.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "tests/partition/replica.h"

@@ -1,5 +1,5 @@
-#include "kahuna/partition/map.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/map.h"
+#include "kahuna/partition/format/position.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>

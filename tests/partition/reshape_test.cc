@@ -1,13 +1,13 @@
 // Splits and merges of state machines that share one engine, and the map that learns of them.
-#include "kahuna/partition/reshape.h"
+#include "kahuna/partition/state/reshape.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
 
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/middle.h"
-#include "kahuna/partition/operation_merge.h"
-#include "kahuna/partition/rows.h"
+#include "kahuna/partition/format/rows.h"
+#include "kahuna/partition/indexes/middle.h"
+#include "kahuna/partition/indexes/operation_merge.h"
+#include "kahuna/partition/state/kinds.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "tests/partition/replica.h"

@@ -1,9 +1,9 @@
-// Sequences, judged at apply (kahuna/partition/sequence.h).
+// Sequences, judged at apply (kahuna/partition/format/sequence.h).
 #include <gtest/gtest.h>
 
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/position.h"
-#include "kahuna/partition/sequence.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/format/sequence.h"
+#include "kahuna/partition/state/kinds.h"
 #include "schemas/body.h"
 #include "schemas/sequences_generated.h"
 #include "tests/partition/replica.h"

@@ -1,9 +1,9 @@
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/state/state_machine.h"
 
 #include <gtest/gtest.h>
 
-#include "kahuna/partition/map.h"
-#include "kahuna/partition/rows.h"
+#include "kahuna/partition/format/map.h"
+#include "kahuna/partition/format/rows.h"
 #include "tests/partition/replica.h"
 
 namespace kahuna::partition {

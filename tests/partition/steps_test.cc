@@ -1,5 +1,5 @@
 // Transactions that are known beforehand, and what is wrong with some, whatever the state.
-#include "kahuna/partition/steps.h"
+#include "kahuna/partition/state/steps.h"
 
 #include "tests/partition/txn_fixture.h"
 

@@ -1,5 +1,5 @@
 // Transactions that one entry commits (kahuna/partition/commands/transactions.cc).
-#include "kahuna/partition/transactions.h"
+#include "kahuna/partition/indexes/transactions.h"
 
 #include "tests/partition/txn_fixture.h"
 

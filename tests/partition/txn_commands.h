@@ -6,10 +6,10 @@
 #include <string_view>
 #include <vector>
 
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/position.h"
-#include "kahuna/partition/steps.h"
-#include "kahuna/partition/transactions.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/indexes/transactions.h"
+#include "kahuna/partition/state/kinds.h"
+#include "kahuna/partition/state/steps.h"
 #include "schemas/body.h"
 #include "schemas/txn_generated.h"
 

@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <map>
 
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/list.h"
+#include "kahuna/partition/state/kinds.h"
+#include "kahuna/partition/state/list.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "tests/partition/replica.h"

@@ -1,7 +1,7 @@
 // The checker of deadlines, with leaders that it must reject.
 #include <gtest/gtest.h>
 
-#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/state/kinds.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "sim/cluster/cluster_deadlines.h"

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "runtime/probe.h"
-#include "sim/frontends/http_message.h"
+#include "sim/frontends/http/message.h"
 #include "sim/run/runner.h"
 #include "sim/workloads/family.h"
 

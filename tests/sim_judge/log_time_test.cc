@@ -1,7 +1,7 @@
 // The judge of log time against what it must refuse.
 #include <gtest/gtest.h>
 
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/state/state_machine.h"
 #include "sim/cluster/cluster_log_time.h"
 
 namespace kahuna::sim {

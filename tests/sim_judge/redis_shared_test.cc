@@ -1,9 +1,9 @@
 // Transcripts of shared keys and channels that their checkers must accept or reject.
 #include <gtest/gtest.h>
 
-#include "sim/frontends/redis_channels.h"
-#include "sim/frontends/redis_limiter.h"
-#include "sim/frontends/redis_queue_checker.h"
+#include "sim/frontends/redis/channels.h"
+#include "sim/frontends/redis/limiter.h"
+#include "sim/frontends/redis/queue_checker.h"
 
 namespace kahuna::sim::redis {
 namespace {

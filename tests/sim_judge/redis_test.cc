@@ -1,9 +1,9 @@
 #include <gtest/gtest.h>
 
-#include "sim/frontends/redis_checker.h"
-#include "sim/frontends/redis_lists.h"
-#include "sim/frontends/redis_scripts.h"
-#include "sim/frontends/redis_workload.h"
+#include "sim/frontends/redis/checker.h"
+#include "sim/frontends/redis/lists.h"
+#include "sim/frontends/redis/scripts.h"
+#include "sim/frontends/redis/workload.h"
 
 namespace kahuna::sim::redis {
 namespace {

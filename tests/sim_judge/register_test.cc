@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "sim/checkers/checker.h"
 #include "sim/checkers/checker_key.h"
 #include "sim/checkers/checker_search.h"

@@ -7,7 +7,7 @@ import * as schema from './schema';
 import { EMPTY } from './tables';
 import { Entry, isRecord, toBytes, toText, Value } from './values';
 
-const [GET, PUT, DELETE] = [0, 1, 2]; // kahuna/partition/steps.h
+const [GET, PUT, DELETE] = [0, 1, 2]; // kahuna/partition/state/steps.h
 const [BATCH_KEYS, BATCH_BYTES] = [1000, 1 << 20];
 
 export type Items = Record<string, Value> | Iterable<readonly [string, Value]>;

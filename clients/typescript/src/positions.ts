@@ -1,4 +1,4 @@
-// Positions order the keys among the partitions, as in kahuna/partition/position.h.
+// Positions order the keys among the partitions, as in kahuna/partition/format/position.h.
 import { xxh3 } from './xxh3';
 
 export const SLASH = Buffer.from('/');

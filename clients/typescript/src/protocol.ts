@@ -18,7 +18,7 @@ export enum Frame {
   Ping = 5,
 }
 
-/** Requests, as in kahuna/partition/kinds.cc. */
+/** Requests, as in kahuna/partition/state/kinds.cc. */
 export enum Kind {
   Set = 1,
   Delete = 2,

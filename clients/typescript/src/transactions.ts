@@ -48,7 +48,7 @@ function readOf(from: Buffer, to: Buffer, at: bigint, revision = ANY_REVISION): 
   return { from, to, at, revision, hasSum: false, sum: 0n, identity: 0n };
 }
 
-/** As in kahuna/partition/identity.h. */
+/** As in kahuna/partition/format/identity.h. */
 function identityOf(found: schema.Response): bigint {
   if (found.outcome !== Outcome.Found) return found.revision + 2n;
   const details = found.body.length > 0 ? schema.Checked.decode(found.body) : undefined;
@@ -205,7 +205,7 @@ export class Transaction {
     const [{ holders }, revision] = await showLock(this.#dispatcher, lock.name);
     if (!holders.some((holder) => holder.token === token))
       throw new LockLost(`the lock '${lock.name}' is not held with the token ${token}`);
-    // As in kahuna/partition/fence.h.
+    // As in kahuna/partition/format/fence.h.
     const read = readOf(positionOf(lockKey(lock.name)), EMPTY, LATEST, revision);
     this.#locks.set(`${token} ${lock.name}`, { ...read, identity: token + 1n });
   }

@@ -12,8 +12,8 @@
 #include "kahuna/cli/text.h"
 #include "kahuna/console/setting.h"
 #include "kahuna/keyspace/messages.h"
-#include "kahuna/partition/redis_keys.h"
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/state/state_machine.h"
 
 namespace kahuna::cli {
 namespace {

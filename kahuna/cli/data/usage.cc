@@ -1,5 +1,5 @@
 // `kahuna top` and `kahuna du`.
-#include "kahuna/partition/usage.h"
+#include "kahuna/partition/state/usage.h"
 
 #include <algorithm>
 
@@ -11,7 +11,7 @@
 #include "kahuna/cli/verb.h"
 #include "kahuna/console/names.h"
 #include "kahuna/console/output.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "kahuna/placement/survey.h"
 #include "kahuna/text/encoding.h"
 

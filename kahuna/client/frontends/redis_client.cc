@@ -39,7 +39,7 @@ bool read_answer(std::string_view input, size_t& at, RedisAnswer& answer, bool& 
   return true;
 }
 
-// Kahuna says with these codes that nothing was done (kahuna/gateway/redis/cluster.h).
+// Kahuna says with these codes that nothing was done (kahuna/gateway/redis/cluster/cluster.h).
 Error error_of(const std::string& text) {
   const std::string message = "the server says: " + text;
   if (text.starts_with("ERR outcome unknown")) return {ErrorCode::kUnknown, message};

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "kahuna/gateway/compat/parts.h"
-#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/state/kinds.h"
 #include "runtime/hash.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"

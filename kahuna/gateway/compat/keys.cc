@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "kahuna/gateway/compat/parts.h"
-#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/state/kinds.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"

@@ -4,7 +4,7 @@
 
 #include "kahuna/gateway/compat/parts.h"
 #include "kahuna/gateway/compat/session_client.h"
-#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/state/kinds.h"
 #include "kahuna/text/encoding.h"
 #include "kahuna/txn/attempt.h"
 #include "runtime/probe.h"

@@ -1,8 +1,8 @@
 #include <utility>
 
 #include "kahuna/gateway/compat/parts.h"
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/state/kinds.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/locks_generated.h"

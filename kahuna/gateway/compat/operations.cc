@@ -10,7 +10,7 @@
 #include "kahuna/gateway/compat/routing.h"
 #include "kahuna/gateway/server/admission.h"
 #include "kahuna/node/loops/status.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::compat {

@@ -4,7 +4,7 @@
 
 #include "kahuna/gateway/compat/session_client.h"
 #include "kahuna/gateway/compat/session_id.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "kahuna/txn/attempt.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
@@ -13,7 +13,7 @@
 namespace kahuna::gateway::compat {
 namespace {
 
-constexpr uint8_t kUnlock = 50;  // kahuna/partition/kinds.cc
+constexpr uint8_t kUnlock = 50;  // kahuna/partition/state/kinds.cc
 
 // Those in the anchor's partition. Its other locks end with their time.
 void free_locks(Suspend s, SessionClient& client, const Moment& session,

@@ -4,8 +4,8 @@
 
 #include "kahuna/gateway/compat/parts.h"
 #include "kahuna/node/routing/service.h"
-#include "kahuna/partition/map.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/map.h"
+#include "kahuna/partition/format/position.h"
 #include "runtime/hash.h"
 
 namespace kahuna::gateway::compat {

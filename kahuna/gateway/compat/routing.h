@@ -1,5 +1,5 @@
 // The partitions and leaders of a key space, for clients that route their requests themselves. A
-// partition is a range of space hashes, or of the keys in one space (kahuna/partition/map.h).
+// partition is a range of space hashes, or of the keys in one space (kahuna/partition/format/map.h).
 #pragma once
 
 #include <cstdint>

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "kahuna/gateway/compat/parts.h"
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/sequence.h"
+#include "kahuna/partition/format/sequence.h"
+#include "kahuna/partition/state/kinds.h"
 #include "schemas/body.h"
 #include "schemas/sequences_generated.h"
 

@@ -4,8 +4,8 @@
 
 #include "kahuna/gateway/compat/session_id.h"
 #include "kahuna/node/auth/gate.h"
-#include "kahuna/partition/position.h"
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/state/state_machine.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::compat {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "kahuna/node/routing/router_sender.h"
-#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/state/kinds.h"
 
 namespace kahuna::gateway::compat {
 

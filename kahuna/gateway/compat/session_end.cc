@@ -5,7 +5,7 @@
 #include "kahuna/gateway/compat/session.h"
 #include "kahuna/gateway/compat/session_id.h"
 #include "kahuna/node/transactions/txn_locks.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
@@ -13,7 +13,7 @@
 namespace kahuna::gateway::compat {
 namespace {
 
-constexpr uint8_t kLock = 49, kUnlockAtEnd = 50;  // kahuna/partition/kinds.cc
+constexpr uint8_t kLock = 49, kUnlockAtEnd = 50;  // kahuna/partition/state/kinds.cc
 
 }  // namespace
 

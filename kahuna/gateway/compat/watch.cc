@@ -7,7 +7,7 @@
 
 #include "kahuna/gateway/compat/parts.h"
 #include "kahuna/node/routing/service.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "kahuna/access/users.h"
-#include "kahuna/gateway/etcd/protobuf.h"
+#include "kahuna/gateway/etcd/codec/protobuf.h"
 
 namespace kahuna::gateway::etcd {
 

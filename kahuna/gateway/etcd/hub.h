@@ -13,7 +13,7 @@
 #include <memory>
 #include <span>
 
-#include "kahuna/gateway/etcd/protobuf.h"
+#include "kahuna/gateway/etcd/codec/protobuf.h"
 
 namespace kahuna::gateway::etcd {
 

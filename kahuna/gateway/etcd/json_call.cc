@@ -1,6 +1,6 @@
 #include "kahuna/gateway/etcd/json_call.h"
 
-#include "kahuna/gateway/etcd/json.h"
+#include "kahuna/gateway/etcd/codec/json.h"
 #include "kahuna/gateway/server/access_policy.h"
 #include "kahuna/text/writer.h"
 #include "net/codec/http/limits.h"

@@ -6,7 +6,7 @@
 #include <set>
 
 #include "kahuna/access/sha256.h"
-#include "kahuna/gateway/etcd/bolt_writer.h"
+#include "kahuna/gateway/etcd/codec/bolt_writer.h"
 #include "kahuna/gateway/etcd/methods.h"
 #include "runtime/probe.h"
 

@@ -4,7 +4,7 @@
 #include "kahuna/gateway/compat/ranges.h"
 #include "kahuna/gateway/compat/routing.h"
 #include "kahuna/gateway/grpc/method.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 
 namespace kahuna::gateway::grpc {
 namespace {

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "kahuna/node/services/lock_queues.h"
-#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/state/kinds.h"
 
 namespace kahuna::gateway {
 

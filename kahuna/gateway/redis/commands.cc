@@ -1,11 +1,11 @@
-#include "kahuna/gateway/redis/commands.h"
+#include "kahuna/gateway/redis/commands/commands.h"
 
 #include <algorithm>
 #include <array>
 #include <utility>
 
-#include "kahuna/gateway/redis/limits.h"
-#include "kahuna/gateway/redis/text.h"
+#include "kahuna/gateway/redis/protocol/limits.h"
+#include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/gateway/redis/types/types.h"
 #include "runtime/probe.h"
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/gateway/redis/request.h"
-#include "kahuna/gateway/redis/text.h"
+#include "kahuna/gateway/redis/cluster/request.h"
+#include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/node/auth/caller.h"
 #include "kahuna/node/auth/gate.h"
 #include "runtime/check.h"

@@ -17,10 +17,10 @@
 #include <vector>
 
 #include "kahuna/access/credentials.h"
-#include "kahuna/gateway/redis/context.h"
-#include "kahuna/gateway/redis/entry.h"
-#include "kahuna/gateway/redis/reader.h"
-#include "kahuna/gateway/redis/tasks.h"
+#include "kahuna/gateway/redis/cluster/entry.h"
+#include "kahuna/gateway/redis/execution/context.h"
+#include "kahuna/gateway/redis/execution/tasks.h"
+#include "kahuna/gateway/redis/protocol/reader.h"
 #include "kahuna/node/auth/caller.h"
 #include "net/codec/http/protocol.h"
 #include "runtime/timer.h"

@@ -3,9 +3,9 @@
 #include <array>
 #include <utility>
 
-#include "kahuna/gateway/redis/context.h"
-#include "kahuna/gateway/redis/scope.h"
-#include "kahuna/gateway/redis/text.h"
+#include "kahuna/gateway/redis/execution/context.h"
+#include "kahuna/gateway/redis/execution/scope.h"
+#include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/node/auth/gate.h"
 #include "runtime/probe.h"
 

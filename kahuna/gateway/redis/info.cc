@@ -5,9 +5,9 @@
 #include <numeric>
 #include <utility>
 
-#include "kahuna/gateway/redis/context.h"
-#include "kahuna/gateway/redis/listing.h"
-#include "kahuna/gateway/redis/text.h"
+#include "kahuna/gateway/redis/execution/context.h"
+#include "kahuna/gateway/redis/execution/listing.h"
+#include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/node/loops/status.h"
 
 namespace kahuna::gateway::redis {

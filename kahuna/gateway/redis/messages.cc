@@ -2,11 +2,11 @@
 #include <algorithm>
 #include <map>
 
+#include "kahuna/gateway/redis/cluster/txn_database.h"
 #include "kahuna/gateway/redis/connection.h"
-#include "kahuna/gateway/redis/name_filter.h"
-#include "kahuna/gateway/redis/scope.h"
-#include "kahuna/gateway/redis/text.h"
-#include "kahuna/gateway/redis/txn_database.h"
+#include "kahuna/gateway/redis/execution/name_filter.h"
+#include "kahuna/gateway/redis/execution/scope.h"
+#include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/node/auth/caller.h"
 
 namespace kahuna::gateway::redis {

@@ -3,7 +3,7 @@
 
 #include "kahuna/access/secrets.h"
 #include "kahuna/gateway/redis/connection.h"
-#include "kahuna/gateway/redis/text.h"
+#include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/node/auth/caller.h"
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/text/typed.h"

@@ -3,11 +3,11 @@
 #include <utility>
 
 #include "kahuna/collections/collection.h"
-#include "kahuna/gateway/redis/context.h"
-#include "kahuna/gateway/redis/listing.h"
-#include "kahuna/gateway/redis/name_filter.h"
-#include "kahuna/gateway/redis/text.h"
-#include "kahuna/gateway/redis/txn_database.h"
+#include "kahuna/gateway/redis/cluster/txn_database.h"
+#include "kahuna/gateway/redis/execution/context.h"
+#include "kahuna/gateway/redis/execution/listing.h"
+#include "kahuna/gateway/redis/execution/name_filter.h"
+#include "kahuna/gateway/redis/protocol/text.h"
 #include "runtime/hash.h"
 #include "runtime/probe.h"
 

@@ -6,13 +6,13 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/gateway/redis/context.h"
-#include "kahuna/gateway/redis/listing.h"
+#include "kahuna/gateway/redis/cluster/txn_database.h"
+#include "kahuna/gateway/redis/execution/context.h"
+#include "kahuna/gateway/redis/execution/listing.h"
+#include "kahuna/gateway/redis/execution/scope.h"
 #include "kahuna/gateway/redis/lua/limits.h"
 #include "kahuna/gateway/redis/lua/shebang.h"
-#include "kahuna/gateway/redis/scope.h"
-#include "kahuna/gateway/redis/text.h"
-#include "kahuna/gateway/redis/txn_database.h"
+#include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/text/encoding.h"
 #include "runtime/digest.h"
 #include "runtime/probe.h"

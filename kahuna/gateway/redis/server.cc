@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "kahuna/gateway/redis/connection.h"
-#include "kahuna/gateway/redis/context.h"
+#include "kahuna/gateway/redis/execution/context.h"
 #include "kahuna/gateway/server/server.h"
 
 namespace kahuna::gateway::redis {

@@ -7,7 +7,7 @@
 #include "kahuna/gateway/compat/routing.h"
 #include "kahuna/gateway/operators/probes.h"
 #include "kahuna/gateway/rest/call.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 
 namespace kahuna::gateway::rest {
 namespace {

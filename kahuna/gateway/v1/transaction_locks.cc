@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/state/kinds.h"
 
 namespace kahuna::gateway::v1 {
 namespace {

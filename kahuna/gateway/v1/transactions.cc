@@ -8,8 +8,8 @@
 #include "kahuna/gateway/v1/call.h"
 #include "kahuna/gateway/v1/transaction_locks.h"
 #include "kahuna/gateway/v1/transaction_state.h"
-#include "kahuna/partition/fence.h"
-#include "kahuna/partition/transactions.h"
+#include "kahuna/partition/format/fence.h"
+#include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/txn/fence.h"
 
 namespace kahuna::gateway::v1 {

@@ -1,6 +1,6 @@
 // The table of request handlers. Each feature adds its handlers when it is constructed, and Service calls them.
 //
-// A kind of partition/kinds.cc needs no handler: Service proposes or reads it at its key's leader. A handler for such a
+// A kind of partition/state/kinds.cc needs no handler: Service proposes or reads it at its key's leader. A handler for such a
 // kind takes some of these requests, or observes them. Any other kind exists only through its handler.
 //
 // A handler for kKeyLeader runs on the loop of the key's partition. Others run on the main loop, unless they say otherwise.
@@ -13,7 +13,7 @@
 #include <string_view>
 
 #include "kahuna/node/api/request.h"
-#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/state/kinds.h"
 #include "runtime/callback.h"
 #include "runtime/check.h"
 #include "runtime/counted.h"
@@ -58,7 +58,7 @@ enum class Effect : uint8_t {
 };
 
 struct Handler {
-  // For a kind of partition/kinds.cc, its row replaces these six.
+  // For a kind of partition/state/kinds.cc, its row replaces these six.
   std::string_view name = "other";  // in metrics and the audit log
   partition::Permission permission = partition::Permission::kUnset;
   Place runs_on = Place::kKeyLeader;

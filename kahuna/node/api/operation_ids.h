@@ -5,7 +5,7 @@
 
 #include <string_view>
 
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/state/state_machine.h"
 #include "runtime/host.h"
 
 namespace kahuna::node {

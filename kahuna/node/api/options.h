@@ -13,7 +13,7 @@
 #include "kahuna/node/api/frontend.h"
 #include "kahuna/node/api/meter.h"
 #include "kahuna/node/api/security.h"
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/state/state_machine.h"
 #include "kahuna/placement/policy.h"
 #include "kahuna/raft/replica.h"
 #include "runtime/fiber.h"
@@ -31,7 +31,7 @@ struct Founder {
 using OpenEngine = std::function<Result<std::unique_ptr<engine::Engine>>(Suspend, Host&, Fibers&,
                                                                          const std::string& dir)>;
 
-// replica/slow_disk.h explains the fields.
+// replica/disk/slow_disk.h explains the fields.
 struct SlowDiskOptions {
   Duration after = Duration::millis(500);  // zero: no disk is ever slow
   Duration wait_min = Duration::millis(20);

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "kahuna/node/api/reading.h"
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/state/state_machine.h"
 #include "runtime/callback.h"
 
 namespace kahuna::node {

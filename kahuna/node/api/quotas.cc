@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "kahuna/access/users.h"
-#include "kahuna/partition/prefix_sizes.h"
-#include "kahuna/partition/redis_keys.h"
+#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/indexes/prefix_sizes.h"
 #include "kahuna/placement/survey.h"
 #include "kahuna/text/reader.h"
 #include "kahuna/text/writer.h"

@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/state/kinds.h"
 #include "kahuna/raft/types.h"
 
 namespace kahuna::node {
@@ -22,7 +22,7 @@ struct ReadRequest {
   std::optional<partition::Command> command = {};
   std::shared_ptr<const ScriptTurn> script = {};
   raft::Confirmation confirmation = {};
-  uint8_t misses = 0;  // replica/disk_reads.h
+  uint8_t misses = 0;  // replica/disk/disk_reads.h
   bool is_local = false;     // as in Request
   bool has_expired = false;  // an expiry of its key was proposed for it
 };

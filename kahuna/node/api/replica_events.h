@@ -13,7 +13,7 @@
 #include <variant>
 #include <vector>
 
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/state/state_machine.h"
 
 namespace kahuna::node {
 
@@ -72,7 +72,7 @@ struct StorageFailed {
   Error reason;
   bool is_engine_damaged = false;
 };
-// Of one loop (replica/stall_detector.h).
+// Of one loop (replica/disk/stall_detector.h).
 struct DiskStalled {
   bool is_stalled = false;
 };

@@ -7,14 +7,14 @@
 #include <string>
 
 #include "kahuna/node/api/meter.h"
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/state/kinds.h"
+#include "kahuna/partition/state/state_machine.h"
 #include "kahuna/raft/types.h"
 #include "kahuna/txn/queued.h"
 
 namespace kahuna::node {
 
-// Requests without a key. partition/kinds.h has the other kinds, in the same numbering.
+// Requests without a key. partition/state/kinds.h has the other kinds, in the same numbering.
 inline constexpr partition::CommandKind
     kStatusRequest = partition::kind_of(partition::RequestKind::Status),
     kMoveLeaderRequest = partition::kind_of(partition::RequestKind::MoveLeader),

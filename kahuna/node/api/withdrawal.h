@@ -2,7 +2,7 @@
 #pragma once
 
 #include "kahuna/node/api/request.h"
-#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/state/kinds.h"
 
 namespace kahuna::node {
 

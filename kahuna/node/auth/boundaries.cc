@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/keyspace/prefixes.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 
 namespace kahuna::node {
 namespace {

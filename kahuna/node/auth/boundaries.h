@@ -2,7 +2,7 @@
 #pragma once
 
 #include "kahuna/node/auth/caller.h"
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/state/state_machine.h"
 
 namespace kahuna::node {
 

@@ -4,8 +4,8 @@
 
 #include "kahuna/keyspace/prefixes.h"
 #include "kahuna/node/auth/gate.h"
-#include "kahuna/partition/position.h"
-#include "kahuna/partition/redis_keys.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/format/redis_keys.h"
 #include "kahuna/text/typed.h"
 #include "runtime/probe.h"
 

@@ -50,7 +50,7 @@ class Caller : public std::enable_shared_from_this<Caller> {
   // The caller is a user, or the anonymous role has some right. That is enough to see a node's status. The last known
   // users count, because operators need the status most when there is no majority.
   Result<> may_enter();
-  // `key` as partitions name it: locks and sequences have their prefixes (kahuna/partition/position.h).
+  // `key` as partitions name it: locks and sequences have their prefixes (kahuna/partition/format/position.h).
   Result<> may(Right right, std::string_view key);
   Result<> may_all(Right right, std::string_view prefix);
   // On one prefix at least.

@@ -3,9 +3,9 @@
 #include <sstream>
 
 #include "kahuna/access/admin_command.h"
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/position.h"
-#include "kahuna/partition/steps.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/state/kinds.h"
+#include "kahuna/partition/state/steps.h"
 #include "kahuna/script/machine.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"

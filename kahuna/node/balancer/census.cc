@@ -1,6 +1,6 @@
 #include "kahuna/node/balancer/census.h"
 
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 
 namespace kahuna::node {
 

@@ -1,4 +1,4 @@
-// Completes the merges of frozen partitions that this node leads (partition/reshape.h). A fiber reads the content,
+// Completes the merges of frozen partitions that this node leads (partition/state/reshape.h). A fiber reads the content,
 // takes a timestamp, and requests the left neighbour to absorb the content. Every leader of a frozen partition
 // repeats this until its replica is vacated or the neighbour refuses. Lives on the main loop.
 #pragma once
@@ -7,7 +7,7 @@
 
 #include "kahuna/node/clock/timestamps.h"
 #include "kahuna/node/routing/router.h"
-#include "kahuna/partition/map.h"
+#include "kahuna/partition/format/map.h"
 #include "runtime/fiber.h"
 
 namespace kahuna::node {

@@ -1,6 +1,6 @@
 // Admin commands (kahuna/placement/admin_command.h). Each reconciliation compares them with meta, and takes the next step.
 #include "kahuna/node/balancer/placer.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 
 namespace kahuna::node {
 namespace {

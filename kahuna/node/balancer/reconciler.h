@@ -12,7 +12,7 @@
 #include "kahuna/node/cluster/partition_map.h"
 #include "kahuna/node/loops/shards.h"
 #include "kahuna/node/peers/peers.h"
-#include "kahuna/node/replica/placement.h"
+#include "kahuna/node/replica/state/placement.h"
 #include "runtime/timer.h"
 
 namespace kahuna::node {

@@ -1,7 +1,7 @@
 // A node's load report to the placer: its own condition, and the partitions that it leads.
 #pragma once
 
-#include "kahuna/node/replica/placement.h"
+#include "kahuna/node/replica/state/placement.h"
 
 namespace kahuna::node {
 

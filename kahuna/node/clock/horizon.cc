@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/node/clock/oracle.h"
-#include "kahuna/partition/command.h"
+#include "kahuna/partition/state/command.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"

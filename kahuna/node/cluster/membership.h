@@ -23,7 +23,7 @@
 
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/cluster/roster.h"
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/state/state_machine.h"
 #include "kahuna/raft/replica.h"
 
 namespace kahuna::node {

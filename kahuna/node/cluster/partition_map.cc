@@ -2,7 +2,7 @@
 
 #include <charconv>
 
-#include "kahuna/partition/reshape.h"
+#include "kahuna/partition/state/reshape.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/meta_generated.h"

@@ -6,7 +6,7 @@
 //   MAP1 a record's descriptor comes from a leader that serves the partition. So the record of a child proves that a
 //        majority of its replicas has a state;
 //   MAP2 the record of an absorbed partition is deleted only after its absorber's descriptor is recorded;
-//   MAP3 a map may be stale, so each partition validates requests against its own descriptor (partition/rows.h).
+//   MAP3 a map may be stale, so each partition validates requests against its own descriptor (partition/format/rows.h).
 #pragma once
 
 #include <map>
@@ -15,7 +15,7 @@
 
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/cluster/identity.h"
-#include "kahuna/partition/map.h"
+#include "kahuna/partition/format/map.h"
 
 namespace kahuna::node {
 

@@ -1,5 +1,5 @@
 // What the meta partition records about the cluster, and who keeps the record: the leader of the
-// meta partition. Records are ordinary ones under reserved keys (partition/position.h):
+// meta partition. Records are ordinary ones under reserved keys (partition/format/position.h):
 //
 //   __kahuna:founding      the roster and the map as founded (schemas/meta.fbs, Founding)
 //   __kahuna:roster        who belongs to the cluster now (roster.h): this class has the addresses

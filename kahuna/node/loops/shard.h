@@ -20,7 +20,7 @@
 #include "kahuna/node/loops/shard_batches.h"
 #include "kahuna/node/loops/shard_engine.h"
 #include "kahuna/node/transport/wire.h"
-#include "kahuna/partition/map.h"
+#include "kahuna/partition/format/map.h"
 
 namespace kahuna::node {
 

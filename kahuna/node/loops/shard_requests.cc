@@ -3,8 +3,8 @@
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/loops/shard.h"
 #include "kahuna/node/memory/script_turn.h"
-#include "kahuna/partition/redis_keys.h"
-#include "kahuna/partition/reshape.h"
+#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/state/reshape.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -137,7 +137,7 @@ void Shard::on_read(Token token, Result<> granted) {
     });
   request.query.now = groups_->proposer().now(request.partition);
   partition::StateMachine& state = *groups_->state(request.partition);
-  // J3 of partition/lease.h. The reply to the lease's last attachment may not have passed here yet.
+  // J3 of partition/format/lease.h. The reply to the lease's last attachment may not have passed here yet.
   if (request.query.kind == partition::kLeaseShow)
     high_water_.observe({.stamp = state.last_stamp()});
   Result<ReadAnswer> answer;

@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "kahuna/node/memory/script_turn.h"
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/position.h"
-#include "kahuna/partition/restored.h"
-#include "kahuna/partition/rows.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/format/restored.h"
+#include "kahuna/partition/format/rows.h"
+#include "kahuna/partition/state/kinds.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 

@@ -1,5 +1,5 @@
 // The ephemeral store of a partition holds keys and locks in the leader's memory. It runs the ordinary state machine
-// (partition/state_machine.h) without log and disk. It lives on the partition's loop, and ends with the leader's
+// (partition/state/state_machine.h) without log and disk. It lives on the partition's loop, and ends with the leader's
 // term.
 //
 //   EPH1 a request is served after leadership was confirmed, like a read;
@@ -9,7 +9,7 @@
 //   EPH4 a leader that hands its partition over logs the store and stops serving it. The successor takes over the
 //        held locks and the most recently used keys;
 //   EPH5 a forgotten name continues above its last revision. A new name starts at 0 while the table of forgotten
-//        names is complete (partition/forgotten_names.h), and otherwise above all of them. A lost store or full
+//        names is complete (partition/indexes/forgotten_names.h), and otherwise above all of them. A lost store or full
 //        memory discards the table.
 #pragma once
 
@@ -25,7 +25,7 @@
 #include "kahuna/engine/memory_engine.h"
 #include "kahuna/node/api/reading.h"
 #include "kahuna/node/memory/expiry.h"
-#include "kahuna/partition/forgotten_names.h"
+#include "kahuna/partition/indexes/forgotten_names.h"
 #include "runtime/timer.h"
 
 namespace kahuna::node {

@@ -4,7 +4,7 @@
 #include <ranges>
 #include <utility>
 
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/watch_generated.h"

@@ -25,8 +25,8 @@
 #include <vector>
 
 #include "kahuna/engine/engine.h"
-#include "kahuna/partition/redis_keys.h"
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/state/state_machine.h"
 #include "runtime/callback.h"
 #include "runtime/host.h"
 

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/lease.h"
-#include "kahuna/partition/lock.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/lease.h"
+#include "kahuna/partition/format/lock.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/state/kinds.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/state/state_machine.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

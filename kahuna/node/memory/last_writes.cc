@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/position.h"
-#include "kahuna/partition/transactions.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/indexes/transactions.h"
+#include "kahuna/partition/state/kinds.h"
 #include "runtime/hash.h"
 #include "runtime/probe.h"
 

@@ -6,7 +6,7 @@
 #include <memory>
 #include <string_view>
 
-#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/state/kinds.h"
 
 namespace kahuna::node {
 

@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/partition/transactions.h"
+#include "kahuna/partition/indexes/transactions.h"
 #include "runtime/time.h"
 
 namespace kahuna::node {

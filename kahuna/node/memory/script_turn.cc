@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "kahuna/node/memory/script_answer.h"
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/position.h"
-#include "kahuna/partition/transactions.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/indexes/transactions.h"
+#include "kahuna/partition/state/kinds.h"
 #include "kahuna/script/workspace.h"
 #include "kahuna/txn/receipts.h"
 #include "kahuna/txn/timeline.h"

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/state/kinds.h"
 #include "kahuna/script/settings.h"
 #include "runtime/time.h"
 #include "runtime/work_budget.h"

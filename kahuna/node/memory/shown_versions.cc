@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "kahuna/node/memory/last_writes.h"
-#include "kahuna/partition/steps.h"
-#include "kahuna/partition/transactions.h"
+#include "kahuna/partition/indexes/transactions.h"
+#include "kahuna/partition/state/steps.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"

@@ -44,7 +44,7 @@ struct LoopCounters {
   };
   Memory memory;                              // in bytes
   uint64_t key_hits = 0, key_misses = 0;      // of the cache of keys
-  uint64_t disk_fetches = 0, disk_waits = 0;  // replica/disk_reads.h
+  uint64_t disk_fetches = 0, disk_waits = 0;  // replica/disk/disk_reads.h
 };
 
 // The writes of one partition that are under way.

@@ -2,7 +2,7 @@
 
 #include "kahuna/node/api/backup_schedule.h"
 #include "kahuna/node/api/quotas.h"
-#include "kahuna/partition/usage.h"
+#include "kahuna/partition/state/usage.h"
 
 namespace kahuna::node {
 namespace {

@@ -4,7 +4,7 @@
 #include <map>
 
 #include "kahuna/keyspace/prefixes.h"
-#include "kahuna/partition/keyspaces.h"
+#include "kahuna/partition/state/keyspaces.h"
 
 namespace kahuna::node {
 namespace {

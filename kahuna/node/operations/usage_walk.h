@@ -1,11 +1,11 @@
-// Sends the query of partition/usage.h to all partitions, and adds up their pages.
+// Sends the query of partition/state/usage.h to all partitions, and adds up their pages.
 #pragma once
 
 #include <vector>
 
 #include "kahuna/keyspace/messages.h"
 #include "kahuna/node/routing/router.h"
-#include "kahuna/partition/usage.h"
+#include "kahuna/partition/state/usage.h"
 
 namespace kahuna::node {
 

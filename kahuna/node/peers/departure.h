@@ -18,7 +18,7 @@
 #include <set>
 #include <vector>
 
-#include "kahuna/partition/map.h"
+#include "kahuna/partition/format/map.h"
 #include "runtime/ids.h"
 #include "runtime/timer.h"
 

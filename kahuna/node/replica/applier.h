@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "kahuna/node/api/options.h"
-#include "kahuna/node/replica/disk_reads.h"
-#include "kahuna/node/replica/group_table.h"
+#include "kahuna/node/replica/disk/disk_reads.h"
+#include "kahuna/node/replica/state/group_table.h"
 
 namespace kahuna::node {
 

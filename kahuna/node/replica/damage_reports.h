@@ -2,8 +2,8 @@
 #pragma once
 
 #include "kahuna/node/api/options.h"
-#include "kahuna/node/replica/group_table.h"
-#include "kahuna/node/replica/placements.h"
+#include "kahuna/node/replica/state/group_table.h"
+#include "kahuna/node/replica/state/placements.h"
 
 namespace kahuna::node {
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "kahuna/node/api/meta.h"
-#include "kahuna/partition/growth.h"
+#include "kahuna/partition/state/growth.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

@@ -15,9 +15,9 @@
 
 #include "kahuna/node/api/disk_health.h"
 #include "kahuna/node/api/options.h"
-#include "kahuna/node/replica/disk_watch.h"
-#include "kahuna/node/replica/group_table.h"
-#include "kahuna/node/replica/stall_detector.h"
+#include "kahuna/node/replica/disk/disk_watch.h"
+#include "kahuna/node/replica/disk/stall_detector.h"
+#include "kahuna/node/replica/state/group_table.h"
 
 namespace kahuna::node {
 

@@ -5,8 +5,8 @@
 
 #include "kahuna/node/memory/fair_shares.h"
 #include "kahuna/node/memory/script_turn.h"
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/reshape.h"
+#include "kahuna/partition/state/kinds.h"
+#include "kahuna/partition/state/reshape.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
 

@@ -5,8 +5,8 @@
 #pragma once
 
 #include "kahuna/node/api/options.h"
-#include "kahuna/node/replica/group_table.h"
 #include "kahuna/node/replica/proposer.h"
+#include "kahuna/node/replica/state/group_table.h"
 
 namespace kahuna::node {
 

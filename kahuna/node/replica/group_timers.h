@@ -7,9 +7,9 @@
 
 #include "kahuna/node/api/options.h"
 #include "kahuna/node/replica/disk_policy.h"
-#include "kahuna/node/replica/group_table.h"
 #include "kahuna/node/replica/maintenance.h"
-#include "kahuna/node/replica/placements.h"
+#include "kahuna/node/replica/state/group_table.h"
+#include "kahuna/node/replica/state/placements.h"
 
 namespace kahuna::node {
 

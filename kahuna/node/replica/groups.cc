@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "kahuna/node/api/meta.h"
-#include "kahuna/node/replica/invariants.h"
-#include "kahuna/node/replica/load_meter.h"
-#include "kahuna/partition/reshape.h"
+#include "kahuna/node/replica/state/invariants.h"
+#include "kahuna/node/replica/state/load_meter.h"
+#include "kahuna/partition/state/reshape.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

@@ -2,8 +2,8 @@
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/cluster/partition_map.h"
 #include "kahuna/node/replica/groups.h"
-#include "kahuna/partition/redis_keys.h"
-#include "kahuna/partition/reshape.h"
+#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/state/reshape.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

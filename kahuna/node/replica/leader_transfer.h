@@ -8,12 +8,12 @@
 #include <vector>
 
 #include "kahuna/node/api/options.h"
+#include "kahuna/node/replica/disk/slow_disk.h"
 #include "kahuna/node/replica/disk_policy.h"
 #include "kahuna/node/replica/ephemeral_stores.h"
-#include "kahuna/node/replica/group_table.h"
-#include "kahuna/node/replica/hand_overs.h"
 #include "kahuna/node/replica/proposer.h"
-#include "kahuna/node/replica/slow_disk.h"
+#include "kahuna/node/replica/state/group_table.h"
+#include "kahuna/node/replica/state/hand_overs.h"
 
 namespace kahuna::node {
 

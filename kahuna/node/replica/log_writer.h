@@ -9,11 +9,11 @@
 #include "kahuna/engine/engine.h"
 #include "kahuna/journal/journal.h"
 #include "kahuna/node/api/options.h"
-#include "kahuna/node/replica/disk_watch.h"
-#include "kahuna/node/replica/group_table.h"
-#include "kahuna/node/replica/placements.h"
-#include "kahuna/node/replica/slow_disk.h"
-#include "kahuna/node/replica/stall_detector.h"
+#include "kahuna/node/replica/disk/disk_watch.h"
+#include "kahuna/node/replica/disk/slow_disk.h"
+#include "kahuna/node/replica/disk/stall_detector.h"
+#include "kahuna/node/replica/state/group_table.h"
+#include "kahuna/node/replica/state/placements.h"
 #include "kahuna/node/transport/snapshot_streams.h"
 
 namespace kahuna::node {

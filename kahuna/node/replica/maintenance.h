@@ -1,15 +1,15 @@
 // The background work of a loop's replicas: expiry, log time stamps, derived rows and abandoned transactions.
 //
-// A stamp is an expiry entry without keys, which records the leader's log time (L4 and L5 of partition/log_time.h).
+// A stamp is an expiry entry without keys, which records the leader's log time (L4 and L5 of partition/format/log_time.h).
 // It writes nothing, so it needs no timestamp and delays no read.
 #pragma once
 
 #include "kahuna/engine/engine.h"
 #include "kahuna/node/api/options.h"
 #include "kahuna/node/memory/expiry_pace.h"
-#include "kahuna/node/replica/disk_reads.h"
-#include "kahuna/node/replica/group_table.h"
+#include "kahuna/node/replica/disk/disk_reads.h"
 #include "kahuna/node/replica/proposer.h"
+#include "kahuna/node/replica/state/group_table.h"
 #include "kahuna/node/replica/state_saver.h"
 
 namespace kahuna::node {
@@ -35,7 +35,7 @@ class Maintenance {
   void arm_expiry(Group& group);
   void expire(Group& group);
 
-  // Builds derived rows (partition/derived.h) and loads deadlines, in small steps.
+  // Builds derived rows (partition/indexes/derived.h) and loads deadlines, in small steps.
   void work_soon();
   // These scans would take the processor from the election of a split's child.
   void postpone_work();

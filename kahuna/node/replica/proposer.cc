@@ -5,9 +5,9 @@
 
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/api/timeline_record.h"
-#include "kahuna/node/replica/load_meter.h"
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/reshape.h"
+#include "kahuna/node/replica/state/load_meter.h"
+#include "kahuna/partition/state/kinds.h"
+#include "kahuna/partition/state/reshape.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 
@@ -34,7 +34,7 @@ bool needs_later_level(SemanticLevel level, const partition::Kind& kind,
   return !partition::read_command(entry.view(), level) && partition::read_command(entry.view());
 }
 
-// KND2 of partition/kinds.h.
+// KND2 of partition/state/kinds.h.
 Result<> allows(SemanticLevel level, const partition::Command& command) {
   const partition::Kind* kind = partition::find_kind(command.kind);
   if (kind && kind->level <= level) {

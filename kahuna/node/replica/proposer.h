@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "kahuna/node/memory/expiry_pace.h"
-#include "kahuna/node/replica/disk_watch.h"
-#include "kahuna/node/replica/group_table.h"
+#include "kahuna/node/replica/disk/disk_watch.h"
+#include "kahuna/node/replica/state/group_table.h"
 
 namespace kahuna::node {
 

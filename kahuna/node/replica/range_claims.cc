@@ -1,7 +1,7 @@
 #include "kahuna/node/replica/range_claims.h"
 
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/reshape.h"
+#include "kahuna/partition/state/kinds.h"
+#include "kahuna/partition/state/reshape.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

@@ -1,8 +1,8 @@
 // Keeps each replica's claim in step with the node's table of ranges (range_owners.h).
 #pragma once
 
-#include "kahuna/node/replica/group_table.h"
-#include "kahuna/node/replica/range_owners.h"
+#include "kahuna/node/replica/state/group_table.h"
+#include "kahuna/node/replica/state/range_owners.h"
 
 namespace kahuna::node {
 

@@ -4,11 +4,11 @@
 #include <utility>
 
 #include "kahuna/node/api/meta.h"
-#include "kahuna/node/replica/load_meter.h"
-#include "kahuna/partition/keyspaces.h"
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/reshape.h"
-#include "kahuna/partition/usage.h"
+#include "kahuna/node/replica/state/load_meter.h"
+#include "kahuna/partition/state/keyspaces.h"
+#include "kahuna/partition/state/kinds.h"
+#include "kahuna/partition/state/reshape.h"
+#include "kahuna/partition/state/usage.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

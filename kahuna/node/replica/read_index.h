@@ -14,8 +14,8 @@
 #include "kahuna/engine/engine.h"
 #include "kahuna/node/api/options.h"
 #include "kahuna/node/memory/expiry_pace.h"
-#include "kahuna/node/replica/disk_watch.h"
-#include "kahuna/node/replica/group_table.h"
+#include "kahuna/node/replica/disk/disk_watch.h"
+#include "kahuna/node/replica/state/group_table.h"
 
 namespace kahuna::node {
 

@@ -8,10 +8,10 @@
 #include "kahuna/node/api/options.h"
 #include "kahuna/node/cluster/membership.h"
 #include "kahuna/node/replica/ephemeral_stores.h"
-#include "kahuna/node/replica/group_table.h"
 #include "kahuna/node/replica/leader_transfer.h"
-#include "kahuna/node/replica/placements.h"
 #include "kahuna/node/replica/read_index.h"
+#include "kahuna/node/replica/state/group_table.h"
+#include "kahuna/node/replica/state/placements.h"
 #include "runtime/backoff.h"
 
 namespace kahuna::node {

@@ -13,13 +13,13 @@
 #include "kahuna/node/api/options.h"
 #include "kahuna/node/memory/event_log.h"
 #include "kahuna/node/replica/damage_reports.h"
-#include "kahuna/node/replica/group_table.h"
 #include "kahuna/node/replica/log_writer.h"
 #include "kahuna/node/replica/maintenance.h"
-#include "kahuna/node/replica/placements.h"
 #include "kahuna/node/replica/range_claims.h"
 #include "kahuna/node/replica/snapshot_installer.h"
-#include "kahuna/partition/head_pool.h"
+#include "kahuna/node/replica/state/group_table.h"
+#include "kahuna/node/replica/state/placements.h"
+#include "kahuna/partition/indexes/head_pool.h"
 
 namespace kahuna::node {
 

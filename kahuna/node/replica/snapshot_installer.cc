@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "kahuna/node/replica/applier.h"
-#include "kahuna/node/replica/load_meter.h"
-#include "kahuna/partition/names.h"
-#include "kahuna/partition/reshape.h"
-#include "kahuna/partition/rows.h"
+#include "kahuna/node/replica/state/load_meter.h"
+#include "kahuna/partition/format/rows.h"
+#include "kahuna/partition/indexes/names.h"
+#include "kahuna/partition/state/reshape.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

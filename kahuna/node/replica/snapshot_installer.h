@@ -10,9 +10,9 @@
 
 #include "kahuna/engine/engine.h"
 #include "kahuna/node/api/options.h"
-#include "kahuna/node/replica/group_table.h"
 #include "kahuna/node/replica/range_claims.h"
 #include "kahuna/node/replica/read_index.h"
+#include "kahuna/node/replica/state/group_table.h"
 #include "kahuna/node/replica/state_saver.h"
 
 namespace kahuna::node {

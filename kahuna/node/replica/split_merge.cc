@@ -2,10 +2,10 @@
 
 #include <utility>
 
-#include "kahuna/node/replica/load_meter.h"
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/middle.h"
-#include "kahuna/partition/reshape.h"
+#include "kahuna/node/replica/state/load_meter.h"
+#include "kahuna/partition/indexes/middle.h"
+#include "kahuna/partition/state/kinds.h"
+#include "kahuna/partition/state/reshape.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

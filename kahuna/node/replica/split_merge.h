@@ -1,4 +1,4 @@
-// Drives the splits and merges of a loop's replicas (partition/reshape.h has their log entries).
+// Drives the splits and merges of a loop's replicas (partition/state/reshape.h has their log entries).
 //
 // The leader saves its state first, so that little is left to save before the child's first reply. Then it writes
 // its ephemeral store to the log, and proposes the entry. Every replica saves the entry's effect at once, and
@@ -7,13 +7,13 @@
 
 #include "kahuna/engine/engine.h"
 #include "kahuna/node/api/options.h"
-#include "kahuna/node/replica/disk_reads.h"
+#include "kahuna/node/replica/disk/disk_reads.h"
 #include "kahuna/node/replica/ephemeral_stores.h"
-#include "kahuna/node/replica/group_table.h"
 #include "kahuna/node/replica/maintenance.h"
-#include "kahuna/node/replica/placements.h"
 #include "kahuna/node/replica/proposer.h"
 #include "kahuna/node/replica/range_claims.h"
+#include "kahuna/node/replica/state/group_table.h"
+#include "kahuna/node/replica/state/placements.h"
 #include "kahuna/node/replica/state_saver.h"
 
 namespace kahuna::node {

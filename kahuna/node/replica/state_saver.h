@@ -11,9 +11,9 @@
 #include "kahuna/engine/engine.h"
 #include "kahuna/node/api/options.h"
 #include "kahuna/node/memory/event_log.h"
-#include "kahuna/node/replica/disk_watch.h"
-#include "kahuna/node/replica/group_table.h"
-#include "kahuna/node/replica/stall_detector.h"
+#include "kahuna/node/replica/disk/disk_watch.h"
+#include "kahuna/node/replica/disk/stall_detector.h"
+#include "kahuna/node/replica/state/group_table.h"
 #include "kahuna/node/transport/snapshot_streams.h"
 
 namespace kahuna::node {

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "kahuna/node/api/handlers.h"
-#include "kahuna/partition/redis_keys.h"
+#include "kahuna/partition/format/redis_keys.h"
 
 namespace kahuna::node {
 

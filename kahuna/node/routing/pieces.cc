@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "kahuna/partition/commands/commands.h"
-#include "kahuna/partition/dump.h"
-#include "kahuna/partition/scan.h"
-#include "kahuna/partition/usage.h"
+#include "kahuna/partition/indexes/scan.h"
+#include "kahuna/partition/state/dump.h"
+#include "kahuna/partition/state/usage.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"

@@ -11,7 +11,7 @@
 #pragma once
 
 #include "kahuna/node/routing/service.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
 
 namespace kahuna::node {
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "kahuna/node/routing/pieces.h"
-#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/state/kinds.h"
 
 namespace kahuna::node {
 namespace {

@@ -6,7 +6,7 @@
 
 namespace kahuna::node {
 
-// For a request of any kind of partition/kinds.cc. kVersion: the kind is unknown.
+// For a request of any kind of partition/state/kinds.cc. kVersion: the kind is unknown.
 Result<> validate(const Request& request);
 // The further rules for a write, which its leader checks.
 Result<> validate_write(const partition::Command& command, size_t value_bytes_max);

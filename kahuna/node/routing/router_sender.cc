@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/state/kinds.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

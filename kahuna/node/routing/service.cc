@@ -6,8 +6,8 @@
 #include "kahuna/node/routing/pieces.h"
 #include "kahuna/node/routing/request_keys.h"
 #include "kahuna/node/routing/requests.h"
-#include "kahuna/partition/position.h"
-#include "kahuna/partition/transactions.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
 

@@ -38,7 +38,7 @@
 #include "kahuna/node/api/waiting.h"
 #include "kahuna/node/routing/frontend_channel.h"
 #include "kahuna/node/routing/leader_hints.h"
-#include "kahuna/partition/map.h"
+#include "kahuna/partition/format/map.h"
 #include "net/codec/silence.h"
 #include "runtime/counted.h"
 #include "runtime/probe.h"

@@ -7,8 +7,8 @@
 #include "kahuna/node/auth/rights.h"
 #include "kahuna/node/memory/script_answer.h"
 #include "kahuna/node/scripting/script_direct.h"
-#include "kahuna/partition/position.h"
-#include "kahuna/partition/transactions.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/indexes/transactions.h"
 #include "runtime/probe.h"
 #include "runtime/timer.h"
 

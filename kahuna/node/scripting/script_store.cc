@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "kahuna/node/auth/rights.h"
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/state/kinds.h"
 #include "kahuna/txn/fence.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
@@ -16,7 +16,7 @@
 namespace kahuna::node {
 namespace {
 
-constexpr uint8_t kReadKind = 20, kRangeKind = 22;  // kahuna/partition/kinds.cc
+constexpr uint8_t kReadKind = 20, kRangeKind = 22;  // kahuna/partition/state/kinds.cc
 constexpr uint32_t kPageMax = 1000;
 
 std::unexpected<Error> malformed_reply() {

@@ -22,7 +22,7 @@
 #include "kahuna/node/scripting/program_cache.h"
 #include "kahuna/node/scripting/script_run.h"
 #include "kahuna/node/transactions/txn_locks.h"
-#include "kahuna/partition/map.h"
+#include "kahuna/partition/format/map.h"
 #include "kahuna/script/settings.h"
 #include "runtime/fiber.h"
 #include "runtime/timer.h"

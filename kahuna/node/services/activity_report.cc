@@ -4,8 +4,8 @@
 #include <ranges>
 
 #include "kahuna/keyspace/prefixes.h"
-#include "kahuna/partition/redis_keys.h"
-#include "kahuna/partition/usage.h"
+#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/state/usage.h"
 #include "kahuna/text/reader.h"
 #include "kahuna/text/writer.h"
 

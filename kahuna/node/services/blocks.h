@@ -1,5 +1,5 @@
 // Hands out values of the sequences whose partitions are led here, from blocks reserved for this node
-// (partition/sequence.h).
+// (partition/format/sequence.h).
 //
 //   SQB1 a value is handed out only after leadership was confirmed, after the request arrived. So a request that
 //        begins after another has ended gets the later value;
@@ -18,7 +18,7 @@
 
 #include "kahuna/node/api/operation_ids.h"
 #include "kahuna/node/routing/service.h"
-#include "kahuna/partition/sequence.h"
+#include "kahuna/partition/format/sequence.h"
 #include "runtime/timer.h"
 
 namespace kahuna::node {

@@ -4,7 +4,7 @@
 #include <bit>
 #include <utility>
 
-#include "kahuna/partition/lease.h"
+#include "kahuna/partition/format/lease.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"

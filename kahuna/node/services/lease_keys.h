@@ -1,5 +1,5 @@
 // Keeps keys that have left a lease out of its limit and its listing. A key leaves by a write in its
-// own partition, so the lease still has its attachment (partition/lease.h).
+// own partition, so the lease still has its attachment (partition/format/lease.h).
 //
 //   LK1 `lease-show` reads the attached keys, and shows those that belong to the lease;
 //   LK2 a sweep detaches the others (J4). It begins once a lease has got about as many new

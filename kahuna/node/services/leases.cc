@@ -3,8 +3,8 @@
 #include <utility>
 #include <vector>
 
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/lease.h"
+#include "kahuna/partition/format/lease.h"
+#include "kahuna/partition/state/kinds.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/leases_generated.h"

@@ -4,8 +4,8 @@
 #include <map>
 #include <optional>
 
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/list.h"
+#include "kahuna/partition/state/kinds.h"
+#include "kahuna/partition/state/list.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"

@@ -6,7 +6,7 @@
 
 #include "kahuna/node/clock/timestamps.h"
 #include "kahuna/node/routing/router.h"
-#include "kahuna/partition/map.h"
+#include "kahuna/partition/format/map.h"
 #include "runtime/timer.h"
 
 namespace kahuna::node {

@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/state/kinds.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

@@ -1,5 +1,5 @@
 // FIFO queues of the requests that wait for locks of the partitions led here. Only the partition grants a lock
-// (partition/lock.h, X4): whenever a lock may be free, the next request is proposed again.
+// (partition/format/lock.h, X4): whenever a lock may be free, the next request is proposed again.
 //
 //   LKQ1 an unlock and the next request enter the log together, so a lock changes hands in the time of one write;
 //   LKQ2 the partition remembers every response, so a later copy of the request gets no lock;
@@ -20,8 +20,8 @@
 
 #include "kahuna/node/api/withdrawal.h"
 #include "kahuna/node/routing/service.h"
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/lock.h"
+#include "kahuna/partition/format/lock.h"
+#include "kahuna/partition/state/kinds.h"
 #include "runtime/timer.h"
 
 namespace kahuna::node {

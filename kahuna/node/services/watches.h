@@ -26,7 +26,7 @@
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/memory/event_log.h"
 #include "kahuna/node/routing/service.h"
-#include "kahuna/partition/map.h"
+#include "kahuna/partition/format/map.h"
 #include "runtime/timer.h"
 
 namespace kahuna::node {

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "kahuna/node/transactions/read_confirmation.h"
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/position.h"
-#include "kahuna/partition/redis_keys.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/state/kinds.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"

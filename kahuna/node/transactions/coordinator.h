@@ -24,8 +24,8 @@
 #include "kahuna/node/transactions/read_check.h"
 #include "kahuna/node/transactions/txn_locks.h"
 #include "kahuna/node/transactions/txn_messages.h"
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/map.h"
+#include "kahuna/partition/format/map.h"
+#include "kahuna/partition/state/kinds.h"
 
 namespace kahuna::node {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/state/kinds.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"

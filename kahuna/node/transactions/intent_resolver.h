@@ -14,7 +14,7 @@
 
 #include "kahuna/node/routing/router.h"
 #include "kahuna/node/transactions/txn_messages.h"
-#include "kahuna/partition/map.h"
+#include "kahuna/partition/format/map.h"
 #include "runtime/timer.h"
 
 namespace kahuna::node {

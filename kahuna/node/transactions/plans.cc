@@ -3,8 +3,8 @@
 #include <set>
 
 #include "kahuna/node/memory/shown_versions.h"
-#include "kahuna/partition/steps.h"
-#include "kahuna/partition/transactions.h"
+#include "kahuna/partition/indexes/transactions.h"
+#include "kahuna/partition/state/steps.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "schemas/tables.h"

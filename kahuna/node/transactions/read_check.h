@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "kahuna/node/transactions/txn_messages.h"
-#include "kahuna/partition/map.h"
+#include "kahuna/partition/format/map.h"
 
 namespace kahuna::node {
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "kahuna/node/memory/read_barriers.h"
-#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/state/kinds.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"

@@ -5,7 +5,7 @@
 #include "kahuna/access/users.h"
 #include "kahuna/node/transactions/txn_locks.h"
 #include "kahuna/node/transactions/txn_messages.h"
-#include "kahuna/partition/redis_keys.h"
+#include "kahuna/partition/format/redis_keys.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"

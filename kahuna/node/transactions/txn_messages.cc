@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/state/kinds.h"
 #include "kahuna/txn/receipts.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "kahuna/node/routing/router.h"
-#include "kahuna/partition/transactions.h"
+#include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/txn/asks.h"
 #include "runtime/backoff.h"
 #include "runtime/fiber.h"

@@ -1,8 +1,8 @@
 #include "kahuna/node/transactions/write_locks.h"
 
-#include "kahuna/partition/kinds.h"
-#include "kahuna/partition/steps.h"
-#include "kahuna/partition/transactions.h"
+#include "kahuna/partition/indexes/transactions.h"
+#include "kahuna/partition/state/kinds.h"
+#include "kahuna/partition/state/steps.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
@@ -10,7 +10,7 @@
 namespace kahuna::node {
 namespace {
 
-constexpr size_t kSpacePrefixBytes = 10;  // kahuna/partition/position.h
+constexpr size_t kSpacePrefixBytes = 10;  // kahuna/partition/format/position.h
 // Inside a key, 00 is followed by FF or 01.
 constexpr std::string_view kEphemeralMark("\0\4", 2);
 // Then the waiters meet the intent itself, and recover its transaction.

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "kahuna/partition/command.h"
+#include "kahuna/partition/state/command.h"
 #include "kahuna/txn/lock_rules.h"
 
 namespace kahuna::node {

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "kahuna/engine/ordered_rows.h"
-#include "kahuna/partition/reshape.h"
-#include "kahuna/partition/rows.h"
+#include "kahuna/partition/format/rows.h"
+#include "kahuna/partition/state/reshape.h"
 #include "runtime/check.h"
 #include "runtime/hash.h"
 #include "runtime/probe.h"

@@ -27,7 +27,7 @@
 #include "kahuna/engine/engine.h"
 #include "kahuna/node/api/options.h"
 #include "kahuna/node/transport/snapshot.h"
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/state/state_machine.h"
 #include "kahuna/raft/flight_limit.h"
 #include "runtime/random.h"
 #include "runtime/timer.h"

@@ -12,7 +12,7 @@
 #include "kahuna/node/cluster/identity.h"
 #include "kahuna/node/transport/packed_messages.h"
 #include "kahuna/node/transport/snapshot.h"
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/state/state_machine.h"
 #include "kahuna/raft/types.h"
 #include "runtime/error.h"
 #include "runtime/host.h"

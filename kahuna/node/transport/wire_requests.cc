@@ -18,7 +18,7 @@ ByteView bytes_of(const flatbuffers::FlatBufferBuilder& builder) {
   return {reinterpret_cast<const std::byte*>(builder.GetBufferPointer()), builder.GetSize()};
 }
 
-// Hash positions of a descriptor, both inclusive (partition/position.h: 00 01 hash8 …).
+// Hash positions of a descriptor, both inclusive (partition/format/position.h: 00 01 hash8 …).
 uint64_t hash_bound(std::string_view position) {
   if (position.size() < 10 || position[0] != 0 || position[1] != 1) return 0;
   uint64_t hash = 0;

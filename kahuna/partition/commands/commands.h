@@ -1,7 +1,7 @@
-// The functions in the table of kinds (partition/kinds.h). Each family of commands has a file.
+// The functions in the table of kinds (partition/state/kinds.h). Each family of commands has a file.
 #pragma once
 
-#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/state/kinds.h"
 
 namespace kahuna::partition {
 

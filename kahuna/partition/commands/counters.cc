@@ -2,8 +2,8 @@
 // with no sign but '-', no leading zero and no white space; an absent key counts as 0.
 #include <charconv>
 
-#include "kahuna/partition/change.h"
 #include "kahuna/partition/commands/commands.h"
+#include "kahuna/partition/state/change.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/counters_generated.h"

@@ -1,8 +1,8 @@
-#include "kahuna/partition/dump.h"
+#include "kahuna/partition/state/dump.h"
 
 #include <algorithm>
 
-#include "kahuna/partition/state.h"
+#include "kahuna/partition/state/state.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/dump_generated.h"

@@ -1,7 +1,7 @@
 // The replicated state of a partition's ephemeral store (node/memory/ephemeral.h): the number of
 // lost stores, and the content that the next leader takes over.
-#include "kahuna/partition/change.h"
 #include "kahuna/partition/commands/commands.h"
+#include "kahuna/partition/state/change.h"
 #include "schemas/body.h"
 #include "schemas/ephemeral_generated.h"
 

@@ -1,14 +1,14 @@
-// Expiry of keys, in log time (partition/log_time.h). The leader proposes the expired keys, and
+// Expiry of keys, in log time (partition/format/log_time.h). The leader proposes the expired keys, and
 // apply checks each again. So no replica removes a key early, or one that was rewritten meanwhile.
 #include <algorithm>
 
-#include "kahuna/partition/change.h"
 #include "kahuna/partition/commands/commands.h"
-#include "kahuna/partition/keyspaces.h"
-#include "kahuna/partition/lease.h"
-#include "kahuna/partition/lock.h"
-#include "kahuna/partition/pages.h"
-#include "kahuna/partition/redis_keys.h"
+#include "kahuna/partition/format/lease.h"
+#include "kahuna/partition/format/lock.h"
+#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/state/change.h"
+#include "kahuna/partition/state/keyspaces.h"
+#include "kahuna/partition/state/pages.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"

@@ -1,10 +1,10 @@
 // Setting, deleting and reading keys.
 #include <algorithm>
 
-#include "kahuna/partition/change.h"
 #include "kahuna/partition/commands/commands.h"
-#include "kahuna/partition/lease.h"
-#include "kahuna/partition/redis_keys.h"
+#include "kahuna/partition/format/lease.h"
+#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/state/change.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"

@@ -1,9 +1,9 @@
-#include "kahuna/partition/keyspaces.h"
+#include "kahuna/partition/state/keyspaces.h"
 
 #include "kahuna/keyspace/machine.h"
 #include "kahuna/keyspace/view.h"
-#include "kahuna/partition/change.h"
-#include "kahuna/partition/restored.h"
+#include "kahuna/partition/format/restored.h"
+#include "kahuna/partition/state/change.h"
 #include "runtime/probe.h"
 
 namespace kahuna::partition {

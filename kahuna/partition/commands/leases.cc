@@ -1,10 +1,10 @@
-// Leases (partition/lease.h).
+// Leases (partition/format/lease.h).
 #include <algorithm>
 #include <tuple>
 
-#include "kahuna/partition/change.h"
 #include "kahuna/partition/commands/commands.h"
-#include "kahuna/partition/lease.h"
+#include "kahuna/partition/format/lease.h"
+#include "kahuna/partition/state/change.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/leases_generated.h"

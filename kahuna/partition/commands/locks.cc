@@ -1,11 +1,11 @@
-// Locks (partition/lock.h).
+// Locks (partition/format/lock.h).
 #include <algorithm>
 #include <vector>
 
-#include "kahuna/partition/change.h"
 #include "kahuna/partition/commands/commands.h"
-#include "kahuna/partition/lock.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/format/lock.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/state/change.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/locks_generated.h"

@@ -1,9 +1,9 @@
-// Sequences (partition/sequence.h).
+// Sequences (partition/format/sequence.h).
 #include <algorithm>
 
-#include "kahuna/partition/change.h"
 #include "kahuna/partition/commands/commands.h"
-#include "kahuna/partition/sequence.h"
+#include "kahuna/partition/format/sequence.h"
+#include "kahuna/partition/state/change.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/sequences_generated.h"

@@ -3,10 +3,10 @@
 
 #include <algorithm>
 
-#include "kahuna/partition/change.h"
 #include "kahuna/partition/commands/commands.h"
-#include "kahuna/partition/fence.h"
-#include "kahuna/partition/redis_keys.h"
+#include "kahuna/partition/format/fence.h"
+#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/state/change.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"

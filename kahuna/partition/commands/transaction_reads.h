@@ -1,7 +1,7 @@
 // The parts of validation that the commands and the queries of transactions share.
 #pragma once
 
-#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/state/state_machine.h"
 #include "runtime/probe.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"

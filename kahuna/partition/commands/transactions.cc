@@ -1,4 +1,4 @@
-// Transactions (partition/transactions.h). One within a partition is one command, `commit`. Others
+// Transactions (partition/indexes/transactions.h). One within a partition is one command, `commit`. Others
 // take `prepare` in each partition, `decide` at the anchor, and `settle` and `txn-forget` after the
 // client's reply.
 //
@@ -6,13 +6,13 @@
 #include <algorithm>
 #include <unordered_set>
 
-#include "kahuna/partition/change.h"
 #include "kahuna/partition/commands/commands.h"
 #include "kahuna/partition/commands/transaction_reads.h"
-#include "kahuna/partition/fence.h"
-#include "kahuna/partition/pages.h"
-#include "kahuna/partition/redis_keys.h"
-#include "kahuna/partition/steps.h"
+#include "kahuna/partition/format/fence.h"
+#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/state/change.h"
+#include "kahuna/partition/state/pages.h"
+#include "kahuna/partition/state/steps.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"

@@ -1,14 +1,14 @@
-#include "kahuna/partition/usage.h"
+#include "kahuna/partition/state/usage.h"
 
 #include <algorithm>
 #include <map>
 
 #include "kahuna/keyspace/layout.h"
 #include "kahuna/partition/commands/commands.h"
-#include "kahuna/partition/keyspaces.h"
-#include "kahuna/partition/lease.h"
-#include "kahuna/partition/redis_keys.h"
-#include "kahuna/partition/state.h"
+#include "kahuna/partition/format/lease.h"
+#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/state/keyspaces.h"
+#include "kahuna/partition/state/state.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"

@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "kahuna/partition/commands/commands.h"
-#include "kahuna/partition/list.h"
+#include "kahuna/partition/state/list.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "schemas/tables.h"

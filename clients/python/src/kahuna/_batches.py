@@ -10,7 +10,7 @@ from ._protocol import Kind, Outcome
 from ._schema import Request, Response, Step
 from ._values import Entry, to_bytes, to_text
 
-GET, PUT, DELETE = 0, 1, 2  # kahuna/partition/steps.h
+GET, PUT, DELETE = 0, 1, 2  # kahuna/partition/state/steps.h
 BATCH_KEYS, BATCH_BYTES = 1000, 1 << 20
 
 

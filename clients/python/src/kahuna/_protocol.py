@@ -23,7 +23,7 @@ class Frame(IntEnum):
 
 
 class Kind(IntEnum):
-    """Requests, as in kahuna/partition/kinds.cc."""
+    """Requests, as in kahuna/partition/state/kinds.cc."""
 
     SET = 1
     DELETE = 2

@@ -53,7 +53,7 @@ class Restart(NamedTuple):
 
 
 def identity_of(found: Response) -> int:
-    """As in kahuna/partition/identity.h."""
+    """As in kahuna/partition/format/identity.h."""
     if found.outcome != Outcome.FOUND:
         return found.revision + 2
     details = _schema.Checked.decode(found.body) if found.body else _schema.Checked()
@@ -145,7 +145,7 @@ class Transaction:
         if all(holder.token != token for holder in info.holders):
             raise LockLost(f"the lock {name!r} is not held with the token {token}")
         position = position_of(PREFIX + to_bytes(name))
-        # As in kahuna/partition/fence.h.
+        # As in kahuna/partition/format/fence.h.
         fence = TxnRead(position, at=LATEST, revision=revision, identity=token + 1)
         self._locks[name, token] = fence
         self._unchecked.pop((name, token), None)

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "kahuna/gateway/redis/reply.h"
+#include "kahuna/gateway/redis/protocol/reply.h"
 
 namespace kahuna::gateway::redis::lua {
 

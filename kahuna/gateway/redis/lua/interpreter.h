@@ -16,7 +16,7 @@
 #include <span>
 #include <string_view>
 
-#include "kahuna/gateway/redis/reply.h"
+#include "kahuna/gateway/redis/protocol/reply.h"
 #include "runtime/error.h"
 
 namespace kahuna::gateway::redis::lua {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <set>
 
-#include "kahuna/gateway/redis/limits.h"
-#include "kahuna/gateway/redis/values.h"
+#include "kahuna/gateway/redis/commands/values.h"
+#include "kahuna/gateway/redis/protocol/limits.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::redis::types {

@@ -4,7 +4,7 @@
 #include <map>
 #include <tuple>
 
-#include "kahuna/gateway/redis/text.h"
+#include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/gateway/redis/types/access.h"
 #include "kahuna/gateway/redis/types/rows.h"
 

@@ -8,8 +8,8 @@
 #include <cmath>
 #include <cstdlib>
 
-#include "kahuna/gateway/redis/commands.h"
-#include "kahuna/gateway/redis/text.h"
+#include "kahuna/gateway/redis/commands/commands.h"
+#include "kahuna/gateway/redis/protocol/text.h"
 
 namespace kahuna::gateway::redis::types {
 

@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "kahuna/gateway/redis/command.h"
+#include "kahuna/gateway/redis/commands/command.h"
 
 namespace kahuna::gateway::redis::types {
 

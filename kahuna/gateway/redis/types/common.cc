@@ -1,7 +1,7 @@
 // Commands that work alike on several types: size, lookup and removal by name, random choice, scan.
 #include <charconv>
 
-#include "kahuna/gateway/redis/text.h"
+#include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/gateway/redis/types/access.h"
 #include "kahuna/gateway/redis/types/rows.h"
 

@@ -1,9 +1,9 @@
 // DUMP and RESTORE. Redis' MIGRATE sends RESTORE.
-#include "kahuna/gateway/redis/expiry.h"
-#include "kahuna/gateway/redis/text.h"
+#include "kahuna/gateway/redis/commands/expiry.h"
+#include "kahuna/gateway/redis/commands/values.h"
+#include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/gateway/redis/types/rdb.h"
 #include "kahuna/gateway/redis/types/types.h"
-#include "kahuna/gateway/redis/values.h"
 
 namespace kahuna::gateway::redis {
 namespace types {

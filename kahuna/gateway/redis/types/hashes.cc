@@ -1,8 +1,8 @@
 // Commands on hashes. common.cc has more.
 #include <cmath>
 
-#include "kahuna/gateway/redis/commands.h"
-#include "kahuna/gateway/redis/text.h"
+#include "kahuna/gateway/redis/commands/commands.h"
+#include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/gateway/redis/types/access.h"
 #include "kahuna/gateway/redis/types/rows.h"
 

@@ -1,8 +1,8 @@
 // Commands on lists. The left end has rank 0.
 #include <algorithm>
 
-#include "kahuna/gateway/redis/commands.h"
-#include "kahuna/gateway/redis/text.h"
+#include "kahuna/gateway/redis/commands/commands.h"
+#include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/gateway/redis/types/access.h"
 #include "kahuna/gateway/redis/types/rows.h"
 

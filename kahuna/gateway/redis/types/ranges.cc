@@ -3,7 +3,7 @@
 #include <cmath>
 #include <cstdlib>
 
-#include "kahuna/gateway/redis/text.h"
+#include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/gateway/redis/types/access.h"
 #include "kahuna/gateway/redis/types/rows.h"
 

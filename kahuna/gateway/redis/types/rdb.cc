@@ -5,7 +5,7 @@
 #include <cmath>
 #include <vector>
 
-#include "kahuna/gateway/redis/limits.h"
+#include "kahuna/gateway/redis/protocol/limits.h"
 
 namespace kahuna::gateway::redis::types {
 namespace {

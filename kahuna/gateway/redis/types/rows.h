@@ -4,7 +4,7 @@
 #include <span>
 #include <string_view>
 
-#include "kahuna/gateway/redis/command.h"
+#include "kahuna/gateway/redis/commands/command.h"
 
 namespace kahuna::gateway::redis::types {
 

@@ -2,10 +2,10 @@
 #include <algorithm>
 #include <tuple>
 
-#include "kahuna/gateway/redis/text.h"
+#include "kahuna/gateway/redis/commands/values.h"
+#include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/gateway/redis/types/access.h"
 #include "kahuna/gateway/redis/types/rows.h"
-#include "kahuna/gateway/redis/values.h"
 
 namespace kahuna::gateway::redis::types {
 namespace {

@@ -1,8 +1,8 @@
 // Commands that add, rank and pop members of sorted sets. ranges.cc, algebra.cc and common.cc have more.
 #include <cmath>
 
-#include "kahuna/gateway/redis/commands.h"
-#include "kahuna/gateway/redis/text.h"
+#include "kahuna/gateway/redis/commands/commands.h"
+#include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/gateway/redis/types/access.h"
 #include "kahuna/gateway/redis/types/rows.h"
 

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "kahuna/gateway/redis/command.h"
+#include "kahuna/gateway/redis/commands/command.h"
 
 namespace kahuna::gateway::redis {
 

@@ -1,0 +1,38 @@
+// The cluster client of the Redis frontend, and the translation of errors into Redis replies.
+//
+//   RE1 an error that makes clients resend a command (CLUSTERDOWN, TRYAGAIN, LOADING) means that
+//       the command had no effect. An unknown outcome is reported as "ERR outcome unknown".
+//
+// Runs on one loop, and lives as long as the port.
+#pragma once
+
+#include "kahuna/gateway/redis/protocol/limits.h"
+#include "kahuna/gateway/redis/protocol/reply.h"
+#include "kahuna/gateway/server/requests.h"
+#include "kahuna/partition/format/redis_keys.h"
+#include "runtime/sync.h"
+
+namespace kahuna::gateway::redis {
+
+// The outcome in metrics of a command with that reply.
+node::Ending ending_of(const Reply& reply);
+
+class Cluster : public Requests {
+ public:
+  Cluster(Host& its_host, Fibers& its_fibers, node::Service& its_service)
+      : Requests(its_host, its_fibers, its_service, "redis", kRequestTimeout) {}
+
+  // kVersion: a member lacks databases, collections and messages.
+  Result<> is_upgraded() const;
+
+  RandomStream random = host.random("redis choices");
+};
+
+Reply reply_of(const Error& error);
+// The error is that of a command, and not of the cluster. Nothing was done.
+inline bool is_own_fault(const Error& error) {
+  return error.code == ErrorCode::kInvalid || error.code == ErrorCode::kTooLarge ||
+         error.code == ErrorCode::kVersion;
+}
+
+}  // namespace kahuna::gateway::redis

@@ -1,0 +1,90 @@
+#include "kahuna/gateway/redis/cluster/request.h"
+
+#include <utility>
+
+#include "kahuna/gateway/redis/cluster/cluster.h"
+#include "kahuna/gateway/redis/cluster/txn_database.h"
+#include "kahuna/partition/format/redis_keys.h"
+#include "schemas/body.h"
+#include "schemas/keys_generated.h"
+
+namespace kahuna::gateway::redis {
+namespace {
+
+// A key that was read already, for a command that only looks at it. Its pages and other keys need a
+// transaction.
+class Read final : public KeyRecorder {
+ public:
+  Read(std::string_view key, node::Response& response, RandomStream& random)
+      : key_(key), random_(random) {
+    if (response.answer != node::Answer::kFound) return;
+    seen_ = {.exists = true, .value = std::move(response.value), .ttl_ms = {}};
+    const auto details = Body<keys::Details>::read(response.body);
+    if (details && (*details)->ttl_ms() > 0)
+      seen_.ttl_ms = static_cast<int64_t>((*details)->ttl_ms());
+  }
+  Result<Seen> lookup(std::string_view key) override {
+    if (key == key_) return seen_;
+    needs_transaction = true;
+    return fail(ErrorCode::kInvalid, "the command needs a transaction");
+  }
+  uint64_t random() override { return random_.next(); }
+  // Only a command that names a field many times returns more than the value holds.
+  Result<> reserve(size_t bytes) override {
+    reserved_ += bytes;
+    if (reserved_ <= kRequestBytesMax) return spend(collections::work_of_bytes(bytes));
+    needs_transaction = true;  // which charges for the reply
+    return fail(ErrorCode::kTooLarge, "the reply is large");
+  }
+  Result<> spend(Duration work) override {
+    work_ += work;
+    if (work_ <= WorkBudget::kQuantum) return {};
+    needs_transaction = true;  // which can yield
+    return fail(ErrorCode::kTooLarge, "the command is slow");
+  }
+
+ private:
+  std::string_view key_;
+  RandomStream& random_;
+  Seen seen_;
+  size_t reserved_ = 0;
+  Duration work_;
+};
+
+}  // namespace
+
+bool is_single_read(const Command& command, Args args) {
+  if (!command.run || command.writes) return false;
+  return command.keys.first == 1 && (command.keys.last == 1 || args.size() == 2);
+}
+
+bool make_request(const Job& job, SemanticLevel level, partition::Command& request) {
+  const Command& command = *job.command;
+  if (!(command.fast_path ? command.fast_path->encode(job.args, request)
+                          : is_single_read(command, job.args)))
+    return false;
+  // A put that carries only the mark is a set, which members of every level know.
+  if (level < partition::kRedisLevel && request.kind == partition::kPut)
+    if (const auto put = Body<keys::Put>::read(request.body);
+        !(*put)->keep_ttl() && (*put)->ttl_ms() == 0) {
+      request.kind = partition::CommandKind::kSet;
+      request.body.clear();
+    }
+  if (!command.fast_path) request.kind = partition::CommandKind::kGet;
+  if (!command.fast_path || job.database != 0)
+    request.key = partition::database_key(job.database, job.args[1]);
+  return true;
+}
+
+std::optional<Reply> read_response(const Command& command, Args args, node::Response& response,
+                                   RandomStream& random) {
+  if (response.error.code == ErrorCode::kInvalid && command.writes) return std::nullopt;
+  if (!response.ok()) return reply_of(response.error);
+  if (command.fast_path) return command.fast_path->decode(args, response);
+  Read read(args[1], response, random);
+  Result<Reply> reply = command.run(args, read);
+  if (read.needs_transaction) return std::nullopt;
+  return reply ? *std::move(reply) : reply_of(reply.error());
+}
+
+}  // namespace kahuna::gateway::redis

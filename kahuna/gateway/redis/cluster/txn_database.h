@@ -1,0 +1,214 @@
+// The Database (database.h) of one transaction attempt. It caches reads and buffers writes.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "kahuna/gateway/redis/cluster/unit.h"
+#include "kahuna/gateway/redis/commands/database.h"
+#include "kahuna/gateway/redis/protocol/reply.h"
+#include "kahuna/txn/attempt.h"
+#include "runtime/memory_budget.h"
+#include "runtime/pacer.h"
+
+namespace kahuna::gateway::redis {
+
+class Cluster;
+
+// The keys as the commands of one attempt see and change them. Their writes are sent at the end.
+// Its keys have the prefixes of their databases.
+class TxnDatabase final : public Database {
+ public:
+  // `asks` is the attempt's. Written values and replies are added to `charge`.
+  TxnDatabase(Suspend s, Cluster& cluster, txn::Asks& asks, txn::Attempt& attempt,
+              MemoryCharge& charge, Time deadline)
+      : s_(s),
+        cluster_(cluster),
+        asks_(asks),
+        attempt_(attempt),
+        charge_(charge),
+        deadline_(deadline) {}
+
+  using Names = std::set<std::string, std::less<>>;
+  // Reads them together, so that lookup() need not wait for each.
+  Result<> fetch(const Names& keys);
+  // Of a key that was fetched. None: this transaction has written it.
+  std::optional<KeyState> state_of(std::string_view key) const;
+  // Whether the key's last write came from a Redis client, after lookup().
+  bool is_from_redis(std::string_view key) const;
+  // The keys with that prefix that this transaction has created (true) or removed (false).
+  Result<std::map<std::string, bool>> changed_names(std::string_view prefix);
+  // Keys of the snapshot whose time to live may have ended.
+  const std::vector<std::string>& ending() const { return ending_; }
+  // The attempt has read a state that no longer holds.
+  bool is_overtaken() const { return is_overtaken_ || attempt_.is_overtaken(); }
+  // A commit validates so many revisions at most. An attempt that reads more needs a snapshot.
+  static constexpr size_t kReadsWithoutSnapshotMax = 2048;
+  size_t reads() const { return reads_; }
+  // Counts the calls that write.
+  size_t writes() const { return writes_; }
+  MemoryCharge& charge() { return charge_; }
+
+  Result<Seen> lookup(std::string_view key) override;
+  Result<> prefetch(std::span<const std::string> keys) override;
+  Result<> reserve(size_t bytes) override;
+  void put(std::string_view key, std::string_view value, std::optional<int64_t> ttl_ms) override;
+  void replace(std::string_view key, std::string_view value) override;
+  void put_keeping_ttl(std::string_view key, std::string_view value) override;
+  void expire(std::string_view key, std::optional<int64_t> ttl_ms) override;
+  void remove(std::string_view key) override;
+
+  Result<std::string_view> read_page(std::string_view key, collections::PageId id) override {
+    return read_child(key, id, {});
+  }
+  Result<std::string_view> read_child(std::string_view key, collections::PageId id,
+                                      const collections::Siblings& siblings) override;
+  void write_page(std::string_view key, collections::PageId id, std::string bytes) override;
+  void remove_page(std::string_view key, collections::PageId id) override;
+  bool has_collections() const override;
+  uint64_t random() override { return asks_.draw(); }
+  Result<> spend(Duration work) override;
+  Duration work() const { return pacer_.done(); }
+
+  // After each command. An error: the memory budget has no room for it.
+  Result<> charge_for(const Reply& reply);
+  // After a script's command, whose reply is gone. Returns the bytes.
+  size_t release_reserved();
+  // Passes the buffered writes to the attempt. kTooLarge: with so many other bytes, they exceed a limit.
+  Result<> finish(size_t other_bytes);
+
+ private:
+  struct Found {
+    Seen seen;
+    KeyState state;
+    bool from_redis = false;
+  };
+  struct Page {
+    std::optional<std::string> stored, written;  // empty: there is no such page
+    bool is_unused = false;                      // read ahead, and not needed so far
+  };
+  struct Slot {
+    std::optional<Found> found;        // the key as the cluster has it
+    std::optional<std::string> value;  // written
+    std::optional<int64_t> ttl_ms;     // likewise, if sets_expiry
+    bool sets_expiry = false, removes = false, leaves_lease = false;
+    std::map<collections::PageId, Page> pages;
+    size_t pages_unused = 0, pages_used = 0;  // of those that were read ahead
+    size_t largest_page = 1;                  // bytes
+
+    bool is_whole() const { return removes || (value && sets_expiry); }
+    bool is_written() const { return removes || value || sets_expiry; }
+  };
+  Result<> fetch_at_once(const std::vector<std::string_view>& keys);
+  Result<> note_found(std::string_view key, txn::Attempt::Seen&& seen);
+  Slot& slot_of(std::string_view key);
+  Slot& slot_to_write(std::string_view key);
+  void write_value(std::string_view key, const Slot& slot);
+  void set_value(Slot& slot, std::string_view value);
+  // The page, and the siblings that are worth the same round trip.
+  std::vector<collections::PageId> pages_to_fetch(std::string_view key, collections::PageId id,
+                                                  const collections::Siblings& siblings);
+  // Returns the first one, and keeps the others for later reads.
+  Result<std::string_view> fetch_pages(std::string_view key,
+                                       const std::vector<collections::PageId>& ids);
+  std::string_view keep_page(Slot& slot, collections::PageId id, std::string bytes);
+  Result<> admit_by_quotas() const;
+  void forget_read_pages();
+  // Returns the bytes that they add to the commit.
+  size_t finish_pages(const std::string& key, const Slot& slot);
+
+  Suspend s_;
+  Pacer pacer_{s_};
+  Cluster& cluster_;
+  txn::Asks& asks_;
+  txn::Attempt& attempt_;
+  MemoryCharge& charge_;
+  const Time deadline_;
+  size_t reserved_ = 0;  // by the command that runs
+  std::map<std::string, Slot, std::less<>> slots_;
+  std::vector<std::string> ending_;
+  size_t bytes_ = 0;                        // read
+  size_t page_reads_ = 0, page_bytes_ = 0;  // the bytes: read since forget_read_pages()
+  size_t reads_ = 0, writes_ = 0;
+  bool is_overtaken_ = false;
+};
+
+// One numbered database of another Database.
+class NumberedDatabase final : public Database {
+ public:
+  NumberedDatabase(Database& all, int number) : all_(all), number_(number) {}
+
+  Database& all() override { return all_; }
+  int number() const override { return number_; }
+  Result<Seen> lookup(std::string_view key) override { return all_.lookup(name(key)); }
+  Result<> prefetch(std::span<const std::string> keys) override;
+  Result<> reserve(size_t bytes) override { return all_.reserve(bytes); }
+  void put(std::string_view key, std::string_view value, std::optional<int64_t> ttl_ms) override {
+    all_.put(name(key), value, ttl_ms);
+  }
+  void replace(std::string_view key, std::string_view value) override {
+    all_.replace(name(key), value);
+  }
+  void put_keeping_ttl(std::string_view key, std::string_view value) override {
+    all_.put_keeping_ttl(name(key), value);
+  }
+  void expire(std::string_view key, std::optional<int64_t> ttl_ms) override {
+    all_.expire(name(key), ttl_ms);
+  }
+  void remove(std::string_view key) override { all_.remove(name(key)); }
+  Result<std::string_view> read_page(std::string_view key, collections::PageId id) override {
+    return all_.read_page(name(key), id);
+  }
+  Result<std::string_view> read_child(std::string_view key, collections::PageId id,
+                                      const collections::Siblings& siblings) override {
+    return all_.read_child(name(key), id, siblings);
+  }
+  void write_page(std::string_view key, collections::PageId id, std::string bytes) override {
+    all_.write_page(name(key), id, std::move(bytes));
+  }
+  void remove_page(std::string_view key, collections::PageId id) override {
+    all_.remove_page(name(key), id);
+  }
+  bool has_collections() const override { return all_.has_collections(); }
+  uint64_t random() override { return all_.random(); }
+  Result<> spend(Duration work) override { return all_.spend(work); }
+
+ private:
+  std::string name(std::string_view key) const;
+
+  Database& all_;
+  const int number_;
+};
+
+// Records the keys that a command reads. Every key reads as absent, and writes are dropped.
+class KeyRecorder : public Database {
+ public:
+  Result<Seen> lookup(std::string_view key) override {
+    keys.emplace(key);
+    return Seen();
+  }
+  void put(std::string_view, std::string_view, std::optional<int64_t>) override {}
+  void replace(std::string_view, std::string_view) override {}
+  void expire(std::string_view, std::optional<int64_t>) override {}
+  void remove(std::string_view) override {}
+  Result<std::string_view> read_page(std::string_view, collections::PageId) override {
+    needs_transaction = true;
+    return fail(ErrorCode::kInvalid, "the command needs a transaction");
+  }
+  void write_page(std::string_view, collections::PageId, std::string) override {}
+  void remove_page(std::string_view, collections::PageId) override {}
+  bool has_collections() const override { return true; }
+  uint64_t random() override { return 0; }
+
+  TxnDatabase::Names keys;
+  bool needs_transaction = false;
+};
+
+// Adds the keys that the job will read, as far as they are known before it runs.
+void add_keys_read(const Job& job, TxnDatabase::Names& keys);
+
+}  // namespace kahuna::gateway::redis

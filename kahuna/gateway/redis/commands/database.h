@@ -1,0 +1,46 @@
+// The keys as a Redis command sees them. All reads and writes through one Database are atomic.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "kahuna/collections/storage.h"
+#include "runtime/error.h"
+
+namespace kahuna::gateway::redis {
+
+class Database : public collections::Storage {
+ public:
+  struct Seen {
+    bool exists = false;
+    std::string value;
+    std::optional<int64_t> ttl_ms;  // the time that is left; none: the key does not expire
+  };
+
+  // Sees the earlier writes of this Database. Errors are the cluster's, and end the command.
+  virtual Result<Seen> lookup(std::string_view key) = 0;
+  // Reads those that are not empty together, so that lookup() need not wait for each.
+  virtual Result<> prefetch(std::span<const std::string> /*keys*/) { return {}; }
+  // A command calls it before it adds a value to its reply, if it may add the same one many times.
+  virtual Result<> reserve(size_t /*bytes*/) { return {}; }
+  // None: it does not expire.
+  virtual void put(std::string_view key, std::string_view value, std::optional<int64_t> ttl_ms) = 0;
+  // Its expiry stays as it is.
+  virtual void replace(std::string_view key, std::string_view value) = 0;
+  // Likewise, but it frees the key from its lease, as put() does.
+  virtual void put_keeping_ttl(std::string_view key, std::string_view value) {
+    replace(key, value);
+  }
+  // Its value stays as it is.
+  virtual void expire(std::string_view key, std::optional<int64_t> ttl_ms) = 0;
+  virtual void remove(std::string_view key) = 0;
+
+  // Its number, and the keys of all databases under their prefixes (partition/format/redis_keys.h).
+  virtual int number() const { return 0; }
+  virtual Database& all() { return *this; }
+};
+
+}  // namespace kahuna::gateway::redis

@@ -1,0 +1,105 @@
+// The state that all connections of the Redis port share, and the state of each client.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "kahuna/gateway/redis/cluster/cluster.h"
+#include "kahuna/gateway/redis/cluster/entry.h"
+#include "kahuna/gateway/redis/cluster/notices.h"
+#include "kahuna/gateway/redis/cluster/read_round.h"
+#include "kahuna/gateway/redis/cluster/waiters.h"
+#include "kahuna/gateway/redis/commands/commands.h"
+#include "kahuna/gateway/redis/execution/executor.h"
+#include "kahuna/gateway/redis/execution/text_cache.h"
+#include "kahuna/gateway/redis/lua/interpreter.h"
+#include "kahuna/gateway/redis/protocol/writer.h"
+#include "kahuna/gateway/redis/pubsub/publisher.h"
+#include "kahuna/gateway/redis/pubsub/subscriptions.h"
+
+namespace kahuna::gateway::redis {
+
+class Entry;
+
+// Clients choose their commands by it: from this version on there are SET … IFEQ and DELEX.
+inline constexpr std::string_view kRedisVersion = "8.4.0";
+
+// The state that the loops of a node share.
+struct PortState {
+  TextCache<uint64_t> cursors{kCursorsMax, kCursorBytesMax};  // their keys (scan.cc)
+  TextCache<std::string> scripts{kScriptsMax, kScriptBytesMax};
+  TextCache<uint64_t> parts{SIZE_MAX, SIZE_MAX};  // large outcomes; the executor charges for them
+  TextCache<uint64_t> outcomes{kOutcomesMax, kOutcomeBytesMax};  // receipt_notes.h
+  Notices::Loops loops = 0, subscribed_loops = 0;
+  std::atomic<size_t> clients = 0, blocked = 0;
+  std::atomic<uint64_t> last_client = 0, refused_clients = 0;
+  std::atomic<uint16_t> number = 0;
+};
+
+// For INFO.
+struct NodeFigures {
+  uint64_t memory = 0, memory_max = 0, store_bytes = 0;
+  std::vector<node::Meter::Operation> commands;
+};
+
+// Each loop has one. It outlives all connections. The fibers of commands share it, since they
+// unwind after the port has closed; `limits` is gone by then.
+struct ServerContext : std::enable_shared_from_this<ServerContext> {
+  ServerContext(Host& host, Fibers& fibers, node::Service& service, const http::Limits& its_limits,
+                std::shared_ptr<PortState> its_port);
+
+  // Counts a command for the node's operators. Null: it is refused.
+  node::Meter::Begun begin(const Command* command);
+  // The fiber keeps this alive.
+  template <class Body>
+  void spawn(const char* name, Body body) {
+    cluster.fibers.spawn(
+        name, [kept = shared_from_this(), body = std::move(body)](Suspend s) mutable { body(s); });
+  }
+
+  Cluster cluster;
+  const std::shared_ptr<PortState> port;
+  Commands commands;
+  SeenStates seen;
+  const http::Limits& limits;
+  const Time began;
+  Notices notices{cluster};
+  Executor executor{*this};
+  Waiters waiters{cluster};
+  Publisher publisher{*this};
+  Subscriptions subscriptions{*this};
+  std::vector<std::unique_ptr<lua::Interpreter>> interpreters;  // idle ones
+  std::map<uint64_t, const Client*> clients;                    // by id
+
+  // The last numbers of INFO, and their ends.
+  NodeFigures figures;
+  std::vector<int64_t> counts;  // of keys, by database
+  Time figures_until, counts_until;
+  Notify counted_keys;
+
+  std::unordered_map<const Command*, node::Meter::Operation*> counted;
+  std::vector<CountedPtr<Entry>> spare;  // so that their strings keep their memory
+  std::string scratch;                   // for a reply on its way out
+};
+
+struct Client {
+  ServerContext& context;
+  const uint64_t id;  // 0: a script
+  std::string name = {};
+  Version version = Version::kResp2;
+  int database = 0;
+  // For CLIENT LIST.
+  std::string address = {}, library = {}, library_version = {};
+  Time since = {};
+  const Command* last_command = nullptr;
+  const Subscriber* subscriber = nullptr;
+};
+// Its line of CLIENT LIST.
+std::string describe(const Client& client);
+
+}  // namespace kahuna::gateway::redis

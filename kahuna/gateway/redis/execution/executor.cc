@@ -1,0 +1,189 @@
+#include "kahuna/gateway/redis/execution/executor.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kahuna/gateway/redis/execution/context.h"
+#include "kahuna/gateway/redis/execution/receipt_notes.h"
+#include "kahuna/gateway/redis/protocol/packing.h"
+#include "runtime/probe.h"
+
+namespace kahuna::gateway::redis {
+namespace {
+
+// A larger unit runs on the client's node, and a larger outcome travels in parts.
+constexpr size_t kSentBytesMax = size_t{2} << 20;
+constexpr Duration kPartsKept = Duration::seconds(5);
+constexpr size_t kUnitCopies = 3, kUnitBytes = 512;
+
+// The size of the next part of an outcome.
+size_t part_bytes(size_t whole) {
+  return std::min(kSentBytesMax,
+                  FAULT_POINT(redis_reply_parts_are_short) ? (whole / 3) + 1 : whole);
+}
+
+// The response has the first part. Its body names the node that has the whole, the key there, and its size,
+// which is 0 without parts. The contended key may follow.
+Result<> fetch_parts(Suspend s, ServerContext& context, node::Response& response) {
+  Unpacker in(response.body);
+  const NodeId node(in.number());
+  const uint64_t id = in.number();
+  const uint64_t size = in.number();
+  if (!in.is_at_end()) context.cluster.service.runner().note_contended(in.text());
+  if (size == 0) return {};
+  MemoryCharge charge(make_counted<MemoryAccount>(context.cluster.service.budget(),
+                                                  MemoryAccount::Kind::kSignedIn));
+  RETURN_IF_ERROR(charge.take(size));
+  while (response.value.size() < size) {
+    const std::string notice =
+        make_notice(Notice::kPart).number(id).number(response.value.size()).bytes;
+    const auto part = await<node::Response>(s, [&](auto done) {
+      context.notices.send(node, notice, kRequestTimeout, std::move(done));
+    });
+    if (part.value.empty()) return fail(ErrorCode::kUnavailable, "a part of the reply was lost");
+    response.value += part.value;
+  }
+  return {};
+}
+
+Result<Outcome> run_unit_at_leader(Suspend s, ServerContext& context, const Unit& unit,
+                                   std::string_view key) {
+  if (unit.is_pipeline) return execute(s, context, unit);
+  // A blocked client has its place among the waiters of the key that it names.
+  const std::vector<std::string> written = written_keys(unit);
+  if (key.empty() && unit.ticket.since_ns == 0)
+    key = context.cluster.service.runner().most_contended(written);
+  const bool is_for_leader = !key.empty() || std::ranges::any_of(unit.jobs, [](const Job& job) {
+    return job.command->runs_at_leader;
+  });
+  if (!is_for_leader || !context.cluster.is_upgraded()) return execute(s, context, unit);
+  const bool writes =
+      std::ranges::any_of(unit.jobs, [](const Job& job) { return job.command->writes; });
+  node::Request request{
+      .command = {.kind = writes ? node::kRedisRunRequest : node::kRedisReadRequest,
+                  .key = key.empty() ? first_key(unit) : std::string(key),
+                  .value = pack(unit)}};
+  if (request.command.key.empty() || request.command.value.size() > kSentBytesMax)
+    return execute(s, context, unit);
+  node::Response response = context.cluster.call(s, std::move(request));
+  // The leader has no Redis port.
+  if (response.error.code == ErrorCode::kVersion) return execute(s, context, unit);
+  if (!response.ok()) return fail(std::move(response.error));
+  if (!response.body.empty())
+    if (Result<> fetched = fetch_parts(s, context, response); !fetched)
+      return fail(writes ? ErrorCode::kUnknown : fetched.error().code, fetched.error().text);
+  std::optional<Outcome> outcome = unpack_outcome(response.value);
+  if (!outcome || (outcome->replies && outcome->replies->size() != unit.jobs.size()))
+    return fail(ErrorCode::kUnknown, "the leader's answer is not understood");
+  return *std::move(outcome);
+}
+
+}  // namespace
+
+Result<Replies> submit(Suspend s, ServerContext& context, const Unit& unit, std::string_view key) {
+  // EXPIREAT needs the members' time of day, which a node knows once another one has answered.
+  node::Service& service = context.cluster.service;
+  if (!service.agreed_clock().is_set() &&
+      service.leader_of(node::kMetaPartition) != service.self()) {
+    node::Response now = context.cluster.call(s, {.command = {.kind = node::kTimestampRequest}});
+    if (!now.ok()) return fail(std::move(now.error));
+  }
+  ASSIGN_OR_RETURN(Outcome outcome, run_unit_at_leader(s, context, unit, key));
+  if (outcome.messages.empty()) return std::move(outcome.replies);
+  ASSIGN_OR_RETURN(const std::vector<int64_t> receivers,
+                   context.publisher.publish(s, std::move(outcome.messages)));
+  // A PUBLISH of an EXEC has replied with the place of its message.
+  for (size_t i = 0; outcome.replies && i < unit.jobs.size(); ++i) {
+    Reply& reply = (*outcome.replies)[i];
+    if (unit.jobs[i].command->run_in_scope == publish && reply.kind == Reply::Kind::kInteger)
+      reply.number = receivers.at(reply.number);
+  }
+  return std::move(outcome.replies);
+}
+
+struct Executor::Pending {
+  node::Call call;
+  MemoryCharge charge;
+  Time deadline;
+  std::vector<std::string_view> args;
+  Unit unit;
+
+  const std::string& key() const { return call.request.command.key; }
+};
+
+Executor::Executor(ServerContext& context) : context_(context) {
+  serve_kept_outcomes(context);
+  context.notices.on(Notice::kPart, [&context](Unpacker& in, Packer& out) {
+    const auto whole = context.port->parts.find(in.number());
+    if (const uint64_t from = in.number(); whole && from < whole->size())
+      out.bytes = whole->substr(from, part_bytes(whole->size()));
+  });
+}
+
+void Executor::serve(node::Call&& call) {
+  Cluster& cluster = context_.cluster;
+  // The unit ends early enough for a response that says that it had no effect.
+  const Time deadline = cluster.host.clock->now() + call.request.timeout * 9 / 10;
+  const auto pending =
+      std::make_shared<Pending>(std::move(call),
+                                MemoryCharge(make_counted<MemoryAccount>(
+                                    cluster.service.budget(), MemoryAccount::Kind::kSignedIn)),
+                                deadline);
+  const node::Request& request = pending->call.request;
+  if (Result<> taken =
+          pending->charge.take(kUnitBytes + (kUnitCopies * request.command.value.size()));
+      !taken)
+    return pending->call.done({.error = std::move(taken.error())});
+  // The node of the client knows of the new level before this one does.
+  if (!cluster.is_upgraded())
+    return pending->call.done({.error = {ErrorCode::kUnavailable, "the leader is being upgraded"}});
+  if (!unpack(request.command.value, context_.commands, pending->unit, pending->args))
+    return pending->call.done({.error = {ErrorCode::kVersion, "the commands are not understood"}});
+  if (pending->unit.ticket.since_ns == 0 || request.again) return enqueue(pending);
+  context_.waiters.admit(pending->key(), pending->unit.ticket, [this, pending](bool may_pop) {
+    if (may_pop) return enqueue(pending);
+    pending->call.done({.answer = node::Answer::kDone, .value = pack(Outcome())});
+  });
+}
+
+void Executor::enqueue(const Shared& pending) {
+  auto execution = std::make_shared<Execution>(
+      context_, pending->unit, pending->deadline,
+      [this, pending](Result<Outcome> result) { finish(*pending, std::move(result)); });
+  if (const node::Request& request = pending->call.request;
+      request.kind() == node::kRedisRunRequest) {
+    execution->receipt = request.command.operation;
+    execution->again = execution->may_have_run = request.again;
+  }
+  context_.cluster.service.runner().enqueue(node::Runner::Type::kRedis, pending->key(),
+                                            std::move(execution));
+}
+
+void Executor::finish(Pending& pending, Result<Outcome> result) {
+  if (pending.unit.ticket.since_ns != 0)
+    context_.waiters.on_popped(pending.key(), pending.unit.ticket,
+                               result && result->replies && !is_nil(result->replies->front()));
+  if (!result) return pending.call.done({.error = std::move(result.error())});
+  node::Response response{.answer = node::Answer::kDone, .value = pack(*result)};
+  if (const size_t sent = part_bytes(response.value.size()); sent < response.value.size()) {
+    SOMETIMES(redis_reply_goes_in_parts);
+    const OperationId operation = context_.cluster.next_operation();
+    const uint64_t id = operation.client ^ operation.sequence;
+    const size_t size = response.value.size();
+    response.body =
+        Packer().number(context_.cluster.service.self().value()).number(id).number(size).bytes;
+    std::string first = response.value.substr(0, sent);
+    context_.port->parts.add(id, std::exchange(response.value, std::move(first)));
+    pending.charge.set(size);
+    context_.cluster.host.clock->call_at(
+        context_.cluster.host.clock->now() + kPartsKept,
+        [port = context_.port, id, charge = std::move(pending.charge)] { port->parts.remove(id); });
+  }
+  if (const std::string& key = result->contended; !key.empty()) {
+    if (response.body.empty()) response.body = Packer().number(0).number(0).number(0).bytes;
+    response.body += Packer().text(key).bytes;
+  }
+  pending.call.done(std::move(response));
+}
+
+}  // namespace kahuna::gateway::redis

@@ -1,0 +1,226 @@
+#include "kahuna/gateway/redis/execution/pipeline.h"
+
+#include <algorithm>
+#include <span>
+#include <utility>
+
+#include "kahuna/gateway/redis/cluster/request.h"
+#include "kahuna/gateway/redis/cluster/txn_database.h"
+#include "runtime/probe.h"
+
+namespace kahuna::gateway::redis {
+namespace {
+
+// A transaction over several partitions takes as long as so many steps.
+constexpr size_t kStepsMax = 4;
+
+struct Step {
+  enum class Kind : uint8_t { kReads, kBlind, kSum, kFastPath, kAtLeader, kTransaction };
+  Kind kind;
+  size_t begin, end;      // of the entries
+  PartitionId partition;  // none: its keys lie in several
+  int64_t sum = 0;        // kSum: the total that they add to one key
+  std::string key = {};   // the first one
+};
+
+bool adds(const Entry& entry) {
+  return entry.command->fast_path == &kFastIncr && amount_added(entry.args());
+}
+
+// Whether `next` belongs to the same step.
+bool extends(Step& step, const Step& next, const Entries& entries) {
+  // Any command on the same key may join a unit for that key's leader.
+  if (step.kind == Step::Kind::kAtLeader)
+    return !next.key.empty() && next.key == step.key && next.partition == step.partition;
+  if (step.kind != next.kind) return false;
+  if (step.kind == Step::Kind::kReads) return true;
+  if (step.partition != next.partition) return false;
+  if (step.kind != Step::Kind::kSum) return step.kind == Step::Kind::kBlind;
+  // None of the sums in between may overflow, if the last does not.
+  const bool has_one_sign = (step.sum < 0) == (next.sum < 0);
+  int64_t sum = 0;
+  if (!has_one_sign || __builtin_add_overflow(step.sum, next.sum, &sum) ||
+      entries[step.begin]->args()[1] != entries[next.begin]->args()[1])
+    return false;
+  step.sum = sum;
+  return true;
+}
+
+// Where all of its keys lie; none: in several.
+std::optional<PartitionId> partition_of(const ServerContext& context, const Entry& entry) {
+  std::optional<PartitionId> first;
+  bool is_one = true;
+  each_key(*entry.command, entry.args(), [&](std::string_view key) {
+    const PartitionId partition =
+        context.cluster.service.partition_of(partition::database_key(entry.database, key));
+    is_one = is_one && first.value_or(partition) == partition;
+    first = partition;
+  });
+  return is_one ? first : std::nullopt;
+}
+
+std::vector<Step> steps_of(const ServerContext& context, const Entries& entries) {
+  std::vector<Step> steps;
+  for (size_t i = 0; i < entries.size(); ++i) {
+    const Entry& entry = *entries[i];
+    const bool is_read = is_single_read(*entry.command, entry.args());
+    TxnDatabase::Names keys_read;
+    if (entry.command->may_be_blind) add_keys_read(entry.job(), keys_read);
+    const std::optional<PartitionId> partition = partition_of(context, entry);
+    Step step{Step::Kind::kTransaction, i, i + 1, partition.value_or(PartitionId())};
+    if (entry.command->runs_at_leader || (i > 0 && steps.back().kind == Step::Kind::kAtLeader))
+      step.key = first_key({.jobs = {entry.job()}});
+    if (is_read) {
+      step.kind = Step::Kind::kReads;
+    } else if (entry.command->runs_at_leader) {
+      step.kind = Step::Kind::kAtLeader;
+    } else if (entry.command->may_be_blind && keys_read.empty() && partition) {
+      step.kind = Step::Kind::kBlind;
+    } else if (adds(entry)) {
+      step.kind = Step::Kind::kSum;
+      step.sum = *amount_added(entry.args());
+    } else if (entry.command->fast_path) {
+      step.kind = Step::Kind::kFastPath;
+    }
+    if (!steps.empty() && extends(steps.back(), step, entries))
+      ++steps.back().end;
+    else
+      steps.push_back(step);
+  }
+  return steps;
+}
+
+class Run {
+ public:
+  Run(Suspend s, ServerContext& context, const Entries& entries)
+      : s_(s), context_(context), entries_(entries) {}
+
+  void run() {
+    const std::vector<Step> steps = steps_of(context_, entries_);
+    const bool is_spread = std::any_of(steps.begin(), steps.end(), [](const Step& step) {
+      return step.kind == Step::Kind::kTransaction && !step.partition;
+    });
+    if ((is_spread || steps.size() > kStepsMax) && run_as_one()) return;
+    for (const Step& step : steps) {
+      if (failure_) {
+        refuse(step.begin, step.end);
+        continue;
+      }
+      switch (step.kind) {
+        case Step::Kind::kReads: read(step); break;
+        case Step::Kind::kFastPath: send_request(step); break;
+        case Step::Kind::kSum: add(step); break;
+        default: execute_step(step.begin, step.end);
+      }
+    }
+  }
+
+ private:
+  std::optional<Reply> reply_to(const Entry& entry, node::Response& response) {
+    return read_response(*entry.command, entry.args(), response, context_.cluster.random);
+  }
+
+  // False: nothing was done.
+  bool run_as_one() {
+    Unit unit = unit_of(entries_);
+    unit.is_pipeline = true;
+    // After a long wait the steps would outlast the timeouts of clients.
+    const Time late = context_.cluster.deadline() - kRequestTimeout / 2;
+    const Result<Replies> replies = submit(s_, context_, unit);
+    if (!replies &&
+        (is_own_fault(replies.error()) || (replies.error().code == ErrorCode::kOverloaded &&
+                                           context_.cluster.host.clock->now() < late)))
+      return false;
+    for (size_t i = 0; i < entries_.size(); ++i)
+      entries_[i]->reply(replies ? (**replies)[i] : reply_of(replies.error()));
+    return true;
+  }
+
+  void execute_step(size_t begin, size_t end) {
+    if (failure_) return refuse(begin, end);
+    const Result<Replies> replies =
+        submit(s_, context_, unit_of(std::span(entries_).subspan(begin, end - begin)));
+    if (!replies && !is_own_fault(replies.error())) failure_ = replies.error();
+    // One of them is at fault, or they are too large together.
+    if (!replies && !failure_ && end - begin > 1) {
+      execute_step(begin, (begin + end) / 2);
+      return execute_step((begin + end) / 2, end);
+    }
+    for (size_t i = begin; i < end; ++i)
+      entries_[i]->reply(replies ? (**replies)[i - begin] : reply_of(replies.error()));
+  }
+
+  void read(const Step& step) {
+    Entries left(entries_.begin() + static_cast<ptrdiff_t>(step.begin),
+                 entries_.begin() + static_cast<ptrdiff_t>(step.end));
+    while (!left.empty()) {
+      Outcomes outcomes = await<Outcomes>(s_, [&](auto done) {
+        read_round(context_.cluster, context_.seen, left, std::move(done));
+      });
+      const Entries reads = std::exchange(left, {});
+      for (size_t i = 0; i < reads.size(); ++i) {
+        if (!outcomes[i]) {
+          left.push_back(reads[i]);
+          continue;
+        }
+        node::Response& response = *outcomes[i];
+        if (!response.ok() && response.error.code != ErrorCode::kInvalid) failure_ = response.error;
+        if (const auto reply = reply_to(*reads[i], response)) {
+          reads[i]->reply(*reply);
+          continue;
+        }
+        const Result<Replies> replies = submit(s_, context_, unit_of({&reads[i], 1}));
+        reads[i]->reply(replies ? (**replies)[0] : reply_of(replies.error()));
+      }
+    }
+  }
+
+  void send_request(const Step& step) {
+    Entry& entry = *entries_[step.begin];
+    node::Request request{.hides_versions = true};
+    if (!make_request(entry.job(), context_.cluster.service.level(), request.command))
+      return execute_step(step.begin, step.end);
+    node::Response response = context_.cluster.call(s_, std::move(request));
+    const std::optional<Reply> reply = reply_to(entry, response);
+    if (!reply) return execute_step(step.begin, step.end);
+    if (!response.ok()) failure_ = response.error;
+    entry.reply(*reply);
+  }
+
+  void add(const Step& step) {
+    node::Request request;
+    encode_addition(entries_[step.begin]->key(), step.sum, request.command);
+    node::Response response = context_.cluster.call(s_, std::move(request));
+    const std::optional<Reply> last = kFastIncr.decode({}, response);
+    // The value there is no number, or too large a one.
+    if (response.error.code == ErrorCode::kInvalid || (response.ok() && !last))
+      return execute_step(step.begin, step.end);
+    if (!response.ok()) failure_ = response.error;
+    int64_t number = last ? last->number - step.sum : 0;
+    for (size_t i = step.begin; i < step.end; ++i) {
+      number += *amount_added(entries_[i]->args());
+      entries_[i]->reply(last ? Reply::integer(number) : reply_of(response.error));
+    }
+  }
+
+  void refuse(size_t begin, size_t end) {
+    const Error error(
+        ErrorCode::kUnavailable,
+        "a command ahead of it has failed, so this one was not begun: " + failure_->text);
+    if (MUTANT(redis_leaves_commands_unanswered)) return;
+    for (size_t i = begin; i < end; ++i) entries_[i]->reply(reply_of(error));
+  }
+
+  Suspend s_;
+  ServerContext& context_;
+  const Entries& entries_;
+  std::optional<Error> failure_;
+};
+
+}  // namespace
+
+void write_in_order(Suspend s, ServerContext& context, const Entries& entries) {
+  Run(s, context, entries).run();
+}
+
+}  // namespace kahuna::gateway::redis

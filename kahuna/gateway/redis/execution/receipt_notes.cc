@@ -1,0 +1,49 @@
+#include "kahuna/gateway/redis/execution/receipt_notes.h"
+
+#include "kahuna/gateway/redis/execution/context.h"
+#include "runtime/probe.h"
+
+namespace kahuna::gateway::redis {
+namespace {
+
+// No packed outcome begins with it. The node and its key for the outcome follow.
+constexpr std::string_view kKeptElsewhere = "\x7f";
+constexpr size_t kKeptOutcomeBytesMax = size_t{2} << 20;
+constexpr Duration kFetchTimeout = Duration::millis(500);
+
+}  // namespace
+
+void serve_kept_outcomes(ServerContext& context) {
+  context.notices.on(Notice::kOutcome, [&context](Unpacker& in, Packer& out) {
+    if (const auto kept = context.port->outcomes.find(in.number())) out.bytes = *kept;
+  });
+}
+
+std::string make_note(ServerContext& context, const Outcome& outcome) {
+  std::string packed = pack(outcome);
+  if (packed.size() <= partition::kReplyBodyBytesMax) return packed;
+  if (packed.size() > kKeptOutcomeBytesMax || MUTANT(redis_long_reply_is_not_kept)) return "";
+  const OperationId operation = context.cluster.next_operation();
+  const uint64_t id = operation.client ^ operation.sequence;
+  context.port->outcomes.add(id, std::move(packed));
+  return std::string(kKeptElsewhere) +
+         Packer().number(context.cluster.service.self().value()).number(id).bytes;
+}
+
+Result<Outcome> outcome_of_note(Suspend s, ServerContext& context, std::string_view note) {
+  SOMETIMES(redis_unit_finds_its_first_run);
+  node::Response fetched;
+  if (note.starts_with(kKeptElsewhere)) {
+    Unpacker in(note.substr(kKeptElsewhere.size()));
+    const NodeId node(in.number());
+    const std::string notice = make_notice(Notice::kOutcome).number(in.number()).bytes;
+    fetched = await<node::Response>(
+        s, [&](auto done) { context.notices.send(node, notice, kFetchTimeout, std::move(done)); });
+    note = fetched.value;
+  }
+  if (std::optional<Outcome> outcome = unpack_outcome(note)) return *std::move(outcome);
+  // The router of the unit's node knows of an earlier attempt, and reports an error as kUnknown.
+  return fail(ErrorCode::kInvalid, "it has run, but its reply was lost with a node");
+}
+
+}  // namespace kahuna::gateway::redis

@@ -1,0 +1,20 @@
+// The note of a receipt gives a unit that is sent again the outcome of its first run. A short
+// outcome is the note itself. A longer one stays in the memory of the node that has run the unit,
+// and the note names it. So only that node's failure loses it, and not a change of leader.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "kahuna/gateway/redis/cluster/unit.h"
+#include "runtime/fiber.h"
+
+namespace kahuna::gateway::redis {
+
+void serve_kept_outcomes(ServerContext& context);
+
+std::string make_note(ServerContext& context, const Outcome& outcome);
+// kInvalid: the outcome is lost.
+Result<Outcome> outcome_of_note(Suspend s, ServerContext& context, std::string_view note);
+
+}  // namespace kahuna::gateway::redis

@@ -1,0 +1,30 @@
+// The surroundings of a command that needs more than keys, such as a script or a listing.
+#pragma once
+
+#include <vector>
+
+#include "kahuna/gateway/redis/cluster/unit.h"
+#include "runtime/fiber.h"
+
+namespace kahuna::gateway::redis {
+
+class TxnDatabase;
+
+struct Scope {
+  Suspend s;
+  ServerContext& context;
+  int database = 0;
+  Time deadline;
+  // These are for a command inside a transaction: of EXEC, or of a script.
+  TxnDatabase* txn = nullptr;
+  const access::Grants* grants = nullptr;    // null: all rights
+  std::vector<Message>* messages = nullptr;  // leave after the commit
+  bool delays_others = false;                // other clients' units wait for this transaction
+  bool is_slow = false;                      // set by a unit that has ended for that reason
+  Duration earlier_work = {};                // of the units ahead of it in the transaction
+};
+
+// Runs a command that has `run` or `run_in_scope` inside the scope's transaction.
+Result<Reply> run_inside(const Command& command, Args args, Scope& scope);
+
+}  // namespace kahuna::gateway::redis

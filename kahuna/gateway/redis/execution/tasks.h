@@ -1,0 +1,40 @@
+// Runs each command that needs several cluster requests in its own fiber, which passes the reply to
+// the command's Entry. The client may disconnect meanwhile.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "kahuna/gateway/redis/cluster/entry.h"
+#include "kahuna/gateway/redis/cluster/txn_database.h"
+#include "kahuna/gateway/redis/execution/context.h"
+#include "kahuna/gateway/redis/execution/transaction.h"
+
+namespace kahuna::gateway::redis {
+
+// Leaves out the commands that need no cluster.
+Unit unit_of(std::span<const CountedPtr<Entry>> entries);
+
+void run_transaction(ServerContext& context, CountedPtr<Entry> entry);
+// Runs commands that write. They take effect in order.
+void run_writes(ServerContext& context, Entries entries);
+void run_in_scope(ServerContext& context, CountedPtr<Entry> entry);
+// blocking.cc. `caller` is null without users.
+void run_blocking(ServerContext& context, CountedPtr<Entry> entry,
+                  std::shared_ptr<node::Caller> caller);
+
+using WatchList = std::shared_ptr<std::vector<Watched>>;
+// Adds the keys of `entry` to the list.
+void run_watch(ServerContext& context, CountedPtr<Entry> entry, WatchList list);
+
+// Commands that were queued between MULTI and EXEC.
+struct Queued {
+  Entries entries;
+  std::vector<std::optional<Reply>> replies;  // of commands without keys
+  size_t bytes = 0;
+  size_t memory = 0;     // Entry::memory() of all
+  bool is_void = false;  // a command was wrong
+};
+void run_exec(ServerContext& context, CountedPtr<Entry> exec, Queued queued, WatchList watched);
+
+}  // namespace kahuna::gateway::redis

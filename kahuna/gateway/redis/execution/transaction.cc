@@ -1,0 +1,243 @@
+#include "kahuna/gateway/redis/execution/transaction.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kahuna/gateway/redis/cluster/txn_database.h"
+#include "kahuna/gateway/redis/execution/context.h"
+#include "kahuna/gateway/redis/execution/receipt_notes.h"
+#include "kahuna/gateway/redis/execution/scope.h"
+#include "kahuna/node/routing/router_sender.h"
+#include "runtime/probe.h"
+
+namespace kahuna::gateway::redis {
+namespace {
+
+// A transaction that reads more keys, in several partitions or in a batch, reads a snapshot.
+constexpr size_t kSinglePartitionKeysMax = 64, kBatchKeysMax = 1024;
+// Attempts that a transaction begins again because a key of its snapshot may have ended.
+constexpr size_t kEndingAttemptsMax = 3;
+// A unit with more work leaves its key's queue, and runs alone.
+constexpr Duration kQueuedWorkMax = Duration::millis(50);
+constexpr Duration kArgumentWork = Duration::nanos(200);
+
+// One attempt at the units of a batch.
+class SharedRun {
+  using End = node::AttemptEnd;
+
+ public:
+  SharedRun(ServerContext& context, node::Batch& batch)
+      : s_(batch.s),
+        context_(context),
+        cluster_(context.cluster),
+        batch_(batch),
+        open_(batch.units<Execution>()) {}
+
+  Result<End> run() {
+    const bool reads_snapshot = find_reads() || batch_.needs_snapshot;
+    // A commit that names revisions is valid for keys of several partitions, too. finish() has the
+    // limits of the writes.
+    ASSIGN_OR_RETURN(txn::Attempt * attempt,
+                     batch_.begin({.one_partition = !reads_snapshot,
+                                   .keys_max = kWrittenBytesMax / kPerPageBytes,
+                                   .bytes_max = kWrittenBytesMax,
+                                   .checks_at_commit = !reads_snapshot,
+                                   .from_redis = true}));
+    open_ = batch_.units<Execution>();
+    TxnDatabase db(s_, cluster_, batch_.sender(), *attempt, *batch_.sender().charge,
+                   batch_.deadline());
+    Result<End> end = try_once(*attempt, db);
+    // A reader of a snapshot needs no locks.
+    batch_.needs_snapshot |= (batch_.conflicts() > 0 && db.writes() == 0) ||
+                             db.reads() > TxnDatabase::kReadsWithoutSnapshotMax;
+    return !end && db.is_overtaken() ? End::kConflict : std::move(end);
+  }
+
+ private:
+  // Fills to_read_, and returns whether these keys need a snapshot.
+  bool find_reads() {
+    bool needs_none = batch_.is_queued();
+    for (const Execution* each : open_) {
+      for (const Job& job : each->unit.jobs) {
+        add_keys_read(job, to_read_);
+        const bool is_script = job.command->runs_at_leader && !job.command->run;
+        needs_none = needs_none || is_script || job.command->writes;
+        // Otherwise each script of many would wait for its own reads.
+        if (is_script && (batch_.is_shared() || each->unit.is_pipeline))
+          each_key(*job.command, job.args, [&](std::string_view key) {
+            if (to_read_.size() < kBatchKeysMax)
+              to_read_.insert(partition::database_key(job.database, key));
+          });
+      }
+      for (const Watched& watched : each->unit.watched) to_read_.insert(watched.key);
+    }
+    return needs_none ? to_read_.size() > kBatchKeysMax : !lies_in_one_partition();
+  }
+
+  bool lies_in_one_partition() const {
+    std::optional<PartitionId> first;
+    const auto is_elsewhere = [&](std::string_view key) {
+      const PartitionId partition = cluster_.service.partition_of(key);
+      return *(first ? first : first = partition) != partition;
+    };
+    if (to_read_.size() > kSinglePartitionKeysMax || std::ranges::any_of(to_read_, is_elsewhere))
+      return false;
+    bool is_one = true;
+    for (const Execution* each : open_)
+      for (const Job& job : each->unit.jobs)
+        each_key(*job.command, job.args, [&](std::string_view key) {
+          is_one = is_one && !is_elsewhere(partition::database_key(job.database, key));
+        });
+    return is_one;
+  }
+
+  Result<Outcome> run_unit(const Unit& unit, Scope& scope) {
+    Outcome outcome;
+    const bool has_changed = std::ranges::any_of(unit.watched, [&](const Watched& each) {
+      return scope.txn->state_of(each.key) != each.state &&
+             (&each == unit.watched.data() || !MUTANT(redis_checks_one_watched_key));
+    });
+    if (has_changed && !MUTANT(redis_exec_ignores_watches)) return outcome;
+    scope.grants = unit.grants.get();
+    scope.messages = &outcome.messages;
+    outcome.replies.emplace().reserve(unit.jobs.size());
+    for (const Job& job : unit.jobs) {
+      scope.database = job.database;
+      ASSIGN_OR_RETURN(Reply reply, run_inside(*job.command, job.args, scope));
+      RETURN_IF_ERROR(scope.txn->charge_for(reply));
+      outcome.replies->push_back(std::move(reply));
+    }
+    return outcome;
+  }
+
+  // RT3. The error counts only if the state that has caused it was real.
+  Result<End> refuse(Execution& execution, Error error, txn::Attempt& attempt) {
+    if (may_retry(error.code) != Retry::kNever && error.code != ErrorCode::kOverloaded)
+      return fail(std::move(error));
+    if (error.code == ErrorCode::kInvalid) {
+      ASSIGN_OR_RETURN(const auto checked, attempt.commit(s_));
+      if (!checked) return End::kConflict;
+    }
+    execution.fail(std::move(error));
+    batch_.remove(execution);
+    return End::kAgain;
+  }
+
+  // A read at the latest time commits a key's expiry, which a read of a snapshot cannot do.
+  bool awaits_expiry(const TxnDatabase& db) {
+    if (db.ending().empty() || ++open_.front()->ending_attempts > kEndingAttemptsMax) return false;
+    std::vector<node::Request> requests;
+    for (const std::string& key : db.ending())
+      requests.push_back({.command = {.kind = partition::CommandKind::kExists, .key = key}});
+    return std::ranges::any_of(
+        cluster_.router.call_all(s_, std::move(requests), batch_.deadline()),
+        [](const node::Response& each) { return each.answer != node::Answer::kFound; });
+  }
+
+  Result<End> try_once(txn::Attempt& attempt, TxnDatabase& db) {
+    RETURN_IF_ERROR(db.fetch(to_read_));
+    std::vector<Outcome> outcomes;
+    txn::CommitAs how;
+    for (Execution* each : open_) {
+      const size_t writes = db.writes();
+      Scope scope{.s = s_,
+                  .context = context_,
+                  .deadline = batch_.deadline(),
+                  .txn = &db,
+                  .delays_others = batch_.is_queued(),
+                  .earlier_work = db.work()};
+      Result<Outcome> outcome = run_unit(each->unit, scope);
+      if (db.is_overtaken()) return End::kConflict;
+      // The scripts of a pipeline each get their own time.
+      if (scope.is_slow && !each->unit.is_pipeline) {
+        batch_.separate(*each);
+        return End::kAgain;
+      }
+      if (!outcome) return refuse(*each, std::move(outcome.error()), attempt);
+      // A receipt also stops an earlier attempt that is still under way.
+      if (each->receipt.client != 0 && (db.writes() > writes || each->again))
+        how.receipts.push_back({each->receipt, make_note(context_, *outcome)});
+      outcomes.push_back(*std::move(outcome));
+    }
+    if (awaits_expiry(db)) return End::kAgain;
+    RETURN_IF_ERROR(db.finish(how.receipts.size() * kPerReceiptBytes));
+    // Also when it writes nothing: the commit validates its reads.
+    ASSIGN_OR_RETURN(const auto committed, batch_.commit(std::move(how)));
+    if (!committed && !MUTANT(redis_overlooks_a_conflict)) return End::kConflict;
+    for (size_t i = 0; i < open_.size(); ++i) {
+      outcomes[i].contended = batch_.contended_key_of(*open_[i]);
+      open_[i]->done(std::move(outcomes[i]));
+    }
+    return End::kDone;
+  }
+
+  Suspend s_;
+  ServerContext& context_;
+  Cluster& cluster_;
+  node::Batch& batch_;
+  std::vector<Execution*> open_;
+  TxnDatabase::Names to_read_;
+};
+
+}  // namespace
+
+Result<Reply> run_inside(const Command& command, Args args, Scope& scope) {
+  if (scope.delays_others && scope.txn->work() - scope.earlier_work > kQueuedWorkMax) {
+    scope.is_slow = true;
+    return fail(ErrorCode::kOverloaded, "the transaction is too slow for a batch");
+  }
+  RETURN_IF_ERROR(scope.txn->spend(kArgumentWork * std::ssize(args)));
+  if (!command.run) return command.run_in_scope(args, scope);
+  if (scope.database == 0) return command.run(args, *scope.txn);
+  NumberedDatabase db(*scope.txn, scope.database);
+  return command.run(args, db);
+}
+
+Execution::Execution(ServerContext& its_context, const Unit& its_unit, Time until,
+                     Callback<void(Result<Outcome>)> its_done)
+    : context(its_context.shared_from_this()), unit(its_unit), done(std::move(its_done)) {
+  deadline = until;
+  written = written_keys(unit);
+  bytes = written.size() * kPerKeyBytes;
+  for (const Job& job : unit.jobs)
+    for (const std::string_view arg : job.args) bytes += arg.size();
+}
+
+Result<node::AttemptEnd> Execution::attempt(node::Batch& batch) {
+  return SharedRun(*context, batch).run();
+}
+
+void Execution::replay(Suspend s, const txn::Committed& first) {
+  done(outcome_of_note(s, *context, first.note));
+}
+
+Result<Outcome> execute(Suspend s, ServerContext& context, const Unit& unit) {
+  return await<Result<Outcome>>(s, [&](auto done) {
+    node::Runner& runner = context.cluster.service.runner();
+    auto execution =
+        std::make_shared<Execution>(context, unit, context.cluster.deadline(), std::move(done));
+    if (unit.is_pipeline)
+      return runner.enqueue(node::Runner::Type::kRedis, {}, std::move(execution));
+    runner.run_alone({}, std::move(execution));
+  });
+}
+
+Result<std::vector<Watched>> watch(Suspend s, Cluster& cluster, int database,
+                                   std::span<const std::string_view> keys) {
+  const OperationId id = cluster.next_operation();
+  node::RouterSender sender(cluster.router, cluster.host.random("redis watch", id.sequence), id, {},
+                            {}, cluster.deadline(), /*ephemeral=*/false);
+  sender.charge = std::make_shared<MemoryCharge>(
+      make_counted<MemoryAccount>(cluster.service.budget(), MemoryAccount::Kind::kSignedIn));
+  txn::Attempt attempt(sender, {.timeout = kRequestTimeout, .keys_max = kKeysMax});
+  TxnDatabase db(s, cluster, sender, attempt, *sender.charge, cluster.deadline());
+  TxnDatabase::Names names;
+  for (const std::string_view key : keys) names.insert(partition::database_key(database, key));
+  RETURN_IF_ERROR(db.fetch(names));
+  std::vector<Watched> watched;
+  for (const std::string& name : names)
+    watched.push_back({name, db.state_of(name).value_or(KeyState())});
+  return watched;
+}
+
+}  // namespace kahuna::gateway::redis

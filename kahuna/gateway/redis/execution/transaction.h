@@ -1,0 +1,47 @@
+// The units of Redis in the node's runner (kahuna/node/transactions/runner.h).
+//
+//   RT1 a slow script leaves its batch, and runs beside the queue;
+//   RT2 a command with an error reply has written nothing, unless it is a script. The other commands
+//       still run, as in Redis' MULTI;
+//   RT3 a unit that passes a limit has no effect, and the transaction runs again without it.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "kahuna/gateway/redis/cluster/cluster.h"
+#include "kahuna/gateway/redis/cluster/unit.h"
+#include "kahuna/node/transactions/runner.h"
+
+namespace kahuna::gateway::redis {
+
+class Execution final : public node::TxnUnit {
+ public:
+  // `its_unit` lives until `its_done` runs, or the node ends. kOverloaded: every attempt met a conflict.
+  Execution(ServerContext& its_context, const Unit& its_unit, Time until,
+            Callback<void(Result<Outcome>)> its_done);
+
+  Result<node::AttemptEnd> attempt(node::Batch& batch) override;
+  void replay(Suspend s, const txn::Committed& first) override;
+  void fail(Error error) override { done(kahuna::fail(std::move(error))); }
+  void abort(std::string reason, bool /*is_recorded*/) override {
+    fail({ErrorCode::kOverloaded, reason + "; nothing was done"});
+  }
+
+  const std::shared_ptr<ServerContext> context;
+  const Unit& unit;
+  Callback<void(Result<Outcome>)> done;
+  bool again = false;          // it may have run before
+  size_t ending_attempts = 0;  // that began again because a key of the snapshot may have ended
+};
+
+// Runs one unit on this node.
+Result<Outcome> execute(Suspend s, ServerContext& context, const Unit& unit);
+
+Result<std::vector<Watched>> watch(Suspend s, Cluster& cluster, int database,
+                                   std::span<const std::string_view> keys);
+
+}  // namespace kahuna::gateway::redis

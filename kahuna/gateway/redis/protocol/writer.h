@@ -1,0 +1,18 @@
+// Encodes replies in RESP2 or RESP3.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "kahuna/gateway/redis/protocol/reply.h"
+
+namespace kahuna::gateway::redis {
+
+enum class Version : uint8_t { kResp2 = 2, kResp3 = 3 };
+
+// Appends it. Texts of errors and simple strings are put on one line.
+void write(std::string& out, const Reply& reply, Version version);
+void write_bulk(std::string& out, std::string_view text);
+
+}  // namespace kahuna::gateway::redis

@@ -1,0 +1,60 @@
+// Sends the messages of one loop's clients to the subscribers of all nodes.
+//
+//   PUB1 one batch is under way at a time, and each has a number. A node drops a batch that comes
+//        after a later one, so a publisher's messages keep their order;
+//   PUB2 publish() succeeds only when each member has acknowledged the batch, or has a gap key that
+//        exists. A node disconnects its subscribers when it finds that key (subscriptions.h);
+//   PUB3 a batch names the members that have not acknowledged the batch before it.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "kahuna/gateway/redis/cluster/notices.h"
+#include "kahuna/gateway/redis/cluster/unit.h"
+#include "runtime/sync.h"
+#include "runtime/timer.h"
+
+namespace kahuna::gateway::redis {
+
+// The key that says that this node may miss messages.
+std::string gap_key(NodeId node);
+
+class Publisher {
+ public:
+  explicit Publisher(ServerContext& context) : context_(context) {}
+
+  // The number of receivers of each message. kUnknown: a subscriber may miss one without notice.
+  Result<std::vector<int64_t>> publish(Suspend s, std::vector<Message> messages);
+
+ private:
+  struct Waiting {
+    std::vector<Message> messages;
+    std::vector<int64_t> receivers;
+    Result<> outcome;
+    Event done;
+  };
+  using Batch = std::vector<std::shared_ptr<Waiting>>;
+  struct Member {
+    bool is_failing = false;      // nobody waits for its answers
+    Time gap_until;               // its gap key exists at least so long
+    uint64_t unacknowledged = 0;  // the last batch that it was sent; 0: it has acknowledged that
+  };
+
+  void drain(Suspend s);
+  Packer begin_notice() const;
+  // Adds the receivers of each message.
+  Result<> send(Suspend s, const std::string& notice, std::vector<int64_t>& receivers);
+  Result<> write_gap(Suspend s, NodeId node);
+
+  ServerContext& context_;
+  std::deque<std::shared_ptr<Waiting>> waiting_;
+  bool is_sending_ = false;
+  OperationId last_;  // names this loop and its last batch
+  std::map<NodeId, Member> members_;
+  Lifetime lifetime_;
+};
+
+}  // namespace kahuna::gateway::redis

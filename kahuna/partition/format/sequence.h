@@ -1,0 +1,54 @@
+// Sequences: counters that issue each number once. A sequence is a record under a reserved key that
+// key requests cannot reach. Values are reserved from it in consecutive blocks, either for a single
+// request or by a leader that issues them from memory (node/services/blocks.h).
+//
+//   SQ1 a value is reserved once, unless the sequence cycles, is created again, or is set to
+//      continue from another value;
+//   SQ2 each reservation changes the record's version, so leaders know if their block is the
+//      latest.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "kahuna/partition/format/position.h"
+
+namespace kahuna::partition {
+
+inline constexpr uint8_t kSequenceType = 3;  // of a record (record.h)
+inline constexpr size_t kIdempotencyBytesMax = 1024;
+inline constexpr uint64_t kIdempotencyMs = 600'000;
+inline constexpr uint64_t kSequenceCountMax = uint64_t{1} << 32;
+
+struct SequenceState {
+  int64_t increment = 1;
+  int64_t min = 1, max = INT64_MAX;
+  bool cycle = false, gapless = false;
+  int64_t next = 1;
+  bool exhausted = false;
+};
+struct SequenceValues {
+  int64_t first = 0, last = 0;
+  uint64_t count = 0;
+};
+
+// Takes `count` consecutive values; `as_many`: fewer at the bound. nullopt: they do not fit.
+std::optional<SequenceValues> take(SequenceState& state, uint64_t count, bool as_many);
+
+std::optional<SequenceState> read_sequence(std::string_view value);
+std::string write_sequence(const SequenceState& state);
+std::string write_values(const SequenceValues& values);
+std::optional<SequenceValues> read_values(std::string_view body);
+
+// The body of a `sequence-next`.
+struct NextRequest {
+  uint64_t count = 0;
+  std::string_view idempotency;
+  bool as_many = false;
+};
+std::optional<NextRequest> read_next(std::string_view body);
+std::string write_next(const NextRequest& next);
+
+}  // namespace kahuna::partition

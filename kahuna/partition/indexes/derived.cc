@@ -1,0 +1,218 @@
+#include "kahuna/partition/indexes/derived.h"
+
+#include <utility>
+
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/format/rows.h"
+#include "kahuna/partition/indexes/scan.h"
+#include "runtime/hash.h"
+#include "runtime/probe.h"
+
+namespace kahuna::partition {
+
+Derived::Derived(engine::Engine& engine, const Descriptor& descriptor, const Limits& limits)
+    : names(engine, descriptor, limits.index_step),
+      counts(limits.index_step),
+      tombstones(std::min(limits.index_step, Gaps::kDeadMin)),
+      engine_(engine),
+      descriptor_(descriptor),
+      split_deadlines_(4 * limits.index_step) {}
+
+std::string Derived::progress_value(Index applied) const {
+  return make_number_value(applied.value()) + static_cast<char>(now_.has_names) +
+         static_cast<char>(now_.has_deadlines) + make_number_value(names.trust.epoch) +
+         names.trust.end;
+}
+
+Result<> Derived::load(Index applied, Timestamp version) {
+  names.raise_floor(version);
+  std::string row, value;
+  ASSIGN_OR_RETURN(bool is_valid,
+                   engine_.get(make_indexes_row(descriptor_.id, IndexesPart::kProgress), value));
+  constexpr size_t kFlagsAt = 8, kEpochAt = 10, kEndAt = 18;
+  if (is_valid && value.size() >= kEndAt && value.starts_with(make_number_value(applied.value()))) {
+    now_ = {value[kFlagsAt] != 0, value[kFlagsAt + 1] != 0};
+    names.trust = {read_number_value(value.substr(kEpochAt, kEndAt - kEpochAt)).value_or(0),
+                   value.substr(kEndAt)};
+    ASSIGN_OR_RETURN(is_valid,
+                     engine_.get(make_indexes_row(descriptor_.id, IndexesPart::kCounts), value));
+    if (!is_valid || !counts.load(value))
+      return fail(ErrorCode::kDamaged, "a malformed counts row");
+  } else {
+    const auto [from, to] = rows_of(descriptor_).front();
+    ASSIGN_OR_RETURN(const bool has_records, engine_.first(from, to, row, value));
+    const bool is_complete = !has_records || MUTANT(derived_rows_taken_for_complete);
+    now_ = {is_complete, is_complete};
+    names.trust.epoch =
+        hash64(as_bytes(make_number_value(applied.value())), descriptor_.id.value());
+    counts.append(descriptor_.start, !has_records);
+  }
+  counts.assume_deletions(version);
+  RETURN_IF_ERROR(drop_rows_of_older_programs());
+  saving_ = saved_ = now_;
+  return {};
+}
+
+// Such a program rebuilds them if it comes back. Its mortal rows are ours too.
+Result<> Derived::drop_rows_of_older_programs() {
+  const PartitionId id = descriptor_.id;
+  std::string row, value;
+  ASSIGN_OR_RETURN(const bool was_complete, engine_.get(make_derived_row(id), value));
+  if (was_complete) walked_.remove(make_derived_row(id));
+  now_.has_deadlines |= was_complete;
+  const std::string from = make_space_row(id, ""), to = make_space_row(id.next(), "");
+  ASSIGN_OR_RETURN(const bool has_spaces, engine_.first(from, to, row, value));
+  if (has_spaces) walked_.remove_range(from, to);
+  if (has_spaces && !was_complete) now_.has_deadlines = false;  // its walk had not ended
+  return {};
+}
+
+Result<> Derived::split(const Descriptor& child, Index index, LogTime time,
+                        engine::WriteBatch& batch) {
+  const PartitionId id = descriptor_.id;
+  const std::string from = make_mortal_row(id, {}, ""), to = make_mortal_row(id.next(), {}, "");
+  batch.append(std::exchange(walked_, {}));
+  batch.remove_range(from, to);
+  const auto put = [&](std::string_view position, LogTime deadline) {
+    const bool is_own = descriptor_.contains(position);
+    if (deadline && (is_own || (child.contains(position) && !MUTANT(child_lacks_its_deadlines))))
+      batch.put(make_mortal_row(is_own ? id : child.id, deadline, position), {});
+  };
+  size_t read = 0;
+  // The scan would step over the rows of all past deadlines. The walk finds those that are left.
+  const bool skips_past = removed_deadlines_ > 8 * split_deadlines_;
+  const std::string first = make_mortal_row(id, skips_past ? time : LogTime(), "");
+  RETURN_IF_ERROR(engine_.scan(first, to, [&](std::string_view row, std::string_view) {
+    const auto [deadline, position] = read_mortal_row(row);
+    if (!deadlines_.contains(position) && !deadlines_saving_.contains(position))
+      put(position, deadline);
+    return ++read < split_deadlines_;
+  }));
+  for (const auto& change : deadlines_saving_.changes())
+    if (!deadlines_.contains(change.position)) put(change.position, change.now);
+  Deadlines kept;
+  for (const auto& [position, saved, now] : deadlines_.changes()) {
+    put(position, now);
+    // A later change removes the row that was just put.
+    if (descriptor_.contains(position)) kept.note(position, now, now);
+  }
+  std::swap(deadlines_, kept);
+
+  if (read == split_deadlines_) SOMETIMES(split_leaves_deadlines_to_a_walk);
+  // The scan has not seen the walk's unsaved rows.
+  const bool has_deadlines = saved_.has_deadlines && !skips_past && read < split_deadlines_;
+  now_.has_deadlines = saving_.has_deadlines = saved_.has_deadlines = has_deadlines;
+  cursor_.clear();
+  batch.put(make_indexes_row(child.id, IndexesPart::kProgress), progress_value(index));
+  batch.put(make_indexes_row(child.id, IndexesPart::kCounts),
+            counts.split(child.start).collect().value_or(""));
+  return {};
+}
+
+void Derived::absorb(const Descriptor& right, Timestamp version) {
+  names.raise_floor(version);
+  if (names.trust.end.empty() || names.trust.end > right.start) names.trust.end = right.start;
+  counts.append(right.start, /*is_empty=*/true);
+  counts.assume_deletions(version);
+  tombstones.clear();
+}
+
+void Derived::on_write(std::string_view position, const Head& before, const Head& after,
+                       LogTime now) {
+  const bool is_later_update =
+      before.alive && after.alive && before.created != Origin{before.version, before.revision};
+  if (!is_later_update && is_user_key(position)) {
+    names.on_write(position, before, after, now);
+    counts.on_write(position, before, after);
+  }
+  if (after.alive && !before.alive) tombstones.cut(position);
+  const LogTime was = before.fields.deadline, is = after.fields.deadline;
+  if (was != is && !MUTANT(deadlines_not_saved)) deadlines_.note(position, was, is);
+}
+
+void Derived::Deadlines::note(std::string_view position, LogTime saved, LogTime now) {
+  if (const auto known = places_.find(position); known != places_.end()) {
+    known->second->now = now;
+    return;
+  }
+  changes_.push_back({std::string(position), saved, now});
+  places_[changes_.back().position] = &changes_.back();
+}
+
+void Derived::collect(Index applied, engine::WriteBatch& batch) {
+  const PartitionId id = descriptor_.id;
+  batch.append(std::exchange(walked_, {}));
+  names.collect(batch);
+  for (const auto& [position, saved, now] : deadlines_.changes()) {
+    if (saved == now) continue;
+    if (saved) batch.remove(make_mortal_row(id, saved, position));
+    removed_deadlines_ += saved ? 1 : 0;
+    if (now) batch.put(make_mortal_row(id, now, position), {});
+  }
+  std::swap(deadlines_saving_, deadlines_);
+  deadlines_.clear();
+  if (const auto value = counts.collect())
+    batch.put(make_indexes_row(id, IndexesPart::kCounts), *value);
+  batch.put(make_indexes_row(id, IndexesPart::kProgress), progress_value(applied));
+  saving_ = now_;
+}
+
+void Derived::saved() {
+  names.saved();
+  deadlines_saving_.clear();
+  saved_ = saving_;
+}
+
+Result<> Derived::walk(size_t records) {
+  if (now_.has_names && now_.has_deadlines) return {};
+  const auto [first, end] = rows_of(descriptor_).front();
+  std::string next;
+  bool malformed = false;
+  WalkBudget budget{records};
+  const auto look = [&](std::string_view row, std::string_view value) {
+    if (!budget.spend(value.size())) {
+      next = row;
+      return false;
+    }
+    const auto record = read_record_row(row, value);
+    malformed = !record;
+    if (malformed) return false;
+    const std::string_view position = position_in_record_row(row);
+    if (!now_.has_names && is_user_key(position)) names.put(position, head_of(*record), walked_);
+    if (!now_.has_deadlines && record->fields.deadline)
+      walked_.put(make_mortal_row(descriptor_.id, record->fields.deadline, position), {});
+    return true;
+  };
+  const std::string from = cursor_.empty() ? first : cursor_;
+  RETURN_IF_ERROR(engine_.visit_rows({.from = from, .to = end, .newest_only = true}, look));
+  if (malformed) return fail(ErrorCode::kDamaged, "a malformed record row");
+  if (next.empty()) {
+    SOMETIMES(derived_rows_completed);
+    now_ = {true, true};
+  }
+  // The cursor is a position, because a later write puts its row before `next`.
+  cursor_ = next.empty() ? "" : rows_from(engine::RowKind::kRecord, position_in_record_row(next));
+  return {};
+}
+
+Result<std::vector<Mortal>> Derived::first_mortal(const Mortal& after, size_t count) const {
+  std::vector<Mortal> first;
+  const std::string from = make_mortal_row(descriptor_.id, after.deadline, after.position) + '\0';
+  const std::string end = make_mortal_row(descriptor_.id.next(), {}, "");
+  RETURN_IF_ERROR(engine_.scan(from, end, [&](std::string_view row, std::string_view) {
+    const auto [deadline, position] = read_mortal_row(row);
+    first.push_back({deadline, std::string(position)});
+    return first.size() < count;
+  }));
+  // Adds the unsaved deadlines that belong among the first ones.
+  const bool whole = first.size() < count;
+  const Mortal last = whole ? Mortal{LogTime(UINT64_MAX), {}} : first.back();
+  for (const Deadlines* unsaved : {&deadlines_saving_, &deadlines_})
+    for (const auto& change : unsaved->changes())
+      if (Mortal mortal{change.now, change.position};
+          change.now && mortal > after && mortal <= last)
+        first.push_back(std::move(mortal));
+  return first;
+}
+
+}  // namespace kahuna::partition

@@ -1,0 +1,47 @@
+// Counts the keys and bytes below the prefixes of quotas in one partition. A walk counts them once,
+// and writes then keep the counts. Only the replica that is asked counts, in its memory.
+//
+//   PSZ1 the counts are exact for the positions below the cursor;
+//   PSZ2 other prefixes, or another generation of the partition, begin a new walk.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "kahuna/engine/engine.h"
+#include "kahuna/partition/indexes/head_cache.h"
+#include "kahuna/partition/state/state_machine.h"
+
+namespace kahuna::partition {
+
+// Whether a quota on the prefix concerns that key. The empty prefix does not concern reserved names.
+bool lies_below(std::string_view name, std::string_view prefix);
+
+class PrefixSizes {
+ public:
+  struct Size {
+    int64_t keys = 0, bytes = 0;
+  };
+
+  void on_write(std::string_view position, const Head& before, const Head& after) {
+    if (!bounds_.empty()) note_write(position, before, after);
+  }
+  // Walks one step further. Returns the sizes, or nothing while records are left. An error changes no count.
+  Result<std::vector<Size>> measure(engine::Engine& engine, const HeadCache& heads,
+                                    const Descriptor& descriptor,
+                                    const std::vector<std::string>& prefixes);
+
+ private:
+  void note_write(std::string_view position, const Head& before, const Head& after);
+  void add(std::vector<Size>& sizes, std::string_view position, const Head& head,
+           int64_t sign) const;
+
+  std::vector<std::string>
+      bounds_;  // the prefixes, escaped as in positions; empty: it does not count
+  std::vector<Size> sizes_;
+  uint64_t generation_ = 0;
+  std::string cursor_;  // empty: the walk is complete
+  size_t writes_since_measure_ = 0;
+};
+
+}  // namespace kahuna::partition

@@ -1,0 +1,232 @@
+#include "kahuna/partition/indexes/transactions.h"
+
+#include <optional>
+
+#include "kahuna/partition/format/rows.h"
+#include "kahuna/partition/state/state_machine.h"
+#include "runtime/check.h"
+#include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/tables.h"
+#include "schemas/txn_generated.h"
+
+namespace kahuna::partition {
+namespace {
+
+using engine::RowKind;
+using Bytes = flatbuffers::Vector<uint8_t>;
+
+txn::Id id_of(const OperationId& id) {
+  return {id.client, id.sequence, id.birth.value()};
+}
+OperationId id_of(const txn::Id* id) {
+  return id ? OperationId{id->client(), id->sequence(), Watermark(id->birth())} : OperationId{};
+}
+
+std::string encode(const Intent& intent, std::string_view key) {
+  return make_body([&](auto& builder) {
+    const auto anchor = bytes_in(builder, intent.anchor), its_key = bytes_in(builder, key),
+               value = bytes_in(builder, intent.value);
+    std::vector<flatbuffers::Offset<txn::Write>> later;
+    later.reserve(intent.later.size());
+    for (const LaterWrite& each : intent.later)
+      later.push_back(txn::CreateWrite(builder, 0, bytes_in(builder, each.value), each.deletes,
+                                       each.ttl_ms, 0, -2, static_cast<uint8_t>(each.keeps)));
+    const txn::Id id = id_of(intent.id);
+    return txn::CreateIntent(builder, &id, anchor, intent.age.value(), its_key,
+                             intent.since.value(), intent.version.value(), value, intent.deletes,
+                             intent.ttl_ms, static_cast<uint8_t>(intent.keeps), intent.from_redis,
+                             later.empty() ? 0 : builder.CreateVector(later));
+  });
+}
+
+std::string encode(const TransactionRecord& record) {
+  return make_body([&](auto& builder) {
+    std::vector<flatbuffers::Offset<txn::Key>> keys;
+    for (const std::string& key : record.keys)
+      keys.push_back(txn::CreateKey(builder, bytes_in(builder, key)));
+    const txn::Id id = id_of(record.id);
+    return txn::CreateRecord(builder, &id, record.age.value(), builder.CreateVector(keys),
+                             static_cast<uint8_t>(record.verdict), record.commit.value(),
+                             record.since.value());
+  });
+}
+
+std::string row_of(const TransactionRecord& record) {
+  std::string row = rows_from(RowKind::kTransaction, position_of(record.anchor));
+  for (const uint64_t part : {record.id.client, record.id.sequence})
+    for (int shift = 56; shift >= 0; shift -= 8) row.push_back(static_cast<char>(part >> shift));
+  return row;
+}
+
+std::unexpected<Error> damaged() {
+  return fail(ErrorCode::kDamaged, "a malformed row of a transaction");
+}
+
+}  // namespace
+
+std::string first_key_at(std::string_view from) {
+  std::string key = key_of(from);
+  return key.empty() ? key_of(std::string(from) + std::string("\0\1", 2)) : key;
+}
+
+Result<> Transactions::load(engine::Engine& engine, const Descriptor& descriptor) {
+  const auto range = [&](RowKind kind) {
+    return engine::RowRange{rows_from(kind, descriptor.start),
+                            descriptor.end.empty()
+                                ? std::string(1, static_cast<char>(uint8_t(kind) + 1))
+                                : rows_from(kind, descriptor.end)};
+  };
+  bool malformed = false;
+  const auto [from, to] = range(RowKind::kIntent);
+  RETURN_IF_ERROR(engine.scan(from, to, [&](std::string_view row, std::string_view value) {
+    const auto found = Body<txn::Intent>::read(value);
+    malformed = !found;
+    if (malformed) return false;
+    const txn::Intent& intent = **found;
+    std::vector<LaterWrite> later;
+    for (const txn::Write* each : all(intent.later()))
+      later.push_back(
+          {text_of(each->value()), each->deletes(), each->ttl_ms(), Keeps{each->keeps()}});
+    intents_.emplace(row.substr(1), Intent{.id = id_of(intent.id()),
+                                           .anchor = text_of(intent.anchor()),
+                                           .age = Timestamp(intent.age()),
+                                           .version = Timestamp(intent.version()),
+                                           .since = LogTime(intent.since()),
+                                           .deletes = intent.deletes(),
+                                           .ttl_ms = intent.ttl_ms(),
+                                           .keeps = Keeps(intent.keeps()),
+                                           .value = text_of(intent.value()),
+                                           .from_redis = intent.from_redis(),
+                                           .later = std::move(later)});
+    return true;
+  }));
+  const auto [first, last] = range(RowKind::kTransaction);
+  RETURN_IF_ERROR(engine.scan(first, last, [&](std::string_view row, std::string_view value) {
+    const auto found = Body<txn::Record>::read(value);
+    malformed = malformed || !found || row.size() < 1 + 16;
+    if (malformed) return false;
+    const txn::Record& record = **found;
+    TransactionRecord known{.id = id_of(record.id()),
+                            .anchor = key_of(row.substr(1, row.size() - 1 - 16)),
+                            .age = Timestamp(record.age()),
+                            .since = LogTime(record.since()),
+                            .verdict = Verdict(record.verdict()),
+                            .commit = Timestamp(record.commit())};
+    if (record.keys())
+      for (const txn::Key* key : *record.keys()) known.keys.push_back(text_of(key->bytes()));
+    records_.emplace(name_of(known.id), std::move(known));
+    return true;
+  }));
+  if (malformed) return damaged();
+  return {};
+}
+
+const Intent* Transactions::find(std::string_view position) const {
+  const auto found = intents_.find(position);
+  return found == intents_.end() ? nullptr : &found->second;
+}
+
+const Transactions::Intents::value_type* Transactions::blocker_of(
+    const PositionRange& range, Timestamp at, const TransactionName& own) const {
+  for (auto it = intents_.lower_bound(range.start);
+       it != intents_.end() && (range.end.empty() || it->first < range.end); ++it)
+    if (it->second.version <= at && name_of(it->second.id) != own) return &*it;
+  return nullptr;
+}
+
+const TransactionRecord* Transactions::record(const TransactionName& name) const {
+  const auto found = records_.find(name);
+  return found == records_.end() ? nullptr : &found->second;
+}
+
+void Transactions::note_commits(std::string_view settle) {
+  const auto body = Body<txn::Settle>::read(settle);
+  if (!body) return;
+  for (const txn::Settled* each : all((*body)->transactions()))
+    for (const txn::Key* key : all(each->keys())) {
+      const auto found = intents_.find(position_of(view_of(key->bytes())));
+      if (found == intents_.end()) continue;
+      Intent& intent = found->second;
+      const bool is_put = !intent.deletes && intent.ttl_ms == 0 &&
+                          intent.keeps == Keeps::kNothing && intent.later.empty();
+      if (is_put && name_of(intent.id) == name_of(id_of(each->id())) &&
+          each->commit() > intent.version.value())
+        intent.commit = Timestamp(each->commit());
+    }
+}
+
+void Transactions::lay(const std::string& position, Intent intent) {
+  changed_intents_.try_emplace(position, false);
+  CHECK(intents_.emplace(position, std::move(intent)).second);
+}
+
+Intent Transactions::take(const std::string& position) {
+  // Most intents end before they are saved.
+  if (const auto change = changed_intents_.try_emplace(position, true).first; !change->second)
+    changed_intents_.erase(change);
+  auto taken = intents_.extract(position);
+  CHECK(!taken.empty());
+  return std::move(taken.mapped());
+}
+
+void Transactions::put(TransactionRecord record) {
+  const TransactionName name = name_of(record.id);
+  changed_records_.emplace(name, row_of(record));
+  records_.insert_or_assign(name, std::move(record));
+}
+
+void Transactions::forget(const TransactionName& name) {
+  const auto found = records_.find(name);
+  if (found == records_.end()) return;
+  changed_records_.emplace(name, row_of(found->second));
+  records_.erase(found);
+}
+
+void Transactions::collect(engine::WriteBatch& batch) {
+  for (const auto& [position, has_row] : changed_intents_) {
+    const std::string row = rows_from(RowKind::kIntent, position);
+    if (const Intent* intent = find(position); intent && !MUTANT(intents_not_saved))
+      batch.put(row, encode(*intent, {}));
+    else
+      batch.remove(row);
+  }
+  changed_intents_.clear();
+  for (const auto& [name, row] : changed_records_) {
+    if (const TransactionRecord* its = record(name))
+      batch.put(row, encode(*its));
+    else
+      batch.remove(row);
+  }
+  changed_records_.clear();
+}
+
+void Transactions::end_at(const std::string& position) {
+  CHECK(changed_intents_.empty());
+  intents_.erase(intents_.lower_bound(position), intents_.end());
+  std::erase_if(records_,
+                [&](const auto& each) { return position_of(each.second.anchor) >= position; });
+}
+
+void Transactions::digest(Hash128& hash) const {
+  for (const auto& [position, intent] : intents_) {
+    hash.add(as_bytes(position));
+    hash.add(as_bytes(encode(intent, {})));
+  }
+  for (const auto& [name, record] : records_) hash.add(as_bytes(encode(record)));
+}
+
+std::string encode_intent_owner(std::string_view position, const Intent& intent) {
+  Intent named = intent;
+  named.value.clear();
+  return encode(named, key_of(position));
+}
+
+bool is_intent_value(std::string_view value) {
+  return Body<txn::Intent>::read(value).has_value();
+}
+bool is_transaction_value(std::string_view value) {
+  return Body<txn::Record>::read(value).has_value();
+}
+
+}  // namespace kahuna::partition

@@ -1,0 +1,175 @@
+#include "kahuna/partition/state/command.h"
+
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/state/kinds.h"
+#include "kahuna/partition/state/reshape.h"
+#include "runtime/check.h"
+#include "schemas/command_generated.h"
+#include "schemas/tables.h"
+
+namespace kahuna::partition {
+
+namespace {
+
+// Reserved keys included: the product writes them itself.
+Result<> validate_any_key(std::string_view key, SemanticLevel level) {
+  if (key.empty()) return fail(ErrorCode::kInvalid, "the key is empty");
+  if (key.size() > kKeyBytesMax && (key.size() > kKeyBytesMax + kRedisPrefixBytesMax ||
+                                    level < kRedisLevel || !is_redis_name(key)))
+    return fail(ErrorCode::kTooLarge,
+                "key exceeds the limit of " + std::to_string(kKeyBytesMax) + " bytes");
+  return {};
+}
+
+Result<> validate_view(const CommandView& command, SemanticLevel level) {
+  const Kind* kind = find_kind(command.kind);
+  if (!kind || !kind->writes() || kind->level > level)
+    return fail(ErrorCode::kInvalid, "unknown kind of command");
+  if (!kind->is_inner) RETURN_IF_ERROR(validate_any_key(command.key, level));
+  if (!kind->names.empty()) RETURN_IF_ERROR(validate_key(*kind, command.key));
+  auto too_large = [](std::string_view what) {
+    return fail(ErrorCode::kTooLarge, std::string(what) + " exceeds the limit of " +
+                                          std::to_string(kValueBytesMax) + " bytes");
+  };
+  // Of a transaction several values are in the body.
+  const size_t values_max = kind->checks_itself ? 2 * kValueBytesMax : kValueBytesMax;
+  // The options of a put take the room of an absent comparand, so that the largest value may expire too.
+  constexpr size_t kOptionsBytesMax = 1024;
+  const bool body_is_free = level >= kReshapeLevel && command.kind == kPut && !command.if_value &&
+                            command.body.size() <= kOptionsBytesMax;
+  if (command.value.size() + (body_is_free ? 0 : command.body.size()) > values_max)
+    return too_large("value");
+  if (command.if_value && command.if_value->size() > kValueBytesMax) return too_large("if_value");
+  if (kind->validate) RETURN_IF_ERROR(kind->validate(command));
+  const bool has_id = command.operation.client != 0 && command.operation.sequence != 0;
+  if (!has_id && !kind->is_inner)
+    return fail(ErrorCode::kInvalid, "the operation id needs a client and a sequence above 0");
+  if (command.operation.birth.value() >= kWatermarkMax)
+    return fail(ErrorCode::kInvalid, "the operation's birth is above any watermark");
+  if (command.watermark.value() >= 2 * kWatermarkMax)
+    return fail(ErrorCode::kInvalid, "the watermark is above any watermark");
+  if (command.heard.value() >= kHeardMax)
+    return fail(ErrorCode::kInvalid, "the timestamp is above any timestamp");
+  if (command.log_time.value() >= kLogTimeMax)
+    return fail(ErrorCode::kInvalid, "the log time is above any log time");
+  if (command.if_revision && command.if_revision->value() < -1)
+    return fail(ErrorCode::kInvalid, "revisions start at -1 (never written)");
+  return {};
+}
+
+}  // namespace
+
+Result<> validate_key(std::string_view key, SemanticLevel level) {
+  RETURN_IF_ERROR(validate_any_key(key, level));
+  if (key.starts_with(kReservedPrefix) && (level < kRedisLevel || !is_redis_name(key)))
+    return fail(ErrorCode::kInvalid, "keys that begin with __kahuna: are reserved");
+  return {};
+}
+
+Result<> validate_key(const Kind& kind, std::string_view key) {
+  if (kind.names.empty()) return validate_key(key);
+  if (!key.starts_with(kind.names))
+    return fail(ErrorCode::kInvalid, "this kind of request is not about a key");
+  if (key.size() == kind.names.size()) return fail(ErrorCode::kInvalid, "the name is empty");
+  if (key.size() <= kKeyBytesMax) return {};
+  return fail(ErrorCode::kTooLarge,
+              "a name has at most " + std::to_string(kKeyBytesMax - kind.names.size()) + " bytes");
+}
+
+Result<> validate(const Command& command) {
+  const Kind* kind = find_kind(command.kind);
+  if (!kind || !kind->names_a_partition)
+    RETURN_IF_ERROR(kind ? validate_key(*kind, command.key) : validate_key(command.key));
+  CommandView view{.kind = command.kind,
+                   .operation = command.operation,
+                   .watermark = command.watermark,
+                   .key = command.key,
+                   .value = command.value,
+                   .body = command.body,
+                   .if_revision = command.conditions.if_revision};
+  if (command.conditions.if_value) view.if_value = *command.conditions.if_value;
+  return validate_view(view, kCurrentSemanticLevel);
+}
+
+Payload encode(const Command& command, LogTime stamp) {
+  const Conditions& conditions = command.conditions;
+  size_t guess = 192 + command.key.size() + command.value.size() + command.body.size() +
+                 (conditions.if_value ? conditions.if_value->size() : 0);
+  flatbuffers::FlatBufferBuilder builder(guess);
+  auto bytes = [&](std::string_view text) {
+    return builder.CreateVector(reinterpret_cast<const uint8_t*>(text.data()), text.size());
+  };
+  auto key = bytes(command.key);
+  flatbuffers::Offset<flatbuffers::Vector<uint8_t>> value, if_value, body;
+  if (!command.value.empty()) value = bytes(command.value);
+  if (conditions.if_value) if_value = bytes(*conditions.if_value);
+  if (!command.body.empty()) {
+    builder.ForceVectorAlignment(command.body.size(), 1, 8);  // it is read in place
+    body = bytes(command.body);
+  }
+  command::CommandBuilder fields(builder);
+  fields.add_kind(uint8_t(command.kind));
+  fields.add_client(command.operation.client);
+  fields.add_sequence(command.operation.sequence);
+  fields.add_birth(command.operation.birth.value());
+  fields.add_watermark(command.watermark.value());
+  fields.add_key(key);
+  if (!value.IsNull()) fields.add_value(value);
+  fields.add_if_exists(conditions.if_exists);
+  fields.add_if_absent(conditions.if_absent);
+  if (!if_value.IsNull()) fields.add_if_value(if_value);
+  fields.add_has_if_revision(conditions.if_revision.has_value());
+  if (conditions.if_revision) fields.add_if_revision(conditions.if_revision->value());
+  fields.add_log_time(stamp.value());
+  fields.add_heard(command.heard.value());
+  if (!body.IsNull()) fields.add_body(body);
+  builder.Finish(fields.Finish());
+  return Payload(
+      ByteView(reinterpret_cast<const std::byte*>(builder.GetBufferPointer()), builder.GetSize()));
+}
+
+Result<CommandView> read_command(ByteView payload, SemanticLevel level) {
+  if (reinterpret_cast<uintptr_t>(payload.data()) % 8 != 0)
+    return fail(ErrorCode::kInvalid, "the command is not aligned");
+  flatbuffers::Verifier verifier(reinterpret_cast<const uint8_t*>(payload.data()), payload.size(),
+                                 /*max_depth=*/4, /*max_tables=*/4);
+  if (payload.empty() || !verifier.VerifyBuffer<command::Command>(nullptr))
+    return fail(ErrorCode::kInvalid, "not a command");
+  const auto* fields = flatbuffers::GetRoot<command::Command>(payload.data());
+  if (fields->tenant() != 0) return fail(ErrorCode::kInvalid, "unknown tenant");
+  CommandView view{.kind = CommandKind(fields->kind()),
+                   .operation = {.client = fields->client(),
+                                 .sequence = fields->sequence(),
+                                 .birth = Watermark(fields->birth())},
+                   .watermark = Watermark(fields->watermark()),
+                   .heard = Timestamp(fields->heard()),
+                   .log_time = LogTime(fields->log_time()),
+                   .key = view_of(fields->key()),
+                   .value = view_of(fields->value()),
+                   .body = view_of(fields->body()),
+                   .if_exists = fields->if_exists(),
+                   .if_absent = fields->if_absent()};
+  view.level = level;
+  if (fields->if_value()) view.if_value = view_of(fields->if_value());
+  if (fields->has_if_revision()) view.if_revision = Revision(fields->if_revision());
+  RETURN_IF_ERROR(validate_view(view, level));
+  return view;
+}
+
+Result<Command> decode(ByteView payload) {
+  ASSIGN_OR_RETURN(CommandView view, read_command(payload));
+  Command command{.kind = view.kind,
+                  .operation = view.operation,
+                  .watermark = view.watermark,
+                  .key = std::string(view.key),
+                  .value = std::string(view.value),
+                  .body = std::string(view.body),
+                  .conditions = {.if_exists = view.if_exists,
+                                 .if_absent = view.if_absent,
+                                 .if_revision = view.if_revision}};
+  if (view.if_value) command.conditions.if_value = std::string(*view.if_value);
+  return command;
+}
+
+}  // namespace kahuna::partition

@@ -1,0 +1,493 @@
+#include "kahuna/partition/state/kinds.h"
+
+#include <algorithm>
+#include <array>
+
+#include "kahuna/partition/commands/commands.h"
+#include "kahuna/partition/format/lease.h"
+#include "kahuna/partition/format/lock.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/indexes/transactions.h"
+#include "kahuna/partition/state/dump.h"
+#include "kahuna/partition/state/keyspaces.h"
+#include "kahuna/partition/state/reshape.h"
+#include "kahuna/partition/state/usage.h"
+#include "runtime/check.h"
+#include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/keys_generated.h"
+
+namespace kahuna::partition {
+namespace {
+
+// The leader answers it without the state.
+Result<Answer> read_nothing(StateMachine&, const Query&) {
+  return Answer();
+}
+
+constexpr SemanticLevel kFirst = kFirstSemanticLevel, kThird{3};
+
+// A command of reshape.h, or with `query` a query.
+constexpr Kind of_reshapes(CommandKind number, std::string_view name,
+                           decltype(Kind::read) query = nullptr) {
+  const bool writes = is_reshape(number);
+  return {.number = number,
+          .name = name,
+          .permission = Permission::kAdmin,
+          .level = kReshapeLevel,
+          .validate = writes ? validate_reshape : nullptr,
+          .apply = writes ? apply_reshape : nullptr,
+          .read = query,
+          .is_inner = writes,
+          .is_durable = true,
+          .checks_itself = true,
+          .is_of_nodes = true,
+          .names_a_partition = true};
+}
+
+constexpr Kind of_keyspaces(CommandKind number, std::string_view name) {
+  const bool writes = number == kKeyspaceWrite;
+  return {.number = number,
+          .name = name,
+          .permission = Permission::kAdmin,
+          .level = kKeyspaceLevel,
+          .validate = writes ? validate_keyspace : nullptr,
+          .apply = writes ? apply_keyspace : nullptr,
+          .read = writes ? nullptr : read_keyspace,
+          .prefetch = prefetch_keyspace,
+          .names = keyspace::kNamePrefix,
+          .is_durable = true,
+          .checks_itself = true};
+}
+
+constexpr std::array kKinds{
+    Kind{.number = CommandKind::kSet,
+         .name = "set",
+         .permission = Permission::kWriteKey,
+         .level = kFirst,
+         .apply = apply_set},
+    Kind{.number = CommandKind::kDelete,
+         .name = "delete",
+         .permission = Permission::kWriteKey,
+         .level = kFirst,
+         .validate = validate_delete,
+         .apply = apply_delete},
+    Kind{.number = kind_of(RequestKind::RedisDelete),
+         .name = "redis-delete",
+         .permission = Permission::kWriteKey,
+         .level = kRedisLevel,
+         .validate = validate_delete,
+         .apply = apply_redis_delete,
+         .is_durable = true},
+    Kind{.number = CommandKind::kGet,
+         .name = "get",
+         .permission = Permission::kReadKey,
+         .level = kFirst,
+         .read = read_key},
+    Kind{.number = CommandKind::kExists,
+         .name = "exists",
+         .permission = Permission::kReadKey,
+         .level = kFirst,
+         .read = read_key},
+    Kind{.number = CommandKind::kScan,
+         .name = "scan",
+         .permission = Permission::kReadBucket,
+         .level = kFirst,
+         .read = read_bucket},
+    Kind{.number = kind_of(RequestKind::Add),
+         .name = "add",
+         .permission = Permission::kWriteKey,
+         .level = kThird,
+         .validate = validate_add,
+         .apply = apply_add},
+    Kind{.number = kPut,
+         .name = "put",
+         .permission = Permission::kWriteKey,
+         .level = kThird,
+         .validate = validate_put,
+         .apply = apply_put},
+    Kind{.number = kind_of(RequestKind::Extend),
+         .name = "extend",
+         .permission = Permission::kWriteKey,
+         .level = kThird,
+         .validate = validate_extend,
+         .apply = apply_extend},
+    Kind{.number = kExpire,
+         .name = "expire",
+         .permission = Permission::kAdmin,
+         .level = kThird,
+         .validate = validate_expire,
+         .apply = apply_expire,
+         .prefetch = prefetch_expire,
+         .is_inner = true},
+    Kind{.number = kind_of(RequestKind::Read),
+         .name = "read",
+         .permission = Permission::kReadKey,
+         .level = kThird,
+         .read = read_version},
+    Kind{.number = kind_of(RequestKind::History),
+         .name = "history",
+         .permission = Permission::kReadKey,
+         .level = kThird,
+         .read = read_history},
+    Kind{.number = kRange,
+         .name = "range",
+         .permission = Permission::kReadBucket,
+         .level = kThird,
+         .read = read_range},
+    Kind{.number = kListPart,
+         .name = "list-part",
+         .permission = Permission::kAdmin,
+         .level = kThird,
+         .read = read_listing,
+         .names_a_partition = true},
+    Kind{.number = kind_of(RequestKind::LeaseGrant),
+         .name = "lease-grant",
+         .permission = Permission::kWriteSomewhere,
+         .level = kThird,
+         .validate = validate_grant,
+         .apply = apply_grant,
+         .prefetch = prefetch_lease,
+         .is_durable = true,
+         .names_a_lease = true},
+    Kind{.number = kind_of(RequestKind::LeaseRenew),
+         .name = "lease-renew",
+         .permission = Permission::kLeaseKeys,
+         .level = kThird,
+         .validate = validate_grant,
+         .apply = apply_renew,
+         .prefetch = prefetch_lease,
+         .is_durable = true,
+         .names_a_lease = true},
+    Kind{.number = kind_of(RequestKind::LeaseRevoke),
+         .name = "lease-revoke",
+         .permission = Permission::kLeaseKeys,
+         .level = kThird,
+         .validate = validate_grant,
+         .apply = apply_revoke,
+         .prefetch = prefetch_lease,
+         .is_durable = true,
+         .names_a_lease = true},
+    Kind{.number = kind_of(RequestKind::LeaseAttach),
+         .name = "lease-attach",
+         .permission = Permission::kAttach,
+         .level = kThird,
+         .validate = validate_attach,
+         .apply = apply_attach,
+         .prefetch = prefetch_lease,
+         .is_durable = true,
+         .names_a_lease = true},
+    Kind{.number = kLeaseShow,
+         .name = "lease-show",
+         .permission = Permission::kLeaseKeys,
+         .level = kThird,
+         .read = read_lease,
+         .is_durable = true,
+         .names_a_lease = true},
+    Kind{.number = kind_of(RequestKind::LeaseDetach),
+         .name = "lease-detach",
+         .permission = Permission::kAdmin,
+         .level = kDetachLevel,
+         .validate = validate_detach,
+         .apply = apply_detach,
+         .prefetch = prefetch_lease,
+         .is_durable = true,
+         .names_a_lease = true},
+    Kind{.number = kind_of(RequestKind::LeaseClose),
+         .name = "lease-close",
+         .permission = Permission::kAdmin,
+         .level = kDetachLevel,
+         .validate = validate_drop,
+         .apply = apply_close,
+         .is_durable = true},
+    Kind{.number = kLeaseDrop,
+         .name = "lease-drop",
+         .permission = Permission::kAdmin,
+         .level = kThird,
+         .validate = validate_drop,
+         .apply = apply_drop},
+    Kind{.number = kLeaseForget,
+         .name = "lease-forget",
+         .permission = Permission::kAdmin,
+         .level = kThird,
+         .validate = validate_forget,
+         .apply = apply_forget,
+         .names_a_lease = true},
+    Kind{.number = kLock,
+         .name = "lock",
+         .permission = Permission::kWriteKey,
+         .level = kThird,
+         .validate = validate_lock,
+         .apply = apply_lock,
+         .names = kLockPrefix},
+    Kind{.number = kind_of(RequestKind::LockRenew),
+         .name = "lock-renew",
+         .permission = Permission::kHeldLock,
+         .level = kThird,
+         .validate = validate_lock_owner,
+         .apply = apply_lock_renew,
+         .names = kLockPrefix},
+    Kind{.number = kUnlock,
+         .name = "unlock",
+         .permission = Permission::kHeldLock,
+         .level = kThird,
+         .validate = validate_lock_owner,
+         .apply = apply_unlock,
+         .names = kLockPrefix},
+    Kind{.number = kLockShow,
+         .name = "lock-show",
+         .permission = Permission::kReadKey,
+         .level = kThird,
+         .read = read_lock,
+         .names = kLockPrefix},
+    Kind{.number = kind_of(RequestKind::SequenceCreate),
+         .name = "sequence-create",
+         .permission = Permission::kWriteKey,
+         .level = kThird,
+         .validate = validate_sequence,
+         .apply = apply_sequence_create,
+         .names = kSequencePrefix,
+         .is_durable = true},
+    Kind{.number = kind_of(RequestKind::SequenceAlter),
+         .name = "sequence-alter",
+         .permission = Permission::kAdminKey,
+         .level = kThird,
+         .validate = validate_sequence_alter,
+         .apply = apply_sequence_alter,
+         .names = kSequencePrefix,
+         .is_durable = true},
+    Kind{.number = kSequenceNext,
+         .name = "sequence-next",
+         .permission = Permission::kWriteKey,
+         .level = kThird,
+         .validate = validate_sequence_next,
+         .apply = apply_sequence_next,
+         .names = kSequencePrefix,
+         .is_durable = true},
+    Kind{.number = kind_of(RequestKind::SequenceDelete),
+         .name = "sequence-delete",
+         .permission = Permission::kAdminKey,
+         .level = kThird,
+         .apply = apply_sequence_delete,
+         .names = kSequencePrefix,
+         .is_durable = true},
+    Kind{.number = kSequenceGet,
+         .name = "sequence-get",
+         .permission = Permission::kReadKey,
+         .level = kThird,
+         .read = read_sequence_record,
+         .names = kSequencePrefix,
+         .is_durable = true},
+    Kind{.number = kEphemeralBegin,
+         .name = "ephemeral-begin",
+         .permission = Permission::kAdmin,
+         .level = kThird,
+         .validate = validate_ephemeral_begin,
+         .apply = apply_ephemeral_begin,
+         .is_inner = true},
+    Kind{.number = kEphemeralPart,
+         .name = "ephemeral-part",
+         .permission = Permission::kAdmin,
+         .level = kThird,
+         .validate = validate_ephemeral_part,
+         .apply = apply_ephemeral_part,
+         .is_inner = true},
+    Kind{.number = kCommit,
+         .name = "commit",
+         .permission = Permission::kCommit,
+         .level = kThird,
+         .validate = validate_commit,
+         .apply = apply_commit,
+         .prefetch = prefetch_commit,
+         .checks_itself = true},
+    Kind{.number = kPrepare,
+         .name = "prepare",
+         .permission = Permission::kAdmin,
+         .level = kThird,
+         .validate = validate_prepare,
+         .apply = apply_prepare,
+         .prefetch = prefetch_prepare,
+         .is_durable = true,
+         .checks_itself = true,
+         .is_of_nodes = true},
+    Kind{.number = kDecide,
+         .name = "decide",
+         .permission = Permission::kAdmin,
+         .level = kThird,
+         .validate = validate_decide,
+         .apply = apply_decide,
+         .is_durable = true,
+         .checks_itself = true,
+         .is_of_nodes = true},
+    Kind{.number = kSettle,
+         .name = "settle",
+         .permission = Permission::kAdmin,
+         .level = kThird,
+         .validate = validate_settle,
+         .apply = apply_settle,
+         .prefetch = prefetch_settle,
+         .is_durable = true,
+         .checks_itself = true,
+         .is_of_nodes = true},
+    Kind{.number = kTxnForget,
+         .name = "txn-forget",
+         .permission = Permission::kAdmin,
+         .level = kThird,
+         .validate = validate_txn_forget,
+         .apply = apply_txn_forget,
+         .is_durable = true,
+         .checks_itself = true,
+         .is_of_nodes = true},
+    Kind{.number = kTxnShow,
+         .name = "txn-show",
+         .permission = Permission::kAdmin,
+         .level = kThird,
+         .read = read_transaction,
+         .is_durable = true,
+         .checks_itself = true,
+         .is_of_nodes = true},
+    Kind{.number = kTxnCheck,
+         .name = "txn-check",
+         .permission = Permission::kAdmin,
+         .level = kThird,
+         .read = read_check,
+         .is_durable = true,
+         .checks_itself = true,
+         .is_of_nodes = true,
+         .names_a_partition = true},
+    Kind{.number = kTxnClaim,
+         .name = "txn-claim",
+         .permission = Permission::kTxnClaim,
+         .level = kQueueLevel,
+         .read = read_nothing,
+         .checks_itself = true},
+    Kind{.number = kTxnAcquire,
+         .name = "txn-acquire",
+         .permission = Permission::kAdmin,
+         .level = kQueueLevel,
+         .read = read_nothing,
+         .checks_itself = true,
+         .is_of_nodes = true,
+         .names_a_partition = true},
+    Kind{.number = kTxnLock,
+         .name = "txn-lock",
+         .permission = Permission::kTxnLock,
+         .level = kThird,
+         .read = read_nothing,
+         .is_durable = true,
+         .checks_itself = true},
+    Kind{.number = kTxnUnlock,
+         .name = "txn-unlock",
+         .permission = Permission::kReadSomewhere,
+         .level = kThird,
+         .read = read_nothing,
+         .is_durable = true,
+         .checks_itself = true},
+    Kind{.number = kTxnRead,
+         .name = "txn-read",
+         .permission = Permission::kTxnRead,
+         .level = kThird,
+         .read = read_single_partition},
+    Kind{.number = kTxnConfirm,
+         .name = "txn-confirm",
+         .permission = Permission::kTxnConfirm,
+         .level = kConfirmLevel,
+         .read = read_nothing,
+         .is_durable = true,
+         .checks_itself = true},
+    Kind{.number = kTxnBarrier,
+         .name = "txn-barrier",
+         .permission = Permission::kAdmin,
+         .level = kConfirmLevel,
+         .read = read_barrier,
+         .is_durable = true,
+         .checks_itself = true,
+         .is_of_nodes = true,
+         .names_a_partition = true},
+    of_reshapes(kSplit, "split"),
+    of_reshapes(kFreeze, "freeze"),
+    of_reshapes(kUnfreeze, "unfreeze"),
+    of_reshapes(kAbsorb, "absorb"),
+    of_reshapes(kContent, "content", read_content),
+    of_reshapes(kReplicas, "replicas", read_replicas),
+    of_keyspaces(kKeyspaceWrite, "keyspace-write"),
+    of_keyspaces(kKeyspaceRead, "keyspace-read"),
+    of_keyspaces(kKeyspaceAwait, "keyspace-await"),
+    Kind{.number = kUsage,
+         .name = "usage",
+         .permission = Permission::kAdmin,
+         .level = kUsageLevel,
+         .read = read_usage,
+         .is_durable = true,
+         .checks_itself = true,
+         .is_of_nodes = true},
+    Kind{.number = kDump,
+         .name = "backup",
+         .permission = Permission::kAdmin,
+         .level = kReshapeLevel,
+         .read = read_dump,
+         .is_durable = true,
+         .checks_itself = true},
+};
+
+static_assert(std::ranges::max(kKinds, {}, &Kind::level).level <= kCurrentSemanticLevel,
+              "a new level needs a higher kCurrentSemanticLevel (runtime/ids.h)");
+static_assert(std::ranges::count(kKinds, Permission::kUnset, &Kind::permission) == 0,
+              "every kind names its permission");
+
+// The positions of a query, where intents may block it.
+PositionRange positions_of(const Query& query) {
+  if (query.kind == CommandKind::kScan || query.kind == kRange)
+    return positions_of_space(query.key);
+  std::string position = position_of(query.key);
+  std::string end = position;
+  end.back() = '\x02';
+  return {std::move(position), std::move(end)};
+}
+
+bool reads_key_at_snapshot(const Query& query) {
+  if (query.kind != kind_of(RequestKind::Read) || query.at == kLatest) return false;
+  const auto body = Body<keys::Read>::read(query.body);
+  return body && (*body)->revision() < 0;
+}
+
+const Transactions::Intents::value_type* blocker_of(const Transactions& transactions,
+                                                    const Query& query) {
+  if (query.kind != kListPart) return transactions.blocker_of(positions_of(query), query.at);
+  // A listing shows names alone: any key of its prefix may come or go.
+  const std::string prefix = listed_prefix(query);
+  for (const auto& intent : transactions.intents())
+    if (intent.second.version <= query.at && key_of(intent.first).starts_with(prefix))
+      return &intent;
+  return nullptr;
+}
+
+}  // namespace
+
+Result<Answer> read(StateMachine& state, const Query& query) {
+  const Kind* kind = find_kind(query.kind);
+  CHECK(kind && kind->read);  // callers send only queries
+  const Transactions& transactions = state.transactions();
+  if (!transactions.intents().empty() && !kind->checks_itself && !MUTANT(reads_pass_over_intents))
+    if (const auto* found = blocker_of(transactions, query)) {
+      if (found->second.commit && reads_key_at_snapshot(query))
+        return read_committed(state, query, found->second);
+      Answer answer;
+      answer.obstacle = std::make_unique<BlockedRead>(
+          BlockedRead{encode_intent_owner(found->first, found->second), query});
+      return answer;
+    }
+  return kind->read(state, query);
+}
+
+const Kind* find_kind(CommandKind number) {
+  static constexpr auto kByNumber = [] {
+    std::array<const Kind*, 256> table{};
+    for (const Kind& kind : kKinds) table[uint8_t(kind.number)] = &kind;
+    return table;
+  }();
+  return kByNumber[uint8_t(number)];
+}
+
+}  // namespace kahuna::partition

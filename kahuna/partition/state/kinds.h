@@ -1,0 +1,170 @@
+// The table of the kinds of requests that a partition executes, one row each. Nodes route, replicate,
+// deduplicate and answer a request by its row, and never look into its body.
+//
+//   KND1 a number never changes its meaning: it is in logs, in requests and in other people's programs;
+//   KND2 a command is executed only in an entry of its kind's level, or of a later one. Replicas of every version
+//        refuse it in an earlier one;
+//   KND3 validate() and apply() depend only on the command and on the applied state.
+//
+// To add a kind: a number in schemas/kinds.fbs, a function in commands/, its tables in schemas/, a row in
+// kinds.cc.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "kahuna/partition/state/command.h"
+#include "kahuna/partition/state/state_machine.h"
+#include "schemas/kinds_generated.h"
+
+namespace kahuna::partition {
+
+class Change;
+
+using wire::RequestKind;
+constexpr CommandKind kind_of(RequestKind number) {
+  return static_cast<CommandKind>(number);
+}
+
+// The right that a client needs for a kind. kahuna/node/auth/rights.cc checks it.
+enum class Permission : uint8_t {
+  kUnset,  // refused when a kind is defined
+  kAdmin,  // on all keys
+  kSignedIn,
+  kReadKey,
+  kWriteKey,
+  kAdminKey,
+  kReadBucket,
+  kReadAll,
+  kReadSomewhere,
+  kWriteSomewhere,
+  kLeaseKeys,  // read or write, as the kind does, on every key of the lease
+  // These depend on the request's body or key.
+  kAttach,
+  kHeldLock,
+  kCommit,
+  kTxnRead,
+  kTxnConfirm,
+  kTxnLock,
+  kTxnClaim,
+  kList,
+  kWatch,
+  kHold,
+  kMembers,
+  kUsers,
+  kScrub,
+  kPlace
+};
+
+// A read of applied state, as a value.
+struct Query {
+  CommandKind kind = CommandKind::kGet;
+  std::string key, cursor;          // kScan: the bucket
+  uint32_t limit = 0;               // 0: the default
+  Timestamp at = kLatest;           // reads at that timestamp
+  LogTime now;                      // the leader's, when it reads
+  std::string body;                 // only the kind's own code reads it
+  uint32_t waiting = 0;             // kLockShow: requests that wait for it
+  Timestamp age;                    // of the transaction that reads; 0: there is none
+  bool shows_versions = false;      // to a client (node/memory/shown_versions.h)
+  Timestamp last_intent = kLatest;  // kUsage: the newest intent when the query first had to wait
+};
+
+// A read that met an intent. It is repeated once the intent is resolved.
+struct BlockedRead {
+  std::string intent;  // txn::Intent
+  Query query;
+};
+
+struct Answer {
+  std::optional<Record> record;  // none = no such key
+  Revision revision;  // without a record: of the key's deletion, or of a lock, if it is known
+  ScanPage page;
+  std::string body;
+  std::optional<Reply> reply;  // of a command to an ephemeral store (node/memory/ephemeral.h)
+  std::unique_ptr<BlockedRead> obstacle;  // if set, all other fields are empty
+  Timestamp version;                      // of `read`: of the record, or of the key's deletion
+  bool uncertain = false;                 // set by the leader (node/memory/certain_versions.h)
+};
+
+struct Kind {
+  CommandKind number;
+  std::string_view name;  // for messages and metrics
+  Permission permission;
+  SemanticLevel level;  // that introduced it
+  // Commands; null for queries. validate() adds this kind's rules to those of all commands; null: it has none.
+  Result<> (*validate)(const CommandView& command) = nullptr;
+  Result<Reply> (*apply)(const CommandView& command, Change& change) = nullptr;
+  // Queries; null for commands.
+  Result<Answer> (*read)(StateMachine& state, const Query& query) = nullptr;
+  // Calls StateMachine::prefetch() for the records that apply() will read. Null: only for that of its key.
+  void (*prefetch)(const CommandView& command, StateMachine& state) = nullptr;
+  // The prefix of its keys; empty: they are user keys.
+  std::string_view names = {};
+  // A leader's own command to its partition. It names no key, and is not deduplicated. No client may send it.
+  bool is_inner = false;
+  // Ephemeral keys and locks do not support it.
+  bool is_durable = false;
+  // The command itself checks for an earlier execution of its operation, chooses the outcome to remember, and
+  // checks for intents.
+  bool checks_itself = false;
+  // Only nodes send it, inner or not.
+  bool is_of_nodes = false;
+  // Its request names a partition, and no key.
+  bool names_a_partition = false;
+  // Its key names a lease, which lies at the start of that space.
+  bool names_a_lease = false;
+
+  bool writes() const { return apply != nullptr; }
+};
+
+// The kinds that the node's own code names.
+inline constexpr CommandKind
+    kPut = kind_of(RequestKind::Put),
+    kExpire = kind_of(RequestKind::Expire), kRange = kind_of(RequestKind::Range),
+    kListPart = kind_of(RequestKind::ListPart), kLeaseShow = kind_of(RequestKind::LeaseShow),
+    kLeaseDrop = kind_of(RequestKind::LeaseDrop), kLeaseForget = kind_of(RequestKind::LeaseForget),
+    kLock = kind_of(RequestKind::Lock), kUnlock = kind_of(RequestKind::Unlock),
+    kLockShow = kind_of(RequestKind::LockShow), kSequenceNext = kind_of(RequestKind::SequenceNext),
+    kSequenceGet = kind_of(RequestKind::SequenceGet),
+    kEphemeralBegin = kind_of(RequestKind::EphemeralBegin),
+    kEphemeralPart = kind_of(RequestKind::EphemeralPart), kCommit = kind_of(RequestKind::Commit),
+    kPrepare = kind_of(RequestKind::Prepare), kDecide = kind_of(RequestKind::Decide),
+    kSettle = kind_of(RequestKind::Settle), kTxnForget = kind_of(RequestKind::TxnForget),
+    kTxnShow = kind_of(RequestKind::TxnShow), kTxnCheck = kind_of(RequestKind::TxnCheck),
+    kTxnLock = kind_of(RequestKind::TxnLock), kTxnUnlock = kind_of(RequestKind::TxnUnlock),
+    kTxnRead = kind_of(RequestKind::TxnRead), kTxnConfirm = kind_of(RequestKind::TxnConfirm),
+    kTxnBarrier = kind_of(RequestKind::TxnBarrier), kTxnClaim = kind_of(RequestKind::TxnClaim),
+    kTxnAcquire = kind_of(RequestKind::TxnAcquire);
+// From this level on transactions take automatic locks, and a commit may write a key repeatedly.
+inline constexpr SemanticLevel kQueueLevel{10};
+// From this level on leaders mark uncertain reads.
+inline constexpr SemanticLevel kConfirmLevel{6};
+
+// The body of an expiry. The records at these positions are removed; a tombstone is removed if its key was
+// deleted at that horizon. Without positions the command changes nothing.
+std::string expiry_of(const std::vector<std::string>& positions, Timestamp horizon = {});
+
+// Checks the key of a request of that kind. kInvalid and kTooLarge describe a bad key.
+Result<> validate_key(const Kind& kind, std::string_view key);
+
+// The body of an expiry that removes the records regardless of their deadlines, except for held locks.
+std::string dropping(const std::vector<std::string>& positions);
+
+// Ephemeral stores (node/memory/ephemeral.h): the command that begins the next store, and a part of a store
+// that another leader takes over. The parts come in order, and the last one is marked.
+enum class EphemeralBegin : uint8_t { kAnew = 0, kTakesOver = 1, kGoesOn = 2 };
+std::string ephemeral_begin(EphemeralBegin how);
+std::string ephemeral_part(uint64_t number, bool is_last, std::string_view bytes);
+
+// Executes a query, unless an intent blocks it.
+Result<Answer> read(StateMachine& state, const Query& query);
+
+// Null: this version has no such kind.
+const Kind* find_kind(CommandKind number);
+
+}  // namespace kahuna::partition

@@ -1,0 +1,125 @@
+#include "kahuna/partition/state/reshape.h"
+
+#include <algorithm>
+
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/state/reshape_tables.h"
+#include "runtime/probe.h"
+
+namespace kahuna::partition {
+namespace {
+
+RangeDecision evaluate_absorb(const reshape::Reshape& absorb, Descriptor own,
+                              const Merges& merges) {
+  const Descriptor right = descriptor_of(*absorb.right());
+  if (right.start <= own.start || (!own.end.empty() && right.start > own.end))
+    return {Outcome::kOutOfRange};
+  if (std::ranges::find(merges.absorbed, right.id, &Descriptor::id) != merges.absorbed.end() &&
+      !MUTANT(second_absorb_refused)) {
+    SOMETIMES(absorb_arrives_again);
+    return {Outcome::kDone};
+  }
+  if (own.generation > absorb.left_generation() && !MUTANT(absorb_ignores_the_generation))
+    return {};
+  // The reply is not final: the frozen partition retries.
+  if (merges.frozen_for != 0 || own.end != right.start || own.generation < absorb.left_generation())
+    return {Outcome::kOutOfRange};
+  if (!absorb.content()) {
+    ++own.generation;
+    return {Outcome::kNotSet, std::move(own)};
+  }
+  own.generation = std::max(own.generation, right.generation) + 1;
+  own.end = right.end;
+  return {Outcome::kDone, std::move(own)};
+}
+
+}  // namespace
+
+Command split_command(const Split& split) {
+  return {.kind = kSplit, .body = make_body([&](auto& builder) {
+                            return reshape::CreateReshape(
+                                builder, split.generation, 0, split.child.value(),
+                                bytes_in(builder, split.at), split.by_load);
+                          })};
+}
+
+Split read_split(std::string_view body) {
+  const auto read = Body<reshape::Reshape>::read(body);
+  const reshape::Reshape& split = **read;
+  return {split.generation(), PartitionId(split.child()), text_of(split.at()), split.by_load()};
+}
+
+Command freeze_command(const Descriptor& left, const Descriptor& right) {
+  return {.kind = kFreeze, .body = make_body([&](auto& builder) {
+                             return reshape::CreateReshape(builder, right.generation,
+                                                           left.generation);
+                           })};
+}
+
+Command unfreeze_command(uint64_t left_generation) {
+  return {.kind = kUnfreeze, .body = make_body([&](auto& builder) {
+                               return reshape::CreateReshape(builder, 0, left_generation);
+                             })};
+}
+
+std::string encode_merges(const Merges& merges) {
+  return make_body([&](auto& builder) {
+    std::vector<flatbuffers::Offset<reshape::Range>> absorbed;
+    for (const Descriptor& each : merges.absorbed) absorbed.push_back(range_in(builder, each));
+    const auto ranges = builder.CreateVector(absorbed);
+    std::vector<flatbuffers::Offset<reshape::Shift>> shifts;
+    shifts.reserve(merges.shifts.by_start.size());
+    for (const auto& [start, by_ms] : merges.shifts.by_start)
+      shifts.push_back(reshape::CreateShift(builder, bytes_in(builder, start), by_ms));
+    return reshape::CreateMerges(builder, merges.frozen_for, ranges,
+                                 shifts.empty() ? 0 : builder.CreateVector(shifts));
+  });
+}
+
+std::optional<Merges> decode_merges(std::string_view bytes) {
+  const auto body = Body<reshape::Merges>::read(bytes);
+  if (!body) return std::nullopt;
+  Merges merges{.frozen_for = (*body)->frozen_for()};
+  for (const reshape::Range* each : all((*body)->absorbed()))
+    merges.absorbed.push_back(descriptor_of(*each));
+  for (const reshape::Shift* each : all((*body)->shifts()))
+    merges.shifts.by_start[text_of(each->start())] = each->by_ms();
+  return merges;
+}
+
+std::string encode_descriptor(const Descriptor& descriptor) {
+  return make_body([&](auto& builder) { return range_in(builder, descriptor); });
+}
+
+std::optional<Descriptor> decode_descriptor(std::string_view bytes) {
+  const auto body = Body<reshape::Range>::read(bytes);
+  return body ? std::optional(descriptor_of(**body)) : std::nullopt;
+}
+
+Descriptor whole_spaces(Descriptor descriptor) {
+  descriptor.start = next_space_start(descriptor.start);
+  descriptor.end = next_space_start(descriptor.end);
+  return descriptor;
+}
+
+RangeDecision evaluate_split_or_merge(const CommandView& command, const Descriptor& own,
+                                      const Merges& merges, bool has_transactions) {
+  const auto body = Body<reshape::Reshape>::read(command.body);
+  const reshape::Reshape& request = **body;
+  if (own.start < user_positions()) return {};  // meta
+  if (command.kind == kAbsorb) return evaluate_absorb(request, own, merges);
+  if (command.kind == kUnfreeze)
+    return merges.frozen_for == request.left_generation() ? RangeDecision{Outcome::kDone, own}
+                                                          : RangeDecision{};
+  if (request.generation() != own.generation || merges.frozen_for != 0) return {};
+  if (command.kind == kFreeze) {
+    if (own.start == user_positions()) return {};
+    if (has_transactions && !MUTANT(freeze_ignores_intents)) return {};
+    return {Outcome::kDone, own};
+  }
+  const std::string_view at = view_of(request.at());
+  if (at <= own.start || !own.contains(at)) return {};
+  return {Outcome::kDone, Descriptor{own.id, own.generation + 1, own.start, std::string(at)}};
+}
+
+}  // namespace kahuna::partition

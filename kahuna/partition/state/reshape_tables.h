@@ -1,0 +1,23 @@
+// Converts descriptors to and from the tables of schemas/reshape.fbs.
+#pragma once
+
+#include "kahuna/partition/state/state_machine.h"
+#include "schemas/body.h"
+#include "schemas/reshape_generated.h"
+#include "schemas/tables.h"
+
+namespace kahuna::partition {
+
+inline flatbuffers::Offset<reshape::Range> range_in(flatbuffers::FlatBufferBuilder& builder,
+                                                    const Descriptor& descriptor) {
+  const auto start = bytes_in(builder, descriptor.start);
+  const auto end = bytes_in(builder, descriptor.end);
+  return reshape::CreateRange(builder, descriptor.id.value(), descriptor.generation, start, end);
+}
+
+inline Descriptor descriptor_of(const reshape::Range& range) {
+  return {PartitionId(range.id()), range.generation(), text_of(range.start()),
+          text_of(range.end())};
+}
+
+}  // namespace kahuna::partition

@@ -1,0 +1,143 @@
+// A StateMachine's private state, for state_machine.cc, state_reads.cc, state_reshape.cc, commands/dump.cc and commands/usage.cc only.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "kahuna/partition/format/restored.h"
+#include "kahuna/partition/format/rows.h"
+#include "kahuna/partition/indexes/derived.h"
+#include "kahuna/partition/indexes/gaps.h"
+#include "kahuna/partition/indexes/head_cache.h"
+#include "kahuna/partition/indexes/operation_table.h"
+#include "kahuna/partition/indexes/prefix_sizes.h"
+#include "kahuna/partition/indexes/scan.h"
+#include "kahuna/partition/indexes/transactions.h"
+#include "kahuna/partition/state/reshape.h"
+#include "kahuna/partition/state/state_machine.h"
+#include "schemas/reshape_generated.h"
+
+namespace kahuna::partition {
+
+inline std::unexpected<Error> damaged(std::string_view what, const Descriptor& descriptor) {
+  return fail(ErrorCode::kDamaged, "partition " + std::to_string(descriptor.id.value()) +
+                                       ": malformed " + std::string(what) + " row");
+}
+
+struct StateMachine::State {
+  using Applying = StateMachine::Applying;
+  State(engine::Engine& e, Descriptor d, Limits l, uint64_t seed)
+      : engine(e),
+        descriptor(std::move(d)),
+        limits(l),
+        state_row(make_state_row(descriptor.id)),
+        members_row(make_members_row(descriptor.id)),
+        heads(l.head_pool ? l.head_pool
+                          : std::make_shared<HeadPool>(HeadPool::Limits{.entries = l.heads_max}),
+              seed),
+        operations(seed),
+        first_token(l.first_revision),
+        derived(engine, descriptor, limits) {}
+
+  engine::Engine& engine;
+  Descriptor descriptor;
+  Limits limits;
+  std::string state_row, members_row;
+  HeadCache heads;
+  OperationTable operations;
+  Watermark last,
+      floor;  // highest stamp drawn; highest stamp whose record was evicted; floor <= last
+  LogTime log_time;
+  SemanticLevel level = kFirstSemanticLevel;
+  Timestamp version;                 // highest drawn; before level 3 it equals `last`
+  Timestamp horizon, saved_horizon;  // as in the header
+  Revision first_token;              // of locks (lock.h), or of all keys
+  uint64_t ephemeral_begins = 0;
+  raft::LogPosition ephemeral_begin;
+  bool ephemeral_left = false;   // the former leader logged a complete store
+  bool ephemeral_whole = false;  // all its parts are here
+  std::vector<std::string> ephemeral_parts, ephemeral_taken;
+  Derived derived;
+  PrefixSizes prefix_sizes;
+  Gaps gaps;
+  Transactions transactions;
+  Timestamp purged;              // as in the header
+  std::vector<Changed> changed;  // by the last entry
+  StateRow saved_state;
+  raft::LogPosition applied;              // index 0 = the engine has no applied index of this group
+  std::deque<Watermark> operations_rows;  // stamps of the rows collected, ascending
+  size_t unsaved_operations = 0;          // newest of `operations` that no row holds
+  std::string members;                    // as in the header
+  bool members_unsaved = false;
+  bool descriptor_saved = false;
+  size_t unsaved_entries = 0, unsaved_bytes = 0;
+  // The commands that prefetch() has verified, in log order. apply() need not verify them again.
+  struct Prefetched {
+    Index index;
+    Payload payload;
+    CommandView command;
+  };
+  std::deque<Prefetched> prefetched;
+  Result<CommandView> command_of(const raft::Entry& entry);
+  engine::Garbage garbage;                   // of the unsaved deletions
+  std::string row, value, from_row, to_row;  // scratch, to spare allocations
+
+  Result<> load(const OperationTable* inherited);
+  Result<> load_operations();
+  Result<const Head*> head(std::string_view position, bool is_prefetch = false);
+  // Its value is valid until the next call. `caches`: the head stays in memory.
+  Result<Head> head_at(const std::string& position, Timestamp at, bool caches = true);
+  // The engine's newest record at or below `at`. Its value lies in `value`.
+  Result<Head> stored_head(std::string_view position, Timestamp at);
+  // The records that a validation counts: live ones, and tombstones above `since`.
+  Result<> visit_counted(const PositionRange& range, Timestamp since, Timestamp at, bool counts_all,
+                         const RecordVisitor& visit);
+  Result<bool> is_unchanged(const PositionRange& range, Timestamp since, Timestamp now,
+                            size_t& rows, std::string& next, bool counts_all = false);
+  Seen seen(std::string_view position, const Head& head) const;
+  Result<uint64_t> sum_of(const PositionRange& range, size_t& rows, Timestamp at = kLatest,
+                          RangeSum sum = {}, bool counts_all = false);
+  // The reply to a command that has a record, or whose record may be evicted. nullopt: it may run.
+  std::optional<Reply> known(const OperationId& id);
+  Result<Reply> execute(const CommandView& command, const raft::Entry& entry);
+  Timestamp draw_version(const CommandView& command, Watermark stamp);
+  // The stamp that a reader of that version receives.
+  Watermark stamp_of(Timestamp of) const {
+    return level > kFirstSemanticLevel ? last : Watermark(of.value());
+  }
+  Record told(const Head& head) const {
+    Record record = record_of(head);
+    record.stamp = stamp_of(head.version);
+    return record;
+  }
+  void remember(const OperationId& id, Watermark stamp, const Reply& reply);
+  void collect_operations(engine::WriteBatch& batch);
+  void collect_forgotten(const std::set<std::string>& forgotten, engine::WriteBatch& batch);
+  StateRow state_now() const {
+    return {last,           floor, log_time, level, version, first_token, ephemeral_begins,
+            ephemeral_left, purged};
+  }
+
+  // Splits and merges (state_reshape.cc).
+  Merges merges;
+  bool merges_unsaved = false, merges_saving = false;
+  std::optional<Reshaped> reshaped;  // by the last entry
+  engine::WriteBatch split_rows;     // of a split or merge that is not collected yet
+  std::function<bool(const Descriptor&)> may_reshape;
+
+  bool must_wait(const CommandView& command) const;
+  Result<Reply> reshape(const CommandView& command, Index index, Timestamp drawn);
+  Result<> split(const Descriptor& child, Index index);
+  void write_child(const Descriptor& child, Index index,
+                   std::shared_ptr<const OperationTable> shared);
+  void absorb(const reshape::Content& content, const Descriptor& right);
+  void absorb_records(std::string_view rows, LogTime their_time);
+  void absorb_operations(std::string_view packed, Watermark their_last);
+  void collect_reshapes(engine::WriteBatch& batch);
+};
+
+}  // namespace kahuna::partition

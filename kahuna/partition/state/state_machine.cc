@@ -1,0 +1,705 @@
+#include "kahuna/partition/state/state_machine.h"
+
+#include <algorithm>
+#include <deque>
+#include <set>
+#include <utility>
+
+#include "kahuna/partition/format/lock.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/rows.h"
+#include "kahuna/partition/indexes/derived.h"
+#include "kahuna/partition/indexes/forgotten_names.h"
+#include "kahuna/partition/indexes/head_cache.h"
+#include "kahuna/partition/indexes/operation_table.h"
+#include "kahuna/partition/indexes/scan.h"
+#include "kahuna/partition/indexes/tombstones.h"
+#include "kahuna/partition/indexes/transactions.h"
+#include "kahuna/partition/state/change.h"
+#include "kahuna/partition/state/command.h"
+#include "kahuna/partition/state/kinds.h"
+#include "kahuna/partition/state/pages.h"
+#include "kahuna/partition/state/state.h"
+#include "runtime/check.h"
+#include "runtime/probe.h"
+
+namespace kahuna::partition {
+
+using engine::RowKind;
+using engine::WriteBatch;
+
+// What the command under way changes goes to the heads.
+class StateMachine::Applying final : public Change {
+ public:
+  Applying(State& state, const raft::Entry& entry, std::string position, Timestamp version,
+           Watermark stamp, const OperationId& id = {})
+      : Change(std::move(position), version, stamp, state.log_time),
+        state_(state),
+        entry_(entry),
+        id_(id) {}
+
+  bool owns(std::string_view at) const override { return state_.descriptor.contains(at); }
+  bool owns(const PositionRange& range) const override { return state_.descriptor.covers(range); }
+  bool was_executed(uint64_t client, uint64_t sequence) const override {
+    return state_.operations.find(client, sequence).has_value();
+  }
+  Watermark floor() const override { return state_.floor; }
+  Result<const Head*> newest(std::string_view at) override { return state_.head(at); }
+  Result<> visit(const PositionRange& range, const RecordVisitor& visitor) override {
+    return visit_live_records(state_.engine, state_.heads, state_.gaps, range, visitor);
+  }
+  Term term() const override { return entry_.term; }
+  SemanticLevel level() const override { return state_.level; }
+  void keep_earlier_writes() override { ++ordinal_; }
+  Seen seen(std::string_view at, const Head& head) const override { return state_.seen(at, head); }
+  Revision put(std::string_view at, const Head& found, std::string_view value,
+               const Fields& fields) override {
+    return write(at, found,
+                 {.alive = true,
+                  .revision = next_revision(at, found),
+                  .fields = fields,
+                  .holder = entry_.payload,
+                  .value = value});
+  }
+  Revision put_copy(std::string_view at, const Head& found, std::string_view value,
+                    const Fields& fields) override {
+    Payload holder{value};
+    std::string_view held = holder.text();
+    return write(at, found,
+                 {.alive = true,
+                  .revision = next_revision(at, found),
+                  .fields = fields,
+                  .holder = std::move(holder),
+                  .value = held});
+  }
+  void put_at(std::string_view at, const Head& found, Revision revision, std::string_view value,
+              const Fields& fields) override {
+    CHECK_GE(revision, found.revision);
+    Payload holder{value};
+    std::string_view held = holder.text();
+    write(at, found,
+          {.alive = true,
+           .revision = revision,
+           .fields = fields,
+           .holder = std::move(holder),
+           .value = held});
+  }
+  Revision next_revision(std::string_view at, const Head& found) const override {
+    if (found.revision.value() >= 0) return found.revision.next();
+    if (const ForgottenNames* names = state_.limits.forgotten_names; names && names->is_complete())
+      return names->next_revision(at);
+    return state_.limits.revisions_never_go_back || is_lock(at) ? state_.first_token : Revision(0);
+  }
+  bool is_restored() const override { return state_.first_token.value() >= kTokenFloorMin; }
+  Result<Reply> reshape(const CommandView& command) override {
+    return state_.reshape(command, entry_.index, version());
+  }
+  // It depends on the log alone whether one was lost; what was left is in memory, and may be gone here.
+  Transactions& transactions() override { return state_.transactions; }
+  std::optional<Reply> executed(const OperationId& id) const override {
+    return state_.operations.find(id.client, id.sequence);
+  }
+  bool is_too_old(const OperationId& id) const override { return id.birth < state_.floor; }
+  void remember(Reply reply) override { remembered_.emplace_back(id_, std::move(reply)); }
+  void remember(const OperationId& id, Reply reply) override {
+    remembered_.emplace_back(id, std::move(reply));
+  }
+  const std::vector<std::pair<OperationId, Reply>>& remembered() const { return remembered_; }
+  void write_at(Timestamp version) override {
+    set_version(version);
+    state_.version = std::max(state_.version, version);
+  }
+  Result<bool> is_unchanged(const PositionRange& range, Timestamp at, size_t& rows) override {
+    std::string next;
+    return state_.is_unchanged(range, at, kLatest, rows, next, counts_tombstones());
+  }
+  Result<uint64_t> sum_of(const PositionRange& range, size_t& rows, bool has_identities) override {
+    return state_.sum_of(range, rows, kLatest, {.has_identities = has_identities},
+                         counts_tombstones());
+  }
+  Timestamp purged() const override { return state_.purged; }
+  void reschedule_expiry(std::string_view at, const Head& found) override {
+    if (!found.fields.deadline) return;
+    state_.changed.push_back({.position = std::string(at),
+                              .deadline = found.fields.deadline,
+                              .bytes = found.value.size() + 1,
+                              .was_alive = found.alive,
+                              .alive = found.alive,
+                              .revision_before = found.revision,
+                              .revision = found.revision,
+                              .version = found.version,
+                              .holder = found.holder,
+                              .value = found.value});
+  }
+  void begin_ephemeral(EphemeralBegin how) override {
+    const bool goes_on = how == EphemeralBegin::kGoesOn ||
+                         (how == EphemeralBegin::kTakesOver && state_.ephemeral_left);
+    if (!goes_on)
+      state_.ephemeral_begins = count_after_ephemeral_loss(state_.ephemeral_begins, version());
+    state_.ephemeral_taken = state_.ephemeral_parts;
+    if (!MUTANT(left_half_stays)) state_.ephemeral_parts.clear();
+    if (how != EphemeralBegin::kTakesOver || !goes_on) state_.ephemeral_taken.clear();
+    if (!MUTANT(left_half_stays)) state_.ephemeral_left = false;
+    state_.ephemeral_begin = {entry_.index, entry_.term};
+  }
+  void take_ephemeral(uint64_t number, bool is_last, std::string_view bytes) override {
+    if (number == 0) state_.ephemeral_parts.clear();
+    if (number == state_.ephemeral_parts.size()) state_.ephemeral_parts.emplace_back(bytes);
+    state_.ephemeral_whole = is_last && number + 1 == state_.ephemeral_parts.size();
+    state_.ephemeral_left = is_last;
+  }
+  void change_fields(std::string_view at, const Head& found, const Fields& fields) override {
+    Head head = found;
+    head.fields = fields;
+    write(at, found, std::move(head));
+  }
+  Revision remove(std::string_view at, const Head& found, bool expired) override {
+    const bool same = expired || MUTANT(revision_not_consumed_by_delete);
+    Head head{.revision = same ? found.revision : found.revision.next()};
+    // No client sees the revisions of a page, so only snapshots need its tombstone.
+    constexpr uint64_t kPageForgottenMs = uint64_t{15} * 60 * 1000;
+    uint64_t kept_ms = state_.limits.forget_after_ms;
+    if (owner_bytes_of_page(at) > 0) kept_ms = std::min(kept_ms, kPageForgottenMs);
+    if (state_.level > kFirstSemanticLevel)
+      head.fields.deadline = LogTime(log_time().value() + kept_ms);
+    return write(at, found, std::move(head));
+  }
+  void forget(std::string_view at, const Head& found, Timestamp horizon) override {
+    state_.horizon = std::max(state_.horizon, horizon);
+    state_.purged = std::max(state_.purged, found.version);
+    if ((is_lock(at) || state_.limits.revisions_never_go_back) && !MUTANT(tokens_begin_anew))
+      state_.first_token = std::max(state_.first_token, found.revision.next());
+    if (ForgottenNames* names = state_.limits.forgotten_names)
+      names->add(at, found.revision.next());
+    write(at, found, {});
+  }
+  // Follows the command's own writes.
+  Result<> drop_trees() {
+    for (const auto& [at, tree] : std::exchange(dropped_, {})) {
+      ASSIGN_OR_RETURN(const Head* now, newest(at));
+      if (tree_of(now->value) != tree) RETURN_IF_ERROR(drop_tree(*this, at, tree));
+    }
+    return {};
+  }
+
+ private:
+  // An ephemeral store keeps the level of its start, and has no other replica.
+  bool counts_tombstones() const {
+    return state_.level < kLiveRowsLevel && !state_.limits.forgotten_names;
+  }
+  // `found` is where `head` goes.
+  Revision write(std::string_view at, const Head& found, Head head) {
+    const Revision revision = head.revision;
+    if (revision.value() >= 0) head.version = version();  // else it is as if never written
+    head.index = entry_.index;
+    head.ordinal = ordinal_;
+    // Records of the first release do not say when their key was created.
+    const bool goes_on = found.alive && state_.level > kFirstSemanticLevel;
+    if (head.alive) head.created = goes_on ? found.created : Origin{head.version, revision};
+    if (head.alive && !found.alive) state_.gaps.cut(at);
+    if (found.value.starts_with(kTreeBegin) && state_.level >= kRedisLevel)
+      if (const auto tree = tree_of(found.value); tree && tree != tree_of(head.value))
+        dropped_.emplace_back(at, *tree);
+    state_.derived.on_write(at, found, head, log_time());
+    state_.prefix_sizes.on_write(at, found, head);
+    if (found.alive && !head.alive) {
+      const auto writes = uint64_t(found.revision.value() - found.created.revision.value()) + 1;
+      const uint64_t rows = std::min<uint64_t>(writes, state_.limits.revisions);
+      state_.garbage.add({rows * (at.size() + found.value.size()), head.version});
+    }
+    state_.changed.push_back({.position = std::string(at),
+                              .before = found.fields.deadline,
+                              .deadline = head.fields.deadline,
+                              .bytes = revision.value() < 0 ? 0 : head.value.size() + 1,
+                              .was_alive = found.alive,
+                              .alive = head.alive,
+                              .revision_before = found.revision,
+                              .revision = revision,
+                              .version = head.version,
+                              .holder = head.holder,
+                              .value = head.value});
+    state_.heads.write(at, std::move(head));
+    return revision;
+  }
+
+  State& state_;
+  const raft::Entry& entry_;
+  uint32_t ordinal_ = 0;
+  const OperationId id_;
+  std::vector<std::pair<OperationId, Reply>> remembered_;
+  std::vector<std::pair<std::string, uint64_t>> dropped_;  // positions of keys, and their trees
+};
+
+// --- loading ---
+
+Result<Descriptor> stored_descriptor(engine::Engine& engine, Descriptor otherwise) {
+  std::string value;
+  ASSIGN_OR_RETURN(bool found, engine.get(make_descriptor_row(otherwise.id), value));
+  if (!found) return otherwise;
+  auto descriptor = read_descriptor_value(otherwise.id, value);
+  if (!descriptor) return damaged("descriptor", otherwise);
+  return *std::move(descriptor);
+}
+
+Result<> StateMachine::State::load(const OperationTable* inherited) {
+  ASSIGN_OR_RETURN(bool found, engine.get(state_row, value));
+  if (found) {
+    auto state = read_state_value(value);
+    if (is_newer_state_value(value, limits.level_max) || (state && state->level > limits.level_max))
+      return fail(ErrorCode::kVersion, "partition " + std::to_string(descriptor.id.value()) +
+                                           ": its state needs a newer version of this program");
+    if (!state || state->floor > state->last || state->log_time.value() >= kLogTimeMax)
+      return damaged("state", descriptor);
+    saved_state = *state;
+    last = state->last;
+    floor = state->floor;
+    log_time = state->log_time;
+    level = state->level;
+    version = state->version;
+    first_token = std::max(first_token, state->first_token);
+    ephemeral_begins = state->ephemeral_begins;
+    ephemeral_left = state->ephemeral_left;
+    purged = state->purged;
+  }
+  ASSIGN_OR_RETURN(found, engine.get(make_horizon_row(descriptor.id), value));
+  if (found) {
+    const auto number = read_number_value(value);
+    if (!number) return damaged("horizon", descriptor);
+    horizon = saved_horizon = Timestamp(*number);
+  }
+  ASSIGN_OR_RETURN(found, engine.get(make_merges_row(descriptor.id), value));
+  if (found) {
+    auto read = decode_merges(value);
+    if (!read) return damaged("merges", descriptor);
+    merges = *std::move(read);
+  }
+  ASSIGN_OR_RETURN(descriptor_saved, engine.get(make_descriptor_row(descriptor.id), value));
+  ASSIGN_OR_RETURN(found, engine.get(members_row, members));
+  if (!found) members.clear();
+  auto mark = engine.applied().find(descriptor.id);
+  if (mark != engine.applied().end()) applied = mark->second;
+  RETURN_IF_ERROR(derived.load(applied.index, version));
+  RETURN_IF_ERROR(transactions.load(engine, descriptor));
+  if (!inherited) return load_operations();
+  operations.inherit(*inherited);
+  if (operations.size() > 0) operations_rows.push_back(operations.newest_stamp());
+  return {};
+}
+
+Result<> StateMachine::State::load_operations() {
+  std::deque<OperationRow> records;
+  bool malformed = false;
+  auto [from, to] = operations_rows_of(descriptor.id);
+  RETURN_IF_ERROR(engine.scan(from, to, [&](std::string_view found_row, std::string_view found) {
+    auto highest = read_operations_row(found_row, found, records);
+    malformed = !highest;
+    if (highest) operations_rows.push_back(*highest);
+    return !malformed;
+  }));
+  if (malformed) return damaged("operations", descriptor);
+  Watermark before;
+  for (const OperationRow& record : records) {
+    if (record.stamp > last || record.stamp <= before) {
+      if (!MUTANT(stamp_ignores_last)) return damaged("operations", descriptor);
+    }
+    before = record.stamp;
+  }
+  for (const OperationRow& record : records)
+    if (record.stamp > floor) operations.append(record);
+  return {};
+}
+
+// --- applying ---
+
+// P3.
+Timestamp StateMachine::State::draw_version(const CommandView& command, Watermark stamp) {
+  if (level <= kFirstSemanticLevel) return Timestamp(stamp.value());
+  const Timestamp least =
+      MUTANT(last_version_ignored) ? command.heard : std::max(version, command.heard);
+  return Timestamp(least.value() | 1);
+}
+
+Result<Reply> StateMachine::State::execute(const CommandView& command, const raft::Entry& entry) {
+  const Kind& kind = *find_kind(command.kind);
+  if (merges.frozen_for != 0 && !is_reshape(command.kind) && !MUTANT(frozen_partition_writes))
+    return Reply{.outcome = Outcome::kOutOfRange};
+  if (kind.is_inner) {
+    Applying change(*this, entry, {}, draw_version(command, last), last);
+    ASSIGN_OR_RETURN(Reply reply, kind.apply(command, change));
+    RETURN_IF_ERROR(change.drop_trees());
+    version = std::max(version, change.version());
+    return reply;
+  }
+  std::string position = position_of(command.key);
+  if (!descriptor.contains(kind.names_a_lease ? space_start(position) : position) &&
+      !MUTANT(range_not_checked))
+    return Reply{.outcome = Outcome::kOutOfRange};
+  const OperationId& id = command.operation;
+  if (!kind.checks_itself) {
+    if (std::optional<Reply> reply = known(id)) return *std::move(reply);
+    if (const Intent* intent = transactions.find(position)) {
+      SOMETIMES(write_meets_an_intent);
+      if (!MUTANT(writes_pass_over_intents))
+        return Reply{.outcome = Outcome::kBlocked, .body = encode_intent_owner(position, *intent)};
+    }
+  }
+  Watermark stamp = std::max({last, id.birth, command.watermark}).next();
+  if (MUTANT(stamp_ignores_last)) stamp = std::max(id.birth, command.watermark).next();
+  Applying change(*this, entry, std::move(position), draw_version(command, stamp), stamp, id);
+  ASSIGN_OR_RETURN(Reply reply, kind.apply(command, change));
+  RETURN_IF_ERROR(change.drop_trees());
+  if (kind.checks_itself) {
+    version = std::max(version, change.version());
+    reply.stamp = stamp_of(reply.version);
+    for (const auto& [its, remembered] : change.remembered()) {
+      last = std::max({last, its.birth, command.watermark}).next();
+      reply.stamp = stamp_of(reply.version);
+      Reply known = remembered;
+      known.stamp = reply.stamp;
+      remember(its, last, known);
+    }
+    return reply;
+  }
+  if (reply.outcome == Outcome::kWaits) return reply;
+  last = std::max(last, stamp);
+  version = std::max(version, change.version());
+  reply.stamp = stamp_of(reply.version);
+  remember(id, stamp, reply);
+  return reply;
+}
+
+std::optional<Reply> StateMachine::State::known(const OperationId& id) {
+  std::optional<Reply> executed = operations.find(id.client, id.sequence);
+  if (executed && !MUTANT(dedup_ignored)) {
+    SOMETIMES(partition_replays_operation);
+    executed->replayed = true;
+    return executed;
+  }
+  if (id.birth >= floor || MUTANT(floor_ignored)) return std::nullopt;
+  SOMETIMES(partition_refuses_too_old);
+  return Reply{.outcome = Outcome::kTooOld, .stamp = last};
+}
+
+Result<CommandView> StateMachine::State::command_of(const raft::Entry& entry) {
+  if (prefetched.empty() || prefetched.front().payload.view().data() != entry.payload.view().data()) {
+    prefetched.clear();
+    return read_command(entry.payload.view(), entry.level);
+  }
+  const CommandView command = prefetched.front().command;
+  prefetched.pop_front();
+  return command;
+}
+
+void StateMachine::State::remember(const OperationId& id, Watermark stamp, const Reply& reply) {
+  CHECK_LE(reply.body.size(), kReplyBodyBytesMax);
+  operations.append({.client = id.client, .sequence = id.sequence, .stamp = stamp, .reply = reply});
+  ++unsaved_operations;
+  while (operations.size() > limits.operation_records_max) {
+    SOMETIMES(partition_floor_rises);
+    floor = std::max(floor, operations.oldest_stamp());
+    operations.evict_oldest();
+  }
+  unsaved_operations = std::min(unsaved_operations, operations.size());
+  CHECK_LE(floor, last);
+}
+
+// --- saving ---
+
+void StateMachine::State::collect_operations(WriteBatch& batch) {
+  size_t collected = std::exchange(unsaved_operations, 0);
+  if (collected > 0 && !MUTANT(operations_not_saved)) {
+    begin_operations_value(level, value);
+    for (size_t i = operations.size() - collected; i < operations.size(); ++i)
+      append_operation(operations[i], level, value);
+    Watermark highest = operations.newest_stamp();
+    make_operations_row(descriptor.id, highest, row);
+    batch.put(row, value);
+    operations_rows.push_back(highest);
+  }
+  while (!operations_rows.empty() && operations_rows.front() <= floor) {
+    SOMETIMES(partition_operations_row_removed);
+    make_operations_row(descriptor.id, operations_rows.front(), row);
+    batch.remove(row);
+    operations_rows.pop_front();
+  }
+}
+
+// --- the public face ---
+
+StateMachine::StateMachine(std::unique_ptr<State> state) : state_(std::move(state)) {}
+StateMachine::StateMachine(StateMachine&&) noexcept = default;
+StateMachine& StateMachine::operator=(StateMachine&&) noexcept = default;
+StateMachine::~StateMachine() = default;
+
+Result<StateMachine> StateMachine::open(engine::Engine& engine, Descriptor descriptor,
+                                        Limits limits, uint64_t table_seed,
+                                        const OperationTable* inherited) {
+  CHECK_GE(limits.operation_records_max, 1u);
+  CHECK_LE(limits.operation_records_max, kOperationRecordsMax);
+  auto state = std::make_unique<State>(engine, std::move(descriptor), limits, table_seed);
+  RETURN_IF_ERROR(state->load(inherited));
+  return StateMachine(std::move(state));
+}
+
+StateMachine StateMachine::make_empty(engine::Engine& engine, Descriptor descriptor) {
+  return StateMachine(std::make_unique<State>(engine, std::move(descriptor), Limits(), 0));
+}
+
+Result<Reply> StateMachine::apply(const raft::Entry& entry) {
+  State& state = *state_;
+  if (state.applied.index && !MUTANT(apply_out_of_order))
+    CHECK_EQ(entry.index, state.applied.index.next());
+  if (entry.level > state.limits.level_max)
+    return fail(ErrorCode::kVersion, "an entry needs a newer version of this program");
+  Reply reply;
+  state.changed.clear();
+  state.reshaped.reset();
+  if (entry.kind == raft::EntryKind::kCommand) {
+    if (auto command = state.command_of(entry)) {
+      if (is_reshape(command->kind) && state.must_wait(*command))
+        return fail(ErrorCode::kInUse, "another replica on this node has a part of the range");
+      state.level = std::max(state.level, entry.level);
+      state.log_time = std::max(state.log_time, command->log_time);
+      ASSIGN_OR_RETURN(reply, state.execute(*command, entry));
+    } else {
+      reply.outcome = Outcome::kRefused;
+    }
+  } else if (entry.kind == raft::EntryKind::kConfiguration) {
+    if (!MUTANT(members_not_saved)) state.members = entry.payload.text();
+    state.members_unsaved = true;
+  } else if (entry.kind != raft::EntryKind::kNoop) {
+    return fail(ErrorCode::kVersion, "an entry is of a kind this version does not know");
+  }
+  state.applied = {entry.index, entry.term};
+  // Each scan walks all unsaved records, so an entry that writes many must be saved soon.
+  // A save also holds the loop for each record.
+  constexpr size_t kRecordsOfAnEntry = 4;
+  const size_t records = state.changed.size();
+  state.unsaved_entries += records > 2 * kRecordsOfAnEntry ? records : 1 + records / kRecordsOfAnEntry;
+  state.unsaved_bytes += entry.payload.size();
+  // Values that are not parts of the entry.
+  for (const Changed& change : state.changed)
+    if (change.holder.view().data() != entry.payload.view().data())
+      state.unsaved_bytes += change.value.size();
+  return reply;
+}
+
+void StateMachine::prefetch(const raft::Entry& entry) {
+  if (entry.kind != raft::EntryKind::kCommand) return;
+  const auto command = read_command(entry.payload.view(), entry.level);
+  if (!command) return;
+  auto& prefetched = state_->prefetched;
+  if (prefetched.empty() || prefetched.back().index < entry.index)
+    prefetched.push_back({entry.index, entry.payload, *command});
+  const Kind& kind = *find_kind(command->kind);
+  if (kind.prefetch) return kind.prefetch(*command, *this);
+  if (!kind.is_inner) prefetch(position_of(command->key));
+}
+
+// The head of another partition's position could be stale after a merge.
+void StateMachine::prefetch(std::string_view position) {
+  if (state_->descriptor.contains(position) && !state_->heads.peek(position))
+    (void)state_->head(position, /*is_prefetch=*/true);
+}
+
+// All rows of a position go at once (K3 of rocks_engine.h). The engine has those that were saved, and
+// none are being saved. An error shows up in the next read, and leaves rows behind that say nothing.
+void StateMachine::State::collect_forgotten(const std::set<std::string>& forgotten,
+                                            WriteBatch& batch) {
+  if (forgotten.empty()) return;
+  SOMETIMES(deleted_key_forgotten);
+  for (const std::string& position : forgotten)
+    (void)engine.visit_rows({.from = rows_from(RowKind::kRecord, position),
+                             .to = rows_after(RowKind::kRecord, position),
+                             .is_one_position = true},
+                            [&](std::string_view found, std::string_view bytes) {
+                              batch.remove(found);
+                              batch.add_garbage({.bytes = found.size() + bytes.size()});
+                              return true;
+                            });
+}
+
+void StateMachine::collect(WriteBatch& batch) {
+  State& state = *state_;
+  state.collect_reshapes(batch);
+  std::set<std::string> forgotten;
+  state.heads.collect(state.limits.revisions, [&](std::string_view position, const Head& head) {
+    if (head.revision.value() < 0) return forgotten.emplace(position), void();
+    make_record_row(position, head.version, head.index, head.ordinal, state.row);
+    make_record_value({.tombstone = !head.alive,
+                       .revision = head.revision,
+                       .version = head.version,
+                       .fields = head.fields,
+                       .created = head.created,
+                       .value = head.value},
+                      state.level, state.value);
+    batch.put(state.row, state.value);
+  });
+  state.collect_forgotten(forgotten, batch);
+  batch.add_garbage(std::exchange(state.garbage, {}));
+  state.derived.collect(state.applied.index, batch);
+  state.transactions.collect(batch);
+  state.collect_operations(batch);
+  if (state.horizon > std::exchange(state.saved_horizon, state.horizon))
+    batch.put(make_horizon_row(state.descriptor.id), make_number_value(state.horizon.value()));
+  StateRow now = state.state_now();
+  if (MUTANT(log_time_not_saved)) now.log_time = state.saved_state.log_time;
+  if (now != state.saved_state) {
+    make_state_value(now, state.value);
+    batch.put(state.state_row, state.value);
+    state.saved_state = now;
+  }
+  if (std::exchange(state.members_unsaved, false) && !state.members.empty())
+    batch.put(state.members_row, state.members);
+  if (state.level > kFirstSemanticLevel && !std::exchange(state.descriptor_saved, true)) {
+    make_descriptor_value(state.descriptor, state.value);
+    batch.put(make_descriptor_row(state.descriptor.id), state.value);
+  }
+  if (state.applied.index) batch.set_applied({state.descriptor.id, state.applied});
+  state.unsaved_entries = state.unsaved_bytes = 0;
+}
+
+void StateMachine::saved() {
+  state_->heads.saved();
+  state_->derived.saved();
+  state_->merges_saving = false;
+}
+size_t StateMachine::unsaved_entries() const {
+  return state_->unsaved_entries;
+}
+size_t StateMachine::unsaved_bytes() const {
+  return state_->unsaved_bytes;
+}
+
+Result<Hash128> StateMachine::digest() {
+  State& state = *state_;
+  Hash128 hash;
+  const RecordScan all{.range = {state.descriptor.start, state.descriptor.end}};
+  RETURN_IF_ERROR(visit_records(state.engine, state.heads, all,
+                                [&](std::string_view position, const Head& head) {
+                                  if (head.revision.value() < 0)
+                                    return true;  // forgotten, and not saved yet
+                                  hash.add(as_bytes(position));
+                                  hash.add(head.alive);
+                                  hash.add(uint64_t(head.revision.value()));
+                                  hash.add(head.version.value());
+                                  hash.add(as_bytes(head.value));
+                                  hash.add(head.fields.deadline.value());
+                                  if (!head.alive) return true;
+                                  hash.add(head.fields.lease);
+                                  hash.add(head.fields.type);
+                                  hash.add(head.created.version.value());
+                                  hash.add(uint64_t(head.created.revision.value()));
+                                  return true;
+                                }));
+  for (size_t i = 0; i < state.operations.size(); ++i) {
+    const OperationRow& operation = state.operations[i];
+    hash.add(operation.client);
+    hash.add(operation.sequence);
+    hash.add(operation.stamp.value());
+    hash.add(uint64_t(operation.reply.outcome));
+    hash.add(uint64_t(operation.reply.revision.value()));
+    hash.add(operation.reply.stamp.value());
+    hash.add(operation.reply.version.value());
+    hash.add(as_bytes(operation.reply.body));
+  }
+  hash.add(as_bytes(state.members));
+  hash.add(state.last.value());
+  hash.add(state.version.value());
+  hash.add(state.floor.value());
+  hash.add(state.log_time.value());
+  hash.add(state.level.value());
+  hash.add(uint64_t(state.first_token.value()));
+  hash.add(state.ephemeral_begins);
+  hash.add(state.ephemeral_left);
+  hash.add(state.purged.value());
+  state.transactions.digest(hash);
+  if (!state.merges.empty()) hash.add(as_bytes(encode_merges(state.merges)));
+  return hash;
+}
+
+Result<std::vector<Mortal>> StateMachine::first_mortal(const Mortal& after, size_t count) {
+  return state_->derived.first_mortal(after, count);
+}
+bool StateMachine::is_derived() const {
+  return !state_->derived.walks() && state_->derived.counts.is_refined();
+}
+bool StateMachine::has_all_deadlines() const {
+  return state_->derived.has_all_deadlines();
+}
+Result<bool> StateMachine::derive(size_t records) {
+  State& state = *state_;
+  if (state.merges_unsaved) return true;  // a walk would find the deadlines of before a split
+  const bool walks = state.derived.walks(), counts = !state.derived.counts.total();
+  RETURN_IF_ERROR(walks && !counts
+                      ? state.derived.walk(records)
+                      : state.derived.counts.refine(state.engine, state.heads, state.descriptor.end));
+  // Counts that were made anew are saved, so that a restart does not repeat the work.
+  return counts ? state.derived.counts.total().has_value() : walks;
+}
+void StateMachine::note_commits(std::string_view settle) {
+  state_->transactions.note_commits(settle);
+}
+const Transactions& StateMachine::transactions() const {
+  return state_->transactions;
+}
+std::optional<Reply> StateMachine::executed(const OperationId& id) const {
+  return state_->operations.find(id.client, id.sequence);
+}
+Timestamp StateMachine::purged() const {
+  return state_->purged;
+}
+Timestamp StateMachine::horizon() const {
+  return state_->horizon;
+}
+raft::LogPosition StateMachine::ephemeral_begin() const {
+  return state_->ephemeral_begin;
+}
+uint64_t StateMachine::ephemeral_losses() const {
+  return state_->ephemeral_begins > 0 ? state_->ephemeral_begins - 1 : 0;
+}
+uint64_t StateMachine::ephemeral_parts() const {
+  return state_->ephemeral_parts.size();
+}
+bool StateMachine::has_whole_ephemeral() const {
+  return state_->ephemeral_left && state_->ephemeral_whole;
+}
+std::vector<std::string> StateMachine::take_ephemeral() {
+  return std::exchange(state_->ephemeral_taken, {});
+}
+Timestamp StateMachine::last_version() const {
+  return state_->version;
+}
+const Descriptor& StateMachine::descriptor() const {
+  return state_->descriptor;
+}
+const std::string& StateMachine::members() const {
+  return state_->members;
+}
+Watermark StateMachine::last_stamp() const {
+  return state_->last;
+}
+Watermark StateMachine::floor() const {
+  return state_->floor;
+}
+LogTime StateMachine::log_time() const {
+  return state_->log_time;
+}
+SemanticLevel StateMachine::level() const {
+  return state_->level;
+}
+const std::vector<StateMachine::Changed>& StateMachine::changed() const {
+  return state_->changed;
+}
+raft::LogPosition StateMachine::applied() const {
+  return state_->applied;
+}
+size_t StateMachine::operation_records() const {
+  return state_->operations.size();
+}
+size_t StateMachine::operation_bytes() const {
+  return state_->operations.bytes();
+}
+
+}  // namespace kahuna::partition

@@ -1,0 +1,406 @@
+// The replicated state machine of one partition: apply(entry) -> reply. Deterministic: the same
+// entries in the same order give the same rows and replies on every replica.
+//
+//   P1 conditions (NX, XX, CMP, CMPREV) are evaluated here, at apply, never at propose;
+//   P2 exactly-once: an operation id that was applied above the floor is answered from its record
+//      and changes nothing; one whose birth is below the floor is refused with kTooOld;
+//   P3 versions of one key never decrease in log order: each command draws the odd timestamp
+//      max(last, heard) | 1, where `last` is the highest drawn in this partition and `heard` the
+//      highest that its leader had heard of when it proposed the command. For exactly-once records it
+//      has a stamp as well, max(last, birth, watermark) + 1, which was the version before level 3;
+//   P4 a key outside the partition's range at this log position is refused;
+//   P5 reads judge by applied state only;
+//   P6 the result does not depend on when applied state is saved to the engine, nor on what is
+//   cached; P7 log time is the greatest stamp applied (log_time.h): it never goes back, it is saved
+//   and travels
+//      with the rows, and whoever asks what has expired asks it, never a running clock.
+//
+// P2 needs only a bounded table because stamps are Lamport's: an operation's stamp exceeds its
+// birth, so one that was executed and whose record is gone was born below the floor
+// (operation_table.h).
+//
+// Owned by node/; touched by its loop only. Never suspends; engine reads may touch the disk
+// (engine/cached_reads.h).
+// What a kind of command does is in commands/ (kinds.h). Row shapes: rows.h. Deliberately not here:
+// locks, sequences, intents.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "kahuna/engine/engine.h"
+#include "kahuna/partition/format/identity.h"
+#include "kahuna/partition/format/position.h"
+#include "kahuna/partition/format/record.h"
+#include "kahuna/raft/types.h"
+#include "runtime/bytes.h"
+#include "runtime/error.h"
+#include "runtime/hash.h"
+#include "runtime/ids.h"
+#include "runtime/time.h"
+
+namespace kahuna::partition {
+
+// [start, end) of positions (partition/format/position.h); end empty = unbounded.
+struct Descriptor {
+  PartitionId id;
+  uint64_t generation = 1;
+  std::string start, end;
+  bool contains(std::string_view position) const {
+    return position >= start && (end.empty() || position < end);
+  }
+  // `range` has an end.
+  bool covers(const PositionRange& range) const {
+    return contains(range.start) && (end.empty() || range.end <= end);
+  }
+  friend bool operator==(const Descriptor&, const Descriptor&) = default;
+};
+
+// Of commands and queries alike, as the wire's requests have them (schemas/wire.fbs). What each is:
+// kinds.h. Nobody but that table and commands/ needs a name for one that came later than these.
+enum class CommandKind : uint8_t { kSet = 1, kDelete = 2, kGet = 3, kExists = 4, kScan = 5 };
+
+// Flags are ANDed.
+struct Conditions {
+  bool if_exists = false;  // XX
+  bool if_absent = false;  // NX: absent or deleted
+  // CMP: bytes equal; present but empty also matches a missing key.
+  std::optional<std::string> if_value;
+  std::optional<Revision> if_revision;  // CMPREV: includes a tombstone's revision and -1
+};
+
+struct Command {
+  CommandKind kind = CommandKind::kSet;
+  OperationId operation;
+  Watermark watermark;  // highest heard of by the proposing leader, as is `heard`
+  Timestamp heard;
+  std::string key;
+  std::string value;  // kSet
+  std::string body;   // of kinds that have one; only their own code reads it
+  Conditions conditions;
+  // Its entry is at least of this level, whatever that of the cluster. Not encoded.
+  SemanticLevel level;
+  Time received;  // by the leader, for its operators. Not encoded.
+};
+
+// Limits, part of the wire and disk contract.
+inline constexpr size_t kKeyBytesMax = 8 * 1024;
+inline constexpr size_t kValueBytesMax = 1024 * 1024;
+// Of a reply's body: it is remembered with the operation.
+inline constexpr size_t kReplyBodyBytesMax = 240;
+// No encoded command is larger whose value and body together, and whose comparand, have at most so
+// many bytes.
+constexpr size_t command_bytes_max(size_t value_bytes_max) {
+  return kKeyBytesMax + 2 * value_bytes_max + 256;
+}
+// Exactly-once records kept per partition; beyond it the floor rises past the oldest.
+inline constexpr size_t kOperationRecordsMax = 65'536;
+
+// kInvalid / kTooLarge, with a text that says the limit. Called by the gateway and by
+// clients.
+Result<> validate(const Command& command);
+Result<> validate_key(std::string_view key, SemanticLevel level = kCurrentSemanticLevel);
+
+// Entry payloads (schemas/command.fbs). decode refuses anything the verifier does not accept.
+// `stamp` is the leader's log time, beside the command and no part of it: CommandView::log_time.
+Payload encode(const Command& command, LogTime stamp = LogTime());
+Result<Command> decode(ByteView payload);
+
+enum class Outcome : uint8_t {
+  kDone = 1,      // set or deleted; `revision` is the new one
+  kNotSet = 2,    // a condition did not hold; `revision` is the current one
+  kNotFound = 3,  // delete of an absent key, whatever its conditions; `revision` is the current one
+  // P2; outcome of the original unknown. `stamp` is the partition's last: born there is new enough.
+  kTooOld = 4,
+  kOutOfRange = 5,  // P4; not done
+  kRefused = 6,     // not a valid command of this semantic level; not done
+  // What the key holds does not allow the command; not done, and remembered as such. `body` says
+  // why, for people.
+  kUnfit = 7,
+  // The lock is taken, and the leader asks again when it is free: not done, and not remembered.
+  kWaits = 8,
+  // An intent of a transaction is in the way, or its own is: not done, and not remembered. `body` says
+  // whose (txn::Intent).
+  kBlocked = 9,
+};
+
+struct Reply {
+  Outcome outcome = Outcome::kDone;
+  Revision revision;
+  Watermark stamp;        // for the client to send back; 0 = nothing
+  Timestamp version;      // of what was written, or of what was found; 0 = nothing
+  bool replayed = false;  // answered from an exactly-once record
+  std::string body;       // what only the kind's own code reads; at most kReplyBodyBytesMax
+};
+
+struct Record {
+  std::string value;
+  Revision revision;
+  Watermark stamp;  // for the client to send back
+  Timestamp version;
+  Fields fields;
+  Origin created;
+};
+
+struct ScanItem {
+  std::string key;
+  Record record;
+  uint64_t ttl_ms = 0;  // what is left of it; 0: it does not expire, or was not asked for
+  uint64_t identity = 0;  // for a transaction
+};
+struct ScanPage {
+  std::vector<ScanItem> items;
+  std::string cursor;  // pass back to go on; empty = complete
+  uint64_t count = 0;  // of keys found, also when they are not in `items`
+  Timestamp drawn;     // the highest odd version that was looked at, of deleted keys too
+};
+struct ScanRequest {
+  enum class Only : uint8_t { kAll, kKeys, kCount };
+  std::string_view bucket, cursor;
+  size_t limit = 0;           // 1..1000; of a count the same, as if the keys were wanted
+  std::string_view from, to;  // keys of the bucket, [from, to); empty: no bound
+  bool descending = false;
+  Only only = Only::kAll;
+  Timestamp at = kLatest;
+  std::string_view start = {}, end = {};  // positions that bound it further; empty: no bound
+};
+
+// A version of a key, as its history shows it.
+struct Version {
+  bool alive = false;  // false: deleted or expired
+  Record record;
+};
+
+class ForgottenNames;
+class HeadPool;
+class OperationTable;
+
+struct Limits {
+  // Must be the same on every replica of a partition: it decides when the floor rises.
+  size_t operation_records_max = kOperationRecordsMax;
+  size_t heads_max = 64 * 1024;  // recently used positions in memory; changes no answer
+  std::shared_ptr<HeadPool> head_pool = {};  // shared with others, in place of heads_max
+  // The scale of the derived indexes, such as the records in a chunk of counts; changes no answer.
+  size_t index_step = 1024;
+  uint32_t revisions = 16;       // of each key, that outlast their retention; this replica's own
+  // The last trace of a deleted key goes after so long, in log time: then its revisions begin anew. The
+  // same on every replica.
+  uint64_t forget_after_ms = uint64_t{24} * 60 * 60 * 1000;
+  // That of the first lock, and of the first key if revisions never go back: then a key that is not known
+  // begins above all that were forgotten, as locks always do.
+  Revision first_revision{0};
+  bool revisions_never_go_back = false;
+  // Of an ephemeral store; it outlives the state machine. Null: there is none.
+  ForgottenNames* forgotten_names = nullptr;
+  // Entries and rows of a later level need a newer program. Lower than what this one knows: it
+  // plays an older one.
+  SemanticLevel level_max = kCurrentSemanticLevel;
+};
+
+// A page of a scan ends when its keys and values pass this many bytes, or after so many rows were
+// looked at (deleted ones count); its cursor then goes on.
+inline constexpr size_t kScanBytesMax = 1024 * 1024;
+inline constexpr size_t kScanRowsMax = 10'000;
+
+// A key that expires, a lease, or a deleted key that is to be forgotten.
+struct Mortal {
+  LogTime deadline;
+  std::string position;
+  friend auto operator<=>(const Mortal&, const Mortal&) = default;
+};
+
+// A split or a merge (reshape.h), as the partition on the left has applied it.
+struct Reshaped {
+  bool is_split = false;
+  Descriptor right;  // the child, or the partition that was absorbed
+  Index
+      index;  // of the log of `right`: a child's begins behind it, an absorbed one's writes nothing behind it
+  std::vector<std::string> ephemeral = {};  // split: the half that both sides take over
+  std::shared_ptr<const OperationTable> operations = {};  // split: the exactly-once records of both
+};
+
+struct DumpRequest;
+struct Answer;
+struct Query;
+struct DumpPage;
+struct ListRequest;
+struct ListPage;
+
+// What the partition owns by its own record, which counts more than any map; `otherwise` when the
+// engine has none. kDamaged: it is malformed.
+Result<Descriptor> stored_descriptor(engine::Engine& engine, Descriptor otherwise);
+
+class Transactions;
+
+class StateMachine {
+ public:
+  // Loads last stamp, floor, log time and operation records from the engine. The engine outlives
+  // it. kDamaged: a row is malformed; kVersion: of a newer format. `table_seed`: what clients
+  // cannot know, so that they cannot choose keys that meet in our hash tables; it changes no
+  // answer. A new child takes Reshaped::operations as `inherited`, and need not read them.
+  static Result<StateMachine> open(engine::Engine& engine, Descriptor descriptor,
+                                   Limits limits = Limits(), uint64_t table_seed = 0,
+                                   const OperationTable* inherited = nullptr);
+  // Holds nothing and reads nothing: stands where the rows are incomplete, until it is replaced.
+  static StateMachine make_empty(engine::Engine& engine, Descriptor descriptor);
+  StateMachine(StateMachine&&) noexcept;
+  StateMachine& operator=(StateMachine&&) noexcept;
+  ~StateMachine();
+
+  // Evaluates one committed entry. What it changes is visible at once, to applies and reads, and
+  // kept in memory until it is saved. Entries come in log order, without gaps (CHECKed). Errors are
+  // the engine's, and kVersion for an entry of a newer semantic level: stop the replica. After an
+  // error this object may not be used further.
+  Result<Reply> apply(const raft::Entry& entry);
+  // Reads the records that the entry names, so that apply() finds them in memory. It changes no answer,
+  // and leaves errors to apply(). Meant for engine::CachedReads.
+  void prefetch(const raft::Entry& entry);
+  void prefetch(std::string_view position);
+
+  // --- splits and merges (state_reshape.cc) ---
+  // apply() asks this function before an entry changes the descriptor. If it says no, apply() returns kInUse and
+  // changes nothing: the caller applies the entry later. After a split the next collect() saves the child's state too,
+  // and the function must say no until that is saved.
+  void confirm_before_range_changes(std::function<bool(const Descriptor& next)> may);
+  // Of the last entry applied; null: it was no split and no merge.
+  const Reshaped* reshaped() const;
+  bool is_frozen() const;
+  // Whether the records take at most so many bytes, all versions counted. Reads no more than that.
+  Result<bool> is_smaller_than(size_t bytes);
+  // The body of the `absorb` of this frozen partition. It cancels the merge if the content exceeds `bytes_max`.
+  // kUnavailable: the partition is not frozen, or not saved since.
+  Result<std::string> frozen_content(size_t bytes_max);
+  // A child is given Reshaped::ephemeral.
+  void inherit_ephemeral(std::vector<std::string> parts);
+
+  // What the last entry applied has written. Valid until the next one is.
+  struct Changed {
+    std::string position;
+    LogTime before, deadline;  // 0: none
+    size_t bytes = 0;          // of its value, and 1; 0: it was forgotten
+    bool was_alive = false, alive = false;
+    Revision revision_before, revision;
+    Timestamp version;
+    Payload holder;  // keeps `value` valid
+    std::string_view value;
+  };
+  const std::vector<Changed>& changed() const;
+
+  // Saving: collect() adds to `batch` all that was applied since the last collect(), with the
+  // applied mark: a restart from there replays the log behind it. A key written many times
+  // meanwhile is written once. saved() says that the engine has taken the batch; before it no other
+  // collect().
+  void collect(engine::WriteBatch& batch);
+  void saved();
+  // Entries, and bytes of their payloads, that collect() would save. An entry that has written many
+  // records counts as several.
+  size_t unsaved_entries() const;
+  size_t unsaved_bytes() const;
+
+  // Reads at a time earlier than kLatest see what the engine has kept: whoever asks has made sure that
+  // it is enough.
+
+  // The record of a key; nullopt when absent or deleted. kWrongPartition when out of range.
+  Result<std::optional<Record>> get(std::string_view key, Timestamp at = kLatest);
+  // The value of a page, if its key has that revision and neither has an intent. Valid until the next call.
+  Result<std::optional<std::string_view>> page(std::string_view name, Revision of_key);
+  // Of what lies under no key's position, such as leases.
+  Result<std::optional<Record>> record_at(const std::string& position);
+  Result<> visit(const PositionRange& range,
+                 const std::function<bool(std::string_view position, const Record& record)>& visit);
+  // Keys of exactly one bucket (the text before the last '/'), in order. A page may be empty and have a
+  // cursor. kWrongPartition when the keys are not all in range; kInvalid: limit, or a cursor or bound
+  // of another bucket.
+  Result<ScanPage> scan(const ScanRequest& request);
+  Result<ScanPage> scan(std::string_view bucket, std::string_view cursor, size_t limit) {
+    return scan({.bucket = bucket, .cursor = cursor, .limit = limit});
+  }
+  // The product's own keys that begin so, ascending.
+  Result<std::vector<ScanItem>> reserved(std::string_view prefix);
+  // Versions of a key that are still there, the newest first, from `revision` down; `limit` of them.
+  Result<std::vector<Version>> history(std::string_view key, Revision from, size_t limit);
+  // Keys of this partition that begin with `prefix`, in order (list.h).
+  Result<ListPage> list(const ListRequest& request);
+  // The keys that a listing of all would show; nullopt: `at` is too long ago.
+  Result<std::optional<uint64_t>> count(Timestamp at);
+  // After count() has given a number: the keys of each database of Redis beyond 0 (redis_keys.h). May be empty.
+  std::vector<int64_t> count_databases(Timestamp at) const;
+  // Whether derive() has nothing to do.
+  bool is_derived() const;
+  bool has_all_deadlines() const;  // else first_mortal() may lack later ones
+  // What has a deadline: the earliest `count`, in no order, and perhaps some more of before the last of
+  // them. Some may have another one by now: that is judged at apply.
+  Result<std::vector<Mortal>> first_mortal(const Mortal& after, size_t count);
+  // One step of work on what listings, counts and expiry go by (derived.h), over about so many records.
+  // Not between collect() and saved(). True: it counts once it is saved.
+  Result<bool> derive(size_t records);
+  // Of versions below it some may be missing, since another node has sent the state so.
+  Timestamp horizon() const;
+  // The entry with which the newest ephemeral half began (node/memory/ephemeral.h), and how many were lost before.
+  raft::LogPosition ephemeral_begin() const;
+  uint64_t ephemeral_losses() const;
+  // One that another leader has left: so many parts have come; `whole`: all of them, and this replica has
+  // them still. take_ephemeral() gives them once the next half has taken over.
+  uint64_t ephemeral_parts() const;
+  bool has_whole_ephemeral() const;
+  std::vector<std::string> take_ephemeral();
+
+  // --- transactions ---
+  const Transactions& transactions() const;
+  void note_commits(std::string_view settle);  // as in Transactions
+  // The recorded reply of an operation.
+  std::optional<Reply> executed(const OperationId& id) const;
+  bool is_too_old(const OperationId& id) const { return id.birth < floor(); }
+  // Of what lies there, the newest that there was at `at`; it may be gone by then, and never written
+  // has revision -1 and no version.
+  struct Seen {
+    Revision revision;
+    Timestamp version;
+    bool alive = false;
+    uint64_t identity = 0;
+  };
+  uint64_t identity(std::string_view key, const Record& record) const;
+  Result<Seen> seen(const std::string& position, Timestamp at);
+  // Whether all that there was at `now` is as old as `since`, or older. Looks at `rows` positions at most,
+  // counts them down, and says in `next` where it would go on.
+  Result<bool> is_unchanged(const PositionRange& range, Timestamp since, Timestamp now,
+                            size_t& rows, std::string& next);
+  // Of the keys that are there, as add_to_sum() makes it. Looks at `rows` positions at most, and counts them
+  // down; none left: it is not complete.
+  Result<uint64_t> sum_of(const PositionRange& range, size_t& rows, Timestamp at = kLatest,
+                          RangeSum before = {});
+  Timestamp purged() const;  // no deleted key that was forgotten had a higher version
+
+  // Of everything that is applied: equal on replicas that applied equal entries (P6).
+  Result<Hash128> digest();
+
+  const Descriptor& descriptor() const;
+  raft::LogPosition applied() const;  // index 0: nothing yet
+  // Payload of the last entry that changed who belongs to the group (an encoded
+  // raft::Configuration); empty: there was none.
+  const std::string& members() const;
+  Watermark last_stamp() const;
+  Watermark floor() const;
+  Timestamp last_version() const;
+  LogTime log_time() const;  // P7
+  // The highest of all commands applied: rows are written in the format of that level, so that
+  // every member can read them.
+  SemanticLevel level() const;
+  size_t operation_records() const;
+  size_t operation_bytes() const;  // in memory
+
+ private:
+  struct State;
+  class Applying;
+  friend Result<Answer> read_usage(StateMachine& machine, const Query& query);
+  friend Result<DumpPage> dump_page(StateMachine& machine, const DumpRequest& ask, Timestamp at);
+  explicit StateMachine(std::unique_ptr<State> state);
+  std::unique_ptr<State> state_;
+};
+
+}  // namespace kahuna::partition

@@ -1,0 +1,263 @@
+// The reads of a partition's applied state: of one key, of ranges, and of its indexes.
+
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "kahuna/partition/indexes/tombstones.h"
+#include "kahuna/partition/state/list.h"
+#include "kahuna/partition/state/state.h"
+#include "runtime/check.h"
+#include "runtime/probe.h"
+
+namespace kahuna::partition {
+namespace {
+
+std::unexpected<Error> indexes_incomplete() {
+  return fail(ErrorCode::kUnavailable,
+              "this node is still indexing its keys, after an upgrade or a replacement of its "
+              "data; try again in a moment");
+}
+
+}  // namespace
+
+Result<const Head*> StateMachine::State::head(std::string_view position, bool is_prefetch) {
+  if (const Head* cached = heads.find(position)) return cached;
+  auto stored = stored_head(position, kLatest);
+  if (!stored && MUTANT(missed_read_counts_as_absent)) stored = Head();
+  ASSIGN_OR_RETURN(Head loaded, std::move(stored));
+  if (loaded.alive) loaded.holder = Payload(loaded.value);
+  loaded.value = loaded.holder.text();
+  return heads.add(position, std::move(loaded), is_prefetch);
+}
+
+Result<Head> StateMachine::State::stored_head(std::string_view position, Timestamp at) {
+  make_record_row(position, at, Index(UINT64_MAX), UINT32_MAX, from_row);
+  to_row.assign(from_row, 0, from_row.size() - engine::kVersionSuffixBytes).back() = '\x02';
+  ASSIGN_OR_RETURN(
+      const bool found,
+      engine.first({.from = from_row, .to = to_row, .is_one_position = true}, row, value));
+  if (!found) return Head();
+  const auto record = read_record_row(row, value);
+  if (!record) return damaged("record", descriptor);
+  return head_of(*record);
+}
+
+Result<Head> StateMachine::State::head_at(const std::string& position, Timestamp at, bool caches) {
+  ASSIGN_OR_RETURN(const Head* newest, caches ? head(position) : heads.peek(position));
+  if (newest && newest->version > at) newest = heads.find_pinned(position, at);
+  return newest ? *newest : stored_head(position, at);
+}
+
+Result<> StateMachine::State::visit_counted(const PositionRange& range, Timestamp since,
+                                            Timestamp at, bool counts_all,
+                                            const RecordVisitor& visit) {
+  if (counts_all || MUTANT(deleted_keys_count))
+    return visit_records(engine, heads, {.range = range, .at = at, .skips_pages = true}, visit);
+  const TombstoneSkipper skipper{engine, heads, derived, std::min(since, at)};
+  return skipper.visit_since(range, at, visit);
+}
+
+Result<bool> StateMachine::State::is_unchanged(const PositionRange& range, Timestamp since,
+                                               Timestamp now, size_t& rows, std::string& next,
+                                               bool counts_all) {
+  bool unchanged = true;
+  RETURN_IF_ERROR(visit_counted(range, since, now, counts_all,
+                                [&](std::string_view position, const Head& head) {
+                                  if (head.revision.value() < 0) return true;
+                                  if (rows == 0) {
+                                    next = position;
+                                    return false;
+                                  }
+                                  --rows;
+                                  unchanged = head.version <= since;
+                                  return unchanged;
+                                }));
+  return unchanged;
+}
+
+Result<uint64_t> StateMachine::State::sum_of(const PositionRange& range, size_t& rows, Timestamp at,
+                                             RangeSum sum, bool counts_all) {
+  const auto add = [&](std::string_view position, const Head& head) {
+    sum.value = add_to_sum(sum.value, key_of(position), head.revision.value(),
+                           sum.has_identities ? seen(position, head).identity : 0);
+  };
+  RETURN_IF_ERROR(
+      visit_counted(range, at, at, counts_all, [&](std::string_view position, const Head& head) {
+        if (head.revision.value() < 0) return true;
+        if (rows == 0) return false;
+        --rows;
+        if (head.alive) add(position, head);
+        return true;
+      }));
+  return sum.value;
+}
+
+Result<std::optional<Record>> StateMachine::get(std::string_view key, Timestamp at) {
+  State& state = *state_;
+  std::string position = position_of(key);
+  if (!state.descriptor.contains(position))
+    return fail(ErrorCode::kWrongPartition, "the key belongs to another partition");
+  ASSIGN_OR_RETURN(const Head head, state.head_at(position, at));
+  return head.alive ? std::optional(state.told(head)) : std::nullopt;
+}
+
+Result<std::optional<std::string_view>> StateMachine::page(std::string_view name, Revision of_key) {
+  State& state = *state_;
+  const std::string position = position_of(name);
+  std::string owner = position.substr(0, owner_bytes_of_page(position));
+  if (owner.empty()) return std::nullopt;
+  owner.back() = '\1';
+  if (!state.descriptor.contains(owner) || state.transactions.find(owner) ||
+      state.transactions.find(position))
+    return std::nullopt;
+  ASSIGN_OR_RETURN(const Head* head, state.head(owner));
+  if (!head->alive || head->revision != of_key) return std::nullopt;
+  ASSIGN_OR_RETURN(head, state.head(position));
+  return head->value;
+}
+
+Result<StateMachine::Seen> StateMachine::seen(const std::string& position, Timestamp at) {
+  ASSIGN_OR_RETURN(const Head head, state_->head_at(position, at));
+  return state_->seen(position, head);
+}
+
+StateMachine::Seen StateMachine::State::seen(std::string_view position, const Head& head) const {
+  return {head.revision, head.version, head.alive,
+          head.alive ? identity_of(head.version, head.fields.deadline, merges.shifts.at(position))
+                     : identity_of_absent(head.revision)};
+}
+
+uint64_t StateMachine::identity(std::string_view key, const Record& record) const {
+  const DeadlineShifts& shifts = state_->merges.shifts;
+  const bool is_shifted = record.fields.deadline && !shifts.by_start.empty();
+  return identity_of(record.version, record.fields.deadline,
+                     is_shifted ? shifts.at(position_of(key)) : 0);
+}
+
+Result<uint64_t> StateMachine::sum_of(const PositionRange& range, size_t& rows, Timestamp at,
+                                      RangeSum before) {
+  return state_->sum_of(range, rows, at, before);
+}
+
+Result<bool> StateMachine::is_unchanged(const PositionRange& range, Timestamp since, Timestamp now,
+                                        size_t& rows, std::string& next) {
+  return state_->is_unchanged(range, since, now, rows, next);
+}
+
+Result<std::optional<Record>> StateMachine::record_at(const std::string& position) {
+  State& state = *state_;
+  if (!state.descriptor.contains(position))
+    return fail(ErrorCode::kWrongPartition, "the lease belongs to another partition");
+  ASSIGN_OR_RETURN(const Head* head, state.head(position));
+  return head->alive ? std::optional(state.told(*head)) : std::nullopt;
+}
+
+Result<> StateMachine::visit(
+    const PositionRange& range,
+    const std::function<bool(std::string_view position, const Record& record)>& visit) {
+  State& state = *state_;
+  return visit_live_records(state.engine, state.heads, state.gaps, range,
+                            [&](std::string_view position, const Head& head) {
+                              return visit(position, state.told(head));
+                            });
+}
+
+Result<ScanPage> StateMachine::scan(const ScanRequest& request) {
+  State& state = *state_;
+  auto page = scan_bucket(state.engine, state.heads, state.derived, state.descriptor, request);
+  if (page)
+    for (ScanItem& item : page->items) item.record.stamp = state.stamp_of(item.record.version);
+  return page;
+}
+
+Result<std::vector<ScanItem>> StateMachine::reserved(std::string_view prefix) {
+  CHECK(prefix.starts_with(kReservedPrefix));
+  State& state = *state_;
+  std::string start = position_of(prefix);
+  start.resize(start.size() - 2);  // without the terminator
+  std::vector<ScanItem> items;
+  const auto take = [&](std::string_view position, const Record& record) {
+    if (!position.starts_with(start)) return false;
+    items.push_back({key_of(position), record});
+    return true;
+  };
+  RETURN_IF_ERROR(visit({start, state.descriptor.end}, take));
+  return items;
+}
+
+Result<std::vector<Version>> StateMachine::history(std::string_view key, Revision from,
+                                                   size_t limit) {
+  State& state = *state_;
+  const std::string position = position_of(key);
+  if (!state.descriptor.contains(position))
+    return fail(ErrorCode::kWrongPartition, "the key belongs to another partition");
+  std::vector<Version> versions;
+  size_t bytes = 0;
+  const auto take = [&](const Head& head) {
+    if (head.revision > from) return true;
+    if (versions.size() == limit || bytes > kScanBytesMax) return false;
+    bytes += head.value.size();
+    versions.push_back({head.alive, state.told(head)});
+    return true;
+  };
+  // What is pinned is newer than the engine's rows, or among them.
+  // Absorbed records have the indexes of another log, and lower versions than all later ones.
+  std::optional<std::pair<Timestamp, Index>> oldest;
+  state.heads.for_each_version(position, [&](const Head& head) {
+    oldest = {head.version, head.index};
+    return take(head);
+  });
+  bool malformed = false;
+  const std::string first = rows_from(engine::RowKind::kRecord, position);
+  const std::string end = rows_after(engine::RowKind::kRecord, position);
+  RETURN_IF_ERROR(state.engine.visit_rows(
+      {.from = first, .to = end, .is_one_position = true},
+      [&](std::string_view row, std::string_view value) {
+        const auto record = read_record_row(row, value);
+        malformed = !record;
+        if (malformed) return false;
+        if (oldest && std::pair(record->version, index_in_record_row(row)) >= *oldest) return true;
+        return take(head_of(*record));
+      }));
+  if (malformed) return damaged("record", state.descriptor);
+  return versions;
+}
+
+Result<ListPage> StateMachine::list(const ListRequest& request) {
+  if (!state_->derived.has_all_names()) return indexes_incomplete();
+  const auto read = [&](const Names::Key& key) -> Result<Seen> {
+    const bool has_details = key.revision.value() >= 0;
+    if (key.since && *key.since <= request.at && (has_details || request.names_only) &&
+        !state_->heads.peek(key.position))
+      return Seen{key.revision, has_details ? *key.since : Timestamp(), true};
+    // A long listing would evict the heads of all hot keys.
+    ASSIGN_OR_RETURN(const Head head, state_->head_at(key.position, request.at, /*caches=*/false));
+    return Seen{head.revision, head.version, head.alive};
+  };
+  return list_keys(state_->derived.names, read, request);
+}
+
+Result<std::optional<uint64_t>> StateMachine::count(Timestamp at) {
+  constexpr int kStepsMax = 6;  // enough for the chunk that a split has divided
+  State& state = *state_;
+  KeyCounts& counts = state.derived.counts;
+  for (int step = 0; !counts.total(); ++step) {
+    if (step == kStepsMax) return indexes_incomplete();
+    RETURN_IF_ERROR(counts.refine(state.engine, state.heads, state.descriptor.end));
+  }
+  if (at < state.derived.names.floor()) return std::nullopt;
+  const PositionRange all{state.descriptor.start, state.descriptor.end};
+  const int64_t later =
+      MUTANT(count_ignores_its_time) ? 0 : state.derived.names.growth_since(all, at);
+  return *counts.total() - later;
+}
+
+std::vector<int64_t> StateMachine::count_databases(Timestamp at) const {
+  std::vector<int64_t> counts = state_->derived.counts.databases();
+  state_->derived.names.undo_growth(at, counts);
+  return counts;
+}
+
+}  // namespace kahuna::partition

@@ -1,0 +1,249 @@
+// How splits and merges (reshape.h) change the state of a partition.
+#include <algorithm>
+#include <ranges>
+
+#include "kahuna/partition/format/lease.h"
+#include "kahuna/partition/format/lock.h"
+#include "kahuna/partition/indexes/operation_merge.h"
+#include "kahuna/partition/state/reshape_tables.h"
+#include "kahuna/partition/state/state.h"
+#include "runtime/probe.h"
+
+namespace kahuna::partition {
+
+bool StateMachine::State::must_wait(const CommandView& command) const {
+  const auto next =
+      evaluate_split_or_merge(command, descriptor, merges, !transactions.empty()).next;
+  return next && *next != descriptor && may_reshape && !may_reshape(*next);
+}
+
+Result<Reply> StateMachine::State::reshape(const CommandView& command, Index index,
+                                           Timestamp drawn) {
+  auto [outcome, next] =
+      evaluate_split_or_merge(command, descriptor, merges, !transactions.empty());
+  if (!next) return Reply{.outcome = outcome};
+  const auto body = Body<reshape::Reshape>::read(command.body);
+  const reshape::Reshape& request = **body;
+  const Descriptor before = std::exchange(descriptor, *std::move(next));
+  descriptor_saved = false;
+  merges_unsaved = true;
+  version = std::max(version, drawn);
+  if (command.kind == kSplit)
+    RETURN_IF_ERROR(split(
+        {PartitionId(request.child()), descriptor.generation, descriptor.end, before.end}, index));
+  if (command.kind == kFreeze) merges.frozen_for = request.left_generation();
+  if (command.kind == kUnfreeze) merges.frozen_for = 0;
+  if (command.kind == kAbsorb && request.content())
+    absorb(*request.content(), descriptor_of(*request.right()));
+  return Reply{.outcome = outcome, .stamp = last, .version = version};
+}
+
+// --- split ---
+
+// Unsaved records of the child's range stay among the heads: the next collect() saves them, too.
+Result<> StateMachine::State::split(const Descriptor& child, Index index) {
+  SOMETIMES(partition_splits);
+  if (!transactions.empty()) SOMETIMES(partition_splits_with_intents);
+  transactions.collect(split_rows);
+  if (MUTANT(intents_left_behind))
+    split_rows.remove_range(rows_of(child)[1].first, rows_of(child)[1].second);
+  transactions.end_at(child.start);
+  RETURN_IF_ERROR(derived.split(child, index, log_time, split_rows));
+  const auto shared =
+      MUTANT(operations_left_behind) ? std::make_shared<OperationTable>() : operations.share();
+  write_child(child, index, shared);
+  std::erase_if(merges.absorbed, [&](const Descriptor& each) { return each.start > child.start; });
+  merges.shifts.end_at(child.start);
+  reshaped = {.is_split = true, .right = child, .index = index, .operations = shared};
+  if (ephemeral_left && ephemeral_whole) reshaped->ephemeral = ephemeral_parts;
+  return {};
+}
+
+void StateMachine::State::write_child(const Descriptor& child, Index index,
+                                      std::shared_ptr<const OperationTable> shared) {
+  // A snapshot of the child holds its own rows only. The engine's thread encodes them.
+  if (shared->size() > 0) {
+    make_operations_row(child.id, shared->newest_stamp(), row);
+    split_rows.put_late({row, [shared = std::move(shared), its_level = level] {
+                           std::string rows;
+                           begin_operations_value(its_level, rows);
+                           for (size_t i = 0; i < shared->size(); ++i)
+                             append_operation((*shared)[i], its_level, rows);
+                           return rows;
+                         }});
+  }
+  StateRow state = state_now();
+  if (MUTANT(child_begins_its_time_anew)) state.log_time = {};
+  if (MUTANT(child_forgets_the_floor)) state.floor = {};
+  if (MUTANT(child_forgets_ephemeral_losses)) state.ephemeral_begins = 0;
+  if (MUTANT(child_forgets_the_first_token)) state.first_token = Revision(0);
+  make_state_value(state, value);
+  split_rows.put(make_state_row(child.id), value);
+  if (!members.empty() && !MUTANT(child_has_the_founders))
+    split_rows.put(make_members_row(child.id), members);
+  put_descriptor(child, split_rows);
+  if (horizon) split_rows.put(make_horizon_row(child.id), make_number_value(horizon.value()));
+  Merges its = merges;
+  std::erase_if(its.absorbed, [&](const Descriptor& each) { return each.start <= child.start; });
+  its.shifts.start_at(child.start);
+  if (!its.empty()) split_rows.put(make_merges_row(child.id), encode_merges(its));
+  split_rows.set_applied({child.id, {index, raft::kFoundingBase.term}});
+}
+
+void StateMachine::inherit_ephemeral(std::vector<std::string> parts) {
+  state_->ephemeral_whole = !parts.empty();
+  state_->ephemeral_parts = std::move(parts);
+}
+
+// --- merge ---
+
+// A converted deadline gains a millisecond, since both clocks round down.
+constexpr uint64_t kRoundingMs = 1;
+
+Result<bool> StateMachine::is_smaller_than(size_t bytes) {
+  size_t found = state_->unsaved_bytes;
+  const engine::RowRange records = rows_of(state_->descriptor).front();
+  RETURN_IF_ERROR(state_->engine.scan(records.first, records.second,
+                                      [&](std::string_view row, std::string_view value) {
+                                        found += row.size() + value.size();
+                                        return found <= bytes;
+                                      }));
+  return found <= bytes;
+}
+
+Result<std::string> StateMachine::frozen_content(size_t bytes_max) {
+  State& state = *state_;
+  const bool is_saved =
+      (!state.merges_unsaved && !state.merges_saving) || MUTANT(content_read_unsaved);
+  if (!is_frozen() || !is_saved)
+    return fail(ErrorCode::kUnavailable, "the partition is not frozen");
+  engine::WriteBatch rows;
+  const engine::RowRange records = rows_of(state.descriptor).front();
+  RETURN_IF_ERROR(state.engine.scan(records.first, records.second,
+                                    [&](std::string_view row, std::string_view value) {
+                                      rows.put(row, value);
+                                      return rows.size_bytes() <= bytes_max;
+                                    }));
+  // After the rows, since another loop may have had versions dropped meanwhile.
+  const Timestamp horizon = std::max(state.horizon, state.engine.kept().horizon);
+  make_state_value(state.state_now(), state.value);
+  const auto encode = [&](bool cancels, std::string_view operations = {}) {
+    return make_body([&](auto& builder) {
+      flatbuffers::Offset<reshape::Content> content;
+      if (!cancels) {
+        const auto its_rows = bytes_in(builder, rows.bytes());
+        const auto its_state = bytes_in(builder, state.value);
+        const auto its_merges = bytes_in(builder, encode_merges(state.merges));
+        content =
+            reshape::CreateContent(builder, its_rows, its_state, its_merges, horizon.value(),
+                                   state.applied.index.value(), bytes_in(builder, operations));
+      }
+      return reshape::CreateReshape(builder, 0, state.merges.frozen_for, 0, 0, false,
+                                    range_in(builder, state.descriptor), content);
+    });
+  };
+  std::string body = encode(/*cancels=*/false);
+  constexpr size_t kFieldBytes = 64;  // of the field itself, its padding and the floor
+  if (const size_t used = body.size() + kFieldBytes;
+      used <= bytes_max && state.level >= kMergedOperationsLevel)
+    body = encode(false, pack_operations(state.operations, state.floor, bytes_max - used));
+  if (body.size() <= bytes_max && !FAULT_POINT(merge_is_too_large)) return body;
+  SOMETIMES(merge_is_cancelled);
+  return encode(/*cancels=*/true);
+}
+
+void StateMachine::State::absorb(const reshape::Content& content, const Descriptor& right) {
+  SOMETIMES(partition_absorbs_another);
+  const StateRow theirs = *read_state_value(view_of(content.state()));
+  heads.drop_from(right.start);
+  derived.absorb(right, theirs.version);
+  absorb_records(view_of(content.records()), theirs.log_time);
+  absorb_operations(view_of(content.operations()), theirs.last);
+
+  version = std::max(version, theirs.version);
+  horizon = std::max(horizon, Timestamp(content.horizon()));
+  purged = std::max(purged, theirs.purged);
+  first_token = std::max(first_token, theirs.first_token);
+  // New ephemeral keys and locks begin above the revisions that both stores have issued.
+  if (theirs.ephemeral_begins > 0)
+    ephemeral_begins =
+        count_after_ephemeral_loss(std::max(ephemeral_begins, theirs.ephemeral_begins), version);
+
+  const Merges earlier = *decode_merges(view_of(content.merges()));
+  merges.absorbed.push_back({.id = right.id, .start = right.start});
+  merges.absorbed.insert(merges.absorbed.end(), earlier.absorbed.begin(), earlier.absorbed.end());
+  if (level >= kDeadlineShiftLevel && !MUTANT(merge_changes_identities))
+    merges.shifts.append(right.start, earlier.shifts,
+                         log_time.value() + kRoundingMs - theirs.log_time.value());
+  reshaped = {.right = right, .index = Index(content.index())};
+}
+
+void StateMachine::State::absorb_operations(std::string_view packed, Watermark their_last) {
+  if (level < kMergedOperationsLevel || MUTANT(merge_invalidates_request_ids)) packed = {};
+  // Without their records, all operations of that time are too old here.
+  CarriedOperations theirs = unpack_operations(packed).value_or(CarriedOperations{their_last});
+  if (MUTANT(merge_keeps_the_lower_floor)) theirs = {};
+  floor = merge_operations(operations, floor, std::move(theirs), limits.operation_records_max);
+  last = std::max({last, their_last, operations.size() > 0 ? operations.newest_stamp() : floor});
+  // The records have a new order, so the next collect() replaces all their rows.
+  for (const Watermark highest : std::exchange(operations_rows, {})) {
+    make_operations_row(descriptor.id, highest, row);
+    split_rows.remove(row);
+  }
+  unsaved_operations = operations.size();
+}
+
+// Rows keep their log indexes. This engine may have held the same rows before, and a lower index would sort behind
+// the removed ones (E7 of engine.h).
+void StateMachine::State::absorb_records(std::string_view rows, LogTime their_time) {
+  gaps.clear();
+  const auto convert = [&](LogTime deadline) {
+    if (deadline <= kLeaseEnded || MUTANT(deadlines_copied_as_they_are)) return deadline;
+    const uint64_t moved = deadline.value() + log_time.value() + kRoundingMs;
+    return std::max(LogTime(moved - std::min(moved, their_time.value())), kLeaseEnded.next());
+  };
+  std::vector<engine::WriteBatch::Operation> newest_first;
+  engine::WriteBatch::for_each_in(rows, [&](const auto& each) { newest_first.push_back(each); });
+  for (const auto& each : newest_first | std::views::reverse) {
+    const std::string_view position = position_in_record_row(each.row);
+    Head head = head_of(*read_record_row(each.row, each.value));
+    if (!head.alive && MUTANT(merge_drops_deleted_records)) continue;
+    head.index = index_in_record_row(each.row);
+    head.ordinal = ordinal_in_record_row(each.row);
+    head.fields.deadline = convert(head.fields.deadline);
+    if (head.alive && is_lock(position))
+      head.holder = Payload(std::string_view(with_deadlines(head.value, convert)));
+    else
+      head.holder = Payload(head.value);
+    head.value = head.holder.text();
+    const Head* before = heads.find(position);
+    derived.on_write(position, before ? *before : Head(), head, log_time);
+    heads.write(position, std::move(head));
+  }
+}
+
+// --- both ---
+
+void StateMachine::State::collect_reshapes(engine::WriteBatch& batch) {
+  if (!std::exchange(merges_unsaved, false)) return;
+  merges_saving = true;
+  batch.append(std::exchange(split_rows, {}));
+  if (merges.empty() || MUTANT(freeze_not_saved))
+    batch.remove(make_merges_row(descriptor.id));
+  else
+    batch.put(make_merges_row(descriptor.id), encode_merges(merges));
+}
+
+void StateMachine::confirm_before_range_changes(std::function<bool(const Descriptor&)> may) {
+  state_->may_reshape = std::move(may);
+}
+
+const Reshaped* StateMachine::reshaped() const {
+  return state_->reshaped ? &*state_->reshaped : nullptr;
+}
+
+bool StateMachine::is_frozen() const {
+  return state_->merges.frozen_for != 0;
+}
+
+}  // namespace kahuna::partition

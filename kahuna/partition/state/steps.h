@@ -1,0 +1,44 @@
+// One-shot transactions: conditions, the steps to run if all hold, and the steps to run otherwise.
+// A partition evaluates one in a single entry, or a coordinator does after it has read the keys.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "kahuna/partition/indexes/head_cache.h"
+#include "schemas/txn_generated.h"
+
+namespace kahuna::partition {
+
+// The numbers of schemas/txn.fbs.
+struct Condition {
+  enum class Of : uint8_t {
+    kValue = 0,     // never holds when there is no such key
+    kVersion = 1,   // 0: there is no such key
+    kCreated = 2,   // likewise
+    kWrites = 3,    // since its creation, inclusive; 0: likewise
+    kRevision = 4,  // -1: likewise
+    kLease = 5
+  };
+  enum class Relation : uint8_t { kEqual = 0, kNotEqual = 1, kLess = 2, kGreater = 3 };
+};
+struct Step {
+  enum class What : uint8_t { kGet = 0, kPut = 1, kDelete = 2 };
+};
+
+bool holds(const txn::Condition& condition, const Head& found);
+
+// A get has all that it found. Other steps report only whether they changed something.
+struct StepResult {
+  bool done = false;
+  std::string value;
+  Revision revision;
+  Timestamp version;
+  Origin created;
+};
+StepResult result_of(const Head& found);
+// txn::Results
+std::string results_of(bool held, const std::vector<StepResult>& results);
+
+}  // namespace kahuna::partition

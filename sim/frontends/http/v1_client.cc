@@ -1,0 +1,103 @@
+#include "sim/frontends/http/v1_client.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <array>
+
+#include "runtime/probe.h"
+
+namespace kahuna::sim::http {
+namespace {
+
+struct V1Status {
+  int grpc_status;
+  std::string_view connect_code;
+  ErrorCode error;
+};
+// Runs keep old versions only briefly, and a read of a snapshot that is gone is invalid.
+constexpr std::array kV1Statuses{V1Status{2, "unknown", ErrorCode::kUnknown},
+                                 V1Status{3, "invalid_argument", ErrorCode::kInvalid},
+                                 V1Status{9, "failed_precondition", kV1Refusal},
+                                 V1Status{10, "aborted", kV1Refusal},
+                                 V1Status{12, "unimplemented", ErrorCode::kVersion},
+                                 V1Status{14, "unavailable", ErrorCode::kUnavailable}};
+
+Result<Message> read_v1_reply(Caller& caller, const Method& method, Exchange& exchange) {
+  // The transport sends these itself. It ends a stream so when a reply finds no memory.
+  constexpr int kResourceExhausted = 8;
+  if (exchange.end == Exchange::End::kBroken || exchange.grpc_status == kResourceExhausted)
+    return fail(ErrorCode::kUnknown, "no reply has come");
+  if (exchange.end == Exchange::End::kNotSent || exchange.status == 503 || exchange.status == 408)
+    return fail(ErrorCode::kUnavailable, "the request was not executed");
+  constexpr int kNotFound = 5;  // the key of an extension, or the lease of a put
+  if ((method.rpc.ends_with("/Extend") || method.rpc.ends_with("/Put")) &&
+      (exchange.grpc_status == kNotFound || exchange.body.starts_with(R"({"code":"not_found")")))
+    return fail(kV1Refusal, "not_found");
+  for (const V1Status& status : kV1Statuses)
+    if (exchange.grpc_status == status.grpc_status ||
+        exchange.body.starts_with(fmt::format(R"({{"code":"{}")", status.connect_code)))
+      return fail(status.error, std::string(status.connect_code));
+  if (exchange.status == 500) return fail(ErrorCode::kUnknown, "no reply has come");
+  const auto body = caller.is_grpc() ? take_framed(exchange.body) : exchange.body;
+  if (body && exchange.status == 200 && exchange.grpc_status <= 0)
+    if (auto reply = from_protobuf(signature_of(method.rpc).reply, *body)) return *std::move(reply);
+  caller.report_violation(fmt::format("{} is answered with status {} and grpc-status {}",
+                                      method.rpc, exchange.status, exchange.grpc_status));
+  return fail(ErrorCode::kUnknown, "the reply is not understood");
+}
+
+bool is_final(const Result<Message>& reply) {
+  return reply || reply.error().code == kV1Refusal;
+}
+
+bool are_alike(const Result<Message>& first, const Result<Message>& second) {
+  if (!first || !second) return !first && !second;
+  return std::ranges::all_of(
+      std::array{"revision", "value", "token", "succeeded"},
+      [&](const char* name) { return (*first)[name].number == (*second)[name].number; });
+}
+
+}  // namespace
+
+Result<Message> call_v1(Arrival& arrival, const Method& method, const Fields& request) {
+  Caller& caller = arrival.caller;
+  if (caller.is_stopped()) return fail(ErrorCode::kUnavailable, "the client has stopped");
+  if (arrival.random.chance(1, 2)) arrival.route = caller.draw_route(arrival.random);
+  const Call call{&method, arrival.route, std::make_shared<Exchange>()};
+  Exchange& exchange = *call.exchange;
+  exchange.path = method.rpc;
+  exchange.output = to_protobuf(signature_of(method.rpc).request, request);
+  exchange.headers = {{"content-type", "application/proto"}};
+  if (caller.is_grpc()) {
+    exchange.headers = grpc_headers();
+    exchange.output = framed(exchange.output);
+  }
+  Caller::send(call);
+  RETURN_IF_ERROR(caller.await_end(arrival.s, call));
+  return read_v1_reply(caller, method, exchange);
+}
+
+Result<Message> write_v1(Arrival& arrival, const Method& method, Fields request) {
+  if (arrival.random.chance(1, 5)) return call_v1(arrival, method, request);
+  request.emplace_back("request_id",
+                       fmt::format("{}:{}", arrival.caller.issuer().client().watermark().value(),
+                                   arrival.fresh_value()));
+  Result<Message> reply = call_v1(arrival, method, request);
+  for (int left = 2; left > 0 && !reply && reply.error().code == ErrorCode::kUnknown; --left) {
+    arrival.route = arrival.caller.draw_route(arrival.random);
+    Result<Message> again = call_v1(arrival, method, request);
+    if (!is_final(again)) continue;
+    SOMETIMES(v1_retry_learns_the_outcome);
+    reply = std::move(again);
+  }
+  if (!is_final(reply) || !arrival.random.chance(1, 4)) return reply;
+  const Result<Message> again = call_v1(arrival, method, request);
+  if (is_final(again) && !are_alike(reply, again))
+    arrival.caller.report_violation(fmt::format(
+        "{} gets another result under the same request id: first {}, then {}", method.rpc,
+        reply ? "ok" : reply.error().text, again ? "ok" : again.error().text));
+  return reply;
+}
+
+}  // namespace kahuna::sim::http
