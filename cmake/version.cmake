@@ -1,4 +1,4 @@
-# Writes the definition of kahuna/cli/version.h to OUT, from VERSION and the commit of SOURCE.
+# Writes the definition of kahuna/cli/output/version.h to OUT, from VERSION and the commit of SOURCE.
 set(commit "$Format:%h$")  # `git archive` puts the commit here
 if(EXISTS ${SOURCE}/.git)
   execute_process(COMMAND git -c safe.directory=* describe --always --abbrev=8 --dirty=-modified --exclude=*
@@ -8,6 +8,6 @@ if(NOT commit MATCHES "^[0-9a-f]+(-modified)?$")
   set(commit unknown)
 endif()
 file(CONFIGURE OUTPUT ${OUT} CONTENT [[
-#include "kahuna/cli/version.h"
+#include "kahuna/cli/output/version.h"
 std::string_view kahuna::cli::version_line() { return "kahuna @VERSION@ (commit @commit@)"; }
 ]])

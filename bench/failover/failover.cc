@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "bench/failover/steady_load.h"
-#include "kahuna/cli/json.h"
+#include "kahuna/cli/output/json.h"
 #include "tests/cluster/cluster.h"
 
 namespace kahuna::bench {

@@ -11,7 +11,7 @@
 #include <variant>
 #include <vector>
 
-#include "kahuna/cli/security.h"
+#include "kahuna/cli/arguments/security.h"
 #include "kahuna/placement/policy.h"
 #include "runtime/host.h"
 

@@ -6,14 +6,14 @@
 #include <set>
 #include <sstream>
 
-#include "kahuna/cli/arguments.h"
-#include "kahuna/cli/config.h"
-#include "kahuna/cli/server_settings.h"
-#include "kahuna/cli/settings.h"
-#include "kahuna/cli/text.h"
-#include "kahuna/cli/times.h"
-#include "kahuna/cli/verb.h"
-#include "kahuna/cli/version.h"
+#include "kahuna/cli/arguments/arguments.h"
+#include "kahuna/cli/arguments/config.h"
+#include "kahuna/cli/arguments/settings.h"
+#include "kahuna/cli/calls/times.h"
+#include "kahuna/cli/calls/verb.h"
+#include "kahuna/cli/output/text.h"
+#include "kahuna/cli/output/version.h"
+#include "kahuna/cli/server/server_settings.h"
 #include "kahuna/client/leases.h"
 #include "kahuna/client/limits.h"
 #include "kahuna/console/files.h"

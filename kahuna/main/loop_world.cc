@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "kahuna/cli/job.h"
+#include "kahuna/cli/calls/job.h"
 #include "kahuna/cli/options.h"
 #include "kahuna/console/output.h"
 #include "net/supervisor.h"

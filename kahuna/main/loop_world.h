@@ -3,7 +3,7 @@
 
 #include <memory>
 
-#include "kahuna/cli/world.h"
+#include "kahuna/cli/calls/world.h"
 #include "net/loop.h"
 #include "net/process.h"
 #include "runtime/check.h"

@@ -2,19 +2,19 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "kahuna/cli/bench.h"
-#include "kahuna/cli/completion.h"
-#include "kahuna/cli/local.h"
+#include "kahuna/cli/bench/bench.h"
+#include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/calls/verb.h"
+#include "kahuna/cli/output/text.h"
 #include "kahuna/cli/parse.h"
-#include "kahuna/cli/text.h"
-#include "kahuna/cli/verbs.h"
-#include "kahuna/cli/verb.h"
+#include "kahuna/cli/server/local.h"
+#include "kahuna/cli/verbs/completion.h"
 #include "kahuna/console/output.h"
 #include "kahuna/main/loop_world.h"
 #include "kahuna/main/server.h"
 #include "runtime/probe.h"
 #if __has_include("sim/cli/command.h")
-#include "kahuna/cli/version.h"
+#include "kahuna/cli/output/version.h"
 #include "sim/cli/command.h"
 #include "sim/cli/command_check.h"
 #endif

@@ -7,7 +7,7 @@
 #include <climits>
 
 #include "kahuna/access/secrets.h"
-#include "kahuna/cli/expiry_text.h"
+#include "kahuna/cli/output/expiry_text.h"
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/text/typed.h"
 #include "net/codec/tls_checks.h"

@@ -13,12 +13,12 @@
 #include <thread>
 #include <vector>
 
-#include "kahuna/cli/advertise.h"
-#include "kahuna/cli/cores.h"
 #include "kahuna/cli/data/backup_key.h"
-#include "kahuna/cli/log.h"
-#include "kahuna/cli/memory.h"
-#include "kahuna/cli/version.h"
+#include "kahuna/cli/output/log.h"
+#include "kahuna/cli/output/version.h"
+#include "kahuna/cli/server/advertise.h"
+#include "kahuna/cli/server/cores.h"
+#include "kahuna/cli/server/memory.h"
 #include "kahuna/client/limits.h"
 #include "kahuna/engine/memory_engine.h"
 #include "kahuna/engine/rocks_engine.h"

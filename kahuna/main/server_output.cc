@@ -9,7 +9,7 @@
 #include <cstring>
 #include <exception>
 
-#include "kahuna/cli/log.h"
+#include "kahuna/cli/output/log.h"
 #include "runtime/check.h"
 
 namespace kahuna {

@@ -1,5 +1,5 @@
 // Which address a server tells others, and which flags are refused because nobody would reach it.
-#include "kahuna/cli/advertise.h"
+#include "kahuna/cli/server/advertise.h"
 
 #include <gtest/gtest.h>
 

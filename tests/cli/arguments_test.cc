@@ -1,12 +1,12 @@
 // The rules that hold for the arguments of every verb.
-#include "kahuna/cli/arguments.h"
+#include "kahuna/cli/arguments/arguments.h"
 
 #include <gtest/gtest.h>
 
 #include <set>
 
-#include "kahuna/cli/times.h"
-#include "kahuna/cli/txn_text.h"
+#include "kahuna/cli/calls/times.h"
+#include "kahuna/cli/verbs/txn_text.h"
 #include "kahuna/text/typed.h"
 #include "runtime/duration_text.h"
 #include "tests/cli/fixture.h"

@@ -1,4 +1,4 @@
-#include "kahuna/cli/bench_keys.h"
+#include "kahuna/cli/bench/bench_keys.h"
 
 #include <gtest/gtest.h>
 

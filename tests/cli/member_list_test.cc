@@ -1,4 +1,4 @@
-#include "kahuna/cli/member_list.h"
+#include "kahuna/cli/verbs/member_list.h"
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>

@@ -1,11 +1,11 @@
-#include "kahuna/cli/memory.h"
+#include "kahuna/cli/server/memory.h"
 
 #include <gtest/gtest.h>
 
 #include <filesystem>
 #include <fstream>
 
-#include "kahuna/cli/cores.h"
+#include "kahuna/cli/server/cores.h"
 
 namespace kahuna::cli {
 namespace {

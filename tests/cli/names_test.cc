@@ -4,10 +4,10 @@
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
 
-#include "kahuna/cli/json.h"
-#include "kahuna/cli/log.h"
-#include "kahuna/cli/text.h"
-#include "kahuna/cli/words.h"
+#include "kahuna/cli/arguments/words.h"
+#include "kahuna/cli/output/json.h"
+#include "kahuna/cli/output/log.h"
+#include "kahuna/cli/output/text.h"
 
 namespace kahuna::cli {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <cstdlib>
 
-#include "kahuna/cli/config.h"
+#include "kahuna/cli/arguments/config.h"
 #include "tests/cli/fixture.h"
 
 namespace kahuna::cli {

@@ -1,4 +1,4 @@
-#include "kahuna/cli/roll_call.h"
+#include "kahuna/cli/calls/roll_call.h"
 
 #include <gtest/gtest.h>
 

@@ -1,8 +1,8 @@
-#include "kahuna/cli/script_source.h"
+#include "kahuna/cli/arguments/script_source.h"
 
 #include <gtest/gtest.h>
 
-#include "kahuna/cli/script_outcome.h"
+#include "kahuna/cli/output/script_outcome.h"
 #include "kahuna/text/encoding.h"
 #include "tests/cli/fixture.h"
 

@@ -1,9 +1,9 @@
 // What people type, and what reaches the program when shells, docker and editors have had it.
-#include "kahuna/cli/settings.h"
+#include "kahuna/cli/arguments/settings.h"
 
 #include <gtest/gtest.h>
 
-#include "kahuna/cli/json.h"
+#include "kahuna/cli/output/json.h"
 #include "tests/cli/fixture.h"
 
 namespace kahuna::cli {

@@ -1,4 +1,4 @@
-#include "kahuna/cli/stage_figures.h"
+#include "kahuna/cli/bench/stage_figures.h"
 
 #include <gtest/gtest.h>
 

@@ -1,10 +1,10 @@
-#include "kahuna/cli/text.h"
+#include "kahuna/cli/output/text.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
 
-#include "kahuna/cli/json.h"
-#include "kahuna/cli/log.h"
+#include "kahuna/cli/output/json.h"
+#include "kahuna/cli/output/log.h"
 
 namespace kahuna::cli {
 namespace {

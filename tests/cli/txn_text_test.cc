@@ -1,4 +1,4 @@
-#include "kahuna/cli/txn_text.h"
+#include "kahuna/cli/verbs/txn_text.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>

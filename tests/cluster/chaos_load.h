@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/cli/json.h"
+#include "kahuna/cli/output/json.h"
 #include "net/loop.h"
 #include "sim/history/history.h"
 #include "sim/workloads/workload.h"

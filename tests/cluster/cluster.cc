@@ -5,7 +5,7 @@
 #include <csignal>
 #include <thread>
 
-#include "kahuna/cli/json.h"
+#include "kahuna/cli/output/json.h"
 #include "runtime/check.h"
 #include "tests/cluster/caller.h"
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/cli/json.h"
+#include "kahuna/cli/output/json.h"
 #include "runtime/host.h"
 #include "tests/cluster/process.h"
 #include "tests/cluster/test_network.h"

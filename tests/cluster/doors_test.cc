@@ -1,7 +1,7 @@
 // The load generator against each front door of a running cluster.
 #include <gtest/gtest.h>
 
-#include "kahuna/cli/json.h"
+#include "kahuna/cli/output/json.h"
 #include "tests/cluster/cluster.h"
 #include "tests/cluster/ports.h"
 

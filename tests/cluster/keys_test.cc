@@ -4,7 +4,7 @@
 #include <chrono>
 #include <thread>
 
-#include "kahuna/cli/json.h"
+#include "kahuna/cli/output/json.h"
 #include "tests/cluster/shared_cluster.h"
 
 namespace kahuna::testing {

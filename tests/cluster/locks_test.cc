@@ -6,7 +6,7 @@
 #include <fstream>
 #include <thread>
 
-#include "kahuna/cli/json.h"
+#include "kahuna/cli/output/json.h"
 #include "tests/cluster/shared_cluster.h"
 
 namespace kahuna::testing {

@@ -11,7 +11,7 @@
 #include <thread>
 #include <vector>
 
-#include "kahuna/cli/json.h"
+#include "kahuna/cli/output/json.h"
 #include "tests/cluster/cluster.h"
 #include "tests/cluster/judge.h"
 #include "tests/cluster/ports.h"

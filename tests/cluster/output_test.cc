@@ -4,7 +4,7 @@
 #include <cstdlib>
 #include <fstream>
 
-#include "kahuna/cli/json.h"
+#include "kahuna/cli/output/json.h"
 #include "tests/cluster/ports.h"
 #include "tests/cluster/shared_cluster.h"
 

@@ -15,7 +15,7 @@
 #include <sstream>
 #include <thread>
 
-#include "kahuna/cli/memory.h"
+#include "kahuna/cli/server/memory.h"
 #include "runtime/check.h"
 
 namespace kahuna::testing {

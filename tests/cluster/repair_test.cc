@@ -9,7 +9,7 @@
 #include <fstream>
 #include <thread>
 
-#include "kahuna/cli/json.h"
+#include "kahuna/cli/output/json.h"
 #include "runtime/random.h"
 #include "tests/cluster/cluster.h"
 #include "tests/cluster/judge.h"

@@ -3,7 +3,7 @@
 
 #include <fstream>
 
-#include "kahuna/cli/json.h"
+#include "kahuna/cli/output/json.h"
 #include "tests/cluster/shared_cluster.h"
 #include "tests/cluster/terminal.h"
 

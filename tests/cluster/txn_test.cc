@@ -3,7 +3,7 @@
 
 #include <fstream>
 
-#include "kahuna/cli/json.h"
+#include "kahuna/cli/output/json.h"
 #include "kahuna/partition/format/map.h"
 #include "kahuna/partition/format/position.h"
 #include "tests/cluster/shared_cluster.h"

@@ -5,7 +5,7 @@
 #include <fstream>
 #include <sstream>
 
-#include "kahuna/cli/json.h"
+#include "kahuna/cli/output/json.h"
 #include "kahuna/client/client.h"
 #include "net/loop.h"
 #include "tests/cluster/ports.h"

@@ -5,7 +5,7 @@
 #include <csignal>
 #include <optional>
 
-#include "kahuna/cli/json.h"
+#include "kahuna/cli/output/json.h"
 #include "tests/cluster/socket.h"
 #include "tests/cluster/test_network.h"
 #include "tests/released/release.h"

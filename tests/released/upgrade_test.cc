@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <csignal>
 
-#include "kahuna/cli/json.h"
+#include "kahuna/cli/output/json.h"
 #include "tests/cluster/caller.h"
 #include "tests/cluster/cluster.h"
 #include "tests/cluster/judge.h"

@@ -6,13 +6,13 @@
 
 #include "kahuna/backup/catalog.h"
 #include "kahuna/backup/take.h"
+#include "kahuna/cli/arguments/settings.h"
+#include "kahuna/cli/calls/times.h"
+#include "kahuna/cli/calls/verb.h"
 #include "kahuna/cli/data/backup_key.h"
 #include "kahuna/cli/data/backup_schedule.h"
 #include "kahuna/cli/data/direct.h"
 #include "kahuna/cli/data/verbs.h"
-#include "kahuna/cli/settings.h"
-#include "kahuna/cli/times.h"
-#include "kahuna/cli/verb.h"
 #include "kahuna/console/output.h"
 #include "kahuna/placement/survey.h"
 

@@ -4,9 +4,9 @@
 #include <filesystem>
 
 #include "kahuna/backup/take.h"
+#include "kahuna/cli/calls/times.h"
 #include "kahuna/cli/data/keyspaces.h"
-#include "kahuna/cli/text.h"
-#include "kahuna/cli/times.h"
+#include "kahuna/cli/output/text.h"
 #include "kahuna/console/names.h"
 #include "kahuna/console/output.h"
 #include "kahuna/placement/survey.h"

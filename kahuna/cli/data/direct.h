@@ -1,8 +1,8 @@
 // Blocking calls to a cluster for verbs, and error reports for verbs that also use files.
 #pragma once
 
-#include "kahuna/cli/text.h"
-#include "kahuna/cli/verbs.h"
+#include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/output/text.h"
 #include "runtime/fiber.h"
 
 namespace kahuna::cli {

@@ -2,10 +2,10 @@
 
 #include <array>
 
+#include "kahuna/cli/arguments/settings.h"
+#include "kahuna/cli/calls/verb.h"
 #include "kahuna/cli/data/verbs.h"
-#include "kahuna/cli/settings.h"
-#include "kahuna/cli/text.h"
-#include "kahuna/cli/verb.h"
+#include "kahuna/cli/output/text.h"
 #include "kahuna/console/output.h"
 
 namespace kahuna::cli {

@@ -1,8 +1,8 @@
 // The checks of `kahuna doctor`.
 #pragma once
 
-#include "kahuna/cli/json.h"
-#include "kahuna/cli/verbs.h"
+#include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/output/json.h"
 
 namespace kahuna::cli {
 

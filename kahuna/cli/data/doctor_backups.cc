@@ -1,7 +1,7 @@
+#include "kahuna/cli/calls/times.h"
 #include "kahuna/cli/data/doctor.h"
 #include "kahuna/cli/data/operator_client.h"
-#include "kahuna/cli/text.h"
-#include "kahuna/cli/times.h"
+#include "kahuna/cli/output/text.h"
 #include "kahuna/console/names.h"
 #include "kahuna/node/api/backup_schedule.h"
 

@@ -5,10 +5,10 @@
 #include <map>
 #include <set>
 
+#include "kahuna/cli/calls/roll_call.h"
 #include "kahuna/cli/data/doctor.h"
 #include "kahuna/cli/data/operator_client.h"
-#include "kahuna/cli/expiry_text.h"
-#include "kahuna/cli/roll_call.h"
+#include "kahuna/cli/output/expiry_text.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/node/api/conditions.h"
 

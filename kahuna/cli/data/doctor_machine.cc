@@ -11,8 +11,8 @@
 #include <cstring>
 
 #include "kahuna/cli/data/doctor.h"
-#include "kahuna/cli/memory.h"
-#include "kahuna/cli/text.h"
+#include "kahuna/cli/output/text.h"
+#include "kahuna/cli/server/memory.h"
 #include "kahuna/placement/survey.h"
 
 namespace kahuna::cli {

@@ -8,8 +8,8 @@
 #include <unordered_map>
 
 #include "kahuna/cli/data/elements.h"
-#include "kahuna/cli/json.h"
-#include "kahuna/cli/text.h"
+#include "kahuna/cli/output/json.h"
+#include "kahuna/cli/output/text.h"
 #include "kahuna/console/setting.h"
 #include "kahuna/keyspace/messages.h"
 #include "kahuna/partition/format/redis_keys.h"

@@ -3,7 +3,7 @@
 #include "kahuna/cli/data/entries.h"
 #include "kahuna/cli/data/etcd_snapshot.h"
 #include "kahuna/cli/data/keyspaces.h"
-#include "kahuna/cli/json.h"
+#include "kahuna/cli/output/json.h"
 #include "kahuna/console/names.h"
 #include "kahuna/console/output.h"
 

@@ -1,7 +1,7 @@
 // The part of `kahuna import` for a snapshot of etcd.
 #pragma once
 
-#include "kahuna/cli/verbs.h"
+#include "kahuna/cli/calls/calls.h"
 
 namespace kahuna::cli {
 

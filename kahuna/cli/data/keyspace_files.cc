@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <map>
 
-#include "kahuna/cli/json.h"
+#include "kahuna/cli/output/json.h"
 #include "kahuna/console/output.h"
 #include "runtime/hash.h"
 

@@ -4,11 +4,11 @@
 #include <map>
 
 #include "kahuna/access/admin_command.h"
+#include "kahuna/cli/arguments/settings.h"
+#include "kahuna/cli/calls/verb.h"
 #include "kahuna/cli/data/direct.h"
 #include "kahuna/cli/data/keyspaces.h"
 #include "kahuna/cli/data/verbs.h"
-#include "kahuna/cli/settings.h"
-#include "kahuna/cli/verb.h"
 #include "kahuna/console/output.h"
 
 namespace kahuna::cli {

@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "kahuna/cli/arguments/settings.h"
 #include "kahuna/cli/data/operator_client.h"
-#include "kahuna/cli/settings.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/node/api/quotas.h"
 #include "kahuna/text/typed.h"

@@ -1,7 +1,7 @@
 // A blocking client of the etcd keyspaces, over the native port. It needs the admin right on all keys.
 #pragma once
 
-#include "kahuna/cli/verbs.h"
+#include "kahuna/cli/calls/calls.h"
 #include "kahuna/keyspace/directory.h"
 #include "kahuna/keyspace/prefixes.h"
 

@@ -1,12 +1,12 @@
 // `kahuna quota`.
 #include <algorithm>
 
+#include "kahuna/cli/arguments/settings.h"
+#include "kahuna/cli/calls/verb.h"
 #include "kahuna/cli/data/keyspaces.h"
 #include "kahuna/cli/data/operator_client.h"
 #include "kahuna/cli/data/verbs.h"
-#include "kahuna/cli/settings.h"
-#include "kahuna/cli/text.h"
-#include "kahuna/cli/verb.h"
+#include "kahuna/cli/output/text.h"
 #include "kahuna/console/output.h"
 #include "kahuna/node/api/quotas.h"
 #include "kahuna/partition/format/position.h"

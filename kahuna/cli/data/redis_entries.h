@@ -1,8 +1,8 @@
 // The collections of Redis clients in an export or an import.
 #pragma once
 
+#include "kahuna/cli/calls/world.h"
 #include "kahuna/cli/data/entries.h"
-#include "kahuna/cli/world.h"
 #include "kahuna/client/client.h"
 
 namespace kahuna::cli {

@@ -3,13 +3,13 @@
 
 #include <array>
 
+#include "kahuna/cli/calls/times.h"
+#include "kahuna/cli/calls/verb.h"
 #include "kahuna/cli/data/backup_key.h"
 #include "kahuna/cli/data/direct.h"
 #include "kahuna/cli/data/keyspaces.h"
 #include "kahuna/cli/data/operator_client.h"
 #include "kahuna/cli/data/verbs.h"
-#include "kahuna/cli/times.h"
-#include "kahuna/cli/verb.h"
 #include "kahuna/console/output.h"
 #include "kahuna/partition/format/redis_keys.h"
 #include "kahuna/undo/backup_source.h"

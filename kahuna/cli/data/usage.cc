@@ -3,12 +3,12 @@
 
 #include <algorithm>
 
+#include "kahuna/cli/calls/times.h"
+#include "kahuna/cli/calls/verb.h"
 #include "kahuna/cli/data/keyspaces.h"
 #include "kahuna/cli/data/operator_client.h"
 #include "kahuna/cli/data/verbs.h"
-#include "kahuna/cli/text.h"
-#include "kahuna/cli/times.h"
-#include "kahuna/cli/verb.h"
+#include "kahuna/cli/output/text.h"
 #include "kahuna/console/names.h"
 #include "kahuna/console/output.h"
 #include "kahuna/partition/format/position.h"

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <array>
 
+#include "kahuna/cli/arguments/words.h"
 #include "kahuna/cli/shell/help.h"
-#include "kahuna/cli/words.h"
 #include "kahuna/console/names.h"
 #include "kahuna/script/functions.h"
 #include "kahuna/script/text.h"

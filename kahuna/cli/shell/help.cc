@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "kahuna/cli/text.h"
+#include "kahuna/cli/output/text.h"
 #include "kahuna/script/functions.h"
 
 namespace kahuna::cli {

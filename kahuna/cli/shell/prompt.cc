@@ -5,14 +5,14 @@
 #include <string>
 #include <string_view>
 
+#include "kahuna/cli/arguments/words.h"
+#include "kahuna/cli/calls/calls.h"
 #include "kahuna/cli/shell/completer.h"
 #include "kahuna/cli/shell/editor.h"
 #include "kahuna/cli/shell/history.h"
 #include "kahuna/cli/shell/runner.h"
 #include "kahuna/cli/shell/session.h"
 #include "kahuna/cli/shell/statement.h"
-#include "kahuna/cli/verbs.h"
-#include "kahuna/cli/words.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/console/output.h"
 

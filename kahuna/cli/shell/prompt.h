@@ -3,9 +3,9 @@
 
 #include <vector>
 
+#include "kahuna/cli/calls/world.h"
 #include "kahuna/cli/options.h"
 #include "kahuna/cli/parse.h"
-#include "kahuna/cli/world.h"
 
 namespace kahuna::cli {
 

@@ -5,12 +5,12 @@
 #include <charconv>
 #include <optional>
 
-#include "kahuna/cli/script_outcome.h"
+#include "kahuna/cli/arguments/words.h"
+#include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/calls/verb.h"
+#include "kahuna/cli/output/script_outcome.h"
+#include "kahuna/cli/output/text.h"
 #include "kahuna/cli/shell/help.h"
-#include "kahuna/cli/text.h"
-#include "kahuna/cli/verb.h"
-#include "kahuna/cli/verbs.h"
-#include "kahuna/cli/words.h"
 #include "kahuna/console/output.h"
 
 namespace kahuna::cli {

@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "kahuna/cli/verbs.h"
+#include "kahuna/cli/calls/calls.h"
 #include "kahuna/console/output.h"
 
 namespace kahuna::cli {

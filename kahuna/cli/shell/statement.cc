@@ -4,8 +4,8 @@
 #include <array>
 #include <utility>
 
+#include "kahuna/cli/arguments/words.h"
 #include "kahuna/cli/shell/blocks.h"
-#include "kahuna/cli/words.h"
 #include "kahuna/script/text.h"
 
 namespace kahuna::cli {

@@ -1,7 +1,7 @@
 #include "kahuna/cli/verbs/add.h"
 
-#include "kahuna/cli/json.h"
-#include "kahuna/cli/verbs.h"
+#include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/output/json.h"
 #include "kahuna/client/counters.h"
 #include "kahuna/console/output.h"
 #include "kahuna/text/typed.h"

@@ -3,7 +3,7 @@
 
 #include <memory>
 
-#include "kahuna/cli/verb.h"
+#include "kahuna/cli/calls/verb.h"
 
 namespace kahuna::cli {
 

@@ -1,7 +1,7 @@
 #include "kahuna/cli/verbs/drain.h"
 
-#include "kahuna/cli/settings.h"
-#include "kahuna/cli/verbs.h"
+#include "kahuna/cli/arguments/settings.h"
+#include "kahuna/cli/calls/calls.h"
 #include "kahuna/cli/verbs/placing.h"
 
 namespace kahuna::cli {

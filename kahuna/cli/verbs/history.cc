@@ -2,11 +2,11 @@
 
 #include <fmt/format.h>
 
-#include "kahuna/cli/settings.h"
-#include "kahuna/cli/text.h"
-#include "kahuna/cli/times.h"
-#include "kahuna/cli/verb.h"
-#include "kahuna/cli/verbs.h"
+#include "kahuna/cli/arguments/settings.h"
+#include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/calls/times.h"
+#include "kahuna/cli/calls/verb.h"
+#include "kahuna/cli/output/text.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/console/output.h"
 

@@ -1,9 +1,9 @@
 #include "kahuna/cli/verbs/hold.h"
 
-#include "kahuna/cli/text.h"
-#include "kahuna/cli/times.h"
-#include "kahuna/cli/verb.h"
-#include "kahuna/cli/verbs.h"
+#include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/calls/times.h"
+#include "kahuna/cli/calls/verb.h"
+#include "kahuna/cli/output/text.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/console/output.h"
 

@@ -4,12 +4,12 @@
 
 #include <random>
 
+#include "kahuna/cli/arguments/settings.h"
+#include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/calls/times.h"
+#include "kahuna/cli/calls/verb.h"
 #include "kahuna/cli/data/verbs.h"
-#include "kahuna/cli/settings.h"
-#include "kahuna/cli/text.h"
-#include "kahuna/cli/times.h"
-#include "kahuna/cli/verb.h"
-#include "kahuna/cli/verbs.h"
+#include "kahuna/cli/output/text.h"
 #include "kahuna/client/leases.h"
 #include "kahuna/console/output.h"
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <cstdlib>
 
-#include "kahuna/cli/roll_call.h"
-#include "kahuna/cli/verb.h"
+#include "kahuna/cli/calls/roll_call.h"
+#include "kahuna/cli/calls/verb.h"
 #include "kahuna/console/output.h"
 
 namespace kahuna::cli {

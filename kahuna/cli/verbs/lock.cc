@@ -6,10 +6,10 @@
 
 #include <array>
 
-#include "kahuna/cli/settings.h"
-#include "kahuna/cli/text.h"
-#include "kahuna/cli/times.h"
-#include "kahuna/cli/verbs.h"
+#include "kahuna/cli/arguments/settings.h"
+#include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/calls/times.h"
+#include "kahuna/cli/output/text.h"
 #include "kahuna/cli/verbs/lock_holder.h"
 #include "kahuna/client/locks.h"
 #include "kahuna/console/output.h"

@@ -6,9 +6,9 @@
 #include <optional>
 #include <utility>
 
-#include "kahuna/cli/job.h"
-#include "kahuna/cli/text.h"
-#include "kahuna/cli/verbs.h"
+#include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/calls/job.h"
+#include "kahuna/cli/output/text.h"
 #include "kahuna/console/output.h"
 
 namespace kahuna::cli {

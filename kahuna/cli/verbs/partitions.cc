@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
-#include "kahuna/cli/settings.h"
-#include "kahuna/cli/text.h"
-#include "kahuna/cli/verbs.h"
+#include "kahuna/cli/arguments/settings.h"
+#include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/output/text.h"
 #include "kahuna/cli/verbs/placing.h"
 #include "kahuna/console/output.h"
 

@@ -3,7 +3,7 @@
 
 #include <functional>
 
-#include "kahuna/cli/verb.h"
+#include "kahuna/cli/calls/verb.h"
 #include "kahuna/client/partitions.h"
 
 namespace kahuna::cli {

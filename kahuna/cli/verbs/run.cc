@@ -3,11 +3,11 @@
 
 #include <fmt/format.h>
 
-#include "kahuna/cli/script_outcome.h"
-#include "kahuna/cli/script_source.h"
-#include "kahuna/cli/text.h"
-#include "kahuna/cli/verb.h"
-#include "kahuna/cli/verbs.h"
+#include "kahuna/cli/arguments/script_source.h"
+#include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/calls/verb.h"
+#include "kahuna/cli/output/script_outcome.h"
+#include "kahuna/cli/output/text.h"
 #include "kahuna/client/scripts.h"
 #include "kahuna/console/output.h"
 

@@ -2,10 +2,10 @@
 
 #include <unistd.h>
 
+#include "kahuna/cli/calls/verb.h"
 #include "kahuna/cli/parse.h"
 #include "kahuna/cli/shell/input.h"
 #include "kahuna/cli/shell/prompt.h"
-#include "kahuna/cli/verb.h"
 #include "kahuna/console/files.h"
 #include "kahuna/console/output.h"
 

@@ -1,7 +1,7 @@
 #include "kahuna/cli/verbs/split.h"
 
-#include "kahuna/cli/text.h"
-#include "kahuna/cli/verbs.h"
+#include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/output/text.h"
 #include "kahuna/cli/verbs/placing.h"
 #include "kahuna/console/output.h"
 

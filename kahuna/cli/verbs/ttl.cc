@@ -1,9 +1,9 @@
 // Verbs that change when a key expires.
 #include "kahuna/cli/verbs/ttl.h"
 
-#include "kahuna/cli/times.h"
-#include "kahuna/cli/verb.h"
-#include "kahuna/cli/verbs.h"
+#include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/calls/times.h"
+#include "kahuna/cli/calls/verb.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/console/output.h"
 

@@ -2,10 +2,10 @@
 
 #include <fmt/format.h>
 
-#include "kahuna/cli/text.h"
-#include "kahuna/cli/times.h"
-#include "kahuna/cli/txn_text.h"
-#include "kahuna/cli/verbs.h"
+#include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/calls/times.h"
+#include "kahuna/cli/output/text.h"
+#include "kahuna/cli/verbs/txn_text.h"
 #include "kahuna/console/files.h"
 #include "kahuna/console/output.h"
 #include "kahuna/text/encoding.h"

@@ -8,10 +8,10 @@
 #include <span>
 
 #include "kahuna/access/secrets.h"
+#include "kahuna/cli/arguments/settings.h"
+#include "kahuna/cli/calls/calls.h"
 #include "kahuna/cli/data/keyspaces.h"
-#include "kahuna/cli/settings.h"
-#include "kahuna/cli/text.h"
-#include "kahuna/cli/verbs.h"
+#include "kahuna/cli/output/text.h"
 #include "kahuna/client/users.h"
 #include "kahuna/console/output.h"
 #include "kahuna/text/typed.h"

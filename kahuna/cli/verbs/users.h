@@ -1,7 +1,7 @@
 // `kahuna user` and `kahuna role`.
 #pragma once
 
-#include "kahuna/cli/verb.h"
+#include "kahuna/cli/calls/verb.h"
 
 namespace kahuna::cli {
 

@@ -1,6 +1,6 @@
 #include "kahuna/cli/data/verbs.h"
 
-#include "kahuna/cli/verb.h"
+#include "kahuna/cli/calls/verb.h"
 #include "kahuna/cli/verbs/add.h"
 #include "kahuna/cli/verbs/drain.h"
 #include "kahuna/cli/verbs/history.h"

@@ -2,10 +2,10 @@
 
 #include <fmt/format.h>
 
-#include "kahuna/cli/settings.h"
-#include "kahuna/cli/text.h"
-#include "kahuna/cli/times.h"
-#include "kahuna/cli/verbs.h"
+#include "kahuna/cli/arguments/settings.h"
+#include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/calls/times.h"
+#include "kahuna/cli/output/text.h"
 #include "kahuna/client/watch.h"
 #include "kahuna/console/output.h"
 

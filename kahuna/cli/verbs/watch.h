@@ -2,7 +2,7 @@
 
 #include <memory>
 
-#include "kahuna/cli/verb.h"
+#include "kahuna/cli/calls/verb.h"
 
 namespace kahuna::cli {
 

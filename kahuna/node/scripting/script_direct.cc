@@ -12,7 +12,8 @@ using script::Kind;
 using script::Outcome;
 using What = script::Command::What;
 
-constexpr uint8_t kDelete = 2, kAdd = 16, kPut = 17, kExtend = 18;  // kahuna/partition/state/kinds.cc
+constexpr uint8_t kDelete = 2, kAdd = 16, kPut = 17,
+                  kExtend = 18;  // kahuna/partition/state/kinds.cc
 
 Outcome outcome_of(Kind kind, const std::string& key, const txn::Reply& reply) {
   script::Item item{.key = key, .revision = reply.revision.value()};

@@ -24,13 +24,14 @@ struct Install {
   uint64_t accepted = 0;
   std::string accepted_row;
   std::vector<std::string> waiting;
-  bool begins = true;                 // the old rows are still there
-  bool last = false;                  // the last part was accepted
-  bool whole = false;                 // ... and written: the state is there once flushed
-  partition::Descriptor descriptor;   // of the state that comes
-  bool vacates = false;               // no state comes: the rows are being removed
-  bool had_state = false;             // ... and they were the state at `position`
-  std::string names_removed_to = {};  // the old names go before the rows (partition/indexes/names.h)
+  bool begins = true;                // the old rows are still there
+  bool last = false;                 // the last part was accepted
+  bool whole = false;                // ... and written: the state is there once flushed
+  partition::Descriptor descriptor;  // of the state that comes
+  bool vacates = false;              // no state comes: the rows are being removed
+  bool had_state = false;            // ... and they were the state at `position`
+  std::string names_removed_to =
+      {};  // the old names go before the rows (partition/indexes/names.h)
 };
 
 struct LogState {

@@ -1,0 +1,77 @@
+// The verbs that ask a running cluster. Each runs the world's loop until it has its answer, prints
+// the result to stdout and errors to stderr, and returns the exit status.
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "kahuna/cli/calls/world.h"
+#include "kahuna/cli/options.h"
+#include "kahuna/client/client.h"
+
+namespace kahuna::cli {
+
+int run_verb(World& world, const ConnectOptions& connect, const PutOptions& options);
+int run_verb(World& world, const ConnectOptions& connect, const GetOptions& options);
+int run_verb(World& world, const ConnectOptions& connect, const DeleteOptions& options);
+int run_verb(World& world, const ConnectOptions& connect, const ExistsOptions& options);
+int run_verb(World& world, const ConnectOptions& connect, const ScanOptions& options);
+int run_verb(World& world, const ConnectOptions& connect, const StatusOptions& options);
+int run_verb(World& world, const ConnectOptions& connect, const MembersOptions& options);
+int run_verb(World& world, const ConnectOptions& connect, const MoveLeaderOptions& options);
+int run_verb(World& world, const ConnectOptions& connect, const ScrubOptions& options);
+
+// The exit status an error means.
+int status_of(ErrorCode code);
+
+// With what to try next.
+Error with_advice(Error error, const ConnectOptions& connect);
+
+// Prints what became of a write that may have had conditions; `done`: "written". The exit status.
+int report_write(const client::WriteReply& reply, bool json, std::string_view done);
+
+// Reports the error of a request to the cluster, with what to try next; its exit status.
+int failed(const Error& error, const ConnectOptions& connect);
+
+// Runs one turn of the loop. Its clock stands still while a verb waits for standard input or output,
+// and a timeout that counted from there could be over before its request is sent.
+inline void catch_up(World& world) {
+  world.stop();
+  world.run();
+}
+
+// Runs `start(client, done)`, which must call done(result) once, to its end.
+template <class T, class Start>
+Result<T> ask(World& world, client::Client& client, Start start) {
+  std::optional<Result<T>> answer;
+  catch_up(world);
+  start(client, [&](Result<T> result) {
+    answer.emplace(std::move(result));
+    world.stop();
+  });
+  while (!answer) world.run();
+  return *std::move(answer);
+}
+
+inline client::Options client_options(const ConnectOptions& connect, uint64_t entity = 0) {
+  return {.endpoints = connect.endpoints,
+          .timeout = connect.timeout,
+          .entity = entity,
+          .ephemeral = connect.ephemeral,
+          .tls = connect.security.tls,
+          .credentials = connect.security.credentials};
+}
+
+// One for a whole verb: it keeps its connections, and what it learned of leaders.
+inline std::shared_ptr<client::Client> make_client(World& world, const ConnectOptions& connect) {
+  catch_up(world);
+  if (auto shared = world.shared_client(connect)) return shared;
+  return client::Client::create(world.host(), client_options(connect));
+}
+
+template <class T, class Start>
+Result<T> ask(World& world, const ConnectOptions& connect, Start start) {
+  return ask<T>(world, *make_client(world, connect), std::move(start));
+}
+
+}  // namespace kahuna::cli

@@ -1,0 +1,36 @@
+// Parses and prints the durations and times of the command line.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/output/json.h"
+#include "kahuna/client/keys.h"
+
+namespace kahuna::cli {
+
+// "30s", "500ms", "10m", "2h", "7d"; a number alone is seconds. kInvalid says how to write it; `name` is
+// the option's.
+Result<Duration> read_duration(std::string_view name, std::string_view text);
+
+// A moment of the past: so long ago ("10m"), a time of day ("2026-12-21T08:30:00Z", or with an offset
+// such as +01:00, or a date alone), or a version as --json prints it.
+struct Moment {
+  std::optional<Duration> ago;
+  Timestamp at;
+};
+Result<Moment> read_moment(std::string_view name, std::string_view text);
+
+// Converts `moment` to a version; "" means the latest. Requests the cluster's time if needed.
+Result<Timestamp> resolve(World& world, client::Client& client, const std::string& moment);
+
+// "2026-12-21T08:30:00.123Z"
+std::string time_text(Timestamp version);
+// The JSON fields "version" and "written"; none if the server has sent no version.
+Object version_fields(Timestamp version);
+// "done", "revision" and version_fields().
+Object write_fields(const client::WriteReply& reply);
+
+}  // namespace kahuna::cli

@@ -1,0 +1,177 @@
+// `kahuna members`: who holds the cluster's data, and who is to.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/calls/roll_call.h"
+#include "kahuna/cli/output/json.h"
+#include "kahuna/cli/output/text.h"
+#include "kahuna/cli/verbs/member_list.h"
+#include "kahuna/console/output.h"
+#include "schemas/kinds_generated.h"
+
+namespace kahuna::cli {
+namespace {
+
+// What is to be said of a node that is of no cluster yet.
+std::string outsider(const Address& address, const Json& status) {
+  const std::string at = to_string(address);
+  if (!status["waiting"].is_true())
+    return "the cluster of the node at " + at + " is not founded yet";
+  return "the node at " + at + " waits to be let into a cluster: 'kahuna members add " + at +
+         "', asked of a node of that, lets it in";
+}
+
+// Asks the endpoints, and then whoever they know: all of them, or until one knows the members.
+enum class Ask : uint8_t { kAll, kUntilOneKnows };
+Result<MemberList> survey(World& world, client::Client& client, const ConnectOptions& connect,
+                          Ask whom) {
+  std::vector<Json> statuses;
+  Error why(ErrorCode::kUnavailable, "no node answers");
+  bool outside = false;  // `why` is told of one that answers
+  std::vector<Address> nodes = connect.endpoints;
+  for (size_t i = 0; i < nodes.size(); ++i) {
+    auto text =
+        ask<std::string>(world, client, [&](auto& c, auto done) { c.status(nodes[i], done); });
+    for (const Address& other : client.known_nodes())
+      if (std::find(nodes.begin(), nodes.end(), other) == nodes.end()) nodes.push_back(other);
+    if (!text) {
+      if (!outside) why = text.error();
+      continue;
+    }
+    ASSIGN_OR_RETURN(Json status, parse_json(*text));
+    if (status["cluster"].text == "0") {
+      outside = true;
+      why = {ErrorCode::kUnavailable, outsider(nodes[i], status)};
+    }
+    if (status["members"].items.empty()) continue;
+    statuses.push_back(std::move(status));
+    if (whom == Ask::kUntilOneKnows) break;
+  }
+  if (statuses.empty()) return std::unexpected(why);
+  return list_members(statuses);
+}
+
+int list(World& world, client::Client& client, const ConnectOptions& connect) {
+  const auto roster = survey(world, client, connect, Ask::kAll);
+  if (!roster) return failed(roster.error(), connect);
+  std::vector<std::vector<std::string>> rows = {{"NAME", "ADDRESS", "STATE", "VOTES IN", "NODE"}};
+  std::vector<std::string> json;
+  for (const MemberList::Member& m : roster->members) {
+    rows.push_back({m.name, m.address, m.state(),
+                    fmt::format("{} of {}", m.votes, roster->partitions), m.node});
+    Object out;
+    out.text("name", m.name).text("address", m.address).text("state", m.state());
+    out.number("votes", m.votes)
+        .number("learns", m.learns)
+        .number("partitions", roster->partitions);
+    json.push_back(out.text("node", m.node).take());
+  }
+  if (connect.json)
+    console::print("{}\n", text::list_of(json));
+  else
+    console::print("{}", table(rows));
+  if (!connect.json && std::ranges::count(roster->members, "unknown", &MemberList::Member::state))
+    console::print_error(
+        "kahuna: some states are unknown, because the leader of a partition did not answer; try "
+        "again, or see 'kahuna status'\n");
+  return kSuccess;
+}
+
+// "NUMBER NAME" of the node at the address; empty if it belongs to a cluster. Behind a load balancer
+// only the members can reach it.
+Result<std::string> identify(World& world, client::Client& client, const Address& address) {
+  const auto text =
+      ask<std::string>(world, client, [&](auto& c, auto done) { c.status(address, done); });
+  if (text) {
+    ASSIGN_OR_RETURN(const Json status, parse_json(*text));
+    return status["cluster"].text == "0" ? status["node"].text + " " + status["name"].text : "";
+  }
+  const client::Request request{.kind = static_cast<uint8_t>(wire::RequestKind::Members),
+                                .key = "identify " + to_string(address)};
+  const auto reply =
+      ask<client::Reply>(world, client, [&](auto& c, auto done) { c.ask(request, done); });
+  if (reply) return reply->value;
+  if (status_of(reply.error().code) == kRefused) return fail(reply.error());
+  return fail(ErrorCode::kUnavailable,
+              "no node answers at " + to_string(address) + ": start it there with --join wait");
+}
+
+// The wish for a node that waits at that address to be asked for.
+Result<std::string> wish_to_add(World& world, client::Client& client,
+                                const MembersOptions& options) {
+  ASSIGN_OR_RETURN(Address address, parse_address(options.name));
+  ASSIGN_OR_RETURN(const std::string node, identify(world, client, address));
+  if (node.empty())
+    return fail(ErrorCode::kInvalid,
+                "the node at " + options.name + " belongs to a cluster already");
+  return "join " + node + " " + options.name + (options.learner ? " learner" : " voter");
+}
+
+// A removal cannot be undone. While one member is down, the name of a healthy one is most likely a
+// mistake, and its removal would leave partitions without a reserve.
+Result<> check_removal(World& world, client::Client& client, const ConnectOptions& connect,
+                       const std::string& name) {
+  // A dead node uses up the whole timeout, so only a possible refusal waits that long.
+  client::Options brief = client_options(connect);
+  brief.timeout = std::min(connect.timeout, Duration::seconds(1));
+  RollCall call = call_roll(world, *client::Client::create(world.host(), brief), connect.endpoints);
+  if (call.members.empty() || (!call.voters_down().empty() && call.voters_down() != name))
+    call = call_roll(world, client, connect.endpoints);
+  if (call.members.empty()) return fail(ErrorCode::kUnavailable, "no node answers");
+  const auto member = std::ranges::find(call.members, name, &RollCall::Member::name);
+  for (const std::string& hung : call.hung_nodes())
+    for (RollCall::Member& each : call.members) each.is_up &= each.name != hung;
+  const std::string down = call.voters_down();
+  if (member == call.members.end() || !member->votes || !member->is_up || down.empty()) return {};
+  return fail(ErrorCode::kInvalid,
+              fmt::format("'{0}' is up, and other members are down: {1}; start or remove those "
+                          "first, or add --force to remove '{0}' all the same",
+                          name, down));
+}
+
+// The wish about a member. Its node goes along: sent again because an answer was lost, the wish is
+// not about who has come in its place meanwhile. Without it (0) the leader goes by the name.
+Result<std::string> wish_about_member(World& world, client::Client& client,
+                                      const ConnectOptions& connect,
+                                      const MembersOptions& options) {
+  ASSIGN_OR_RETURN(MemberList roster, survey(world, client, connect, Ask::kUntilOneKnows));
+  if (options.what == "remove" && !options.force)
+    RETURN_IF_ERROR(check_removal(world, client, connect, options.name));
+  std::string node = "0";
+  for (const MemberList::Member& m : roster.members)
+    if (m.name == options.name && m.recorded != "removed") node = m.node;
+  return options.what + " " + options.name + " " + node;
+}
+
+}  // namespace
+
+int run_verb(World& world, const ConnectOptions& connect, const MembersOptions& options) {
+  const auto client = make_client(world, connect);
+  if (options.what == "list") return list(world, *client, connect);
+  Result<std::string> wish = options.what == "add"
+                                 ? wish_to_add(world, *client, options)
+                                 : wish_about_member(world, *client, connect, options);
+  if (!wish && options.what != "add") return failed(wish.error(), connect);
+  if (!wish) {
+    report_error(wish.error(), connect.json);
+    return status_of(wish.error().code);
+  }
+  const auto reply = ask<client::WriteReply>(
+      world, *client, [&](auto& c, auto done) { c.members(*wish, std::nullopt, done); });
+  if (!reply) return failed(reply.error(), connect);
+  // What is recorded has a stamp.
+  const bool already = reply->done && !reply->stamp;
+  if (connect.json)
+    print_json(Object().truth("done", reply->done).truth("already", already));
+  else if (already)
+    console::print("nothing to do: it is so already; 'kahuna members list' shows it\n");
+  else if (reply->done)
+    console::print("recorded; 'kahuna members list' shows how far the partitions are\n");
+  else
+    console::print_error("kahuna: somebody else changed members at this moment; try again\n");
+  return reply->done ? kSuccess : kNegative;
+}
+
+}  // namespace kahuna::cli

@@ -1,0 +1,142 @@
+// `kahuna scan`: the keys of one bucket, a page at a time.
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+
+#include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/calls/pager.h"
+#include "kahuna/cli/calls/times.h"
+#include "kahuna/cli/output/text.h"
+#include "kahuna/client/keys.h"
+#include "kahuna/console/output.h"
+
+namespace kahuna::cli {
+namespace {
+
+constexpr uint32_t kScanPageLimit = 500;
+
+class Scan {
+ public:
+  Scan(World& world, const ConnectOptions& connect, const ScanOptions& options)
+      : world_(world), connect_(connect), options_(options), client_(make_client(world, connect)) {}
+
+  int run() {
+    const auto at = resolve(world_, *client_, options_.as_of);
+    if (!at) return failed(at.error(), connect_);
+    how_.at = *at;
+    how_.descending = options_.reverse;
+    how_.cursor = options_.cursor;
+    if (options_.keys_only) how_.only = client::RangeOptions::Only::kKeys;
+    if (options_.count) how_.only = client::RangeOptions::Only::kCount;
+    // "foo/" means the bucket of foo/1, unless there are keys like foo//1. A cursor is a key.
+    std::string bucket = options_.bucket;
+    while (!how_.cursor.empty() && bucket.ends_with('/') && !how_.cursor.starts_with(bucket + "/"))
+      bucket.pop_back();
+    left_ = options_.limit == 0 ? UINT64_MAX : options_.limit;
+    listing_.emplace(connect_, "items");
+    bool again = false;
+    do {
+      const auto page = ask_page(bucket);
+      if (!page) return listing_->fail_midway(page.error());
+      show(*page);
+      again =
+          count_ == 0 && how_.cursor.empty() && options_.cursor.empty() && bucket.ends_with('/');
+      if (again) bucket.pop_back();
+    } while (again || (!how_.cursor.empty() && left_ > 0));
+    finish();
+    return kSuccess;
+  }
+
+ private:
+  // Bounds may be written without the bucket.
+  static std::string key_in(const std::string& bucket, const std::string& bound) {
+    return bound.empty() || bound.starts_with(bucket + "/") ? bound : bucket + "/" + bound;
+  }
+
+  // Servers of the first release support only scans from the start.
+  bool is_plain() const {
+    return how_.at == kLatest && how_.from.empty() && how_.to.empty() && !how_.descending &&
+           how_.only == client::RangeOptions::Only::kAll;
+  }
+
+  Result<client::Range> ask_page(const std::string& bucket) {
+    how_.from = key_in(bucket, options_.from);
+    how_.to = key_in(bucket, options_.to);
+    how_.limit = static_cast<uint32_t>(std::min<uint64_t>(left_, kScanPageLimit));
+    if (!is_plain())
+      return ask<client::Range>(world_, *client_, [&](auto& client, auto done) {
+        client::range(client, bucket, how_, done);
+      });
+    ASSIGN_OR_RETURN(client::Page page,
+                     ask<client::Page>(world_, *client_, [&](auto& client, auto done) {
+                       client.scan(bucket, how_.cursor, how_.limit, std::nullopt, done);
+                     }));
+    const uint64_t count = page.items.size();
+    return client::Range{.page = std::move(page), .count = count};
+  }
+
+  void show(const client::Range& range) {
+    std::string text;
+    for (const client::Item& item : range.page.items) {
+      if (connect_.json)
+        text += listing_->next(to_json(item));
+      else if (options_.keys_only)
+        text += console::listed(item.key) + "\n";
+      else
+        text += console::listed(item.key) + "\t" + console::listed_value(item.value.value) + "\n";
+      first_ = false;
+    }
+    count_ += range.count;
+    left_ -= std::min<uint64_t>(left_, range.count);
+    how_.cursor = range.page.cursor;
+    if (!how_.cursor.empty() && left_ > 0) pager_.keep(how_.at);
+    pager_.write(text);
+  }
+
+  Object to_json(const client::Item& item) const {
+    Object out;
+    out.text_or_bytes("key", item.key);
+    if (!options_.keys_only) out.text_or_bytes("value", item.value.value);
+    out.number("revision", item.value.revision.value()).number("stamp", item.value.stamp.value());
+    return out.append(version_fields(item.value.version));
+  }
+
+  void finish() const {
+    if (connect_.json) {
+      Object rest;
+      rest.text_or_bytes("cursor", how_.cursor);
+      listing_->finish(options_.count ? rest.number("count", count_) : rest);
+    } else if (options_.count) {
+      console::print("{}\n", count_);
+    } else if (!how_.cursor.empty()) {
+      console::print_error("kahuna: more follows; go on with --cursor {}\n",
+                           shell_word(how_.cursor));
+    } else if (first_ && ::isatty(STDERR_FILENO) == 1) {
+      console::print_error(
+          "kahuna: no key is in the bucket {}. A bucket is the text before the last '/' of a key:\n"
+          "  'kahuna scan foo' prints foo/1, but neither foo/bar/1 nor foo; 'kahuna list foo' "
+          "prints "
+          "all\n",
+          shell_word(options_.bucket));
+    }
+  }
+
+  World& world_;
+  const ConnectOptions& connect_;
+  const ScanOptions& options_;
+  const std::shared_ptr<client::Client> client_;
+  Pager pager_{world_, *client_};
+  std::optional<JsonListing> listing_;
+  client::RangeOptions how_;
+  uint64_t left_ = 0, count_ = 0;
+  bool first_ = true;
+};
+
+}  // namespace
+
+int run_verb(World& world, const ConnectOptions& connect, const ScanOptions& options) {
+  return Scan(world, connect, options).run();
+}
+
+}  // namespace kahuna::cli

@@ -1,0 +1,100 @@
+// `kahuna status`: asks every node that the endpoints and their rosters name.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/calls/roll_call.h"
+#include "kahuna/cli/output/text.h"
+#include "kahuna/console/output.h"
+#include "kahuna/node/api/conditions.h"
+
+namespace kahuna::cli {
+namespace {
+
+// What is out of the ordinary there.
+std::string note_of(const Json& status) {
+  std::string note;
+  for (const node::HealthCondition& each : node::conditions_in(status))
+    note += (note.empty() ? "" : " | ") + each.text + "; " + each.advice;
+  return note;
+}
+
+std::vector<std::string> row_of(const RollCall& call, const RollCall::Node& node) {
+  const std::string address = to_string(node.address);
+  const RollCall::Member* member = call.member_at(node);
+  const std::string name = member ? member->name : "?";
+  if (!node.text) {
+    const std::string more = member && member->is_up ? "; other nodes reach it" : "";
+    return {name, address, "unreachable", "", "", "", "", "", node.text.error().text + more};
+  }
+  const Json& status = node.status;
+  if (status.kind != Json::Kind::kObject)
+    return {name, address, "unreadable", "", "", "", "", "", "its status is no JSON object"};
+  size_t leads = 0;
+  for (const Json& partition : status["partitions"].items)
+    leads += partition["role"].text == "leader";
+  size_t peers = 0;
+  for (const Json& peer : status["peers"].items) peers += peer["connected"].is_true();
+  const size_t hosted = status["partitions"].items.size();
+  return {status["name"].text,
+          address,
+          status["serving"].is_true() ? "serving" : "starting",
+          fmt::format("{} of {}", leads, hosted),
+          fmt::format("{} of {}", peers, status["peers"].items.size()),
+          status["loops"].text,
+          status["boot"].text,
+          status["version"].text.empty() ? "older" : status["version"].text,
+          note_of(status)};
+}
+
+std::string json_of(const RollCall& call, const RollCall::Node& node) {
+  Object out;
+  out.text("address", to_string(node.address));
+  if (node.text) return out.raw("status", *node.text).take();
+  if (const RollCall::Member* member = call.member_at(node)) out.text("name", member->name);
+  const Error& error = node.text.error();
+  return out.text("error", name_of(error.code)).text("text", error.text).take();
+}
+
+// Why the cluster cannot serve all keys; "": it can.
+std::string outage_of(const RollCall& call) {
+  const auto serves = [](const RollCall::Node& node) { return node.status["serving"].is_true(); };
+  if (std::ranges::none_of(call.nodes, serves)) return "no node that answers serves requests";
+  const size_t stopped = call.without_quorum();
+  if (stopped == 0) return "";
+  std::string down = call.voters_down();
+  for (const std::string& name : call.hung_nodes())
+    down += (down.empty() ? "the disk of " : ", the disk of ") + name;
+  return fmt::format(
+      "{} of {} partitions have no quorum; {}; see 'Lost quorum' in docs/operations.md", stopped,
+      std::max(stopped, call.partitions()),
+      down.empty() ? "the nodes do not reach each other" : "down: " + down);
+}
+
+}  // namespace
+
+int run_verb(World& world, const ConnectOptions& connect, const StatusOptions&) {
+  const RollCall call = call_roll(world, *make_client(world, connect), connect.endpoints);
+  for (const RollCall::Node& node : call.nodes)
+    if (!node.text && status_of(node.text.error().code) == kRefused)
+      return failed(node.text.error(), connect);
+  std::vector<std::vector<std::string>> rows = {
+      {"NAME", "ADDRESS", "STATE", "LEADS", "PEERS", "LOOPS", "BOOT", "VERSION", "NOTE"}};
+  std::vector<std::string> json;
+  for (const RollCall::Node& node : call.nodes) {
+    rows.push_back(row_of(call, node));
+    json.push_back(json_of(call, node));
+  }
+  if (connect.json) {
+    console::print("{}\n", text::list_of(json));
+  } else {
+    console::print("{}", table(rows));
+  }
+  const std::string outage = outage_of(call);
+  if (outage.empty()) return kSuccess;
+  console::print_error("kahuna: {}\n", outage);
+  return kUnavailable;
+}
+
+}  // namespace kahuna::cli
