@@ -149,9 +149,7 @@ int run_command(int argc, char** argv) {
   }
   if (options->scenarios) {
     for (const Scenario& scenario : scenarios())
-      console::print("{:<16} {}\n", scenario.name, scenario.text);
-    console::print("\nnone, and why:\n");
-    for (const Unsteered& none : unsteered()) console::print("{:<16} {}\n", none.name, none.why);
+      console::print("{:<23} {:<16} {}\n", scenario.name, scenario.alias, scenario.text);
     return kExitPass;
   }
   if (!options->check_file.empty()) return check_file(options->check_file);

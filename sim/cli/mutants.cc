@@ -95,7 +95,7 @@ class Driver {
  private:
   uint64_t first_seed() const { return options_.seeds ? options_.seeds->first : 1; }
 
-  // "T-19, " when the catalogue names one.
+  // "lease-voter-restart, " when the catalogue names one.
   static std::string scenario_of(const Mutant& mutant) {
     const auto flag = std::find(mutant.flags.begin(), mutant.flags.end(), "--scenario");
     return flag == mutant.flags.end() || flag + 1 == mutant.flags.end() ? "" : flag[1] + ", ";

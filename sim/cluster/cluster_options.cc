@@ -393,7 +393,7 @@ node::Options Cluster::node_options(size_t node) {
     const std::shared_ptr<void> runs(
         nullptr, [&backups, its = backups.runners.insert(node)](void*) { backups.runners.erase(its); });
     s.sleep_until(host.clock->now() + Duration::seconds(20));  // longer than a claim lasts
-    // The targets of scenario O-4.
+    // The targets of scenario backup-failures.
     if (schedule.target == "/full" && schedule.kept > 1) return fail(ErrorCode::kNoSpace, "no room");
     return node::TakenBackup{.id = std::to_string(++backups.finished), .warning = schedule.target == "/locked" ? "no deletion" : ""};
   };

@@ -48,9 +48,11 @@ void change_places(Stage& s) {
 }
 
 constexpr Scenario kAddressesScenarios[] = {
-    {"M-23", "two members come back elsewhere, and find only the third where it was", "", "drift",
+    {"address-change", "M-23",
+     "two members come back elsewhere, and find only the third where it was", "", "drift",
      comes_back_elsewhere},
-    {"M-24", "two members come back, each under the other's address", "", "drift", change_places},
+    {"address-swap", "M-24", "two members come back, each under the other's address", "", "drift",
+     change_places},
 };
 
 }  // namespace

@@ -141,19 +141,22 @@ void watch_of_a_key_begins_alone(Stage& s) {
 }
 
 constexpr Scenario kAwayScenarios[] = {
-    {"W-4", "the watch of one key begins while another partition has no majority",
+    {"watch-one-key", "W-4", "the watch of one key begins while another partition has no majority",
      "nodes=5,reshapes=on,rate=5", "", watch_of_a_key_begins_alone},
-    {"W-3", "power fails everywhere just after a merge of watched keys",
+    {"watch-power-loss", "W-3", "power fails everywhere just after a merge of watched keys",
      "reshapes=on,watches=800,event-bytes=67108864", "", watches_outlive_a_merge},
-    {"W-1", "watches outlive a rolling restart, and a stop or a power loss of all nodes",
+    {"watch-restarts", "W-1",
+     "watches outlive a rolling restart, and a stop or a power loss of all nodes",
      "watches=800,event-bytes=67108864,flush-interval=500ms", "", watches_outlive_restarts, false,
      "stored_events_are_loaded"},
-    {"W-2", "watches go on although every replica has a gap in its events, and one node is down",
+    {"watch-gaps", "W-2",
+     "watches go on although every replica has a gap in its events, and one node is down",
      "watches=400,event-bytes=67108864,log-keep-bytes=0,log-keep-entries=20,flush-interval=500ms",
      "", watches_cross_gaps},
-    {"H-R26", "a node is away for minutes: it is still a member, and catches up",
+    {"member-long-absence", "H-R26",
+     "a node is away for minutes: it is still a member, and catches up",
      "rate=50,log-keep-bytes=0,log-keep-entries=100,flush-interval=1s", "drift", away_for_long},
-    {"H-R29-thread", "one thread of a live node hangs: what it led is led by others",
+    {"failover-hung-loop", "H-R29-thread", "one event loop hangs: other nodes lead its partitions",
      "groups=2,loops=2,loops-vary=off,quiesce=soon,sign-of-life-timeouts=2,quiet-probe-timeouts=5",
      "drift", wedged_group},
 };

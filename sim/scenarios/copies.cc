@@ -65,13 +65,13 @@ void reverted_within_its_boot(Stage& s) {
 }
 
 constexpr Scenario kCopyScenarios[] = {
-    {"M-clones", "all members are cloned at once", "", "drift", all_are_cloned},
-    {"M-fresh-clone", "a clone lacks nothing, and does not reach its original", "", "drift",
-     clone_is_up_to_date},
-    {"M-clone-aside", "a clone reaches only a member that is cut off", "nodes=5", "drift",
-     clone_reaches_a_cut_off_member, false, "accepted_copy_is_revoked"},
-    {"M-revert", "a node returns with a snapshot that was taken while it ran", "", "drift",
-     reverted_within_its_boot},
+    {"clone-all", "M-clones", "all members are cloned at once", "", "drift", all_are_cloned},
+    {"clone-fresh", "M-fresh-clone", "a clone lacks nothing, and does not reach its original", "",
+     "drift", clone_is_up_to_date},
+    {"clone-cut-off", "M-clone-aside", "a clone reaches only a member that is cut off", "nodes=5",
+     "drift", clone_reaches_a_cut_off_member, false, "accepted_copy_is_revoked"},
+    {"rollback-live-copy", "M-revert", "a node returns with a snapshot that was taken while it ran",
+     "", "drift", reverted_within_its_boot},
 };
 
 }  // namespace

@@ -184,47 +184,54 @@ void reads_fail_in_passing(Stage& s) {
 }
 
 constexpr Scenario kDiskScenarios[] = {
-    {"H-R27", "power is lost everywhere after log was released: what was flushed is there",
+    {"power-after-compaction", "H-R27",
+     "power fails everywhere after log compaction: flushed data survives",
      "rate=1000,segment-bytes=131072,save-entries=16,flush-bytes=4096,flush-interval=200ms",
      "batching", power_loss_after_release},
-    {"H-R28", "a majority's disks are full: writes are refused, and taken again when there is room",
+    {"disk-full-majority", "H-R28",
+     "a majority's disks are full: writes are refused, and taken again when there is room",
      "rate=1000,segment-bytes=131072,value-bytes-max=4000,save-entries=16,flush-bytes=100000,"
      "mix.delete=0,expiry=0,leases=0,snapshots=0,listings=0",
      "drift", full_majority},
-    {"H-R28-stop", "a node whose engine has no room for more is asked to stop, and does",
+    {"disk-full-shutdown", "H-R28-stop", "a node with a full store stops on request",
      "engine=rocks,rate=500,value-bytes-max=1000,save-entries=1,flush-bytes=100000,flush-interval="
      "200ms,segment-bytes=4194304",
      "drift", full_and_stopped},
-    {"H-K12", "a partition that is written to without a pause is still released",
+    {"log-compaction", "H-K12", "the log of a partition is compacted under constant writes",
      "rate=1000,bursts=off,segment-bytes=131072,save-entries=256,flush-bytes=100000,flush-interval="
      "1s",
      "delay", never_idle},
-    {"H-K14",
-     "power losses, while state is applied, saved and flushed: nothing released is missing",
+    {"power-during-flush", "H-K14",
+     "power fails during applies and flushes: no compacted entry is lost",
      "rate=1000,segment-bytes=131072,save-entries=1,unsaved-factor=1,flush-bytes=4096,flush-"
      "interval=200ms",
      "slow-disk", power_loss_after_release},
-    {"T-22", "torn tails, any subset of sectors, are told from damage and cut off",
+    {"journal-torn-tail", "T-22",
+     "recovery distinguishes torn tails from damage, and truncates them",
      "rate=300,disk.crash_loses_all=0", "batching,slow-disk", torn_tails},
-    {"T-23", "torn tails in segments used again: no record of an earlier life is believed",
+    {"journal-reused-segment", "T-23",
+     "torn tails in reused segments: recovery accepts no stale record",
      "rate=1000,segment-bytes=131072,save-entries=16,flush-bytes=4096,flush-interval=200ms,disk."
      "crash_loses_all=0",
      "batching", torn_recycled},
-    {"T-26", "a leader loses power after it committed what its own journal does not hold",
+    {"power-unsynced-leader", "T-26",
+     "a leader loses power after committing entries that it has not synced",
      "rate=300,save-entries=1,flush-bytes=4096,flush-interval=200ms", "batching", engine_ahead},
-    {"T-31", "idle partitions pin the oldest segment: what they hold is copied forward",
+    {"journal-copy-forward", "T-31",
+     "idle partitions pin the oldest segment: their entries are copied forward",
      "groups=8,rate=1000,keys=1,segment-bytes=131072,save-entries=16,flush-bytes=4096,flush-"
      "interval=200ms",
      "batching", idle_groups_pin},
-    {"T-32", "nodes restart with other numbers of event loops, and lose power on the way",
+    {"journal-loop-count", "T-32",
+     "nodes restart with other numbers of event loops, and lose power on the way",
      "groups=8,loops=3,loops-vary=on", "batching", loops_change},
-    {"T-30-passing", "reads of a store fail now and then, at different places: that is no damage",
+    {"store-read-errors", "T-30-passing", "transient read errors of a store do not count as damage",
      "engine=rocks,rate=200,keys=40,value-bytes-max=1000,flush-interval=200ms,save-entries=1,"
      "segment-bytes=1048576,"
      "scrub-interval-ms=300,scrub-bytes-per-second=67108864",
      "", reads_fail_in_passing},
-    {"H-R28-sync", "a sync fails on the leader: it stops and never tries again", "rate=300",
-     "delay", sync_fails},
+    {"disk-sync-error", "H-R28-sync", "a sync fails on the leader: it stops and never tries again",
+     "rate=300", "delay", sync_fails},
 };
 
 }  // namespace

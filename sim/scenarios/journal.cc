@@ -158,20 +158,24 @@ void one_partition_stops(Stage& s) {
 }
 
 constexpr Scenario kJournalScenarios[] = {
-    {"J-1", "power fails between two batches of an append that replaces a deposed leader's entries",
+    {"journal-partial-append", "J-1",
+     "power fails between two batches of an append that replaces a deposed leader's entries",
      "disk.kind=fast,journal-batch-bytes=512,append-bytes-max=1,value-bytes-max=1000", "batching",
      dies_inside_an_append},
-    {"J-2", "the entry that a lost one had replaced is not copied out of its segment",
+    {"journal-replaced-entry", "J-2",
+     "the entry that a lost one had replaced is not copied out of its segment",
      "nodes=5,loops=1,groups=3,keys=1,rate=300,segment-bytes=1048576,copy-forward-segments=2,save-"
      "entries="
      "16,flush-bytes=4096,flush-interval=200ms,log-keep-bytes=8000,log-keep-entries=1000000,"
      "log-keep-total-bytes=1073741824,operation-records-max=1000,quiesce=off",
      "batching", copies_around_a_lost_entry},
-    {"J-3", "power fails between a commit index and the first entries of a log: the node returns",
+    {"journal-early-commit", "J-3",
+     "power fails between a commit index and the first entries of a log: the node returns",
      "groups=24,loops=1,journal-batch-bytes=512,quiesce=off,flush-interval=1000s,flush-bytes="
      "100000000",
      "batching", dies_before_its_first_entries, true},
-    {"J-4", "a lone node loses an entry of one partition: the others serve locks and sequences",
+    {"journal-lost-entry", "J-4",
+     "a lone node loses an entry of one partition: the others serve locks and sequences",
      "nodes=1,groups=3,locks=60,sequences=60,flush-interval=1000s,flush-bytes=100000000", "",
      one_partition_stops},
 };

@@ -122,14 +122,17 @@ void promotion_is_overwritten(Stage& s) {
 }
 
 constexpr Scenario kLearnersScenarios[] = {
-    {"M-10", "a learner counts for nothing until it is promoted; then it makes the majority",
-     "nodes=4", "drift,delay", counts_for_nothing},
-    {"M-11", "a learner is promoted that cannot be reached, and the leader dies", "nodes=4",
-     "drift", promoted_under_the_next},
-    {"M-12", "a learner is removed; the next one stays one, and leaders come and go", "nodes=4",
+    {"learner-promote", "M-10",
+     "a learner counts for nothing until it is promoted; then it makes the majority", "nodes=4",
+     "drift,delay", counts_for_nothing},
+    {"learner-unreachable", "M-11",
+     "a learner is promoted that cannot be reached, and the leader dies", "nodes=4", "drift",
+     promoted_under_the_next},
+    {"learner-remove", "M-12",
+     "a learner is removed; the next one stays one, and leaders come and go", "nodes=4",
      "drift,delay", never_promoted},
-    {"M-21", "a leader is cut off with a change of members that nobody else has: it is overwritten",
-     "nodes=4", "drift", promotion_is_overwritten},
+    {"member-change-lost", "M-21", "a cut-off leader's membership change is overwritten", "nodes=4",
+     "drift", promotion_is_overwritten},
 };
 
 }  // namespace

@@ -166,15 +166,16 @@ void top_names_the_hot_key(Stage& s) {
 }
 
 constexpr std::array kOperatorScenarios{
-    Scenario{"O-1",
+    Scenario{"quota-full", "O-1",
              "a full prefix refuses writes through a split and a crash, until keys are deleted",
              "reshapes=on,rate=10", "", a_quota_outlasts_splits_and_crashes},
-    Scenario{"O-2", "another node takes the scheduled backup of one that crashes or is cut off",
-             "rate=5", "", one_node_at_a_time_takes_backups},
-    Scenario{"O-3", "top names the hot key, also while a node is down",
+    Scenario{"backup-takeover", "O-2",
+             "another node takes the scheduled backup of one that crashes or is cut off", "rate=5",
+             "", one_node_at_a_time_takes_backups},
+    Scenario{"top-hot-key", "O-3", "top names the hot key, also while a node is down",
              "keys=200,hot-percent=30,expiry=0,leases=0,listings=0,snapshots=0", "",
              top_names_the_hot_key},
-    Scenario{"O-4",
+    Scenario{"backup-failures", "O-4",
              "a refused deletion hastens no backup, and a changed schedule inherits no failure",
              "rate=5", "", a_schedule_outlasts_its_targets_refusals}};
 

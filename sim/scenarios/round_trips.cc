@@ -202,17 +202,20 @@ constexpr std::string_view kDeposedInSilence =
     "quiet-probe-timeouts=5";
 
 constexpr std::array kRoundTripScenarios{
-    Scenario{"X-trips", "the round trips of writes, transactions and Redis commands",
+    Scenario{"round-trips", "X-trips", "the round trips of writes, transactions and Redis commands",
              KAHUNA_TRIPS "loops=1", "", trips_at_replicas},
-    Scenario{"X-trips-loops", "... with three loops", KAHUNA_TRIPS "loops=3", "",
-             trips_at_replicas},
-    Scenario{"X-trips-remote", "... and at a node without a replica",
+    Scenario{"round-trips-loops", "X-trips-loops", "the round trips with three event loops",
+             KAHUNA_TRIPS "loops=3", "", trips_at_replicas},
+    Scenario{"round-trips-remote", "X-trips-remote", "the round trips at a node without a replica",
              KAHUNA_TRIPS "loops=3,nodes=4,reshapes=on,replicas=3", "", trips_without_a_replica},
-    Scenario{"X-idle", "a node stops refreshing its timestamp some time after its last write",
+    Scenario{"clock-idle", "X-idle",
+             "a node stops refreshing its timestamp some time after its last write",
              "rate=0,quiesce=late,keep-fresh-ms=5000,engine=memory", "", meta_falls_silent},
-    Scenario{"X-deposed", "a transaction reads at a deposed leader that still gets timestamps",
+    Scenario{"txn-deposed-leader", "X-deposed",
+             "a transaction reads at a deposed leader that still gets timestamps",
              kDeposedInSilence, "", [](Stage& s) { snapshot_at_a_deposed_leader(s, false); }},
-    Scenario{"X-deposed-meta", "... from a leader of meta that has not seen the election",
+    Scenario{"txn-deposed-unnoticed", "X-deposed-meta",
+             "a transaction reads at a deposed leader, and meta has missed the election",
              kDeposedInSilence, "", [](Stage& s) { snapshot_at_a_deposed_leader(s, true); }},
 };
 #undef KAHUNA_TRIPS

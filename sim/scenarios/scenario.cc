@@ -472,36 +472,14 @@ std::vector<Scenario> scenarios() {
   for (auto part : {link_scenarios(), silence_scenarios(), redis_scenarios(), order_scenarios(), operator_scenarios(),
                     round_trip_scenarios()})
     all.insert(all.end(), part.begin(), part.end());
-  // H-R2 before H-R10.
-  std::sort(all.begin(), all.end(), [](const Scenario& a, const Scenario& b) {
-    auto key = [](std::string_view name) {
-      size_t digits = name.find_first_of("0123456789");
-      return std::tuple(name.substr(0, digits),
-                        name.find_first_not_of("0123456789", digits) == name.npos
-                            ? name.size()
-                            : name.find_first_not_of("0123456789", digits),
-                        name);
-    };
-    return key(a.name) < key(b.name);
-  });
+  std::ranges::sort(all, {}, &Scenario::name);
   return all;
-}
-
-std::span<const Unsteered> unsteered() {
-  static constexpr Unsteered kUnsteered[] = {
-      {"H-R30", "about crashes during a merge, which P-11 to P-18 play"},
-      {"H-R32", "about zones, which the tests of the planner cover"},
-      {"H-R35", "about two ways to sync in one cluster; here all nodes sync in one way"},
-      {"H-R38", "about shared secrets, which there are none of yet"},
-      {"T-29", "about a split that is applied again, which P-1 plays"},
-  };
-  return kUnsteered;
 }
 
 const Scenario* find_scenario(std::string_view name) {
   static const std::vector<Scenario> all = scenarios();
-  auto found = std::find_if(all.begin(), all.end(),
-                            [&](const Scenario& scenario) { return scenario.name == name; });
+  auto found = std::ranges::find_if(
+      all, [&](const Scenario& each) { return each.name == name || each.alias == name; });
   return found == all.end() ? nullptr : &*found;
 }
 

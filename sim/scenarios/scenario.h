@@ -1,7 +1,7 @@
 // Named scenarios: each steers a run into one situation that has broken systems like this one,
 // proves that it got there, and leaves the judging to the judges of every run.
 //
-//   {"H-R2", "a deposed leader's orphan entries give way", "nodes=3", "",
+//   {"log-orphans", "", "a deposed leader's orphan entries give way", "nodes=3", "",
 //    [](Stage& s) {
 //      size_t old = s.settle();
 //      s.isolate(old);
@@ -19,10 +19,7 @@
 //   N4 the script runs outside of any node's turn, in the place of the first phase's waiting; it
 //      changes the cluster through Stage only.
 //
-// Names: H-R4 is row R4 of the table of known failures (Kommander), H-K20 row K20 (Kahuna), T-22 a
-// protocol trap, M-: members that come and go, G-: nodes that live and are slow, L-: log time, C-:
-// clients, J-: the journal, U-: programs of two versions, P-: partitions that split, merge and move.
-// kahuna sim --scenarios prints them.
+// A name begins with its subject, so that kahuna sim --scenarios lists related ones together.
 #pragma once
 
 #include <functional>
@@ -314,6 +311,7 @@ class Stage final : private ClusterListener {
 
 struct Scenario {
   std::string_view name;
+  std::string_view alias;   // its name in earlier releases; "" = none
   std::string_view text;    // one line: what it is
   std::string_view spec;    // pins, on top of kScenarioSpec; "KEY=VALUE,…"
   std::string_view faults;  // kinds that the seed may add; "" = none
@@ -347,12 +345,7 @@ inline constexpr std::string_view kScenarioSpec =
 
 // All of them, by name.
 std::vector<Scenario> scenarios();
-
-// What one would look for among them and not find, and why.
-struct Unsteered {
-  std::string_view name, why;
-};
-std::span<const Unsteered> unsteered();
+// By name or alias; null if there is none.
 const Scenario* find_scenario(std::string_view name);
 
 // Where they are told: sim/scenarios/*.cc.

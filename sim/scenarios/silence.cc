@@ -287,9 +287,11 @@ void silence_a_remote_leader(Stage& s) {
   "operation-records-max=65536"
 
 constexpr std::array kSilenceScenarios{
-    Scenario{"G-silent", "a leader falls silent: every protocol serves 0.3 s after the election",
+    Scenario{"failover-silent", "G-silent",
+             "a leader falls silent: every protocol serves 0.3 s after the election",
              KAHUNA_SILENCE, "", silence_the_leader},
-    Scenario{"G-silent-remote", "... also at a node without a replica",
+    Scenario{"failover-silent-remote", "G-silent-remote",
+             "a leader falls silent, and the clients' node has no replica",
              KAHUNA_SILENCE ",nodes=5,reshapes=on,replicas=3", "", silence_a_remote_leader},
 };
 #undef KAHUNA_SILENCE

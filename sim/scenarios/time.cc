@@ -106,12 +106,14 @@ void kept_with_the_state(Stage& s) {
 }
 
 constexpr Scenario kTimeScenarios[] = {
-    {"L-1",
+    {"time-wall-jumps", "L-1",
      "leaders come and go, and wall clocks jump by hours: log time goes on from the last stamp",
      "rate=500,net.place=rack", "delay,batching,skew", leaders_come_and_go},
-    {"L-2", "monotonic clocks run apart, leap and stand still: log time is never ahead of them all",
+    {"time-drift", "L-2",
+     "monotonic clocks run apart, leap and stand still: log time is never ahead of them all",
      "rate=300,reads=quorum", "delay", clocks_go_their_ways},
-    {"L-3", "log time is sent with the state, and is there again after a restart",
+    {"time-in-snapshot", "L-3",
+     "log time is sent with the state, and is there again after a restart",
      "log-keep-bytes=0,log-keep-entries=5,flush-interval=200ms,save-entries=1", "delay",
      kept_with_the_state},
 };

@@ -1,5 +1,5 @@
 // Real processes die, freeze and come back under recorded load; the simulator's judges decide.
-// The times are only printed. Scenario H-R18-soon bounds a failover in simulated time.
+// The times are only printed. Scenario failover-many-groups bounds a failover in simulated time.
 #include <gtest/gtest.h>
 
 #include <csignal>

@@ -189,8 +189,8 @@ TEST(Layering, EveryPlantedBugIsInTheCatalogue) {
 TEST(Layering, EveryScenarioCatchesAPlantedBug) {
   const std::set<std::string> listed = catalogue();
   std::ifstream file(kRoot / "tests/scenarios.txt");
-  const std::regex pair("([a-z_]+) \\| --scenario ([A-Z][-A-Za-z0-9]+)( .*)? \\| .+"),
-      none("# none for ([A-Z][-A-Za-z0-9]+): .+");
+  const std::regex pair("([a-z_]+) \\| --scenario ([-a-z]+)( .*)? \\| .+"),
+      none("# none for ([-a-z]+): .+");
   std::set<std::string> told;
   for (std::string line; std::getline(file, line);) {
     std::smatch match;
@@ -204,7 +204,7 @@ TEST(Layering, EveryScenarioCatchesAPlantedBug) {
     }
   }
   std::set<std::string> scenarios;
-  const std::regex row("\\{\"([A-Z]-[A-Za-z0-9-]+)\",");
+  const std::regex row("\\{\"([a-z]+-[-a-z]+)\",\\s+\"([A-Z]-|\")");
   for (const auto& item : fs::directory_iterator(kRoot / "sim/scenarios")) {
     if (item.path().filename().string().starts_with("scenario")) continue;  // the framework
     const std::string text = text_of(item.path());

@@ -140,7 +140,7 @@ def packages(run: Run) -> None:
 PARTS: dict[str, Callable[[Run], None]] = {
     "tests": lambda run: tests(run, "release"),
     "lint": lambda run: run.step("lint", run.files("."), "./dev", "lint"),
-    "scenarios": lambda run: run.step("P-20", run.server_and(), "./dev", "sim", "--scenario", "P-20", "--seed", "1", "--wall-limit", "7200"),
+    "scenarios": lambda run: run.step("balance-large", run.server_and(), "./dev", "sim", "--scenario", "balance-large", "--seed", "1", "--wall-limit", "7200"),
     "asan": lambda run: tests(run, "asan", "release-only"),
     "tsan": lambda run: tests(run, "tsan", "release-only"),
     "mutants": mutants,

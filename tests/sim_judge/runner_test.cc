@@ -137,7 +137,7 @@ TEST(Runner, RefusesAClusterThatCannotBe) {
     auto report = run_seed(options);
     return report ? "" : report.error().text;
   };
-  for (const char* scenario : {"", "H-R4"}) {
+  for (const char* scenario : {"", "log-inherited-tail"}) {
     EXPECT_EQ(refusal(scenario, "nodes", "0"), "nodes must be 1..25, not 0");
     EXPECT_EQ(refusal(scenario, "nodes", "26"), "nodes must be 1..25, not 26");
     EXPECT_EQ(refusal(scenario, "groups", "0"), "groups must be 1..16384, not 0");
@@ -149,14 +149,14 @@ TEST(Runner, RefusesAClusterThatCannotBe) {
 }
 
 TEST(Runner, AScenarioHasTheClusterItIsAbout) {
-  for (const auto& [scenario, name, value] : {std::tuple{"H-R4", "nodes", "1"},
-                                              {"H-R4", "nodes", "5"},
-                                              {"T-19", "nodes", "1"},
-                                              {"M-1", "nodes", "1"},
-                                              {"T-21", "nodes", "1"},
-                                              {"H-R33", "nodes", "1"},
-                                              {"T-44", "nodes", "1"},
-                                              {"H-R4", "groups", "2"}}) {
+  for (const auto& [scenario, name, value] : {std::tuple{"log-inherited-tail", "nodes", "1"},
+                                              {"log-inherited-tail", "nodes", "5"},
+                                              {"lease-voter-restart", "nodes", "1"},
+                                              {"member-replace", "nodes", "1"},
+                                              {"damage-vote", "nodes", "1"},
+                                              {"snapshot-catch-up", "nodes", "1"},
+                                              {"damage-last-copy-down", "nodes", "1"},
+                                              {"log-inherited-tail", "groups", "2"}}) {
     RunOptions options;
     options.scenario = scenario;
     options.pins = {{name, value}};
@@ -166,7 +166,7 @@ TEST(Runner, AScenarioHasTheClusterItIsAbout) {
         << report.error().text;
   }
   RunOptions same;
-  same.scenario = "H-R4";
+  same.scenario = "log-inherited-tail";
   same.pins = {{"nodes", "03"}, {"groups", "1"}, {"loops", "2"}};
   EXPECT_TRUE(run_seed(same));
 }

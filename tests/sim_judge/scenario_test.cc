@@ -53,6 +53,7 @@ TEST(ScenarioList, HasOneOfEachName) {
   for (const Scenario& scenario : scenarios()) {
     EXPECT_TRUE(names.insert(scenario.name).second) << scenario.name;
     EXPECT_EQ(find_scenario(scenario.name)->text, scenario.text);
+    EXPECT_TRUE(scenario.alias.empty() || find_scenario(scenario.alias)->name == scenario.name);
     EXPECT_LE(scenario.text.size(), 100u) << scenario.name;
   }
   EXPECT_EQ(find_scenario("H-R0"), nullptr);
@@ -62,7 +63,7 @@ TEST(ScenarioList, HasOneOfEachName) {
 TEST(ScenarioVacuity, IsUnknown) {
   RunOptions options;
   options.seed = 1;
-  options.scenario = "H-R27";
+  options.scenario = "power-after-compaction";
   options.pins = {{"engine", "memory"}, {"rate", "0"}};
   auto report = run_seed(options);
   ASSERT_TRUE(report) << report.error().text;
