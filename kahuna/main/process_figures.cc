@@ -31,9 +31,9 @@ uint64_t count_open_files() {
 
 }  // namespace
 
-node::Options::Process measure_process() {
+node::ProcessFigures measure_process() {
   static const double began = seconds_of(CLOCK_REALTIME);
-  node::Options::Process process{seconds_of(CLOCK_PROCESS_CPUTIME_ID), began};
+  node::ProcessFigures process{seconds_of(CLOCK_PROCESS_CPUTIME_ID), began};
   std::ifstream("/proc/self/statm") >> process.virtual_bytes >> process.resident_bytes;
   const auto page_bytes = static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
   process.virtual_bytes *= page_bytes;

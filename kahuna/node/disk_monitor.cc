@@ -76,7 +76,7 @@ void DiskMonitor::measure() {
     allocation ? volume->reserve(*allocation, alarm_.guard(on_reserved)) : end_measurement();
   };
   const bool is_near = space_.free_bytes < 2 * options_.disk_reserve_bytes;
-  volume->measure(is_near ? options_.engine_dir : "", alarm_.guard(on_measured));
+  volume->measure(is_near ? kEngineDir : "", alarm_.guard(on_measured));
 }
 
 DiskMonitor::Room DiskMonitor::room() const {

@@ -11,8 +11,8 @@
 #include <string>
 
 #include "kahuna/node/api/disk_health.h"
-#include "kahuna/node/api/options.h"
 #include "kahuna/node/loops/status.h"
+#include "kahuna/node/options.h"
 #include "runtime/timer.h"
 #include "runtime/volume.h"
 

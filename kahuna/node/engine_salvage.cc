@@ -176,24 +176,24 @@ Error explained(Error error, const Options& options) {
       std::string(full ? "no room" : "no way") +
       " to copy what is whole of the damaged store of node '" + options.name + "' (" + error.text +
       "); nothing of it is given up: " + (full ? "free some space" : "see to that") +
-      " and start the node again. If the other nodes are well, '" + old_dir(options.engine_dir) +
+      " and start the node again. If the other nodes are well, '" + old_dir(kEngineDir) +
       "' may be removed from its directory first: then all of it is fetched from the log and from "
       "them";
   return error;
 }
 
 // What was copied goes, for it takes room; of no worth it is anyway (G2).
-Error give_up(Suspend suspend, Host& host, const Options& options, Salvage& salvage, Error error) {
+Error give_up(Suspend suspend, Host& host, Salvage& salvage, Error error) {
   salvage.engine.reset();
   if (error.code != ErrorCode::kNoSpace) return error;
   SOMETIMES(engine_salvage_has_no_room);
-  (void)remove_engine(suspend, *host.disk, options.engine_dir);
+  (void)remove_engine(suspend, *host.disk, kEngineDir);
   return error;
 }
 
 Result<Salvage> salvage(Suspend suspend, Host& host, Fibers& fibers, const Options& options,
                         const std::vector<partition::Descriptor>& partitions) {
-  const std::string& dir = options.engine_dir;
+  const std::string dir = kEngineDir;
   RETURN_IF_ERROR(move_aside(suspend, *host.disk, dir));
   Salvage salvage;
   RETURN_IF_ERROR(remove_engine(suspend, *host.disk, dir));
@@ -201,13 +201,13 @@ Result<Salvage> salvage(Suspend suspend, Host& host, Fibers& fibers, const Optio
   if (!old && old.error().code != ErrorCode::kDamaged && !MUTANT(salvage_gives_up_at_any_error))
     return fail(std::move(old.error()));
   auto opened = options.open_engine(suspend, host, fibers, dir);
-  if (!opened) return fail(give_up(suspend, host, options, salvage, std::move(opened.error())));
+  if (!opened) return fail(give_up(suspend, host, salvage, std::move(opened.error())));
   salvage.engine = std::move(*opened);
   if (!old) {
     SOMETIMES(engine_salvage_finds_nothing_to_open);
     salvage.lost = partitions.size();
   } else if (auto copied = copy_all(suspend, **old, salvage, options, partitions); !copied) {
-    Error error = give_up(suspend, host, options, salvage, std::move(copied.error()));
+    Error error = give_up(suspend, host, salvage, std::move(copied.error()));
     if (error.code != ErrorCode::kNoSpace || !MUTANT(salvage_gives_up_for_want_of_room))
       return fail(std::move(error));
     ASSIGN_OR_RETURN(salvage.engine, options.open_engine(suspend, host, fibers, dir));

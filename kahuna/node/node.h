@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/node/api/options.h"
-#include "kahuna/node/replica/disk/slow_disk.h"
+#include "kahuna/node/options.h"
+#include "kahuna/node/replica/observer.h"
 
 namespace kahuna::node {
 

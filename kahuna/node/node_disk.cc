@@ -27,8 +27,8 @@ Result<> NodeImpl::open_engine(Suspend s) {
   ASSIGN_OR_RETURN(bool known, is_engine_damaged(s, *host_.disk));
   std::string why = "as it found when it last ran";
   if (!known || alone) {
-    if (!known) RETURN_IF_ERROR(remove_salvaged(s, *host_.disk, options_.engine_dir));
-    auto opened = options_.open_engine(s, host_, fibers_, options_.engine_dir);
+    if (!known) RETURN_IF_ERROR(remove_salvaged(s, *host_.disk, kEngineDir));
+    auto opened = options_.open_engine(s, host_, fibers_, kEngineDir);
     if (opened) engine_ = std::move(*opened);
     if (opened || alone || opened.error().code != ErrorCode::kDamaged) {
       if (opened) return {};

@@ -44,6 +44,7 @@ class NodeImpl final : public Node,
         serving_({.host = host_,
                   .fibers = fibers_,
                   .options = options_,
+                  .connections = options_,
                   .shared = shared_,
                   .shard = shards_.home(),
                   .events = events_,
@@ -119,7 +120,7 @@ class NodeImpl final : public Node,
   // --- Scrubber::Hooks ---
   size_t loops() const override { return shards_.loops(); }
   journal::ScrubReport scrub_journal(Suspend s, size_t loop) override {
-    return shards_.scrub(s, loop);
+    return shards_.scrub(s, loop, options_.scrub_bytes_per_second);
   }
   Result<uint64_t> scrub_engine(Suspend s) override {
     return engine_->scrub(s, options_.scrub_bytes_per_second);

@@ -150,7 +150,7 @@ class GroupsTest : public testing::Test, public Groups::Hooks {
   ManualHost turns_;
   QuickJournal journal_;
   std::unique_ptr<HeldEngine> held_;
-  Options options_;
+  ReplicaOptions options_;
   partition::Descriptor descriptor_ = partition::founding_descriptors(1)[1];
   std::unique_ptr<Groups> groups_;
   size_t answered_ = 0;

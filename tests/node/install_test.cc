@@ -215,7 +215,7 @@ class InstallTest : public testing::Test {
   }
 
   ManualHost turns_;
-  Options options_;
+  ReplicaOptions options_;
   partition::Descriptor descriptor_;
   std::string bucket_;
   std::vector<ReplicaId> voters_;

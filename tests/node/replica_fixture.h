@@ -4,9 +4,9 @@
 #include <gtest/gtest.h>
 
 #include "kahuna/engine/memory_engine.h"
-#include "kahuna/node/api/options.h"
 #include "kahuna/node/memory/expiry_pace.h"
 #include "kahuna/node/replica/disk/disk_watch.h"
+#include "kahuna/node/replica/options.h"
 #include "kahuna/node/replica/state/group_table.h"
 #include "kahuna/partition/format/map.h"
 #include "kahuna/raft/recovery.h"
@@ -51,7 +51,7 @@ class ReplicaFixture : public testing::Test, public GroupHooks {
   void request_timestamp(uint64_t request, bool) override { timestamp_requests.push_back(request); }
 
   node_test::ManualHost turns;
-  Options options;
+  ReplicaOptions options;
   std::unique_ptr<engine::Engine> engine = engine::make_volatile_engine(turns);
   GroupTable table{turns.host(), *this, [] {}};
   DiskWatch disk{turns, [](DiskWatch::Part) {}, [](std::string_view) {}};

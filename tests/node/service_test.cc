@@ -96,7 +96,7 @@ class ServiceTest : public testing::Test, protected Partitions, protected Forwar
   static constexpr Timestamp kIssued{kTimelineBegins.value() + 500};
   partition::Map map_{partition::founding_descriptors(1)};
   ManualHost turns_;
-  Options options_;
+  RoutingOptions options_;
   HighWater high_water_;
   Service service_{turns_.host(), *this, high_water_, options_};
   std::vector<partition::Command> proposed_;

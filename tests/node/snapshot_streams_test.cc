@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "kahuna/node/options.h"
 #include "tests/node/manual_host.h"
 #include "tests/partition/replica.h"
 
@@ -25,7 +26,11 @@ struct RefusedStreams : testing::Test, SnapshotStreams::Hooks {
 
   node_test::ManualHost host;
   partition::TestReplica replica;
-  const Options options = fitted({.snapshot_bytes_per_second = 1000});
+  const Options options = [] {
+    Options slow;
+    slow.snapshot_bytes_per_second = 1000;
+    return fitted(slow);
+  }();
   SnapshotStreams streams{host.host(), *this, replica.engine(), options};
   std::set<PartitionId> offered;
 };

@@ -14,6 +14,7 @@
 #include "kahuna/node/memory/script_turn.h"
 #include "kahuna/node/scripting/scripts.h"
 #include "kahuna/node/services/listing.h"
+#include "kahuna/node/serving/options.h"
 #include "kahuna/node/transactions/txn_service.h"
 #include "kahuna/partition/state/reshape.h"
 #include "tests/node/manual_host.h"
@@ -253,11 +254,12 @@ class TxnNode final : private node::Partitions {
   Timestamp heard_{kTimelineBegins.value() + 100}, issued_;
   ManualHost host_;
   Fibers fibers_{host_, host_};
-  const node::Options options_;
+  const node::ServingOptions options_;
   node::Service service_{host_.host(), *this, high_water_, options_};
   node::Router router_{host_.host(), service_};
   node::Timestamps timestamps_{host_.host(), service_, [] { return std::vector<NodeId>(); },
-                               [] { return false; }};  // writes wait for no timestamp
+                               [] { return false; },  // writes wait for no timestamp
+                               options_.keep_fresh};
   node::Listing listing_{host_.host(), service_.handlers(), router_, timestamps_, map_};
   node::TxnService transactions_{host_.host(), fibers_, service_, router_,
                                  timestamps_,  map_,    kBytesMax};

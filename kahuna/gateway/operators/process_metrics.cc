@@ -2,7 +2,7 @@
 
 namespace kahuna::gateway::operators {
 
-void add_process(Exposition& out, const node::Options::Process& process) {
+void add_process(Exposition& out, const node::ProcessFigures& process) {
   out.family("process_cpu_seconds_total", Exposition::Kind::kCounter,
              "Processor time of the process.");
   out.sample(process.cpu_seconds);

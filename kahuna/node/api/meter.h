@@ -97,4 +97,10 @@ class Meter {
   uint64_t unreported_ = 0;
 };
 
+struct ProcessFigures {
+  double cpu_seconds = 0, start_seconds = 0;
+  uint64_t resident_bytes = 0, virtual_bytes = 0, open_files = 0, open_files_max = 0;
+  uint64_t dropped_log_lines = 0;
+};
+
 }  // namespace kahuna::node

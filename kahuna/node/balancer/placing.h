@@ -9,6 +9,7 @@
 
 #include <memory>
 
+#include "kahuna/node/balancer/options.h"
 #include "kahuna/node/peers/peers.h"
 #include "kahuna/node/routing/router.h"
 
@@ -19,7 +20,7 @@ class Placing {
   // All outlive it.
   struct Parts {
     Host& host;
-    const Options& options;
+    const BalancerOptions& options;
     const std::unique_ptr<Identity>& identity;
     Meta& meta;
     const PartitionMap& map;

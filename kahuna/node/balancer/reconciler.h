@@ -24,7 +24,7 @@ class Reconciler {
 
   // All outlive it. `on_map` runs after each change of the map.
   Reconciler(Host& host, const Peers& peers, PartitionMap& map, Shards& shards, Router& router,
-             const Options& options, std::function<void()> on_map)
+             const SharedOptions& options, std::function<void()> on_map)
       : host_(host),
         peers_(peers),
         on_map_(std::move(on_map)),

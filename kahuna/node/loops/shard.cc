@@ -35,7 +35,7 @@ Result<> add_groups(Groups& groups, const Shard::Start& start, size_t loop,
 
 }  // namespace
 
-Shard::Shard(Host& host, const Options& options, Observer* observer, HighWater& high_water,
+Shard::Shard(Host& host, const ReplicaOptions& options, Observer* observer, HighWater& high_water,
              MainLoop& home)
     : host_(host),
       options_(options),
@@ -144,10 +144,10 @@ void Shard::flush(Done done) {
   groups_ ? groups_->flush(std::move(flushed)) : flushed();
 }
 
-void Shard::scrub(Callback<void(journal::ScrubReport)> done) {
+void Shard::scrub(size_t bytes_per_second, Callback<void(journal::ScrubReport)> done) {
   CHECK(groups_ != nullptr);
-  fibers_.spawn("scrub", [this, done = std::move(done)](Suspend s) mutable {
-    auto report = journal_->scrub(s, options_.scrub_bytes_per_second);
+  fibers_.spawn("scrub", [this, bytes_per_second, done = std::move(done)](Suspend s) mutable {
+    auto report = journal_->scrub(s, bytes_per_second);
     answer([done = std::move(done), report = std::move(report)]() mutable {
       done(std::move(report));
     });

@@ -29,7 +29,7 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
   using Done = Callback<void(Result<>)>;  // made on the home loop and run there
 
   // All outlive it; `options` does not change.
-  Shard(Host& host, const Options& options, Observer* observer, HighWater& high_water,
+  Shard(Host& host, const ReplicaOptions& options, Observer* observer, HighWater& high_water,
         MainLoop& home);
   ~Shard() override;
 
@@ -90,7 +90,7 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
   void peer_disconnected(NodeId peer) {
     if (has_begun_) groups_->peer_disconnected(peer);
   }
-  void scrub(Callback<void(journal::ScrubReport)> done);
+  void scrub(size_t bytes_per_second, Callback<void(journal::ScrubReport)> done);
   // Answers on the home loop.
   void answer(Callback<void()> call) { home_.run(std::move(call)); }
 
@@ -150,7 +150,7 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
   bool expires_first(Token token, ReadRequest& request, const ReadAnswer& answer);
 
   Host& host_;
-  const Options& options_;
+  const ReplicaOptions& options_;
   Observer* observer_;
   MainLoop& home_;
   HighWater& high_water_;

@@ -8,7 +8,7 @@
 namespace kahuna::node {
 
 Shards::Shards(Host& host, HighWater& high_water, const ReplicaEvents& events,
-               const Options& options, Observer* observer)
+               const ReplicaOptions& options, Observer* observer)
     : host_(host),
       events_(events),
       options_(options),
@@ -258,11 +258,12 @@ void Shards::flush_meta(Callback<void()> done) {
   near_->groups()->flush(std::move(done));
 }
 
-journal::ScrubReport Shards::scrub(Suspend suspend, size_t loop) {
+journal::ScrubReport Shards::scrub(Suspend suspend, size_t loop, size_t bytes_per_second) {
   return await<journal::ScrubReport>(suspend, [&](Callback<void(journal::ScrubReport)> done) {
-    if (loop == 0) return near_->scrub(std::move(done));
-    to(loop).calls.push_back(
-        [done = std::move(done)](Shard& shard) mutable { shard.scrub(std::move(done)); });
+    if (loop == 0) return near_->scrub(bytes_per_second, std::move(done));
+    to(loop).calls.push_back([bytes_per_second, done = std::move(done)](Shard& shard) mutable {
+      shard.scrub(bytes_per_second, std::move(done));
+    });
   });
 }
 

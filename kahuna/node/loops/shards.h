@@ -21,7 +21,7 @@ class Shards final : public MainLoop {
   static constexpr Duration kStatusPatience = Duration::seconds(1);
 
   // Starts building the shards. All outlive it; `options` does not change.
-  Shards(Host& host, HighWater& high_water, const ReplicaEvents& events, const Options& options,
+  Shards(Host& host, HighWater& high_water, const ReplicaEvents& events, const ReplicaOptions& options,
          Observer* observer);
   // Of the home loop.
   Shard& home() const { return *near_; }
@@ -71,7 +71,7 @@ class Shards final : public MainLoop {
   void hand_over(Callback<void()> done) { call_all(&Shard::hand_over, std::move(done)); }
   void flush(Callback<void()> done) { call_all(&Shard::flush, std::move(done)); }
   void flush_meta(Callback<void()> done);
-  journal::ScrubReport scrub(Suspend suspend, size_t loop);
+  journal::ScrubReport scrub(Suspend suspend, size_t loop, size_t bytes_per_second);
   // EventLog::watch() and answer_now() on that loop; `done` runs here.
   void watch(size_t loop, uint64_t id, WatchQuery query, Callback<void(WatchAnswer)> done);
   void hurry_watch(size_t loop, uint64_t id);
@@ -117,7 +117,7 @@ class Shards final : public MainLoop {
   Host& host_;
   const ReplicaEvents& events_;
   Forwarder* peers_ = nullptr;
-  const Options& options_;
+  const ReplicaOptions& options_;
   Layout layout_;
   bool started_ = false;
   size_t full_loops_ = 0;  // whose disk is full

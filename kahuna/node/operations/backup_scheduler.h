@@ -8,7 +8,7 @@
 #pragma once
 
 #include "kahuna/node/api/backup_schedule.h"
-#include "kahuna/node/api/options.h"
+#include "kahuna/node/operations/options.h"
 #include "kahuna/node/operations/settings.h"
 
 namespace kahuna::node {
@@ -19,7 +19,8 @@ class BackupScheduler {
                             kTakeOver = Duration::seconds(12);
 
   // All outlive it.
-  BackupScheduler(Host& host, const Options& options, Service& service, Settings& settings)
+  BackupScheduler(Host& host, const OperationsOptions& options, Service& service,
+                  Settings& settings)
       : host_(host),
         options_(options),
         service_(service),
@@ -41,7 +42,7 @@ class BackupScheduler {
   void cancel_job(Suspend s);
 
   Host& host_;
-  const Options& options_;
+  const OperationsOptions& options_;
   Service& service_;
   Settings& settings_;
   BackupSchedule schedule_;

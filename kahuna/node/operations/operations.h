@@ -10,8 +10,8 @@ namespace kahuna::node {
 class Operations {
  public:
   // All outlive it.
-  Operations(Host& host, const Options& options, Meta& meta, Service& service, Router& router,
-             SharedQuotas& quotas)
+  Operations(Host& host, const OperationsOptions& options, Meta& meta, Service& service,
+             Router& router, SharedQuotas& quotas)
       : settings_(host, meta, service, router),
         monitor_(host, meta, service, router, settings_, quotas),
         backups_(host, options, service, settings_),

@@ -8,7 +8,7 @@
 #include "runtime/probe.h"
 
 namespace kahuna::node {
-Peers::Peers(Host& host, Hooks& hooks, const Options& options,
+Peers::Peers(Host& host, Hooks& hooks, const PeerOptions& options,
              const std::unique_ptr<Identity>& identity, Meta& meta, Shards& shards,
              Service& service)
     : host_(host),

@@ -20,6 +20,7 @@
 #include "kahuna/node/loops/status.h"
 #include "kahuna/node/peers/departure.h"
 #include "kahuna/node/peers/joiner.h"
+#include "kahuna/node/peers/options.h"
 #include "kahuna/node/routing/service.h"
 #include "kahuna/node/transport/arrivals.h"
 #include "kahuna/node/transport/dialer.h"
@@ -62,8 +63,8 @@ class Peers final : public Forwarder,
   static constexpr Duration kLinger = Duration::seconds(60);
 
   // All outlive it. `identity` is read from the directory before anything else is called.
-  Peers(Host& host, Hooks& hooks, const Options& options, const std::unique_ptr<Identity>& identity,
-        Meta& meta, Shards& shards, Service& service);
+  Peers(Host& host, Hooks& hooks, const PeerOptions& options,
+        const std::unique_ptr<Identity>& identity, Meta& meta, Shards& shards, Service& service);
   ~Peers() override { lifetime_.end(); }
 
   // --- start-up ---
@@ -232,7 +233,7 @@ class Peers final : public Forwarder,
 
   Host& host_;
   Hooks& hooks_;
-  const Options& options_;
+  const PeerOptions& options_;
   const std::unique_ptr<Identity>& identity_;
   Shards& shards_;
   Service& service_;

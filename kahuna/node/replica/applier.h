@@ -4,8 +4,8 @@
 #include <span>
 #include <vector>
 
-#include "kahuna/node/api/options.h"
 #include "kahuna/node/replica/disk/disk_reads.h"
+#include "kahuna/node/replica/options.h"
 #include "kahuna/node/replica/state/group_table.h"
 
 namespace kahuna::node {
@@ -32,7 +32,7 @@ class Applier {
     virtual void on_keys_fetched() = 0;
   };
 
-  Applier(Host& host, GroupTable& groups, const Options& options, DiskReads& disk_reads,
+  Applier(Host& host, GroupTable& groups, const ReplicaOptions& options, DiskReads& disk_reads,
           Listener& listener)
       : host_(host),
         groups_(groups),
@@ -73,7 +73,7 @@ class Applier {
 
   Host& host_;
   GroupTable& groups_;
-  const Options& options_;
+  const ReplicaOptions& options_;
   DiskReads& disk_reads_;
   Listener& listener_;
   std::vector<Group*> applied_;   // groups that applied entries in this pass

@@ -16,7 +16,7 @@ struct Damage {
 
 class DamageReports {
  public:
-  DamageReports(Host& host, GroupTable& groups, const Options& options,
+  DamageReports(Host& host, GroupTable& groups, const SharedOptions& options,
                 const Placements& placements)
       : host_(host), groups_(groups), options_(options), placements_(placements) {}
 
@@ -41,7 +41,7 @@ class DamageReports {
 
   Host& host_;
   GroupTable& groups_;
-  const Options& options_;
+  const SharedOptions& options_;
   const Placements& placements_;
 };
 

@@ -23,7 +23,7 @@ namespace kahuna::node {
 
 class DiskPolicy {
  public:
-  DiskPolicy(Host& host, GroupTable& groups, NodeId self, const Options& options,
+  DiskPolicy(Host& host, GroupTable& groups, NodeId self, const SharedOptions& options,
              const DiskWatch& disk, const StallDetector& stalls)
       : host_(host),
         groups_(groups),
@@ -59,7 +59,7 @@ class DiskPolicy {
   Host& host_;
   GroupTable& groups_;
   const NodeId self_;
-  const Options& options_;
+  const SharedOptions& options_;
   const DiskWatch& disk_;
   const StallDetector& stalls_;
   DiskHealth health_;

@@ -4,7 +4,7 @@
 // leader writes the store to the log for its successor.
 #pragma once
 
-#include "kahuna/node/api/options.h"
+#include "kahuna/node/replica/options.h"
 #include "kahuna/node/replica/proposer.h"
 #include "kahuna/node/replica/state/group_table.h"
 
@@ -12,8 +12,8 @@ namespace kahuna::node {
 
 class EphemeralStores {
  public:
-  EphemeralStores(Host& host, GroupTable& groups, const Options& options, EphemeralMemory& memory,
-                  Proposer& proposer)
+  EphemeralStores(Host& host, GroupTable& groups, const ReplicaOptions& options,
+                  EphemeralMemory& memory, Proposer& proposer)
       : host_(host), groups_(groups), options_(options), memory_(memory), proposer_(proposer) {}
 
   // Serves a request that ReadIndex has granted. `done` runs once, unless the loop ends.
@@ -46,7 +46,7 @@ class EphemeralStores {
 
   Host& host_;
   GroupTable& groups_;
-  const Options& options_;
+  const ReplicaOptions& options_;
   EphemeralMemory& memory_;
   Proposer& proposer_;
   Alarm limit_alarm_{*host_.clock, [this] { update_limit(); }};

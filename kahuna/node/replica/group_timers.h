@@ -5,9 +5,9 @@
 #include <queue>
 #include <vector>
 
-#include "kahuna/node/api/options.h"
 #include "kahuna/node/replica/disk_policy.h"
 #include "kahuna/node/replica/maintenance.h"
+#include "kahuna/node/replica/options.h"
 #include "kahuna/node/replica/state/group_table.h"
 #include "kahuna/node/replica/state/placements.h"
 
@@ -15,8 +15,8 @@ namespace kahuna::node {
 
 class GroupTimers {
  public:
-  GroupTimers(Host& host, GroupTable& groups, const Options& options, const Placements& placements,
-              const DiskPolicy& disk_policy, Maintenance& maintenance)
+  GroupTimers(Host& host, GroupTable& groups, const ReplicaOptions& options,
+              const Placements& placements, const DiskPolicy& disk_policy, Maintenance& maintenance)
       : host_(host),
         groups_(groups),
         options_(options),
@@ -39,7 +39,7 @@ class GroupTimers {
 
   Host& host_;
   GroupTable& groups_;
-  const Options& options_;
+  const ReplicaOptions& options_;
   const Placements& placements_;
   const DiskPolicy& disk_policy_;
   Maintenance& maintenance_;

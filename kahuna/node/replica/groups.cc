@@ -12,7 +12,7 @@
 namespace kahuna::node {
 
 Groups::Groups(Host& host, Hooks& hooks, journal::Journal& journal, engine::Engine& engine,
-               NodeId self, const Options& options, Observer* observer,
+               NodeId self, const ReplicaOptions& options, Observer* observer,
                std::shared_ptr<RangeOwners> range_owners)
     : host_(host),
       hooks_(hooks),

@@ -67,7 +67,7 @@ class Groups final : SnapshotStreams::Hooks,
   static constexpr Duration kStallRetry = Duration::millis(5);
 
   Groups(Host& host, Hooks& hooks, journal::Journal& journal, engine::Engine& engine, NodeId self,
-         const Options& options, Observer* observer,
+         const ReplicaOptions& options, Observer* observer,
          std::shared_ptr<RangeOwners> range_owners = std::make_shared<RangeOwners>());
 
   // After ReplicaLifecycle::add() of what the journal has found.
@@ -171,7 +171,7 @@ class Groups final : SnapshotStreams::Hooks,
   journal::Journal& journal_;
   engine::Engine& engine_;
   const NodeId self_;
-  const Options& options_;
+  const ReplicaOptions& options_;
   Observer* observer_;
   raft::Ready ready_;  // of the replica being processed
   bool is_started_ = false;

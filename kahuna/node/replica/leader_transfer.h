@@ -7,10 +7,10 @@
 #include <optional>
 #include <vector>
 
-#include "kahuna/node/api/options.h"
 #include "kahuna/node/replica/disk/slow_disk.h"
 #include "kahuna/node/replica/disk_policy.h"
 #include "kahuna/node/replica/ephemeral_stores.h"
+#include "kahuna/node/replica/options.h"
 #include "kahuna/node/replica/proposer.h"
 #include "kahuna/node/replica/state/group_table.h"
 #include "kahuna/node/replica/state/hand_overs.h"
@@ -19,7 +19,7 @@ namespace kahuna::node {
 
 class LeaderTransfer {
  public:
-  LeaderTransfer(Host& host, GroupTable& groups, GroupHooks& hooks, const Options& options,
+  LeaderTransfer(Host& host, GroupTable& groups, GroupHooks& hooks, const ReplicaOptions& options,
                  SlowDisk& slow_disk, const DiskPolicy& disk_policy, Proposer& proposer,
                  EphemeralStores& ephemeral)
       : host_(host),
@@ -58,7 +58,7 @@ class LeaderTransfer {
   Host& host_;
   GroupTable& groups_;
   GroupHooks& hooks_;
-  const Options& options_;
+  const ReplicaOptions& options_;
   SlowDisk& slow_disk_;
   const DiskPolicy& disk_policy_;
   Proposer& proposer_;

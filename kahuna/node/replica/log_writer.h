@@ -8,10 +8,10 @@
 
 #include "kahuna/engine/engine.h"
 #include "kahuna/journal/journal.h"
-#include "kahuna/node/api/options.h"
 #include "kahuna/node/replica/disk/disk_watch.h"
 #include "kahuna/node/replica/disk/slow_disk.h"
 #include "kahuna/node/replica/disk/stall_detector.h"
+#include "kahuna/node/replica/options.h"
 #include "kahuna/node/replica/state/group_table.h"
 #include "kahuna/node/replica/state/placements.h"
 #include "kahuna/node/transport/snapshot_streams.h"
@@ -22,7 +22,7 @@ class LogWriter {
  public:
   // `on_refused` requests retry_refused().
   LogWriter(Host& host, GroupTable& groups, journal::Journal& journal, const engine::Engine& engine,
-            const Options& options, const Placements& placements, SnapshotStreams& streams,
+            const ReplicaOptions& options, const Placements& placements, SnapshotStreams& streams,
             DiskWatch& disk, StallDetector& stalls, SlowDisk& slow_disk,
             std::function<void()> on_refused)
       : host_(host),
@@ -70,7 +70,7 @@ class LogWriter {
   GroupTable& groups_;
   journal::Journal& journal_;
   const engine::Engine& engine_;
-  const Options& options_;
+  const ReplicaOptions& options_;
   const Placements& placements_;
   SnapshotStreams& streams_;
   DiskWatch& disk_;

@@ -16,8 +16,9 @@ namespace kahuna::node {
 
 class Maintenance {
  public:
-  Maintenance(Host& host, GroupTable& groups, const engine::Engine& engine, const Options& options,
-              DiskReads& disk_reads, ExpiryPace& pace, Proposer& proposer, StateSaver& saver)
+  Maintenance(Host& host, GroupTable& groups, const engine::Engine& engine,
+              const SharedOptions& options, DiskReads& disk_reads, ExpiryPace& pace,
+              Proposer& proposer, StateSaver& saver)
       : host_(host),
         groups_(groups),
         engine_(engine),
@@ -59,7 +60,7 @@ class Maintenance {
   Host& host_;
   GroupTable& groups_;
   const engine::Engine& engine_;
-  const Options& options_;
+  const SharedOptions& options_;
   DiskReads& disk_reads_;
   ExpiryPace& pace_;
   Proposer& proposer_;

@@ -25,7 +25,7 @@ class ReadIndex {
   using PrepareSnapshot = std::function<Result<>(Group&, Timestamp, const partition::Query*)>;
 
   ReadIndex(Host& host, GroupTable& groups, GroupHooks& hooks, const engine::Engine& engine,
-            const Options& options, const DiskWatch& disk, ExpiryPace& pace,
+            const SharedOptions& options, const DiskWatch& disk, ExpiryPace& pace,
             PrepareSnapshot prepare_snapshot)
       : host_(host),
         groups_(groups),
@@ -97,7 +97,7 @@ class ReadIndex {
   GroupTable& groups_;
   GroupHooks& hooks_;
   const engine::Engine& engine_;
-  const Options& options_;
+  const SharedOptions& options_;
   const DiskWatch& disk_;
   ExpiryPace& pace_;
   const PrepareSnapshot prepare_snapshot_;

@@ -20,8 +20,9 @@ using EachPartition = std::function<void(const partition::Descriptor&)>;
 
 class Reconfigurer {
  public:
-  Reconfigurer(Host& host, GroupTable& groups, const Options& options, const Placements& placements,
-               ReadIndex& reads, EphemeralStores& ephemeral, LeaderTransfer& transfers)
+  Reconfigurer(Host& host, GroupTable& groups, const SharedOptions& options,
+               const Placements& placements, ReadIndex& reads, EphemeralStores& ephemeral,
+               LeaderTransfer& transfers)
       : host_(host),
         groups_(groups),
         options_(options),
@@ -52,7 +53,7 @@ class Reconfigurer {
 
   Host& host_;
   GroupTable& groups_;
-  const Options& options_;
+  const SharedOptions& options_;
   const Placements& placements_;
   ReadIndex& reads_;
   EphemeralStores& ephemeral_;

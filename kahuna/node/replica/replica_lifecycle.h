@@ -10,11 +10,12 @@
 
 #include "kahuna/engine/engine.h"
 #include "kahuna/journal/journal.h"
-#include "kahuna/node/api/options.h"
 #include "kahuna/node/memory/event_log.h"
 #include "kahuna/node/replica/damage_reports.h"
 #include "kahuna/node/replica/log_writer.h"
 #include "kahuna/node/replica/maintenance.h"
+#include "kahuna/node/replica/observer.h"
+#include "kahuna/node/replica/options.h"
 #include "kahuna/node/replica/range_claims.h"
 #include "kahuna/node/replica/snapshot_installer.h"
 #include "kahuna/node/replica/state/group_table.h"
@@ -36,8 +37,8 @@ class ReplicaLifecycle {
   };
 
   ReplicaLifecycle(Host& host, GroupTable& groups, journal::Journal& journal,
-                   engine::Engine& engine, NodeId self, const Options& options, Observer* observer,
-                   std::shared_ptr<partition::HeadPool> heads, EventLog& events,
+                   engine::Engine& engine, NodeId self, const ReplicaOptions& options,
+                   Observer* observer, std::shared_ptr<partition::HeadPool> heads, EventLog& events,
                    const Placements& placements, RangeClaims& claims, DamageReports& damage,
                    LogWriter& log, Maintenance& maintenance, SnapshotInstaller& installer,
                    Listener& listener)
@@ -88,7 +89,7 @@ class ReplicaLifecycle {
   journal::Journal& journal_;
   engine::Engine& engine_;
   const NodeId self_;
-  const Options& options_;
+  const ReplicaOptions& options_;
   Observer* observer_;
   const std::shared_ptr<partition::HeadPool> heads_;
   EventLog& events_;

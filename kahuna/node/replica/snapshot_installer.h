@@ -20,7 +20,7 @@ namespace kahuna::node {
 class SnapshotInstaller {
  public:
   SnapshotInstaller(Host& host, GroupTable& groups, GroupHooks& hooks, engine::Engine& engine,
-                    const Options& options, RangeClaims& claims, ReadIndex& reads,
+                    const SharedOptions& options, RangeClaims& claims, ReadIndex& reads,
                     StateSaver& saver)
       : host_(host),
         groups_(groups),
@@ -77,7 +77,7 @@ class SnapshotInstaller {
   GroupTable& groups_;
   GroupHooks& hooks_;
   engine::Engine& engine_;
-  const Options& options_;
+  const SharedOptions& options_;
   RangeClaims& claims_;
   ReadIndex& reads_;
   StateSaver& saver_;

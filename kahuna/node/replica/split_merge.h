@@ -21,7 +21,7 @@ namespace kahuna::node {
 class SplitMerge {
  public:
   SplitMerge(Host& host, GroupTable& groups, GroupHooks& hooks, engine::Engine& engine,
-             const Options& options, const Placements& placements, DiskReads& disk_reads,
+             const SharedOptions& options, const Placements& placements, DiskReads& disk_reads,
              RangeClaims& claims, Proposer& proposer, StateSaver& saver, EphemeralStores& ephemeral,
              Maintenance& maintenance)
       : host_(host),
@@ -59,7 +59,7 @@ class SplitMerge {
   GroupTable& groups_;
   GroupHooks& hooks_;
   engine::Engine& engine_;
-  const Options& options_;
+  const SharedOptions& options_;
   const Placements& placements_;
   DiskReads& disk_reads_;
   RangeClaims& claims_;

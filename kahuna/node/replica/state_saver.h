@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "kahuna/engine/engine.h"
-#include "kahuna/node/api/options.h"
 #include "kahuna/node/memory/event_log.h"
 #include "kahuna/node/replica/disk/disk_watch.h"
 #include "kahuna/node/replica/disk/stall_detector.h"
+#include "kahuna/node/replica/options.h"
 #include "kahuna/node/replica/state/group_table.h"
 #include "kahuna/node/transport/snapshot_streams.h"
 
@@ -34,7 +34,7 @@ class StateSaver {
     virtual void on_flushed() = 0;
   };
 
-  StateSaver(Host& host, GroupTable& groups, engine::Engine& engine, const Options& options,
+  StateSaver(Host& host, GroupTable& groups, engine::Engine& engine, const ReplicaOptions& options,
              EventLog& events, const SnapshotStreams& streams, DiskWatch& disk,
              StallDetector& stalls, Listener& listener)
       : host_(host),
@@ -106,7 +106,7 @@ class StateSaver {
   Host& host_;
   GroupTable& groups_;
   engine::Engine& engine_;
-  const Options& options_;
+  const ReplicaOptions& options_;
   EventLog& events_;
   const SnapshotStreams& streams_;
   DiskWatch& disk_;

@@ -60,7 +60,8 @@ class Once final : public Service::Asker {
 
 }  // namespace
 
-Service::Service(Host& host, Partitions& partitions, HighWater& high_water, const Options& options)
+Service::Service(Host& host, Partitions& partitions, HighWater& high_water,
+                 const RoutingOptions& options)
     : host_(host),
       partitions_(partitions),
       high_water_(high_water),

@@ -32,15 +32,16 @@
 #include "kahuna/node/api/interfaces.h"
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/api/meter.h"
-#include "kahuna/node/api/options.h"
 #include "kahuna/node/api/quotas.h"
 #include "kahuna/node/api/request.h"
 #include "kahuna/node/api/waiting.h"
 #include "kahuna/node/routing/frontend_channel.h"
 #include "kahuna/node/routing/leader_hints.h"
+#include "kahuna/node/routing/options.h"
 #include "kahuna/partition/format/map.h"
 #include "net/codec/silence.h"
 #include "runtime/counted.h"
+#include "runtime/memory_budget.h"
 #include "runtime/probe.h"
 #include "runtime/timer.h"
 
@@ -72,7 +73,7 @@ class Service {
   static constexpr Duration kTimeoutMax = Duration::seconds(300);
   static constexpr Duration kHoldMax = Duration::millis(100);  // S7
 
-  Service(Host& host, Partitions& partitions, HighWater& high_water, const Options& options);
+  Service(Host& host, Partitions& partitions, HighWater& high_water, const RoutingOptions& options);
   Links& links() { return links_; }
   Handlers& handlers() { return handlers_; }
 
@@ -165,7 +166,7 @@ class Service {
   Meter& meter() { return meter_; }
   Activity& activity() { return activity_; }
   const SharedQuotas& quotas() const { return *links_.quotas; }
-  const Options& options() const { return options_; }
+  const RoutingOptions& options() const { return options_; }
   Runner& runner() { return *links_.runner; }
   Gate& gate() { return *links_.gate; }
   // Answers and counts a request that the gate has refused.
@@ -276,7 +277,7 @@ class Service {
   Links links_;
   Handlers handlers_;
   FrontendChannel frontends_{handlers_};
-  const Options& options_;
+  const RoutingOptions options_;
   const CountedPtr<MemoryBudget> budget_ =
       make_counted<MemoryBudget>(options_.request_memory_bytes);
   LeaderHints hints_{std::bind_front(&Service::possible_leaders, this)};

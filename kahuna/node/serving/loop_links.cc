@@ -7,7 +7,7 @@
 
 namespace kahuna::node {
 
-LoopLinks::LoopLinks(const Options& options, Service& service, MainLoop& main_loop)
+LoopLinks::LoopLinks(const ConnectionOptions& options, Service& service, MainLoop& main_loop)
     : options_(options), service_(service), main_loop_(main_loop) {
   service.links().peers = this;
 }

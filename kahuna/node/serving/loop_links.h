@@ -23,7 +23,7 @@ class LoopLinks final : public Forwarder, private Dialer::Hooks {
   static constexpr SemanticLevel kLevel{7};
 
   // All outlive it.
-  LoopLinks(const Options& options, Service& service, MainLoop& main_loop);
+  LoopLinks(const ConnectionOptions& options, Service& service, MainLoop& main_loop);
 
   void set_table(std::shared_ptr<const PeerTable> table);
   const PeerTable& table() const { return *table_; }
@@ -48,7 +48,7 @@ class LoopLinks final : public Forwarder, private Dialer::Hooks {
   std::vector<const Dialer*> relays_for(const Dialer& /*dialer*/) const override { return {}; }
   std::unique_ptr<Stream> secure(std::unique_ptr<Stream> stream) override { return stream; }
 
-  const Options& options_;
+  const ConnectionOptions& options_;
   Service& service_;
   MainLoop& main_loop_;
   std::shared_ptr<const PeerTable> table_ = std::make_shared<PeerTable>();

@@ -8,7 +8,8 @@
 
 namespace kahuna::node {
 
-OtherLoop::OtherLoop(Host& host, const Options& options, SharedParts& shared, Shard& shard,
+OtherLoop::OtherLoop(Host& host, const ServingOptions& options,
+                     const ConnectionOptions& connections, SharedParts& shared, Shard& shard,
                      Main main)
     : shard_(shard),
       main_(std::move(main)),
@@ -16,6 +17,7 @@ OtherLoop::OtherLoop(Host& host, const Options& options, SharedParts& shared, Sh
       serving_({.host = host,
                 .fibers = fibers_,
                 .options = options,
+                .connections = connections,
                 .shared = shared,
                 .shard = shard,
                 .events = events_,
@@ -24,8 +26,8 @@ OtherLoop::OtherLoop(Host& host, const Options& options, SharedParts& shared, Sh
                 .connected = [this] { return links_.connected(); },
                 .members = [this] { return links_.table().present(); },
                 .has_timeline = [this] { return links_.table().level > kFirstSemanticLevel; }}),
-      links_(options, serving_.service, shard.main_loop()),
-      arrivals_(host, *this, nullptr, options) {
+      links_(connections, serving_.service, shard.main_loop()),
+      arrivals_(host, *this, nullptr, connections) {
   Service& service = serving_.service;
   shard.connect(serving_.links(links_, arrivals_));
   service.handlers().add_those_of(main_.handlers);

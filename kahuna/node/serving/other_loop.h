@@ -32,7 +32,8 @@ class OtherLoop final : private Arrivals::Hooks {
     std::function<void()> on_traffic;  // Peers::on_traffic()
   };
 
-  OtherLoop(Host& host, const Options& options, SharedParts& shared, Shard& shard, Main main);
+  OtherLoop(Host& host, const ServingOptions& options, const ConnectionOptions& connections,
+            SharedParts& shared, Shard& shard, Main main);
   ~OtherLoop() override;
   OtherLoop(const OtherLoop&) = delete;
   OtherLoop& operator=(const OtherLoop&) = delete;

@@ -22,13 +22,14 @@ void OtherLoops::build() {
         on_loop(loop, [token, status](OtherLoop& other) { other.on_status(token, status); });
       });
     };
-    shards_.on_loop(
-        loop, [cell = cells_[loop], &there = world.host.loops->host(loop), &world,
-               main = OtherLoop::Main{serving_.service.handlers(), shards_.range_owners(),
-                                      serving_.gate.audit, collect_status,
-                                      [this] { peers_.on_traffic(); }}](Shard& shard) {
-          *cell = std::make_unique<OtherLoop>(there, world.options, world.shared, shard, main);
-        });
+    shards_.on_loop(loop,
+                    [cell = cells_[loop], &there = world.host.loops->host(loop), &world,
+                     main = OtherLoop::Main{serving_.service.handlers(), shards_.range_owners(),
+                                            serving_.gate.audit, collect_status,
+                                            [this] { peers_.on_traffic(); }}](Shard& shard) {
+                      *cell = std::make_unique<OtherLoop>(there, world.options, world.connections,
+                                                          world.shared, shard, main);
+                    });
   }
   peers_.arrivals().set_other_loops(
       {.move =

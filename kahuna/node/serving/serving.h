@@ -14,6 +14,7 @@
 #include "kahuna/node/services/leases.h"
 #include "kahuna/node/services/listing.h"
 #include "kahuna/node/services/lock_queues.h"
+#include "kahuna/node/serving/options.h"
 #include "kahuna/node/serving/shared_ports.h"
 #include "kahuna/node/serving/siblings.h"
 #include "kahuna/node/transactions/txn_service.h"
@@ -26,7 +27,8 @@ class Serving {
   struct World {
     Host& host;
     Fibers& fibers;
-    const Options& options;
+    const ServingOptions& options;
+    const ConnectionOptions& connections;
     SharedParts& shared;
     Shard& shard;
     ReplicaEvents& events;

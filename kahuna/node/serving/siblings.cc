@@ -80,7 +80,7 @@ class Siblings::Client final : public Responder {
   mutable size_t read_bytes_ = 0;
 };
 
-Siblings::Siblings(Host& host, const Options& options, SharedParts& shared, Shard& shard,
+Siblings::Siblings(Host& host, const SharedOptions& options, SharedParts& shared, Shard& shard,
                    Service& service)
     : bytes_max_(options.loop_frame_bytes_max),
       transit_max_(service.budget()->capacity() / 4 / shared.entries.size()),

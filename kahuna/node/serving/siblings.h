@@ -20,7 +20,8 @@ namespace kahuna::node {
 class Siblings final : public LoopSender {
  public:
   // All outlive it.
-  Siblings(Host& host, const Options& options, SharedParts& shared, Shard& shard, Service& service);
+  Siblings(Host& host, const SharedOptions& options, SharedParts& shared, Shard& shard,
+           Service& service);
   ~Siblings() override;
 
   Result<> send(size_t loop, NodeId via, Token token, Request&& request,

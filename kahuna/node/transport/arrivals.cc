@@ -16,7 +16,8 @@ constexpr size_t kSmallAnswers = 16 * 1024 * 1024;
 
 }  // namespace
 
-Arrivals::Arrivals(Host& host, Hooks& hooks, Handshakes* handshakes, const Options& options)
+Arrivals::Arrivals(Host& host, Hooks& hooks, Handshakes* handshakes,
+                   const ConnectionOptions& options)
     : host_(host), hooks_(hooks), handshakes_(handshakes), options_(options) {}
 
 Arrivals::~Arrivals() {

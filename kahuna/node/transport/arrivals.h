@@ -13,7 +13,7 @@
 #include <optional>
 
 #include "kahuna/node/api/frontend.h"
-#include "kahuna/node/api/options.h"
+#include "kahuna/node/transport/options.h"
 #include "kahuna/node/transport/wire.h"
 #include "runtime/shared_count.h"
 #include "runtime/timer.h"
@@ -70,7 +70,7 @@ class Arrivals final : public codec::FrameConnection::Owner {
   };
 
   // All outlive it. `handshakes` is null on all loops but the main loop. It owns the frontend.
-  Arrivals(Host& host, Hooks& hooks, Handshakes* handshakes, const Options& options);
+  Arrivals(Host& host, Hooks& hooks, Handshakes* handshakes, const ConnectionOptions& options);
   ~Arrivals() override;
 
   void set_frontend(std::unique_ptr<NativeFrontend> frontend) { frontend_ = std::move(frontend); }
@@ -128,7 +128,7 @@ class Arrivals final : public codec::FrameConnection::Owner {
   size_t next_loop_ = 0;
   // On the main loop, for all loops: the links of peers' other loops, and all other sessions.
   SharedCount links_, count_;
-  const Options& options_;
+  const ConnectionOptions& options_;
   std::unique_ptr<NativeFrontend> frontend_;  // null: clients are not served
   std::map<uint64_t, Session> sessions_;
   uint64_t next_session_ = 1;

@@ -27,7 +27,7 @@ uint64_t checksum_of(const SnapshotPart& part) {
 }
 
 SnapshotStreams::SnapshotStreams(Host& host, Hooks& hooks, engine::Engine& engine,
-                                 const Options& options)
+                                 const SnapshotOptions& options)
     : clock_(*host.clock),
       hooks_(hooks),
       engine_(engine),

@@ -25,7 +25,7 @@
 #include <vector>
 
 #include "kahuna/engine/engine.h"
-#include "kahuna/node/api/options.h"
+#include "kahuna/node/transport/options.h"
 #include "kahuna/node/transport/snapshot.h"
 #include "kahuna/partition/state/state_machine.h"
 #include "kahuna/raft/flight_limit.h"
@@ -50,7 +50,7 @@ class SnapshotStreams {
     // Bytes in the log of the partition's replica here.
     virtual uint64_t log_bytes(PartitionId group) const = 0;
   };
-  SnapshotStreams(Host& host, Hooks& hooks, engine::Engine& engine, const Options& options);
+  SnapshotStreams(Host& host, Hooks& hooks, engine::Engine& engine, const SnapshotOptions& options);
 
   struct Wanted {
     partition::Descriptor descriptor;
@@ -124,7 +124,7 @@ class SnapshotStreams {
   Clock& clock_;
   Hooks& hooks_;
   engine::Engine& engine_;
-  const Options& options_;
+  const SnapshotOptions& options_;
   RandomStream random_;
   std::vector<Receiver> receivers_;
   Time send_from_;  // nothing is sent before

@@ -20,11 +20,16 @@
 #include <map>
 #include <optional>
 
-#include "kahuna/node/api/options.h"
 #include "runtime/ids.h"
 #include "runtime/time.h"
 
 namespace kahuna::node {
+
+struct SlowDiskOptions {
+  Duration after = Duration::millis(500);  // zero: no disk is ever slow
+  Duration wait_min = Duration::millis(20);
+  Duration pause = Duration::seconds(10);
+};
 
 class SlowDisk {
  public:

@@ -1,0 +1,33 @@
+// Sees every replica after every turn that touched it, and every application of an entry. The
+// simulator checks its invariants through it; in production there is none.
+#pragma once
+
+#include "kahuna/partition/state/state_machine.h"
+#include "kahuna/raft/replica.h"
+
+namespace kahuna::node {
+
+class Observer {
+ public:
+  virtual ~Observer() = default;
+  virtual void on_step(const raft::Replica& replica) = 0;
+  // A message is about to leave; `replica` is its sender, as it is now.
+  virtual void on_send(const raft::Replica& replica, const raft::Message& message) {
+    (void)replica, (void)message;
+  }
+  // `state` is the one after it.
+  virtual void on_apply(NodeId node, PartitionId group, const raft::Entry& entry,
+                        const partition::Reply& reply, const partition::StateMachine& state) = 0;
+  // The replica has given up its state, because it was removed from its group or its partition was absorbed. It
+  // keeps its vote and the end of its log.
+  virtual void on_vacated(NodeId node, PartitionId group) { (void)node, (void)group; }
+  // A replica starts without the state that its engine once had.
+  virtual void on_state_lost(NodeId node, PartitionId group) { (void)node, (void)group; }
+  // The replica goes on from this state: its engine had it at the start, or a snapshot has brought
+  // it.
+  virtual void on_state(NodeId node, PartitionId group, const partition::StateMachine& state) {
+    (void)node, (void)group, (void)state;
+  }
+};
+
+}  // namespace kahuna::node

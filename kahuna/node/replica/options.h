@@ -1,0 +1,38 @@
+// The options of the replicas of one event loop.
+#pragma once
+
+#include "kahuna/journal/journal.h"
+#include "kahuna/node/replica/disk/slow_disk.h"
+#include "kahuna/node/transport/options.h"
+
+namespace kahuna::node {
+
+class FairShares;  // memory/fair_shares.h
+
+struct ReplicaOptions : SnapshotOptions {
+  journal::Options journal;
+  // The next three are those of each event loop. Ephemeral keys may also use what other loops leave free.
+  size_t event_bytes = size_t{64} << 20;         // of key events, kept for watches
+  size_t ephemeral_bytes = size_t{256} << 20;    // of ephemeral keys and locks
+  size_t cache_bytes = size_t{256} << 20;        // of recently used keys, and exactly-once records
+  std::shared_ptr<FairShares> ephemeral_shares;  // set by the node, if it has several loops
+  // Applied state is saved to the engine in the background when so many entries, or bytes, are unsaved. At
+  // unsaved_factor times as many, applying waits for the engine. Higher values merge more writes of one key.
+  size_t save_entries = 32'768;
+  size_t save_bytes = size_t{16} << 20;
+  size_t unsaved_factor = 4;
+  // A follower collects committed commands for so long, and applies them together.
+  Duration follower_apply_delay = Duration::millis(4);
+  // Like log_keep_bytes: in entries, and for all partitions of a loop.
+  size_t log_keep_entries = 1'000'000;
+  size_t log_keep_total_bytes = size_t{1} << 30;
+  Duration flush_interval = Duration::seconds(60);  // from the first write to the engine's flush
+  // How often a loop wakes one quiet group to check its leader.
+  Duration quiet_probe_interval = Duration::seconds(10);
+  // The interval between the campaigns of the replicas of one loop.
+  Duration campaign_pace = Duration::micros(150);
+  // When this node's disk is too slow for it to lead, and how often that may move a partition.
+  SlowDiskOptions slow_disk;
+};
+
+}  // namespace kahuna::node

@@ -1,0 +1,19 @@
+// The options for admitting and measuring requests.
+#pragma once
+
+#include "kahuna/node/api/meter.h"
+#include "kahuna/node/api/options.h"
+
+namespace kahuna::node {
+
+struct RoutingOptions : virtual SharedOptions {
+  size_t requests_max = 65'536;  // in flight on each loop; beyond it kOverloaded
+  // For the requests, replies and open transactions of all clients (runtime/memory_budget.h).
+  size_t request_memory_bytes = size_t{512} << 20;
+  // A client's request took longer than that.
+  Duration slow_request = Duration::seconds(1);
+  Meter::TellSlow on_slow_request;
+  std::function<ProcessFigures()> measure_process;  // for metrics
+};
+
+}  // namespace kahuna::node
