@@ -42,22 +42,8 @@ inline constexpr Timestamp kFresh{UINT64_MAX - 1};  // ... at a new time, which 
 // Milliseconds of a partition's log time (kahuna/partition/format/log_time.h); 0 = nothing was stamped
 // yet.
 using LogTime = Id<struct LogTimeTag>;
-// The rules under which an entry is evaluated, and which kinds of commands there are:
-//   1  commands carry no log time, and leave it as it is;
-//   2  they do;
-//   3  kinds of commands with a body (kahuna/partition/state/kinds.h), whose replies are remembered with
-//      theirs; versions are timestamps; records have further fields (kahuna/partition/format/rows.h);
-//   4  partitions split, merge and move (kahuna/partition/state/reshape.h);
-//   5  keyspaces for the clients of etcd (kahuna/partition/state/keyspaces.h);
-//   6  state that outlives a leader, a restart or a restore (docs/upgrades.md);
-//   7  journals defer their headers, and replicas pack their messages;
-//   8  databases and collections of Redis (kahuna/partition/format/redis_keys.h).
-// A cluster is at one level (kahuna/node/cluster/registry.h), which rises when all its members know the next.
+// The rules under which an entry is evaluated (levels.h).
 using SemanticLevel = Id<struct SemanticLevelTag>;
-// Of the first release: whoever is a member of any cluster knows it.
-inline constexpr SemanticLevel kFirstSemanticLevel{2};
-// The highest that this program knows.
-inline constexpr SemanticLevel kCurrentSemanticLevel{10};
 
 // Revision of one key: -1 = never written, 0 = first write; a delete consumes one.
 class Revision {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "runtime/check.h"
+#include "runtime/levels.h"
 #include "runtime/probe.h"
 
 namespace kahuna::client {

@@ -7,7 +7,7 @@
 
 #include "kahuna/collections/encoding.h"
 #include "kahuna/collections/format.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 
 namespace kahuna::collections {
 namespace {

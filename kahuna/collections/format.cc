@@ -4,7 +4,7 @@
 #include <cmath>
 
 #include "kahuna/collections/encoding.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "runtime/hash.h"
 
 namespace kahuna::collections {

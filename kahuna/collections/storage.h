@@ -1,7 +1,7 @@
 // The storage of a collection's pages, inside one transaction.
 //
 //   STO1 a page belongs to a key and to a tree. The key's value names the tree
-//        (partition/format/redis_keys.h). When the value names another tree or none, the partition removes
+//        (partition/format/hidden_keys.h). When the value names another tree or none, the partition removes
 //        the pages by itself;
 //   STO2 a transaction that writes or removes a page also writes the key's value. A commit
 //        validates only the value.

@@ -30,8 +30,6 @@ namespace kahuna::journal {
 
 // A deferred header waits for so long, and is then written with those that have followed it.
 inline constexpr Duration kHeaderDelay = Duration::millis(10);
-// Older programs cannot read a journal with deferred headers.
-inline constexpr SemanticLevel kDeferredHeadersLevel{7};
 
 struct Options {
   std::string dir = "journal";              // inside the node's data directory

@@ -16,7 +16,6 @@ inline constexpr int64_t kDirectoryHistorySeconds = 86'400;
 inline constexpr std::string_view kPortEntry = "port/", kUserEntry = "user/";
 // The name of a keyspace follows. The value holds its own users and roles (gateway/etcd/accounts.h).
 inline constexpr std::string_view kAccountsEntry = "auth/";
-inline constexpr SemanticLevel kAccountsLevel{8};
 // Its value seals the tokens of etcd's clients.
 inline constexpr std::string_view kSecretEntry = "secret";
 

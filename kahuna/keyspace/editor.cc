@@ -11,7 +11,6 @@ namespace {
 
 // A step of a sweep holds up the partition's other entries.
 constexpr size_t kSweptRecords = 512, kSweptBytes = 2 << 20;
-constexpr SemanticLevel kReleaseLevel{8};
 
 // Of the key's change before this one.
 int64_t replaced_bytes(const Mark& mark) {
@@ -165,7 +164,6 @@ void Editor::set_history(int64_t seconds) {
 // A write has the log time of its proposal, and reads see the revision before it until its commit.
 // So the history lasts longer than its setting, by more than a commit takes.
 void Editor::tick(Ticks ticks) {
-  constexpr SemanticLevel kCommitMarginLevel{7};
   const int64_t margin_seconds = level_ >= kCommitMarginLevel ? 4 : 0;
   if (ticks.front() > 1) compact(ticks.front());
   std::shift_left(ticks.begin(), ticks.end(), 1);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "kahuna/keyspace/view.h"
+#include "runtime/levels.h"
 
 namespace kahuna::keyspace {
 

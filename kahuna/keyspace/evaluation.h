@@ -6,11 +6,9 @@
 #include <map>
 
 #include "kahuna/keyspace/view.h"
+#include "runtime/levels.h"
 
 namespace kahuna::keyspace {
-
-// From this level on a revision may have shared places (layout.h), and a step has the wider limits.
-inline constexpr SemanticLevel kLargeStepLevel{6};
 
 // The limits of one step; a transaction counts as one. Its partition serves no other request while
 // it runs, and each replica holds all its changes in memory.

@@ -84,7 +84,6 @@ struct Loaded {
   Pair pair;
   uint32_t order = 0;  // among the changes of its revision
 };
-inline constexpr SemanticLevel kLoadLevel{8};
 
 struct Request {
   enum class What : uint8_t {

@@ -6,6 +6,7 @@
 
 #include "runtime/bytes.h"
 #include "runtime/ids.h"
+#include "runtime/levels.h"
 #include "runtime/time.h"
 
 namespace kahuna::raft {

@@ -89,7 +89,7 @@ void Attempt::State::look(const std::string& key, Callback<void(Result<Seen>)> d
       }
     } else if (const auto details = Body<keys::Details>::read(reply->body)) {
       ttl_ms = (*details)->ttl_ms();
-      from_redis = (*details)->type() == partition::kRedisType;
+      from_redis = (*details)->type() == partition::kFlushableType;
     }
     if (auto noted = self->note({partition::position_of(key), {}}, read, reply->uncertain); !noted)
       return done(fail(std::move(noted.error())));

@@ -40,7 +40,7 @@ struct TransactionOptions {
   bool checks_at_commit = false;
   // No attempt follows at once, so a failed commit requests no timestamp for its Restart.
   bool runs_once = false;
-  bool from_redis = false;  // its writes mark their keys (partition/format/redis_keys.h)
+  bool from_redis = false;  // its writes mark their keys (partition/format/hidden_keys.h)
   // A loop of attempts sets these two. It calls claim() after a conflict, and give_up() at the end.
   bool restarts = false;
   bool queues = false;  // reads take the automatic locks of contended keys
@@ -143,7 +143,7 @@ class Attempt {
   // Keeps the key's expiry. replace() and extend() discard earlier writes of the key, and get()
   // does not reflect them correctly.
   void replace(std::string_view key, std::string_view value);
-  // These two need partition::kKeptFieldsLevel. replace() keeps both the time to live and the lease.
+  // These two need kKeptFieldsLevel. replace() keeps both the time to live and the lease.
   void put_keeping_ttl(std::string_view key, std::string_view value);
   void put_keeping_lease(std::string_view key, std::string_view value, std::optional<Duration> ttl);
   // Only its expiry changes; none: it does not expire.

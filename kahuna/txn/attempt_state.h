@@ -5,9 +5,9 @@
 #include <map>
 #include <utility>
 
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/identity.h"
 #include "kahuna/partition/format/position.h"
-#include "kahuna/partition/format/redis_keys.h"
 #include "kahuna/txn/attempt.h"
 #include "kahuna/txn/receipts.h"
 #include "runtime/probe.h"

@@ -30,8 +30,6 @@ constexpr Timestamp timestamp_of(uint64_t millis) {
 
 // T4. A millisecond has 512 timestamps, and each is followed by 64 versions.
 inline constexpr uint64_t kSpacing = 128;
-// From this level on every leader of meta keeps to T4.
-inline constexpr SemanticLevel kSpacingLevel{9};
 // The highest version below all future timestamps, given an issued timestamp or a drawn version.
 constexpr Timestamp last_version_after(Timestamp known) {
   return Timestamp(known.value() | (kSpacing - 1));

@@ -6,7 +6,7 @@
 
 #include "kahuna/client/batches.h"
 #include "kahuna/client/keys.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/undo/snapshot_source.h"
 #include "runtime/hash.h"
 #include "runtime/probe.h"
@@ -87,7 +87,7 @@ class TreeWriter {
         write.add_value(value);
         write.add_deletes(deletes);
         write.add_ttl_ms(each.ttl_ms);
-        write.add_from_redis(past_.record.type == partition::kRedisType);
+        write.add_from_redis(past_.record.type == partition::kFlushableType);
         list.push_back(write.Finish());
       }
       return txn::CreateTransactionDirect(builder, 0, &reads, &list);

@@ -1,4 +1,4 @@
-// A key with the pages of its collection (partition/format/redis_keys.h). The partition may still be removing
+// A key with the pages of its collection (partition/format/hidden_keys.h). The partition may still be removing
 // the pages of the old tree, so a collection comes back as a new tree: first its pages, and then the
 // value that names them.
 #pragma once

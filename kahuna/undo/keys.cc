@@ -4,7 +4,7 @@
 
 #include "kahuna/client/batches.h"
 #include "kahuna/client/leases.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/undo/collection.h"
 #include "kahuna/undo/undo.h"
 #include "runtime/probe.h"
@@ -86,7 +86,7 @@ class KeysUndo {
     client::BatchedWrite write{.key = key,
                                .value = record.value,
                                .if_absent = !present.is_alive,
-                               .from_redis = record.type == partition::kRedisType};
+                               .from_redis = record.type == partition::kFlushableType};
     if (present.is_alive && !MUTANT(undo_overwrites_a_later_write))
       write.if_revision = present.revision;
     return record.lease != 0 ? put_leased(write, record.lease)

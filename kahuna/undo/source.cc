@@ -1,6 +1,6 @@
 #include "kahuna/undo/source.h"
 
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 
 namespace kahuna::undo {
 

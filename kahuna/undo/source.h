@@ -26,7 +26,7 @@ Record record_of(std::string_view position, const partition::RecordRow& row, Log
 
 struct Selection {
   partition::PositionRange range;  // an empty end means no bound
-  // Set: only the keys with this prefix in its Redis database, and their pages.
+  // Set: only the keys with this prefix in its database, and their pages.
   std::optional<std::string> prefix;
 
   bool contains(std::string_view position) const;

@@ -28,7 +28,7 @@ struct Job {
   client::Client& client;
   Source& past;
   Source& present;     // a snapshot of the cluster
-  std::string prefix;  // with that of its Redis database
+  std::string prefix;  // with that of its database
   bool deletes_added = false, is_dry = false;
   // Runs before each write, and in a dry run in its place. May be empty.
   std::function<void(Action, std::string_view key)> on_action;

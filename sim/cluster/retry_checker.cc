@@ -22,7 +22,7 @@ std::optional<std::string> RetryChecker::on_apply(const raft::Entry& entry,
   const auto body = Body<reshape::Reshape>::read(bytes);
   const reshape::Content& content = *(*body)->content();
   const partition::StateRow right = *partition::read_state_value(view_of(content.state()));
-  if (std::min(right.level, state.level()) < partition::kMergedOperationsLevel) return std::nullopt;
+  if (std::min(right.level, state.level()) < kMergedOperationsLevel) return std::nullopt;
   SOMETIMES(sim_checks_the_operations_of_a_merge);
 
   constexpr size_t kRecordBytesMax = 512;

@@ -6,7 +6,7 @@
 
 #include "kahuna/client/keys.h"
 #include "kahuna/keyspace/layout.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/undo/snapshot_source.h"
 #include "runtime/probe.h"
 #include "sim/models/model_test.h"

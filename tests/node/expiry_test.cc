@@ -15,13 +15,12 @@
 namespace kahuna::node {
 namespace {
 
-constexpr SemanticLevel kThird{3};
 constexpr uint64_t kDay = uint64_t{24} * 60 * 60 * 1000;
 
 class ExpiryTest : public testing::Test {
  protected:
   void apply(const partition::Command& command, uint64_t now) {
-    replica_.stage(command, LogTime(now), kThird);
+    replica_.stage(command, LogTime(now), kBodiesLevel);
     for (const auto& change : replica_.machine().changed()) expiry_.changed(Index(), change);
   }
   void put(const std::string& key, uint64_t ttl_ms, uint64_t now) {

@@ -6,7 +6,7 @@
 #include "kahuna/engine/memory_engine.h"
 #include "kahuna/partition/format/map.h"
 #include "kahuna/partition/format/position.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 #include "tests/node/manual_host.h"
@@ -223,7 +223,7 @@ TEST_F(GroupsTest, ACommandOfALaterLevelIsNotProposedAndMayBeRetried) {
   const Result<> early = groups_->propose(PartitionId(1), partition::Command(later), 2);
   ASSERT_FALSE(early);
   EXPECT_EQ(early.error().code, ErrorCode::kUnavailable);
-  groups_->set_level(partition::kRedisLevel);
+  groups_->set_level(kDatabasesLevel);
   EXPECT_TRUE(groups_->propose(PartitionId(1), partition::Command(later), 2));
 }
 

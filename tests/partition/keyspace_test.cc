@@ -86,7 +86,7 @@ struct Keyspace : testing::Test {
                                   .fields = root.fields,
                                   .created = root.created,
                                   .value = restored},
-                                 partition::kKeyspaceLevel, value);
+                                 kKeyspaceLevel, value);
     engine::WriteBatch batch;
     batch.put(row, value);
     CHECK(replica.engine().write(batch).has_value());
@@ -102,7 +102,7 @@ struct Keyspace : testing::Test {
   partition::TestReplica replica;
   std::string key = std::string(kNamePrefix) + "one";
   uint64_t sequence = 0, now_ms = 10;
-  SemanticLevel level = partition::kKeyspaceLevel;
+  SemanticLevel level = kKeyspaceLevel;
 };
 
 TEST_F(Keyspace, SkipsTheRevisionsOfEachRestoreAndKeepsItsHistory) {

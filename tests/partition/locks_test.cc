@@ -12,7 +12,6 @@
 namespace kahuna::partition {
 namespace {
 
-constexpr SemanticLevel kThird{3};
 constexpr uint64_t kDay = uint64_t{24} * 60 * 60 * 1000;
 
 class LockTest : public testing::Test {
@@ -22,7 +21,7 @@ class LockTest : public testing::Test {
                     .operation = {.client = 7, .sequence = ++sequence_},
                     .key = std::string(kLockPrefix) + name,
                     .body = std::move(body)};
-    return replica_.stage(command, LogTime(now), kThird);
+    return replica_.stage(command, LogTime(now), kBodiesLevel);
   }
   static auto bytes(auto& builder, std::string_view text) {
     return builder.CreateVector(reinterpret_cast<const uint8_t*>(text.data()), text.size());
@@ -49,7 +48,8 @@ class LockTest : public testing::Test {
   }
   void expire(uint64_t now) {
     const std::string position = position_of(std::string(kLockPrefix) + "job");
-    replica_.stage({.kind = kExpire, .body = expiry_of({position}, kLatest)}, LogTime(now), kThird);
+    replica_.stage({.kind = kExpire, .body = expiry_of({position}, kLatest)}, LogTime(now),
+                   kBodiesLevel);
   }
 
   TestReplica replica_;

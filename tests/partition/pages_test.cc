@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "tests/partition/replica.h"
@@ -16,7 +16,7 @@ class RedisKeys : public ::testing::Test {
   static constexpr uint64_t kTree = 0x3131313131313131;
 
   // Each command comes a second after the last.
-  Reply run(Command command, SemanticLevel level = kRedisLevel) {
+  Reply run(Command command, SemanticLevel level = kDatabasesLevel) {
     command.operation = {.client = 1, .sequence = ++commands_, .birth = state().last_stamp()};
     return store_.stage(command, LogTime(1000 * commands_), level);
   }

@@ -11,8 +11,6 @@
 namespace kahuna::partition {
 namespace {
 
-constexpr SemanticLevel kSequencesLevel{3};
-
 std::vector<int64_t> firsts(SequenceState state, uint64_t count, int times) {
   std::vector<int64_t> all;
   for (int i = 0; i < times; ++i) {
@@ -54,7 +52,7 @@ class SequenceTest : public testing::Test {
                             .heard = heard_,
                             .key = std::string(kSequencePrefix) + "s",
                             .body = std::move(body)},
-                           LogTime(now), kSequencesLevel);
+                           LogTime(now), kBodiesLevel);
   }
   int64_t next(std::string_view word = {}, uint64_t now = 0) {
     const auto values =
@@ -92,7 +90,7 @@ TEST_F(SequenceTest, IgnoresTheIdempotencyKeysOfAForgottenSequence) {
   replica_->write();
   const std::string position = position_of(std::string(kSequencePrefix) + "s");
   replica_->stage({.kind = kExpire, .body = expiry_of({position}, heard_)}, LogTime(100),
-                  kSequencesLevel);
+                  kBodiesLevel);
   ASSERT_EQ(ask(35, write_sequence({.next = 5}), 100).revision, Revision(0));
   EXPECT_EQ(next("a", 100), 5);
 }

@@ -17,8 +17,6 @@
 namespace kahuna::partition {
 namespace {
 
-constexpr SemanticLevel kTransactionsLevel{3};
-
 const std::vector<std::string>& key_names() {
   static const std::vector<std::string> all{"a", "b", "b/1", "b/2", "b/2/x", "c/1"};
   return all;
@@ -274,7 +272,7 @@ class TransactionsModel {
     command.heard = now_;
     const Payload payload = encode(command, LogTime(1000));
     for (auto& replica : replicas_) {
-      const Reply reply = replica->stage_payload(payload, kTransactionsLevel);
+      const Reply reply = replica->stage_payload(payload, kBodiesLevel);
       RC_ASSERT(reply.outcome == expected.outcome);
       if (expected.version) RC_ASSERT(reply.version == expected.version);
       if (command.kind == kPrepare && reply.outcome != Outcome::kBlocked)

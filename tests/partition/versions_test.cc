@@ -15,7 +15,6 @@
 namespace kahuna::partition {
 namespace {
 
-constexpr SemanticLevel kThird{3};
 constexpr uint64_t kStart = kTimelineBegins.value() + 2;
 
 struct Written {
@@ -57,7 +56,7 @@ class Versions {
                           ? delete_command(key, sequence_)
                           : set_command(key, std::to_string(sequence_), sequence_);
     command.heard = Timestamp(heard_);
-    const Reply reply = replica_.stage(command, {}, kThird);
+    const Reply reply = replica_.stage(command, {}, kBodiesLevel);
     if (command.kind == CommandKind::kDelete) {
       RC_ASSERT(reply.outcome == (alive ? Outcome::kDone : Outcome::kNotFound));
       if (!alive) return;
@@ -240,8 +239,8 @@ TEST(Versions, ReplicasAgreeOnWhatExpiresAndIsForgotten) {
       }
       command.heard = Timestamp(heard);
       const Payload payload = encode(command, LogTime(now));
-      const Reply reply = one.stage_payload(payload, kThird);
-      const Reply same = other.stage_payload(payload, kThird);
+      const Reply reply = one.stage_payload(payload, kBodiesLevel);
+      const Reply same = other.stage_payload(payload, kBodiesLevel);
       RC_ASSERT(reply.outcome == same.outcome);
       RC_ASSERT(reply.revision == same.revision);
       RC_ASSERT(reply.version == same.version);
@@ -268,7 +267,7 @@ Command put_command(std::string key, uint64_t sequence, uint64_t ttl_ms) {
 class Expiry : public testing::Test {
  protected:
   Reply apply(const Command& command, uint64_t now) {
-    return replica_.stage(command, LogTime(now), kThird);
+    return replica_.stage(command, LogTime(now), kBodiesLevel);
   }
   void expire(const std::vector<std::string>& keys, uint64_t now) {
     std::vector<std::string> positions;

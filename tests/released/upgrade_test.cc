@@ -6,6 +6,7 @@
 #include <csignal>
 
 #include "kahuna/cli/output/json.h"
+#include "runtime/levels.h"
 #include "tests/cluster/caller.h"
 #include "tests/cluster/cluster.h"
 #include "tests/cluster/judge.h"

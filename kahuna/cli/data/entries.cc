@@ -12,7 +12,7 @@
 #include "kahuna/cli/output/text.h"
 #include "kahuna/console/setting.h"
 #include "kahuna/keyspace/messages.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/state/state_machine.h"
 
 namespace kahuna::cli {

@@ -13,8 +13,8 @@
 #include "kahuna/client/batches.h"
 #include "kahuna/console/files.h"
 #include "kahuna/console/output.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/position.h"
-#include "kahuna/partition/format/redis_keys.h"
 
 namespace kahuna::cli {
 namespace {

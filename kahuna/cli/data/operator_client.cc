@@ -4,7 +4,7 @@
 
 #include "kahuna/cli/data/keyspaces.h"
 #include "kahuna/console/names.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/text/encoding.h"
 #include "schemas/kinds_generated.h"
 

@@ -9,8 +9,8 @@
 #include "kahuna/cli/output/text.h"
 #include "kahuna/console/output.h"
 #include "kahuna/node/api/quotas.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/position.h"
-#include "kahuna/partition/format/redis_keys.h"
 #include "kahuna/placement/survey.h"
 #include "kahuna/text/typed.h"
 

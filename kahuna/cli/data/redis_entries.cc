@@ -6,7 +6,7 @@
 #include "kahuna/cli/data/direct.h"
 #include "kahuna/client/batches.h"
 #include "kahuna/client/keys.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 
 namespace kahuna::cli {
 namespace {

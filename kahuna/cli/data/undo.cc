@@ -11,7 +11,7 @@
 #include "kahuna/cli/data/operator_client.h"
 #include "kahuna/cli/data/verbs.h"
 #include "kahuna/console/output.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/undo/backup_source.h"
 #include "kahuna/undo/snapshot_source.h"
 #include "runtime/timer.h"

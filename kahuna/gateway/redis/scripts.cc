@@ -33,7 +33,7 @@ constexpr Duration kPauseWork = Duration::nanos(5 * lua::kStepsPerPause);
 using ScriptText = TextCache<std::string>::Text;
 
 std::string script_key(std::string_view sha) {
-  return std::string(partition::kRedisStatePrefix).append("script:").append(sha);
+  return std::string(partition::kFrontendStatePrefix).append("script:").append(sha);
 }
 
 // The name in the node's cache of a script that the cluster does not store.

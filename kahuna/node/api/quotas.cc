@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/access/users.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/indexes/prefix_sizes.h"
 #include "kahuna/placement/survey.h"
 #include "kahuna/text/reader.h"

@@ -14,7 +14,7 @@ namespace kahuna::node {
 inline constexpr std::string_view kQuotasSetting = "quotas";
 
 struct Quota {
-  // A prefix includes that of its Redis database.
+  // A prefix includes that of its database.
   bool is_of_keyspace = false;
   std::string name;
   uint64_t bytes_max = 0;

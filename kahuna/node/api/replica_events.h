@@ -35,7 +35,7 @@ struct MapRecordWritten {
 
 // Leaders publish these four.
 struct CollectionWritten {
-  std::string key;  // its value is a collection of Redis now
+  std::string key;  // its value is a collection now
 };
 struct LeaseExpired {
   std::string lease;

@@ -4,8 +4,8 @@
 
 #include "kahuna/keyspace/prefixes.h"
 #include "kahuna/node/auth/gate.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/position.h"
-#include "kahuna/partition/format/redis_keys.h"
 #include "kahuna/text/typed.h"
 #include "runtime/probe.h"
 
@@ -215,7 +215,7 @@ Result<> Caller::may_enter() {
                  "this cluster has users: present a password, a token or a certificate"});
 }
 
-// A key has the same rights in every database of Redis, and so have its pages.
+// A key has the same rights in every database, and so have its pages.
 static std::string_view named_by_client(std::string_view name) {
   const std::string_view owner = partition::owner_of_page(name);
   return partition::split_database(owner.empty() ? name : owner).key;

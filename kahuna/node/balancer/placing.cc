@@ -66,7 +66,7 @@ class PlacingImpl final : public Placing {
  private:
   const Founding& founding() const { return *parts_.identity->founding(); }
   bool is_possible() const {
-    return parts_.shards.started() && parts_.peers.level() >= partition::kReshapeLevel;
+    return parts_.shards.started() && parts_.peers.level() >= kReshapeLevel;
   }
 
   std::optional<Response> check_move(const Request& request, PartitionId id) {

@@ -20,7 +20,7 @@ inline void add_clock_handlers(Service& service, Oracle& oracle, Horizon& horizo
                                   "members run a version that knows of it"}});
     // An older member does not mark its requests.
     const bool after_election =
-        call.request.limit == kAfterElection || service.level() < partition::kQueueLevel;
+        call.request.limit == kAfterElection || service.level() < kQueueLevel;
     oracle.issue(
         service.heard().version, call.request.confirmation,
         [&oracle, &horizon, after_election,

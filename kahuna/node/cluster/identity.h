@@ -26,6 +26,7 @@
 #include "runtime/fiber.h"
 #include "runtime/host.h"
 #include "runtime/ids.h"
+#include "runtime/levels.h"
 
 namespace kahuna::node {
 

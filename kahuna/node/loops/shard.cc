@@ -120,7 +120,7 @@ void Shard::set_level(SemanticLevel level) {
   if (!groups_) return;
   level_ = std::max(level_, level);
   groups_->set_level(level);
-  if (level >= journal::kDeferredHeadersLevel) journal_->defer_headers();
+  if (level >= kDeferredHeadersLevel) journal_->defer_headers();
   packs_messages_ = level >= kPackedMessagesLevel;
 }
 

@@ -3,7 +3,7 @@
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/loops/shard.h"
 #include "kahuna/node/memory/script_turn.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/state/reshape.h"
 #include "runtime/probe.h"
 
@@ -102,9 +102,9 @@ void Shard::read_again(Token token) {
 bool Shard::expires_first(Token token, ReadRequest& request, const ReadAnswer& answer) {
   const partition::Fields* fields = answer.record ? &answer.record->fields : nullptr;
   if (!fields || !fields->deadline || fields->deadline >= request.query.now ||
-      (fields->type != 0 && fields->type != partition::kRedisType) || request.query.at != kLatest ||
-      request.query.kind == partition::kLockShow || request.has_expired ||
-      request.partition == kMetaPartition)
+      (fields->type != 0 && fields->type != partition::kFlushableType) ||
+      request.query.at != kLatest || request.query.kind == partition::kLockShow ||
+      request.has_expired || request.partition == kMetaPartition)
     return false;
   partition::Command expiry{
       .kind = partition::kExpire,

@@ -22,7 +22,6 @@ constexpr uint64_t kForgetAfterMs = 60'000;
 // One of the rows that the next leader takes over; no engine::RowKind is this byte. It waits for
 // its level, because an older program would pass the row on without adding names to it.
 constexpr std::string_view kForgottenRow = "\xf0";
-constexpr SemanticLevel kForgottenRowLevel{6};
 
 partition::Limits limits_of(uint64_t losses) {
   partition::Limits limits;

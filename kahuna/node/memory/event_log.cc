@@ -124,9 +124,9 @@ void EventLog::add(PartitionId partition, Index entry, const partition::StateMac
       concern(exact->second, partition, entry);
     if (const auto names = prefixes_.find(partition::kDatabasePrefix.size());
         names != prefixes_.end() && what != What::kPut)
-      if (const auto redis = names->second.find(std::string(partition::kDatabasePrefix));
-          redis != names->second.end())
-        concern(redis->second, partition, entry);
+      if (const auto databases = names->second.find(std::string(partition::kDatabasePrefix));
+          databases != names->second.end())
+        concern(databases->second, partition, entry);
     if (event.key.starts_with(partition::kReservedPrefix)) continue;
     for (const auto& [length, names] : prefixes_) {
       if (length > event.key.size()) break;
@@ -192,7 +192,7 @@ void EventLog::notify_watchers() {
 bool EventLog::matches(const WatchQuery& query, const Event& event) {
   // A lagging replica applies such an event after the watch has begun.
   if (event.version <= query.from) return false;
-  if (query.for_redis()) return event.what != What::kPut;
+  if (query.spans_databases()) return event.what != What::kPut;
   if (event.key.starts_with(partition::kReservedPrefix)) return false;
   return query.prefix ? event.key.starts_with(query.key) : event.key == query.key;
 }

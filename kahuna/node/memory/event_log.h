@@ -25,7 +25,7 @@
 #include <vector>
 
 #include "kahuna/engine/engine.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/state/state_machine.h"
 #include "runtime/callback.h"
 #include "runtime/host.h"
@@ -35,8 +35,8 @@ namespace kahuna::node {
 struct WatchQuery {
   std::string key;
   bool prefix = false;
-  // It watches the keys of all databases of Redis, and gets deletions and expiries only.
-  bool for_redis() const { return prefix && key == partition::kDatabasePrefix; }
+  // It watches the keys of all databases, and gets deletions and expiries only.
+  bool spans_databases() const { return prefix && key == partition::kDatabasePrefix; }
   struct Part {
     // The entry that another partition waits for (EVL4); 0: the partition is watched for itself.
     Index needed;

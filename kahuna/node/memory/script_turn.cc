@@ -79,7 +79,7 @@ class TurnStore final : public script::Store {
     const partition::PositionRange range{partition::position_in(bucket, bucket + "/"),
                                          partition::position_in(bucket, bucket + "0")};
     if (records_reads_ && state_.transactions().blocker_of(range, kLatest)) return too_long();
-    const bool has_identities = state_.level() >= partition::kIdentityLevel;
+    const bool has_identities = state_.level() >= kIdentityLevel;
     uint64_t sum = 0;
     std::vector<Listed> found;
     size_t taken = 0;
@@ -167,7 +167,7 @@ std::string commit_of(const std::vector<TurnStore::Reading>& readings,
     }
     std::vector<flatbuffers::Offset<txn::Write>> list;
     for (const Write& write : writes) {
-      const bool keeps_lease = write.keeps_lease && level >= partition::kKeptFieldsLevel;
+      const bool keeps_lease = write.keeps_lease && level >= kKeptFieldsLevel;
       const auto keeps = write.what == Write::What::kReplace  ? partition::Keeps::kExpiry
                          : write.what == Write::What::kExtend ? partition::Keeps::kValue
                          : keeps_lease                        ? partition::Keeps::kLease

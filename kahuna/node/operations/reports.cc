@@ -6,8 +6,8 @@
 #include "kahuna/node/api/reports.h"
 #include "kahuna/node/operations/quota_monitor.h"
 #include "kahuna/node/services/activity_report.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/lease.h"
-#include "kahuna/partition/format/redis_keys.h"
 #include "kahuna/placement/survey.h"
 #include "kahuna/text/reader.h"
 #include "kahuna/text/writer.h"
@@ -74,7 +74,7 @@ Result<std::string> sizes(Suspend s, const UsageWalk& walk, const text::Reader& 
 Result<std::string> leases(Suspend s, const UsageWalk& walk, const text::Reader& parameters) {
   using What = partition::UsageQuery::What;
   partition::UsageQuery query{
-      .what = walk.service.level() >= partition::kDetachLevel ? What::kLeasedKeys : What::kLeases,
+      .what = walk.service.level() >= kDetachLevel ? What::kLeasedKeys : What::kLeases,
       .after = parameters.text("after")};
   std::vector<UsageRow> rows;
   bool has_more = true;
@@ -123,7 +123,7 @@ Reports::Reports(Host& host, Service& service, Router& router, const BackupSched
                          {.name = "reports",
                           .permission = partition::Permission::kReadAll,
                           .runs_on = Place::kAnyNode,
-                          .level = partition::kUsageLevel,
+                          .level = kUsageLevel,
                           .is_limited = true,
                           .is_long_poll = true,
                           .serve = [this](Call&& call) { serve(std::move(call)); }});

@@ -36,7 +36,7 @@ Settings::Settings(Host& host, Meta& meta, Service& service, Router& router)
                           .permission = partition::Permission::kAdmin,
                           .runs_on = Place::kMetaLeader,
                           .effect = Effect::kWrites,
-                          .level = partition::kUsageLevel,
+                          .level = kUsageLevel,
                           .reads_meta = true,
                           .serve = [this](Call&& call) { serve(std::move(call)); }});
 }
@@ -52,7 +52,7 @@ void Settings::serve(Call&& call) {
   const partition::Command& command = call.request.command;
   if (Result<> valid = validate_setting(command.key, command.body); !valid)
     return call.done({.error = std::move(valid.error())});
-  if (service_.level() < partition::kUsageLevel)
+  if (service_.level() < kUsageLevel)
     return call.done(
         {.error = {ErrorCode::kVersion, "quotas and schedules need this version on all members"}});
   if (!command.body.empty())

@@ -5,9 +5,6 @@
 namespace kahuna::node {
 namespace {
 
-// Programs of earlier levels do not know the kRelay frame.
-constexpr SemanticLevel kRelayLevel{6};
-
 // A relay uses direct links only, so connections form no chains and no cycles.
 bool is_direct(const Dialer& dialer) {
   return dialer.up() && dialer.relay().empty();

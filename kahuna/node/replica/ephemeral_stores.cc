@@ -66,7 +66,7 @@ void EphemeralStores::serve_waiting(Group& group) {
 std::optional<Result<ReadAnswer>> EphemeralStores::execute(Group& group,
                                                            const ReadRequest& request) {
   Ephemeral& store = *own(group).store;
-  if (groups_.level_of(group) < txn::kSpacingLevel) return store.serve(request);
+  if (groups_.level_of(group) < kSpacingLevel) return store.serve(request);
   store.set_level(groups_.level_of(group));
   ShownVersions& shown = own(group).shown;
   const auto mark = [&](const auto& keys) {

@@ -2,7 +2,7 @@
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/cluster/partition_map.h"
 #include "kahuna/node/replica/groups.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/state/reshape.h"
 #include "runtime/probe.h"
 
@@ -42,7 +42,7 @@ void Groups::on_applied(Group& group, const raft::Entry& entry, const partition:
   if (observer_) observer_->on_apply(self_, group.id, entry, reply, state);
   if (group.leadership) proposer_.complete(group, entry, reply);
   // Such an entry announces a split (SplitMerge::begin).
-  if (entry.kind == raft::EntryKind::kNoop && entry.level >= partition::kReshapeLevel)
+  if (entry.kind == raft::EntryKind::kNoop && entry.level >= kReshapeLevel)
     saver_.save_first(group);
   splits_.on_applied(group, before.generation, before.is_frozen);
   publish_applied(group, entry);

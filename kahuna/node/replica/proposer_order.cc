@@ -16,8 +16,7 @@ namespace kahuna::node {
 
 bool Proposer::is_uncertain(PartitionId id, const partition::Answer& answer, Timestamp at) {
   Group& group = *groups_.find(id);
-  if (groups_.level_of(group) < partition::kConfirmLevel || MUTANT(all_versions_are_certain))
-    return false;
+  if (groups_.level_of(group) < kConfirmLevel || MUTANT(all_versions_are_certain)) return false;
   if (!group.leadership) return true;
   if (own(group).certain.is_certain(std::max(answer.version, answer.page.drawn), at)) return false;
   SOMETIMES(read_is_uncertain);
@@ -37,7 +36,7 @@ void Proposer::note_versions(Group& group, bool has_new_range) {
 
 void Proposer::certify_soon(Group& group) {
   if (own(group).is_uncertified || group.id == kMetaPartition ||
-      groups_.level_of(group) < partition::kConfirmLevel)
+      groups_.level_of(group) < kConfirmLevel)
     return;
   own(group).is_uncertified = true;
   uncertified_.push_back(&group);

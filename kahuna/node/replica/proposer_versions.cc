@@ -21,7 +21,7 @@ Result<Index> Proposer::mark_shown(const ReadRequest& request, const ReadAnswer&
       high_water_.version > last)
     return Index();
   const std::vector<std::string> keys = keys_shown(request, answer, last);
-  if (keys.empty() || groups_.level_of(group) < txn::kSpacingLevel) return Index();
+  if (keys.empty() || groups_.level_of(group) < kSpacingLevel) return Index();
   if (!leads) return fail(ErrorCode::kNotLeader, "leadership was lost before the read had ended");
   Index needed;
   for (const std::string& key : keys)
@@ -47,7 +47,7 @@ std::optional<Timestamp> Proposer::version_after(Group& group, Timestamp last) {
 }
 
 Result<> Proposer::propose_versioned(Group& group, partition::Command&& command, Token token) {
-  if (!group.leads() || groups_.level_of(group) < txn::kSpacingLevel) {
+  if (!group.leads() || groups_.level_of(group) < kSpacingLevel) {
     RETURN_IF_ERROR(propose_now(group, command, token));
     return {};
   }

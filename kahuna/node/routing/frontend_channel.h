@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "kahuna/node/api/handlers.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 
 namespace kahuna::node {
 
@@ -26,7 +26,7 @@ class FrontendChannel {
     Handler redis{.name = "redis-run",
                   .permission = partition::Permission::kAdmin,
                   .effect = Effect::kWrites,
-                  .level = partition::kRedisLevel,
+                  .level = kDatabasesLevel,
                   .ends_with_leader = true,
                   .serve = [this](Call&& call) {
                     if (serve_redis) return serve_redis(std::move(call));

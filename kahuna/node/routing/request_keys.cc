@@ -1,7 +1,7 @@
 #include "kahuna/node/routing/request_keys.h"
 
 #include "kahuna/keyspace/prefixes.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/partition/state/dump.h"
 #include "kahuna/partition/state/keyspaces.h"
@@ -78,7 +78,7 @@ std::string sampled_key(const Request& request, uint64_t choice) {
   std::string key =
       kind == partition::kCommit ? key_in_commit(request, choice) : request.command.key;
   const std::string_view owner = partition::owner_of_page(key);
-  if (key.starts_with(partition::kRedisStatePrefix)) return {};
+  if (key.starts_with(partition::kFrontendStatePrefix)) return {};
   return owner.empty() ? key : std::string(owner);
 }
 

@@ -228,7 +228,7 @@ bool Service::has_unseen_timestamp(const Request& request) const {
   const Timestamp heard = request.command.heard;
   const bool writes_above =
       heard > known && handlers_.writes(request.kind()) &&
-      (heard > txn::last_version_after(known) || level() < txn::kSpacingLevel);
+      (heard > txn::last_version_after(known) || level() < kSpacingLevel);
   return writes_above || (request.at < kFresh && request.at > known);
 }
 

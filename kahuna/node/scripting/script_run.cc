@@ -258,7 +258,7 @@ Result<ScriptEffects> evaluate_script(Suspend s, const ScriptRunner& runner, con
 void put_write(txn::Attempt& attempt, const Write& write, SemanticLevel level) {
   const std::optional<Duration> ttl =
       write.ttl_ms > 0 ? std::optional(Duration::millis(write.ttl_ms)) : std::nullopt;
-  if (write.keeps_lease && level >= partition::kKeptFieldsLevel)
+  if (write.keeps_lease && level >= kKeptFieldsLevel)
     return attempt.put_keeping_lease(write.key, write.value, ttl);
   switch (write.what) {
     case Write::What::kPut: attempt.put(write.key, write.value, ttl); break;

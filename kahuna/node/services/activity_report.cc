@@ -4,7 +4,7 @@
 #include <ranges>
 
 #include "kahuna/keyspace/prefixes.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/state/usage.h"
 #include "kahuna/text/reader.h"
 #include "kahuna/text/writer.h"
@@ -154,7 +154,7 @@ void serve_activity(Host& host, Service& service, const LockQueues& locks) {
                                             .permission = partition::Permission::kAdmin,
                                             .runs_on = Place::kAnyNode,
                                             .sender = Sender::kNode,
-                                            .level = partition::kUsageLevel,
+                                            .level = kUsageLevel,
                                             .on_every_loop = true,
                                             .serve = serve});
 }

@@ -19,9 +19,6 @@ namespace kahuna::node {
 
 class LoopLinks final : public Forwarder, private Dialer::Hooks {
  public:
-  // Older programs would take a link for a new connection of the main loop.
-  static constexpr SemanticLevel kLevel{7};
-
   // All outlive it.
   LoopLinks(const ConnectionOptions& options, Service& service, MainLoop& main_loop);
 

@@ -164,7 +164,7 @@ class AutomaticLocks::Claiming {
 
 Result<Response> AutomaticLocks::claim(Suspend s, const Call& call, Time deadline) {
   const Request& request = call.request;
-  if (service_.level() < partition::kQueueLevel)
+  if (service_.level() < kQueueLevel)
     return fail(ErrorCode::kVersion,
                 "this cluster takes no automatic locks until all members are upgraded");
   ASSIGN_OR_RETURN(const auto claims, claims_in(request));

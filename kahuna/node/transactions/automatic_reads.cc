@@ -37,7 +37,7 @@ bool AutomaticLocks::is_starving(const Request& request) const {
 }
 
 bool AutomaticLocks::queues(const Request& request) const {
-  if (!locks_.has_contended_keys() || service_.level() < partition::kQueueLevel) return false;
+  if (!locks_.has_contended_keys() || service_.level() < kQueueLevel) return false;
   if (request.command.value.empty()) return is_starving(request);
   return locks_.is_contended(
       lock_position(partition::position_of(request.command.key), request.ephemeral));

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "kahuna/node/transactions/read_confirmation.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/position.h"
-#include "kahuna/partition/format/redis_keys.h"
 #include "kahuna/partition/state/kinds.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
@@ -234,7 +234,7 @@ Response Coordinator::serve_txn_read(Suspend s, const Request& request) {
         messages_.cluster().call(s, read_at(request.command.key, *now, request.age), deadline);
   const auto details = Body<keys::Details>::read(response.body);
   const uint64_t ttl_ms = details ? (*details)->ttl_ms() : 0;
-  const bool from_redis = details && (*details)->type() == partition::kRedisType;
+  const bool from_redis = details && (*details)->type() == partition::kFlushableType;
   response.body = make_body([&](auto& builder) {
     return txn::CreateChecked(builder, *holds, ttl_ms, 0, from_redis,
                               details ? (*details)->identity() : 0);

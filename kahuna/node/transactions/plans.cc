@@ -197,7 +197,7 @@ void run_plan(Runner& runner, SemanticLevel level, Time now, Call&& call) {
                                 "no receipts; use conditions"}});
   const std::string anchor = call.request.command.key;
   auto unit = std::make_shared<PlanUnit>(std::move(call), now);
-  if (unit->may_share() && level >= partition::kQueueLevel)
+  if (unit->may_share() && level >= kQueueLevel)
     return runner.enqueue(Runner::Type::kPlan, anchor, std::move(unit));
   runner.run_alone(anchor, std::move(unit));
 }

@@ -5,7 +5,7 @@
 #include "kahuna/access/users.h"
 #include "kahuna/node/transactions/txn_locks.h"
 #include "kahuna/node/transactions/txn_messages.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
@@ -116,7 +116,7 @@ Time Batch::now() const {
 
 // Before that level a unit commits under its own id, and so only once.
 bool Batch::has_receipts() const {
-  return runner_.service_.level() >= partition::kRedisLevel;
+  return runner_.service_.level() >= kDatabasesLevel;
 }
 
 void Batch::run() {
@@ -173,8 +173,7 @@ void Batch::on_conflict() {
   }
   // Locks do not help against a condition that never holds.
   constexpr size_t kImmediateRetriesMax = 8;
-  if (conflicts_ > kImmediateRetriesMax || runner_.service_.level() < partition::kQueueLevel)
-    pause();
+  if (conflicts_ > kImmediateRetriesMax || runner_.service_.level() < kQueueLevel) pause();
 }
 
 void Batch::pause() {
@@ -255,7 +254,7 @@ Result<txn::Attempt*> Batch::begin(txn::TransactionOptions options) {
   if (conflicts_ == 0)
     std::erase_if(restart.claims, [](const auto& each) { return !each.second.held; });
   Time first_deadline = deadline_;
-  options.restarts = service.level() >= partition::kQueueLevel;
+  options.restarts = service.level() >= kQueueLevel;
   for (const auto& unit : units_) {
     heard = std::max(heard, unit->heard);
     first_deadline = std::min(first_deadline, unit->deadline);

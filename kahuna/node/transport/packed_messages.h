@@ -16,8 +16,6 @@
 
 namespace kahuna::node {
 
-inline constexpr SemanticLevel kPackedMessagesLevel{7};
-
 using PackedNumbers = std::array<uint64_t, 15>;
 
 class PackedWriter {

@@ -16,7 +16,7 @@ Result<> validate_delete(const CommandView& command);
 Result<Reply> apply_set(const CommandView& command, Change& change);
 Result<Reply> apply_put(const CommandView& command, Change& change);
 Result<Reply> apply_delete(const CommandView& command, Change& change);
-Result<Reply> apply_redis_delete(const CommandView& command, Change& change);
+Result<Reply> apply_flush(const CommandView& command, Change& change);
 Result<Answer> read_key(StateMachine& state, const Query& query);
 // A `read` of a snapshot, as it will be once the intent with Intent::commit is resolved.
 Result<Answer> read_committed(StateMachine& state, const Query& query, const Intent& intent);
@@ -26,7 +26,7 @@ inline uint32_t limit_of(const Query& query) {
 }
 // The newest record of the command's key. From level 8 on, a key whose deadline has passed expires first.
 Result<const Head*> current_record(Change& change);
-// The type of a key's record after a write (redis_keys.h).
+// The type of a key's record after a write (hidden_keys.h).
 uint8_t type_written(bool from_redis, const Change& change);
 // The deadline of a key with this time to live. The key expires when log time exceeds it.
 LogTime deadline_of(uint64_t ttl_ms, const Change& change);

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "kahuna/partition/commands/commands.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/lease.h"
 #include "kahuna/partition/format/lock.h"
-#include "kahuna/partition/format/redis_keys.h"
 #include "kahuna/partition/state/change.h"
 #include "kahuna/partition/state/keyspaces.h"
 #include "kahuna/partition/state/pages.h"

@@ -2,8 +2,8 @@
 #include <algorithm>
 
 #include "kahuna/partition/commands/commands.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/lease.h"
-#include "kahuna/partition/format/redis_keys.h"
 #include "kahuna/partition/state/change.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
@@ -79,7 +79,8 @@ std::string details_of(const Record& record, const StateMachine& state, const Qu
 Result<const Head*> current_record(Change& change) {
   ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
   const LogTime deadline = found->fields.deadline;
-  if (!found->alive || !deadline || change.log_time() <= deadline || change.level() < kRedisLevel)
+  if (!found->alive || !deadline || change.log_time() <= deadline ||
+      change.level() < kDatabasesLevel)
     return found;
   SOMETIMES(write_expires_its_key);
   change.remove(change.position(), *found, /*expired=*/true);
@@ -87,7 +88,7 @@ Result<const Head*> current_record(Change& change) {
 }
 
 uint8_t type_written(bool from_redis, const Change& change) {
-  return from_redis && change.level() >= kRedisLevel ? kRedisType : 0;
+  return from_redis && change.level() >= kDatabasesLevel ? kFlushableType : 0;
 }
 
 // Above kLeaseEnded, which no time to live leads to.
@@ -137,11 +138,11 @@ Result<Reply> apply_delete(const CommandView& command, Change& change) {
   return done(change.remove(change.position(), *found, /*expired=*/false), change);
 }
 
-Result<Reply> apply_redis_delete(const CommandView& command, Change& change) {
+Result<Reply> apply_flush(const CommandView& command, Change& change) {
   ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
-  // Older programs left no mark, but only a Redis client has written a collection.
-  if (found->alive && found->fields.type != kRedisType && !MUTANT(redis_flush_takes_native_keys) &&
-      !found->value.starts_with(kCollectionBegin))
+  // Older programs left no mark, but every collection is flushable.
+  if (found->alive && found->fields.type != kFlushableType &&
+      !MUTANT(redis_flush_takes_native_keys) && !found->value.starts_with(kCollectionBegin))
     return unchanged(Outcome::kNotSet, *found);
   return apply_delete(command, change);
 }
@@ -163,7 +164,7 @@ Result<Answer> read_committed(StateMachine& state, const Query& query, const Int
              .revision = revision,
              .stamp = state.last_stamp(),
              .version = intent.commit,
-             .fields = {.type = intent.from_redis ? kRedisType : uint8_t{0}},
+             .fields = {.type = intent.from_redis ? kFlushableType : uint8_t{0}},
              .created = answer.record ? answer.record->created : Origin{intent.commit, revision}};
   answer.version = intent.commit;
   answer.body = details_of(*answer.record, state, query);

@@ -133,7 +133,7 @@ Result<> validate_keyspace(const CommandView& command) {
 Result<Reply> apply_keyspace(const CommandView& command, Change& change) {
   auto ask = keyspace::decode_request(command.body);
   keyspace::Reply reply{refusal_of(ask, command.kind)};
-  if (ask && ask->what == keyspace::Request::What::kLoad && change.level() < keyspace::kLoadLevel)
+  if (ask && ask->what == keyspace::Request::What::kLoad && change.level() < kLoadLevel)
     reply.refusal = keyspace::Refusal::kMalformed;
   if (reply.refusal != keyspace::Refusal::kNone) return Reply{.body = keyspace::encode(reply)};
   // The old cluster may have had a keyspace of this name that the backup lacks.

@@ -5,7 +5,7 @@
 
 #include "kahuna/partition/commands/commands.h"
 #include "kahuna/partition/format/fence.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/state/change.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
@@ -124,7 +124,7 @@ Result<Answer> read_single_partition(StateMachine& state, const Query& query) {
   } else if (const Fields& fields = answer.record->fields; fields.deadline || fields.type != 0) {
     answer.body = make_body([&](auto& builder) {
       return txn::CreateChecked(builder, true, time_left(fields.deadline, query.now), 0,
-                                fields.type == kRedisType,
+                                fields.type == kFlushableType,
                                 fields.deadline ? state.identity(query.key, *answer.record) : 0);
     });
   }

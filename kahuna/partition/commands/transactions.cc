@@ -9,7 +9,7 @@
 #include "kahuna/partition/commands/commands.h"
 #include "kahuna/partition/commands/transaction_reads.h"
 #include "kahuna/partition/format/fence.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/state/change.h"
 #include "kahuna/partition/state/pages.h"
 #include "kahuna/partition/state/steps.h"
@@ -93,7 +93,7 @@ Result<> validate_reads(const List<txn::Read>* reads) {
 // Older programs ignore them, and so do entries of their levels.
 std::vector<const txn::StoredReceipt*> receipts_in(const List<txn::StoredReceipt>* receipts,
                                                    SemanticLevel level) {
-  return all(level >= kRedisLevel ? receipts : nullptr);
+  return all(level >= kDatabasesLevel ? receipts : nullptr);
 }
 
 Result<> validate_receipts(const List<txn::StoredReceipt>* receipts, const CommandView& command) {

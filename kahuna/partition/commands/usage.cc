@@ -5,8 +5,8 @@
 
 #include "kahuna/keyspace/layout.h"
 #include "kahuna/partition/commands/commands.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/lease.h"
-#include "kahuna/partition/format/redis_keys.h"
 #include "kahuna/partition/state/keyspaces.h"
 #include "kahuna/partition/state/state.h"
 #include "runtime/probe.h"

@@ -12,8 +12,6 @@
 
 namespace kahuna::partition {
 
-inline constexpr SemanticLevel kDeadlineShiftLevel{10};
-
 struct DeadlineShifts {
   // Milliseconds modulo 2^64. Each holds up to the next start; 0 holds before the first.
   std::map<std::string, uint64_t, std::less<>> by_start;

@@ -15,8 +15,6 @@ struct Read;
 
 namespace kahuna::partition {
 
-inline constexpr SemanticLevel kFenceLevel{9};
-
 bool is_fence(const txn::Read& read);
 // `lock` is the value of the lock's newest record; empty: the lock is free.
 bool fence_holds(const txn::Read& read, std::string_view lock, LogTime now);

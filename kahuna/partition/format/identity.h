@@ -11,8 +11,6 @@
 
 namespace kahuna::partition {
 
-inline constexpr SemanticLevel kIdentityLevel{9};
-
 // `last` is the revision of the key's tombstone, or -1.
 constexpr uint64_t identity_of_absent(Revision last) {
   return static_cast<uint64_t>(last.value()) + 2;

@@ -28,7 +28,6 @@ inline constexpr LogTime kLeaseEnded{1};  // the deadline of a lease whose keys 
 inline constexpr size_t kLeaseKeysMax = 100'000;
 inline constexpr size_t kShownKeysMax = 1'000, kShownBytesMax = size_t{256} << 10;  // of a page
 
-inline constexpr SemanticLevel kDetachLevel{9};
 // The id of the operation that closes a place is the lease, and the place with this bit.
 inline constexpr uint64_t kClosedPlace = uint64_t{1} << 62;
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "runtime/hash.h"
 
 namespace kahuna::partition {

@@ -26,7 +26,7 @@ inline constexpr std::string_view kNamedPrefix = "__kahuna:~";
 inline constexpr std::string_view kLockPrefix = "__kahuna:~lock:";
 inline constexpr std::string_view kSequencePrefix = "__kahuna:~seq:";
 
-// Pages of collections (redis_keys.h) have so many digits between their prefix and their key.
+// Pages of collections (hidden_keys.h) have so many digits between their prefix and their key.
 inline constexpr size_t kPageDigits = 24, kTreeDigits = 16;
 // The key in the name of a page; empty: it is no page.
 std::string_view owner_of_page(std::string_view name);

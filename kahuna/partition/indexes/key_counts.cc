@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/rows.h"
 #include "kahuna/partition/indexes/names.h"
 #include "kahuna/partition/indexes/scan.h"

@@ -17,7 +17,7 @@
 
 namespace kahuna::partition {
 
-// If the key at that position lies in a database of Redis beyond 0: adds to its count. `databases` is empty or has them all.
+// If the key at that position lies in a database beyond 0: adds to its count. `databases` is empty or has them all.
 void add_to_database(std::vector<int64_t>& databases, std::string_view position, int64_t keys);
 
 class KeyCounts {

@@ -18,8 +18,6 @@
 
 namespace kahuna::partition {
 
-inline constexpr SemanticLevel kMergedOperationsLevel{9};
-
 struct CarriedOperations {
   Watermark floor;
   std::vector<OperationRow> records;  // ascending by stamp, all above the floor

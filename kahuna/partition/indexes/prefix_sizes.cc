@@ -1,6 +1,6 @@
 #include "kahuna/partition/indexes/prefix_sizes.h"
 
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/rows.h"
 #include "kahuna/partition/indexes/names.h"
 #include "kahuna/partition/indexes/scan.h"

@@ -18,7 +18,7 @@ struct RecordScan {
   PositionRange range;  // end empty: up to the last
   Timestamp at = kLatest;
   bool descending = false;
-  bool skips_pages = false;  // of collections (redis_keys.h), with one seek for each key
+  bool skips_pages = false;  // of collections (hidden_keys.h), with one seek for each key
 };
 // False stops the scan. `head.value` is valid during the call.
 using RecordVisitor = std::function<bool(std::string_view position, const Head& head)>;

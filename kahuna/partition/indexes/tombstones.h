@@ -12,9 +12,6 @@
 
 namespace kahuna::partition {
 
-// From this level on, tombstones do not count towards the rows that one entry validates.
-inline constexpr SemanticLevel kLiveRowsLevel{9};
-
 struct TombstoneSkipper {
   engine::Engine& engine;
   const HeadCache& heads;

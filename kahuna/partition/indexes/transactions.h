@@ -52,7 +52,6 @@ enum class Keeps : uint8_t {
   kDeadline = 4,
   kLease = 5
 };
-inline constexpr SemanticLevel kKeptFieldsLevel{9};
 
 // The fields of a live key after such a write, before its type and its time to live are set.
 Fields kept_fields(Fields found, Keeps keeps);

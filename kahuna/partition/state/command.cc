@@ -1,7 +1,7 @@
 #include "kahuna/partition/state/command.h"
 
 #include "kahuna/partition/format/position.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/partition/state/reshape.h"
 #include "runtime/check.h"
@@ -15,8 +15,8 @@ namespace {
 // Reserved keys included: the product writes them itself.
 Result<> validate_any_key(std::string_view key, SemanticLevel level) {
   if (key.empty()) return fail(ErrorCode::kInvalid, "the key is empty");
-  if (key.size() > kKeyBytesMax && (key.size() > kKeyBytesMax + kRedisPrefixBytesMax ||
-                                    level < kRedisLevel || !is_redis_name(key)))
+  if (key.size() > kKeyBytesMax && (key.size() > kKeyBytesMax + kHiddenPrefixBytesMax ||
+                                    level < kDatabasesLevel || !is_hidden_name(key)))
     return fail(ErrorCode::kTooLarge,
                 "key exceeds the limit of " + std::to_string(kKeyBytesMax) + " bytes");
   return {};
@@ -62,7 +62,7 @@ Result<> validate_view(const CommandView& command, SemanticLevel level) {
 
 Result<> validate_key(std::string_view key, SemanticLevel level) {
   RETURN_IF_ERROR(validate_any_key(key, level));
-  if (key.starts_with(kReservedPrefix) && (level < kRedisLevel || !is_redis_name(key)))
+  if (key.starts_with(kReservedPrefix) && (level < kDatabasesLevel || !is_hidden_name(key)))
     return fail(ErrorCode::kInvalid, "keys that begin with __kahuna: are reserved");
   return {};
 }

@@ -8,7 +8,6 @@
 
 namespace kahuna::partition {
 
-inline constexpr SemanticLevel kKeyspaceLevel{5};
 inline constexpr uint8_t kKeyspaceType = 4;  // of a record (record.h)
 inline constexpr CommandKind kKeyspaceWrite{keyspace::kWriteKind},
     kKeyspaceRead{keyspace::kReadKind}, kKeyspaceAwait{keyspace::kAwaitKind};

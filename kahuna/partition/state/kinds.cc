@@ -4,10 +4,10 @@
 #include <array>
 
 #include "kahuna/partition/commands/commands.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/lease.h"
 #include "kahuna/partition/format/lock.h"
 #include "kahuna/partition/format/position.h"
-#include "kahuna/partition/format/redis_keys.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/partition/state/dump.h"
 #include "kahuna/partition/state/keyspaces.h"
@@ -26,7 +26,7 @@ Result<Answer> read_nothing(StateMachine&, const Query&) {
   return Answer();
 }
 
-constexpr SemanticLevel kFirst = kFirstSemanticLevel, kThird{3};
+constexpr SemanticLevel kFirst = kFirstSemanticLevel, kThird = kBodiesLevel;
 
 // A command of reshape.h, or with `query` a query.
 constexpr Kind of_reshapes(CommandKind number, std::string_view name,
@@ -76,9 +76,9 @@ constexpr std::array kKinds{
     Kind{.number = kind_of(RequestKind::RedisDelete),
          .name = "redis-delete",
          .permission = Permission::kWriteKey,
-         .level = kRedisLevel,
+         .level = kDatabasesLevel,
          .validate = validate_delete,
-         .apply = apply_redis_delete,
+         .apply = apply_flush,
          .is_durable = true},
     Kind{.number = CommandKind::kGet,
          .name = "get",

@@ -140,10 +140,6 @@ inline constexpr CommandKind
     kTxnRead = kind_of(RequestKind::TxnRead), kTxnConfirm = kind_of(RequestKind::TxnConfirm),
     kTxnBarrier = kind_of(RequestKind::TxnBarrier), kTxnClaim = kind_of(RequestKind::TxnClaim),
     kTxnAcquire = kind_of(RequestKind::TxnAcquire);
-// From this level on transactions take automatic locks, and a commit may write a key repeatedly.
-inline constexpr SemanticLevel kQueueLevel{10};
-// From this level on leaders mark uncertain reads.
-inline constexpr SemanticLevel kConfirmLevel{6};
 
 // The body of an expiry. The records at these positions are removed; a tombstone is removed if its key was
 // deleted at that horizon. Without positions the command changes nothing.

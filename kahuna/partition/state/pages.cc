@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "kahuna/partition/commands/commands.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "runtime/probe.h"
 
 namespace kahuna::partition {

@@ -1,4 +1,4 @@
-// The partition's part in the pages of collections (redis_keys.h): patches, and the removal of the
+// The partition's part in the pages of collections (hidden_keys.h): patches, and the removal of the
 // pages of dropped trees.
 #pragma once
 
@@ -14,7 +14,7 @@ std::string make_patch(std::string_view before, std::string_view after);
 // Any bytes are a patch. The result has at most kValueBytesMax.
 std::string patched(std::string_view before, std::string_view patch);
 
-// The key at that position no longer names the tree (RKY2).
+// The key at that position no longer names the tree (HK2).
 Result<> drop_tree(Change& change, std::string_view position, uint64_t tree);
 // Page 0 at that position has expired. Adds the removed bytes to `work`, which all calls of one
 // entry share.

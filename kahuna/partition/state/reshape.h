@@ -25,8 +25,6 @@
 
 namespace kahuna::partition {
 
-inline constexpr SemanticLevel kReshapeLevel{4};
-
 // The commands name their partition (node::Request::partition), and no key. A refused command is answered kNotSet.
 inline constexpr CommandKind kSplit = kind_of(RequestKind::Split),
                              kFreeze = kind_of(RequestKind::Freeze),

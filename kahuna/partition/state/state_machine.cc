@@ -7,7 +7,7 @@
 
 #include "kahuna/partition/format/lock.h"
 #include "kahuna/partition/format/position.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/rows.h"
 #include "kahuna/partition/indexes/derived.h"
 #include "kahuna/partition/indexes/forgotten_names.h"
@@ -198,7 +198,7 @@ class StateMachine::Applying final : public Change {
     const bool goes_on = found.alive && state_.level > kFirstSemanticLevel;
     if (head.alive) head.created = goes_on ? found.created : Origin{head.version, revision};
     if (head.alive && !found.alive) state_.gaps.cut(at);
-    if (found.value.starts_with(kTreeBegin) && state_.level >= kRedisLevel)
+    if (found.value.starts_with(kTreeBegin) && state_.level >= kDatabasesLevel)
       if (const auto tree = tree_of(found.value); tree && tree != tree_of(head.value))
         dropped_.emplace_back(at, *tree);
     state_.derived.on_write(at, found, head, log_time());

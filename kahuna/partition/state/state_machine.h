@@ -328,7 +328,7 @@ class StateMachine {
   Result<ListPage> list(const ListRequest& request);
   // The keys that a listing of all would show; nullopt: `at` is too long ago.
   Result<std::optional<uint64_t>> count(Timestamp at);
-  // After count() has given a number: the keys of each database of Redis beyond 0 (redis_keys.h). May be empty.
+  // After count() has given a number: the keys of each database beyond 0 (hidden_keys.h). May be empty.
   std::vector<int64_t> count_databases(Timestamp at) const;
   // Whether derive() has nothing to do.
   bool is_derived() const;

@@ -13,7 +13,6 @@
 namespace kahuna::partition {
 
 inline constexpr CommandKind kUsage = kind_of(RequestKind::Usage);
-inline constexpr SemanticLevel kUsageLevel{8};
 inline constexpr size_t kQuotasMax = 256;
 // The rows of single keys in a page, and in the sum of all pages.
 inline constexpr size_t kUsageKeysMax = 200;
@@ -27,7 +26,7 @@ struct UsageQuery {
     // One row for each prefix, for the whole partition (prefix_sizes.h). No rows: it is still counting.
     kPrefixes,
     // As kLeases, but a page counts its own keys that name a lease, not the lease's attachments.
-    // Only the row from the lease's own page has its times. Needs kDetachLevel (lease.h).
+    // Only the row from the lease's own page has its times. Needs kDetachLevel.
     kLeasedKeys
   };
   What what = What::kGroups;

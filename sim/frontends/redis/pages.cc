@@ -3,7 +3,7 @@
 #include <fmt/core.h>
 
 #include "kahuna/collections/format.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 
 namespace kahuna::sim::redis {
 namespace {

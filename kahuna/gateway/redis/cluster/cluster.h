@@ -9,7 +9,7 @@
 #include "kahuna/gateway/redis/protocol/limits.h"
 #include "kahuna/gateway/redis/protocol/reply.h"
 #include "kahuna/gateway/server/requests.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "runtime/sync.h"
 
 namespace kahuna::gateway::redis {

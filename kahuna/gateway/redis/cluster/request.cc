@@ -4,7 +4,7 @@
 
 #include "kahuna/gateway/redis/cluster/cluster.h"
 #include "kahuna/gateway/redis/cluster/txn_database.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 
@@ -64,7 +64,7 @@ bool make_request(const Job& job, SemanticLevel level, partition::Command& reque
                           : is_single_read(command, job.args)))
     return false;
   // A put that carries only the mark is a set, which members of every level know.
-  if (level < partition::kRedisLevel && request.kind == partition::kPut)
+  if (level < kDatabasesLevel && request.kind == partition::kPut)
     if (const auto put = Body<keys::Put>::read(request.body);
         !(*put)->keep_ttl() && (*put)->ttl_ms() == 0) {
       request.kind = partition::CommandKind::kSet;

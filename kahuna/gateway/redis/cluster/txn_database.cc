@@ -7,7 +7,7 @@
 #include "kahuna/collections/collection.h"
 #include "kahuna/gateway/redis/cluster/cluster.h"
 #include "kahuna/gateway/redis/protocol/limits.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "runtime/probe.h"
 #include "runtime/sync.h"
 
@@ -215,7 +215,7 @@ Result<> TxnDatabase::admit_by_quotas() const {
 void TxnDatabase::write_value(std::string_view key, const Slot& slot) {
   const bool sets_ttl = slot.sets_expiry || MUTANT(redis_update_drops_the_expiry);
   const bool leaves_lease =
-      cluster_.service.level() >= partition::kKeptFieldsLevel ? slot.leaves_lease : sets_ttl;
+      cluster_.service.level() >= kKeptFieldsLevel ? slot.leaves_lease : sets_ttl;
   if (sets_ttl && leaves_lease) return attempt_.put(key, *slot.value, duration_of(slot.ttl_ms));
   if (sets_ttl) return attempt_.put_keeping_lease(key, *slot.value, duration_of(slot.ttl_ms));
   if (leaves_lease) return attempt_.put_keeping_ttl(key, *slot.value);

@@ -7,7 +7,7 @@
 
 #include "kahuna/gateway/redis/cluster/cluster.h"
 #include "kahuna/gateway/redis/cluster/txn_database.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/state/pages.h"
 #include "runtime/probe.h"
 #include "runtime/sync.h"

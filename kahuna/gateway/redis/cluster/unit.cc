@@ -2,7 +2,7 @@
 
 #include "kahuna/gateway/redis/commands/commands.h"
 #include "kahuna/gateway/redis/protocol/packing.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 
 namespace kahuna::gateway::redis {
 

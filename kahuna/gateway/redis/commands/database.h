@@ -38,7 +38,7 @@ class Database : public collections::Storage {
   virtual void expire(std::string_view key, std::optional<int64_t> ttl_ms) = 0;
   virtual void remove(std::string_view key) = 0;
 
-  // Its number, and the keys of all databases under their prefixes (partition/format/redis_keys.h).
+  // Its number, and the keys of all databases under their prefixes (partition/format/hidden_keys.h).
   virtual int number() const { return 0; }
   virtual Database& all() { return *this; }
 };

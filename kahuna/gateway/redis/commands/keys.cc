@@ -4,7 +4,7 @@
 #include "kahuna/collections/collection.h"
 #include "kahuna/gateway/redis/commands/commands.h"
 #include "kahuna/gateway/redis/protocol/text.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 
 namespace kahuna::gateway::redis {
 namespace {

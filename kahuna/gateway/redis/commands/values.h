@@ -6,7 +6,7 @@
 
 #include "kahuna/gateway/redis/commands/database.h"
 #include "kahuna/gateway/redis/protocol/reply.h"
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 
 namespace kahuna::gateway::redis {
 

@@ -1,5 +1,5 @@
 // Lists, counts and deletes the keys of the cluster by prefix. The prefixes include that of a
-// database (partition/format/redis_keys.h).
+// database (partition/format/hidden_keys.h).
 #pragma once
 
 #include <functional>

@@ -18,7 +18,7 @@ constexpr Duration kEventsRetry = Duration::millis(100);
 }  // namespace
 
 std::string events_setting_key() {
-  return std::string(partition::kRedisStatePrefix) + "notify-keyspace-events";
+  return std::string(partition::kFrontendStatePrefix) + "notify-keyspace-events";
 }
 
 bool may_match_events(std::string_view name, bool is_pattern) {

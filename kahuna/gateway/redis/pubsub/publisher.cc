@@ -13,12 +13,11 @@ namespace {
 constexpr size_t kNoticeBytesMax = size_t{1} << 20;
 // A gap key lives twice as long as its writer relies on it.
 constexpr Duration kGapRelied = Duration::millis(500);
-constexpr SemanticLevel kGapNoticeLevel{9};
 
 }  // namespace
 
 std::string gap_key(NodeId node) {
-  return std::string(partition::kRedisStatePrefix) + "gap:" + std::to_string(node.value());
+  return std::string(partition::kFrontendStatePrefix) + "gap:" + std::to_string(node.value());
 }
 
 Result<std::vector<int64_t>> Publisher::publish(Suspend s, std::vector<Message> messages) {

@@ -1,4 +1,4 @@
-#include "kahuna/partition/format/redis_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
 
 #include <charconv>
 #include <cstring>
@@ -15,11 +15,11 @@ void append_hex(std::string& text, uint64_t number, int digits) {
 
 }  // namespace
 
-bool is_redis_name(std::string_view name) {
+bool is_hidden_name(std::string_view name) {
   if (const std::string_view owner = owner_of_page(name); !owner.empty())
     return !split_database(owner).key.starts_with(kReservedPrefix) ||
            split_database(owner).database != 0;
-  return name.starts_with(kRedisStatePrefix) || split_database(name).database != 0;
+  return name.starts_with(kFrontendStatePrefix) || split_database(name).database != 0;
 }
 
 std::string database_key(int database, std::string_view key) {

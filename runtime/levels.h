@@ -1,0 +1,49 @@
+// The semantic levels, and the first level of each feature. A level fixes the rules for entries, and
+// the formats that nodes write and send. A cluster's level rises when all its members know the next
+// one (kahuna/node/cluster/registry.h). docs/upgrades.md has the effects for users.
+#pragma once
+
+#include "runtime/ids.h"
+
+namespace kahuna {
+
+// Every member of any cluster knows it. Commands carry a log time; those of level 1 do not.
+inline constexpr SemanticLevel kFirstSemanticLevel{2};
+inline constexpr SemanticLevel kCurrentSemanticLevel{10};  // the highest that this program knows
+
+// Commands and replies have bodies, versions are timestamps, and records have further fields.
+inline constexpr SemanticLevel kBodiesLevel{3};
+inline constexpr SemanticLevel kReshapeLevel{4};   // partitions split, merge and move
+inline constexpr SemanticLevel kKeyspaceLevel{5};  // keyspaces for the clients of etcd
+
+inline constexpr SemanticLevel kConfirmLevel{6};       // leaders mark uncertain reads
+inline constexpr SemanticLevel kForgottenRowLevel{6};  // a hand-over carries the forgotten names
+inline constexpr SemanticLevel kLargeStepLevel{6};     // keyspaces: shared places, wider limits
+inline constexpr SemanticLevel kRelayLevel{6};         // the kRelay frame
+inline constexpr SemanticLevel kWithdrawLevel{6};      // forwarded waiters leave a lock's queue
+
+inline constexpr SemanticLevel kCommitMarginLevel{7};     // a keyspace keeps its history longer
+inline constexpr SemanticLevel kDeferredHeadersLevel{7};  // in the journal
+inline constexpr SemanticLevel kLoopLinksLevel{7};        // each loop connects to the peers
+inline constexpr SemanticLevel kPackedMessagesLevel{7};   // between replicas
+
+inline constexpr SemanticLevel kAccountsLevel{8};   // users and roles of a keyspace
+inline constexpr SemanticLevel kDatabasesLevel{8};  // databases, pages and the frontends' state
+inline constexpr SemanticLevel kLoadLevel{8};       // the import of a keyspace
+inline constexpr SemanticLevel kReleaseLevel{8};    // compaction frees the quota of a full keyspace
+inline constexpr SemanticLevel kUsageLevel{8};      // reports, quotas and settings
+
+inline constexpr SemanticLevel kDetachLevel{9};      // a lease drops the keys that have left it
+inline constexpr SemanticLevel kFenceLevel{9};       // fences of shared locks
+inline constexpr SemanticLevel kGapNoticeLevel{9};   // publishers report lost messages
+inline constexpr SemanticLevel kIdentityLevel{9};    // conflicts on versions and times to live
+inline constexpr SemanticLevel kKeptFieldsLevel{9};  // a write keeps a deadline or a lease alone
+inline constexpr SemanticLevel kLiveRowsLevel{9};    // validation counts no tombstones
+inline constexpr SemanticLevel kMergedOperationsLevel{9};  // request ids outlast a merge
+inline constexpr SemanticLevel kSpacingLevel{9};           // T4 of kahuna/txn/timeline.h
+
+inline constexpr SemanticLevel kDeadlineShiftLevel{10};  // a merge records how deadlines moved
+// Transactions take automatic locks, and a commit may write a key repeatedly.
+inline constexpr SemanticLevel kQueueLevel{10};
+
+}  // namespace kahuna
