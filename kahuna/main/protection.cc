@@ -228,6 +228,7 @@ void Protection::audit(const node::AuditLine& line) {
   const std::string text = cli::log_line(host_.clock->wall(), cli::Level::kInfo, "audit",
                                          {{"action", std::string(line.action)},
                                           {"user", line.user},
+                                          {"protocol", std::string(line.door)},
                                           {"door", std::string(line.door)},
                                           {"from", line.from},
                                           {"text", line.text}}) +

@@ -150,6 +150,7 @@ void print_json(const HistoryJudgement& judgement, Isolation level) {
   text::Object out;
   out.text("verdict", verdict).number("operations", judgement.operations);
   out.number("transactions", judgement.transactions).number("not_judged", judgement.others);
+  out.number("not_checked", judgement.others);
   console::write(out.text("isolation", name_of(level)).list("found", found).take() + "\n");
 }
 

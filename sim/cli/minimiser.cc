@@ -47,7 +47,7 @@ struct Feature {
 constexpr std::pair<std::string_view, std::string_view> kPlain[] = {
     {"groups", "1"},
     {"vacancies", "0"},
-    {"crash-reshaping", "0"},
+    {"crash-repartitioning", "0"},
     {"balances", "off"},
     {"split-bytes", "0"},
     {"split-rate", "0"},
@@ -79,7 +79,7 @@ constexpr std::pair<std::string_view, std::string_view> kPlain[] = {
     {"replace-clients", "off"},
     {"heal-all", "on"},
     {"faults-while-founding", "off"},
-    {"judge-hurries", "off"},
+    {"short-checks", "off"},
     {"scrub-interval-ms", "0"},
     {"sessions-spare", "0"},
     {"raft-pace-percent", "100"},

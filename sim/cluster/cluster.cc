@@ -173,9 +173,10 @@ Cluster::Cluster(World& world, ClusterOptions options, WorkloadState& workload)
       crashing_(world.random("crash-installing")),
       imaging_(world.random("images")),
       deposing_(world.random("deposed")),
-      reshaping_(world.random("crash-reshaping")),
+      reshaping_(world.random("crash-repartitioning")),
       // Any three nodes may come to be the voters of a partition.
-      atlas_(options.atlas, options.reshapes.on ? std::min<size_t>(options.nodes, 3) : options.nodes),
+      atlas_(options.atlas,
+             options.reshapes.on ? std::min<size_t>(options.nodes, 3) : options.nodes),
       lineage_(partition::founding_descriptors(options.groups)),
       log_times_([this](size_t node) {
         return LogTimes::Clocks{world_.clock(slots_[node].handle).monotonic(world_.now()),

@@ -135,7 +135,7 @@ ClusterOptions draw_cluster(Spec& spec) {
   o.founding_takes =
       spec.duration_log("founding-takes", Duration::millis(4), Duration::millis(500));
   if (!disturbed) o.founding_crashes = 0;
-  if (spec.flag("judge-hurries", 30, 100)) o.judge_timeout = Duration::seconds(2);
+  if (spec.flag("short-checks", 30, 100)) o.judge_timeout = Duration::seconds(2);
   if (spec.flag("stops-promptly", 0, 100)) o.stop_max = Duration::seconds(8);
   o.restart_max = spec.duration_log("restart-max", Duration::millis(60), Duration::seconds(5));
   o.older_programs = spec.pick("older-programs", {{0, 85}, {1, 10}, {2, 5}});
@@ -161,7 +161,7 @@ ClusterOptions draw_cluster(Spec& spec) {
 
 ReshapeOptions draw_reshapes(Spec& spec, bool by_default) {
   ReshapeOptions o;
-  o.on = spec.flag("reshapes", by_default, 1);
+  o.on = spec.flag("repartitions", by_default, 1);
   o.replicas = spec.pick("replicas", {{3, 55}, {0, 20}, {2, 13}, {1, 12}});
   o.thin = spec.flag("thin-partitions", 20, 100) || o.replicas == 1 || o.replicas == 2;
   o.zones = spec.pick("zones", {{0, 70}, {2, 10}, {3, 20}});
@@ -177,7 +177,7 @@ ReshapeOptions draw_reshapes(Spec& spec, bool by_default) {
   o.content_bytes_max = std::min<size_t>(
       spec.pick("merge-bytes-max", {{4'000, 20}, {30'000, 30}, {240'000, 50}}),
       partition::kValueBytesMax);
-  o.crashes = spec.pick("crash-reshaping", {{0, 40}, {2, 30}, {6, 30}});
+  o.crashes = spec.pick("crash-repartitioning", {{0, 40}, {2, 30}, {6, 30}});
   return o.on ? o : ReshapeOptions();
 }
 

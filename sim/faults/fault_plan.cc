@@ -40,7 +40,7 @@ constexpr std::string_view kNames[kFaultKinds] = {"crash",
                                                   "wipe",
                                                   "roll-back",
                                                   "members",
-                                                  "reshape",
+                                                  "repartition",
                                                   "rolling-restart",
                                                   "cut-link",
                                                   "restore",
@@ -97,7 +97,7 @@ Result<FaultSet> draw_faults(Spec& spec, std::string_view faults, bool has_http_
   if (!drawn && faults != "off") {
     for (const std::string& name : split_list(faults)) {
       if (name == "rot-journal") continue;  // a choice of the cluster: pin_prerequisites()
-      auto found = std::find(std::begin(kNames), std::end(kNames), name);
+      auto found = std::find(std::begin(kNames), std::end(kNames), current_name(name));
       if (found == std::end(kNames)) {
         std::string known = "rot-journal";
         for (std::string_view n : kNames) known += ", " + std::string(n);
@@ -128,7 +128,7 @@ Result<FaultSet> draw_faults(Spec& spec, std::string_view faults, bool has_http_
     if (kind == FaultKind::kPoints && percent > 0) percent = 80;
     if (kind == FaultKind::kReshape) {
       if (percent > 0) percent = 21;  // a fifth of all seeds
-      if (const auto pin = spec.pinned("reshapes")) percent = *pin == "on" ? 100 : 0;
+      if (const auto pin = spec.pinned("repartitions")) percent = *pin == "on" ? 100 : 0;
     }
     // A kind named by the user exists; the spec may still pin any.
     set.set(kind,
@@ -244,10 +244,11 @@ FaultPoints::Site& FaultPoints::find(const FaultSite& point) {
     return *by_number_[point.number];
   auto found = sites_.find(std::string_view(point.name));
   if (found == sites_.end()) {
-    RandomStream random(seed_, point.name, 0x706f696e74);
+    RandomStream random(seed_, stream_name(point.name), 0x706f696e74);
     bool active = happens(random, active_);
     if (point.name == kBetweenBatches) active = false;  // a place to pass only
-    if (!only_.empty()) active = std::find(only_.begin(), only_.end(), point.name) != only_.end();
+    if (!only_.empty())
+      active = std::ranges::count(only_, std::string_view(point.name), current_name) > 0;
     found = sites_.emplace(point.name, Site{active, random}).first;
   }
   if (by_number_.size() <= point.number) by_number_.resize(point.number + 1);

@@ -208,8 +208,8 @@ class FaultPoints final : public FaultInjector {
 
 // In-code points that are held on one node.
 inline constexpr std::string_view kEngineRefuses = "engine_refuses_a_write";
-inline constexpr std::string_view kHearsNothing = "replica_hears_nothing";
-inline constexpr std::string_view kReshapeWaits = "reshape_waits";  // before it is applied
+inline constexpr std::string_view kHearsNothing = "replica_drops_messages";
+inline constexpr std::string_view kReshapeWaits = "split_merge_waits";  // before it is applied
 // Passed when a batch of a journal is synced and an append continues in the next one.
 inline constexpr std::string_view kBetweenBatches = "journal_is_between_batches_of_an_append";
 

@@ -47,7 +47,7 @@ constexpr std::string_view kBody = R"html(</head><body>
 <span id="span"></span><span>wheel: zoom · drag: move</span><span class="key" id="key"></span></div>
 <div id="wrap"><canvas id="view"></canvas><div id="tip"></div></div>
 <details id="calls" open><summary>Calls, notes and faults, in order</summary><table id="atable"></table></details>
-<details id="witnesses"><summary>Witness: the operations that the judge names</summary><table id="wtable"></table></details>
+<details id="witnesses"><summary>Witness: the operations that the checker names</summary><table id="wtable"></table></details>
 <details><summary>Faults, in order</summary><table id="ftable"></table></details>
 <details><summary>Choices of this run</summary><pre id="spec"></pre></details>
 <details><summary>Hash checkpoints (event, hash so far)</summary><table id="ctable"></table></details>
@@ -93,7 +93,7 @@ function layout() {
     (notes.length ? calls.concat([notes]) : calls).forEach((row, i) => lane(i ? "" : name, row === notes ? 7 : 18, row.map(span))); });
   const ops = D.ops.filter(o => !only || o[4]), hosts = [...new Set(ops.map(o => o[2]))].sort((a, b) => a - b);
   for (const host of hosts) pack(ops.filter(o => o[2] === host), o => o[0], o => o[1]).forEach((row, i) =>
-    lane(i ? "" : host === D.judge ? "judge" : "c" + (host + 1), 9, row.map(o => ({from: o[0], to: o[1], colour: o[4] ? "wit" : outcomeColour[o[3]], text: o[5], label: "", wit: o[4]}))));
+    lane(i ? "" : host === D.judge ? "checker" : "c" + (host + 1), 9, row.map(o => ({from: o[0], to: o[1], colour: o[4] ? "wit" : outcomeColour[o[3]], text: o[5], label: "", wit: o[4]}))));
   height = y + 8;
 }
 

@@ -194,7 +194,7 @@ class Run {
     cluster_options_.reshapes = draw_reshapes(spec_, is_large || faults_.has(FaultKind::kReshape));
     if (is_large && !cluster_options_.reshapes.on)
       return fail(ErrorCode::kInvalid,
-                  fmt::format("more than {} nodes need reshapes=on", raft::kVotersMax));
+                  fmt::format("more than {} nodes need repartitions=on", raft::kVotersMax));
     if (is_large || state_.workload.etcd) cluster_options_.older_programs = 0;
     make_room_for_contention();
     // The model of `records` describes the newest level alone.

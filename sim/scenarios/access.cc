@@ -436,10 +436,11 @@ constexpr Scenario kScenarios[] = {
      "secure=on,groups=3,rate=20,sessions-spare=0,operation-records-max=65536", "",
      [](Stage& s) { Trial(s, {Door::kNative}).run(true); }},
     {"auth-http", "A-2", "rights change while a user is connected by REST and gRPC",
-     "secure=on,door=http,rate=20,sessions-spare=0,operation-records-max=65536,http-idle-ms=180000",
+     "secure=on,protocol=http,rate=20,sessions-spare=0,operation-records-max=65536,http-idle-ms="
+     "180000",
      "", [](Stage& s) { Trial(s, {Door::kHttp, Door::kGrpc}).run(false); }},
     {"auth-redis", "A-3", "rights change while a user is connected as a Redis client",
-     "secure=on,door=redis,rate=20,sessions-spare=0,operation-records-max=65536", "",
+     "secure=on,protocol=redis,rate=20,sessions-spare=0,operation-records-max=65536", "",
      [](Stage& s) { Trial(s, {Door::kRedis}).run(false); }},
     {"auth-cut-off", "A-4", "a right is revoked while a node is cut off",
      "secure=on,rate=20,sessions-spare=0,operation-records-max=65536", "",
@@ -448,11 +449,11 @@ constexpr Scenario kScenarios[] = {
      "secure=on,rate=20,sessions-spare=0,operation-records-max=65536", "", names_are_forged},
     {"auth-late-start", "A-6",
      "a node without root's password starts, and has missed the first users",
-     "secure=on,door=http,rate=20,sessions-spare=0,operation-records-max=65536", "",
+     "secure=on,protocol=http,rate=20,sessions-spare=0,operation-records-max=65536", "",
      node_has_missed_the_users},
     {"auth-waiters", "A-7", "a user is deleted or loses a right while its requests wait",
-     "secure=on,door=redis,rate=20,sessions-spare=0,operation-records-max=65536,disk.kind=fast", "",
-     right_is_lost_during_waits},
+     "secure=on,protocol=redis,rate=20,sessions-spare=0,operation-records-max=65536,disk.kind=fast",
+     "", right_is_lost_during_waits},
 };
 
 }  // namespace

@@ -142,9 +142,9 @@ void watch_of_a_key_begins_alone(Stage& s) {
 
 constexpr Scenario kAwayScenarios[] = {
     {"watch-one-key", "W-4", "the watch of one key begins while another partition has no majority",
-     "nodes=5,reshapes=on,rate=5", "", watch_of_a_key_begins_alone},
+     "nodes=5,repartitions=on,rate=5", "", watch_of_a_key_begins_alone},
     {"watch-power-loss", "W-3", "power fails everywhere just after a merge of watched keys",
-     "reshapes=on,watches=800,event-bytes=67108864", "", watches_outlive_a_merge},
+     "repartitions=on,watches=800,event-bytes=67108864", "", watches_outlive_a_merge},
     {"watch-restarts", "W-1",
      "watches outlive a rolling restart, and a stop or a power loss of all nodes",
      "watches=800,event-bytes=67108864,flush-interval=500ms", "", watches_outlive_restarts, false,

@@ -120,17 +120,18 @@ void all_disks_are_full(Stage& s) {
 constexpr Scenario kBadDiskScenarios[] = {
     {"disk-full-one", "G-full",
      "one disk fills: its node gives up its leaders, starts again, and serves requests",
-     "door=redis,rate=20,sessions-spare=0,disk.kind=fast,segment-bytes=1048576,"
+     "protocol=redis,rate=20,sessions-spare=0,disk.kind=fast,segment-bytes=1048576,"
      "loops=1,loops-vary=off",
      "", one_disk_is_full},
     {"disk-hung", "G-hung",
      "one journal or store hangs: its node serves watches and requests, also after a split",
-     "door=redis,rate=30,bursts=off,sessions-spare=0,disk.kind=fast,reshapes=on,save-entries=1,"
+     "protocol=redis,rate=30,bursts=off,sessions-spare=0,disk.kind=fast,repartitions=on,save-"
+     "entries=1,"
      "engine=rocks,unsaved-factor=1,slow-disk-after-ms=500",
      "", one_disk_hangs},
     {"disk-full-deletes", "G-all-full",
      "keys fill a majority of the disks: deletions succeed, and the room comes back",
-     "door=redis,rate=0,sessions-spare=0,disk.kind=fast,engine=rocks,loops=1,loops-vary=off,"
+     "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,engine=rocks,loops=1,loops-vary=off,"
      "value-bytes-max=16000,segment-bytes=131072,flush-bytes=100000,retention=2s,"
      "event-bytes=100000,operation-records-max=65536,records=0,contention=0",
      "", all_disks_are_full},

@@ -111,22 +111,22 @@ void replace_dead_node(Stage& s, uint64_t groups, int64_t speedup_min) {
 
 // Partitions of 320 KiB take 5 s each. A dead node is replaced after 30 s. Disks have no
 // random outliers, since those alone would decide the p99 of a few hundred writes.
-#define KAHUNA_REPAIR_SPEC                                                                     \
-  "reshapes=on,replicas=3,balances=on,placement-pace-ms=100,rate=100,keys=100,engine=memory,"  \
-  "loops=1,quiesce=late,campaign-pace-us=150,disk.kind=fast,segment-bytes=1048576,"            \
-  "flush-bytes=4194304,flush-interval=10s,snapshot-part-bytes=16384,"                          \
-  "snapshot-bytes-per-second=65536,journal-pending-bytes=67108864,"                            \
-  "operation-records-max=4096,timeouts-vary=off,sessions-spare=0,replace-clients=off,"         \
-  "disk.tail_per_million=0,joins-elsewhere=off,retention=5s,heal-all=on,balance-little-bytes=" \
+#define KAHUNA_REPAIR_SPEC                                                                        \
+  "repartitions=on,replicas=3,balances=on,placement-pace-ms=100,rate=100,keys=100,engine=memory," \
+  "loops=1,quiesce=late,campaign-pace-us=150,disk.kind=fast,segment-bytes=1048576,"               \
+  "flush-bytes=4194304,flush-interval=10s,snapshot-part-bytes=16384,"                             \
+  "snapshot-bytes-per-second=65536,journal-pending-bytes=67108864,"                               \
+  "operation-records-max=4096,timeouts-vary=off,sessions-spare=0,replace-clients=off,"            \
+  "disk.tail_per_million=0,joins-elsewhere=off,retention=5s,heal-all=on,balance-little-bytes="    \
   "2097152"
 
 // The nodes have the limits and the pace of a real server.
-#define KAHUNA_BALANCE_SPEC                                                                \
-  "reshapes=on,replicas=3,balances=on,placement-pace-ms=1000,rate=0,value-bytes-max=4000," \
-  "engine=memory,loops=1,quiesce=late,sign-of-life-timeouts=2,quiet-probe-timeouts=10,"    \
-  "campaign-pace-us=150,disk.kind=fast,segment-bytes=1048576,flush-bytes=4194304,"         \
-  "flush-interval=10s,snapshot-part-bytes=262144,snapshot-bytes-per-second=16777216,"      \
-  "journal-pending-bytes=67108864,operation-records-max=65536,timeouts-vary=off,"          \
+#define KAHUNA_BALANCE_SPEC                                                                    \
+  "repartitions=on,replicas=3,balances=on,placement-pace-ms=1000,rate=0,value-bytes-max=4000," \
+  "engine=memory,loops=1,quiesce=late,sign-of-life-timeouts=2,quiet-probe-timeouts=10,"        \
+  "campaign-pace-us=150,disk.kind=fast,segment-bytes=1048576,flush-bytes=4194304,"             \
+  "flush-interval=10s,snapshot-part-bytes=262144,snapshot-bytes-per-second=16777216,"          \
+  "journal-pending-bytes=67108864,operation-records-max=65536,timeouts-vary=off,"              \
   "joins-elsewhere=off,sessions-spare=0,replace-clients=off,retention=600s,heal-all=on"
 
 constexpr Scenario kBalanceScenarios[] = {

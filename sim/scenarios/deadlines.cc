@@ -329,7 +329,7 @@ void ephemeral_keys_outlive_a_stalled_disk(Stage& s) {
 constexpr Scenario kDeadlineScenarios[] = {
     {"ttl-hand-over", "L-4",
      "hand-overs, restarts, a split and a merge add nothing to a time to live",
-     "reshapes=on,rate=1,slow-disk-after-ms=0", "", planned_changes_add_no_time},
+     "repartitions=on,rate=1,slow-disk-after-ms=0", "", planned_changes_add_no_time},
     {"ttl-crash", "L-5",
      "a crash adds the time without a leader and 1 % to a time to live in an idle partition",
      "rate=1,expiry=0,leases=0,quiesce=late,slow-disk-after-ms=0", "", crashes_add_little_time},
@@ -343,7 +343,7 @@ constexpr Scenario kDeadlineScenarios[] = {
      "rate=1,slow-disk-after-ms=0", "", one_wrong_clock_moves_nothing},
     {"ephemeral-new-names", "L-8",
      "new ephemeral names begin at 0 after others were forgotten, under planned new leaders",
-     "reshapes=on,rate=1,slow-disk-after-ms=0", "", new_ephemeral_names_begin_at_zero},
+     "repartitions=on,rate=1,slow-disk-after-ms=0", "", new_ephemeral_names_begin_at_zero},
     {"ephemeral-slow-disk", "L-8-disk", "a leader whose disk stalls passes on its ephemeral keys",
      "rate=1,disk.kind=fast,operation-records-max=65536", "",
      ephemeral_keys_outlive_a_stalled_disk},

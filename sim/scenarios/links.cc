@@ -83,7 +83,8 @@ void relays_fail(Stage& s) {
 constexpr Scenario kLinkScenarios[] = {
     {"relay-leaders", "N-1",
      "the link between two leaders is cut, and a partition splits: every node serves",
-     "nodes=5,relays=on,reshapes=on,door=redis,rate=20,sessions-spare=0", "", link_between_leaders},
+     "nodes=5,relays=on,repartitions=on,protocol=redis,rate=20,sessions-spare=0", "",
+     link_between_leaders},
     {"relay-failures", "N-2",
      "a follower is cut from its leader, with TLS, and the relays fail in turn",
      "nodes=5,relays=on,secure=on,rate=20,sessions-spare=0", "", relays_fail},

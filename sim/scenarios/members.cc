@@ -370,7 +370,7 @@ void told_in_vain(Stage& s) {
   const NodeId before = s.member(gone);
   const uint64_t told = s.probe("node_was_removed");
   s.deafen(gone);
-  for (size_t node : s.others(gone)) s.hold("members_are_not_told", node);
+  for (size_t node : s.others(gone)) s.hold("member_list_is_lost", node);
   s.remove(gone, false);
   s.until("the others go on without it", [&] {
     return !s.status(lead).configuration->contains({before, 1}) &&
@@ -380,7 +380,7 @@ void told_in_vain(Stage& s) {
   s.deafen(gone, false);
   s.run(Duration::millis(static_cast<int64_t>(s.random().below(3000))));
   s.prove("it does not know", s.probe("node_was_removed") == told && s.member(gone) == before);
-  for (size_t node : s.others(gone)) s.hold("members_are_not_told", node, false);
+  for (size_t node : s.others(gone)) s.hold("member_list_is_lost", node, false);
   s.must(
       "it is told", [&] { return s.probe("node_was_removed") > told; }, Duration::seconds(30));
   s.settle_members();
@@ -397,7 +397,7 @@ void asked_in_the_past(Stage& s) {
   const NodeId before = s.member(gone);
   s.cut_clients(kOld);
   s.deafen(kOld);
-  for (size_t node : s.others(kOld)) s.hold("members_are_not_told", node);
+  for (size_t node : s.others(kOld)) s.hold("member_list_is_lost", node);
   s.set_rate(kOld, kFrozenPpb);
   s.until("others lead",
           [&] { return s.leader_but(kOld).has_value() && s.leader_but(kOld, kMeta).has_value(); });
@@ -417,7 +417,7 @@ void asked_in_the_past(Stage& s) {
   s.heal();
   s.deafen(kOld, false);
   s.set_rate(kOld, 0);
-  for (size_t node : s.others(kOld)) s.hold("members_are_not_told", node, false);
+  for (size_t node : s.others(kOld)) s.hold("member_list_is_lost", node, false);
   s.settle_members();
 }
 
@@ -553,7 +553,7 @@ constexpr Scenario kMembersScenarios[] = {
      dead_member},
     {"member-replace-all", "M-2",
      "all members are replaced one after the other; a client that knew the founders is answered",
-     "joins-elsewhere=on,judge-hurries=on", "drift", all_members},
+     "joins-elsewhere=on,short-checks=on", "drift", all_members},
     {"join-wiped-founder", "M-30",
      "a founder loses its disk, and joins again with the founders' settings", "joins-elsewhere=off",
      "drift", founder_returns_empty, false, "founder_joins_as_a_new_member"},

@@ -168,7 +168,7 @@ void top_names_the_hot_key(Stage& s) {
 constexpr std::array kOperatorScenarios{
     Scenario{"quota-full", "O-1",
              "a full prefix refuses writes through a split and a crash, until keys are deleted",
-             "reshapes=on,rate=10", "", a_quota_outlasts_splits_and_crashes},
+             "repartitions=on,rate=10", "", a_quota_outlasts_splits_and_crashes},
     Scenario{"backup-takeover", "O-2",
              "another node takes the scheduled backup of one that crashes or is cut off", "rate=5",
              "", one_node_at_a_time_takes_backups},

@@ -447,26 +447,26 @@ void clients_retry_at_a_full_port(Stage& s) {
   s.must("a client is served when the first one has gone", is_served());
 }
 
-constexpr std::string_view kQuietRedis = "door=redis,rate=20,sessions-spare=0,disk.kind=fast";
+constexpr std::string_view kQuietRedis = "protocol=redis,rate=20,sessions-spare=0,disk.kind=fast";
 
 constexpr Scenario kRedisScenarios[] = {
     {"redis-read-order", "R-1", "pipelined reads of several leaders take effect in their order",
-     "groups=4,door=redis,rate=20,sessions-spare=0,disk.kind=fast,slow-disk-after-ms=0", "",
+     "groups=4,protocol=redis,rate=20,sessions-spare=0,disk.kind=fast,slow-disk-after-ms=0", "",
      pipelined_reads},
     {"redis-loading", "R-2", "a Redis client sends a transaction to a node that does not serve yet",
-     "door=redis,rate=20,sessions-spare=0", "", commands_before_the_founding, true},
+     "protocol=redis,rate=20,sessions-spare=0", "", commands_before_the_founding, true},
     {"redis-half-close", "R-3", "a Redis client closes its sending side behind a pipeline",
-     "door=redis,rate=20,sessions-spare=0,disk.kind=fast", "", commands_before_a_half_close},
+     "protocol=redis,rate=20,sessions-spare=0,disk.kind=fast", "", commands_before_a_half_close},
     {"redis-memory", "R-4", "a Redis client reads more than its node's memory budget",
-     "door=redis,rate=20,sessions-spare=0,disk.kind=fast,value-bytes-max=20000,"
+     "protocol=redis,rate=20,sessions-spare=0,disk.kind=fast,value-bytes-max=20000,"
      "request-memory-bytes=1048576",
      "", reads_beyond_the_memory_budget},
     {"redis-full-port", "R-4-full",
      "refused clients retry at a full port, and get in when it has room",
-     "door=redis,rate=0,sessions-spare=1,disk.kind=fast", "", clients_retry_at_a_full_port},
+     "protocol=redis,rate=0,sessions-spare=1,disk.kind=fast", "", clients_retry_at_a_full_port},
     {"redis-blocking", "R-5",
      "blocked Redis clients of three nodes are served in their order, and a gone one is not",
-     "door=redis,rate=20,sessions-spare=0,disk.kind=fast,slow-disk-after-ms=0", "",
+     "protocol=redis,rate=20,sessions-spare=0,disk.kind=fast,slow-disk-after-ms=0", "",
      blocked_clients},
     {"redis-pubsub-cut", "R-6", "a Redis subscriber's node is cut off while a message is published",
      kQuietRedis, "", subscriber_cut_off},
@@ -474,10 +474,10 @@ constexpr Scenario kRedisScenarios[] = {
      "a subscriber's node misses a publisher's first message, and gets the second", kQuietRedis, "",
      first_message_is_lost},
     {"redis-flushdb", "R-7", "FLUSHDB keeps native keys and other databases",
-     "door=redis,rate=0,sessions-spare=0,disk.kind=fast", "", flush_of_one_database},
+     "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast", "", flush_of_one_database},
     {"redis-leased-keys", "R-lease",
      "in a transaction a put frees a key from its lease, and an update does not",
-     "door=redis,rate=0,sessions-spare=0,disk.kind=fast", "", leased_keys_in_transactions},
+     "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast", "", leased_keys_in_transactions},
     {"redis-expiry-event", "R-8", "a subscriber is notified of an expired key", kQuietRedis, "",
      notification_of_an_expiry},
     {"redis-config-set", "R-8-setting",
@@ -486,13 +486,13 @@ constexpr Scenario kRedisScenarios[] = {
     {"redis-endless-script", "R-9", "an endless Lua script ends without its writes", kQuietRedis,
      "", endless_script},
     {"redis-heavy-script", "R-9-heavy", "heavy scripts and transactions share their loop",
-     "door=redis,rate=20,sessions-spare=0,disk.kind=fast,value-bytes-max=20000", "",
+     "protocol=redis,rate=20,sessions-spare=0,disk.kind=fast,value-bytes-max=20000", "",
      heavy_commands},
     {"redis-long-pops", "R-10", "leaders move while a Redis client pops long elements", kQuietRedis,
      "", pops_while_leaders_move},
     {"redis-failed-state", "R-11",
      "commands that set the state of a Redis connection fail inside pipelines",
-     "door=redis,rate=20,sessions-spare=0,disk.kind=fast,request-memory-bytes=1048576", "",
+     "protocol=redis,rate=20,sessions-spare=0,disk.kind=fast,request-memory-bytes=1048576", "",
      failures_of_state_commands},
 };
 

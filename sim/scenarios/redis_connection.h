@@ -1,4 +1,4 @@
-// A scenario's own connection to the Redis port of one node (door=redis).
+// A scenario's own connection to the Redis port of one node (protocol=redis).
 //
 // It stays with that node and repeats nothing, so the scenario sees the node's own replies.
 #pragma once

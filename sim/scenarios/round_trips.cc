@@ -192,7 +192,7 @@ void meta_falls_silent(Stage& s) {
 }
 
 #define KAHUNA_TRIPS                                                                           \
-  "groups=6,door=redis,rate=0,sessions-spare=0,disk.kind=fast,disk.tail_per_million=0,"        \
+  "groups=6,protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,disk.tail_per_million=0,"    \
   "engine=memory,reads=quorum,keep-fresh-ms=5000,slow-disk-after-ms=0,value-bytes-max=100000," \
   "net.ns_per_kib=800,net.window_bytes=4194304,append-bytes-max=262144,"                       \
   "inflight-bytes-max=4194304,retention=100s,loops-vary=off,loop-frame-bytes=33554432,"        \
@@ -207,7 +207,8 @@ constexpr std::array kRoundTripScenarios{
     Scenario{"round-trips-loops", "X-trips-loops", "the round trips with three event loops",
              KAHUNA_TRIPS "loops=3", "", trips_at_replicas},
     Scenario{"round-trips-remote", "X-trips-remote", "the round trips at a node without a replica",
-             KAHUNA_TRIPS "loops=3,nodes=4,reshapes=on,replicas=3", "", trips_without_a_replica},
+             KAHUNA_TRIPS "loops=3,nodes=4,repartitions=on,replicas=3", "",
+             trips_without_a_replica},
     Scenario{"clock-idle", "X-idle",
              "a node stops refreshing its timestamp some time after its last write",
              "rate=0,quiesce=late,keep-fresh-ms=5000,engine=memory", "", meta_falls_silent},

@@ -251,7 +251,7 @@ class Stage final : private ClusterListener {
   void soon(Callback<void()> task) { world_.call_soon(std::move(task)); }
   TrueTime now() const { return world_.now(); }
 
-  // --- splits, merges and moves (scenario_split_merge.cc); they need reshapes=on ---
+  // --- splits, merges and moves (scenario_split_merge.cc); they need repartitions=on ---
   const Lineage::Life& life(uint64_t group) const {
     return cluster_.lineage().life(PartitionId(group));
   }
@@ -327,7 +327,7 @@ inline constexpr std::string_view kScenarioSpec =
     "nodes=3,groups=1,rate=100,clients=3,processes=10,keys=5,mix.set=40,mix.get=40,blank-percent=0,"
     "value-bytes-max=200,faults-while-founding=off,rot-journal=off,atlas=nodes,distrust-tears=off,"
     "garbled-pages=off,"
-    "judge-hurries=off,joins-wait=off,crash-installing=off,scrub-interval-ms=0,time=2s,"
+    "short-checks=off,joins-wait=off,crash-installing=off,scrub-interval-ms=0,time=2s,"
     "net.place=rack,raft-pace-percent=100,lulls=off,in-flight-max=65536,founding-disturbed=off,"
     "journal-batch-bytes=4194304,copy-forward-segments=3,"
     "focus=none,models=0,save-bytes=16777216,requests-max=65536,request-timeout-ms=10000,"
@@ -337,10 +337,10 @@ inline constexpr std::string_view kScenarioSpec =
     "redis=0,etcd=0,usage=0,"
     "rest=0,grpc=0,"
     "relays=off,holds-level=off,"
-    "secure=off,door=native,locks=0,sequences=0,ephemerals=0,watches=0,"
+    "secure=off,protocol=native,locks=0,sequences=0,ephemerals=0,watches=0,"
     "bank=0,append=0,skew=0,counter=0,inserts=0,order=0,append-si=0,scripts=0,"
-    "reshapes=off,fault.reshape=off,replicas=0,thin-partitions=on,zones=0,balances=off,"
-    "split-bytes=0,split-rate=0,merge-bytes=0,merge-bytes-max=240000,crash-reshaping=0,"
+    "repartitions=off,fault.repartition=off,replicas=0,thin-partitions=on,zones=0,balances=off,"
+    "split-bytes=0,split-rate=0,merge-bytes=0,merge-bytes-max=240000,crash-repartitioning=0,"
     "crash-flushing=off,deposed-lose-state=off,restarts-elsewhere=off";
 
 // All of them, by name.

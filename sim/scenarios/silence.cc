@@ -292,7 +292,7 @@ constexpr std::array kSilenceScenarios{
              KAHUNA_SILENCE, "", silence_the_leader},
     Scenario{"failover-silent-remote", "G-silent-remote",
              "a leader falls silent, and the clients' node has no replica",
-             KAHUNA_SILENCE ",nodes=5,reshapes=on,replicas=3", "", silence_a_remote_leader},
+             KAHUNA_SILENCE ",nodes=5,repartitions=on,replicas=3", "", silence_a_remote_leader},
 };
 #undef KAHUNA_SILENCE
 

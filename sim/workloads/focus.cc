@@ -19,17 +19,17 @@ constexpr std::array kFocusPins{
               "mix.delete=0,models=20,locks=10,rate=30"},
     FocusPins{Focus::kForgetting, "forgetting-splits",
               "forget-after-ms=300,retention=500ms,flush-interval=300ms,mix.delete=0,models=20,"
-              "locks=60,rate=2,groups=1,reshapes=on,older-programs=0"},
+              "locks=60,rate=2,groups=1,repartitions=on,older-programs=0"},
     FocusPins{Focus::kSingleReplicas, "single-replicas",
-              "reshapes=on,replicas=1,groups=8,older-programs=0,models=20,rate=30"},
-    FocusPins{Focus::kSplitRanges, "split-ranges", "reshapes=on,inserts=400,models=20,rate=30"},
+              "repartitions=on,replicas=1,groups=8,older-programs=0,models=20,rate=30"},
+    FocusPins{Focus::kSplitRanges, "split-ranges", "repartitions=on,inserts=400,models=20,rate=30"},
     // With shorter election timeouts, a stall of an old disk is a fault: it deposes a leader.
     FocusPins{Focus::kNoFaults, "no-faults",
-              "heal-all=on,older-programs=0,vacancies=0,slow-disk-after-ms=0,reshapes=off,"
+              "heal-all=on,older-programs=0,vacancies=0,slow-disk-after-ms=0,repartitions=off,"
               "raft-pace-percent=100"},
     // A fair queue of 32 clients fits the timeouts with these links and disks.
     FocusPins{Focus::kContention, "contention",
-              "heal-all=on,older-programs=0,vacancies=0,slow-disk-after-ms=0,reshapes=off,"
+              "heal-all=on,older-programs=0,vacancies=0,slow-disk-after-ms=0,repartitions=off,"
               "raft-pace-percent=100,timeouts-vary=off,campaign-pace-us=150,loops=3,"
               "faults-while-founding=off,net.place=city,net.jitter_percent=30,net.ns_per_kib=800,"
               "disk.kind=fast,disk.tail_per_million=0,engine=memory,flushes-take-time=off,"
@@ -40,7 +40,7 @@ constexpr std::array kFocusPins{
               "operation-records-max=65536,request-memory-bytes=536870912,requests-max=65536,"
               "request-timeout-ms=10000,client-stall-ms=30000,http-idle-ms=180000,sessions-spare=0,"
               "in-flight-max=65536,unsent-bytes-max=16777216,timeout=10s,attempt-timeout=2s,"
-              "replace-clients=off,judge-hurries=off,secure=off,lulls=off,bursts=off,rate=10,"
+              "replace-clients=off,short-checks=off,secure=off,lulls=off,bursts=off,rate=10,"
               "value-bytes-max=40,contention=60"},
     FocusPins{Focus::kBackups, "backups", "rate=30,keys=5,value-bytes-max=40"}};
 

@@ -141,8 +141,8 @@ Workload draw_workload(Spec& spec) {
   w.mix.both_compares = weight("mix.if-both", 70, 2, 10);
   if (w.mix.set == 0) w.mix.set = 10;      // something must be written, or the run says nothing
   w.secure = spec.flag("secure", 2, 100);  // seldom, because handshakes are dear
-  const std::string door =
-      spec.choice("door", {{"native", 80}, {"http", 6}, {"grpc", 6}, {"mixed", 2}, {"redis", 6}});
+  const std::string door = spec.choice(
+      "protocol", {{"native", 80}, {"http", 6}, {"grpc", 6}, {"mixed", 2}, {"redis", 6}});
   w.door = door == "http"    ? Door::kHttp
            : door == "grpc"  ? Door::kGrpc
            : door == "mixed" ? Door::kMixed

@@ -80,7 +80,7 @@ class Browsers(unittest.TestCase):
         self.assertEqual(node.grpc_statuses("origin: http://other.test", has_body=False), ["7", "7"])
         self.assertEqual(node.ask(node.http, "GET", "/v1/keys/new", {})[0], 404)
         self.assertFalse(os.path.isdir("plain.backups") and os.listdir("plain.backups"))
-        line = "action=foreign-origin .*door=etcd .*'http://other.test' to --cors"
+        line = "action=foreign-origin .*protocol=etcd .*'http://other.test' to --cors"
         until(line, lambda: re.search(line, read("plain.audit")))
 
     def test_the_own_origin_is_served_also_behind_a_proxy(self) -> None:

@@ -217,7 +217,7 @@ class Rights(Secured):
         self.assertEqual((status, b"shown" in body, b"hidden" in body), (0, True, False))
         self.assertEqual(self.grpc(None, "Cluster/GetMembership", b"")[0], 16)
         self.assertEqual(self.grpc(None, "grpc.health.v1.Health/Check", b"")[0], 0)
-        with self.audited("user=stranger door=grpc"):
+        with self.audited("user=stranger protocol=grpc door=grpc"):
             self.grpc("stranger", "KeyValuer/Watch", b"\x10\x01\x22\x05app/g\x38\x01")
 
     def test_redis(self):

@@ -37,7 +37,7 @@ TEST(FamilyHistory, ReadsBackEveryFamily) {
                   {"rate", "100"},
                   {"engine", "memory"},
                   {"older-programs", "0"},
-                  {"door", "native"}};
+                  {"protocol", "native"}};
   const auto report = run_seed(options);
   ASSERT_TRUE(report) << report.error().text;
   const History& written = report->history;

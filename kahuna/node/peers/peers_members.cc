@@ -142,7 +142,7 @@ void Peers::send_gone(NodeId node, const partition::Descriptor& partition) {
 
 // Repeated until the peer confirms the revision, since a message may be lost.
 void Peers::send_roster(Dialer& dialer) {
-  if (!dialer.up() || dialer.roster >= roster().revision || FAULT_POINT(members_are_not_told))
+  if (!dialer.up() || dialer.roster >= roster().revision || FAULT_POINT(member_list_is_lost))
     return;
   dialer.outbox.set_roster(encode_roster(roster()));
   flush(dialer);

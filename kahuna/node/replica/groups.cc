@@ -139,7 +139,7 @@ std::vector<Shape> Groups::shapes(bool all) {
 }
 
 void Groups::receive(raft::Message message) {
-  if (groups_.stopped() || FAULT_POINT(replica_hears_nothing)) return;
+  if (groups_.stopped() || FAULT_POINT(replica_drops_messages)) return;
   Group* group = &lifecycle_.find_or_add(message.group);
   if (!group->claim && placements_.of(group->id).absorbed) return;
   const bool brings_entries =

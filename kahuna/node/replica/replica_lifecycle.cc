@@ -146,7 +146,7 @@ void ReplicaLifecycle::open_child(SplitSaved saved) {
 }
 
 bool ReplicaLifecycle::may_apply(Group& group, const partition::Descriptor& next) {
-  if (group.unsaved_split || FAULT_POINT(reshape_waits)) return false;
+  if (group.unsaved_split || FAULT_POINT(split_merge_waits)) return false;
   bool outdated = false;
   if (claims_.claim(group, next, &outdated)) return true;
   if (!outdated) return false;
