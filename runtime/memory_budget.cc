@@ -61,8 +61,7 @@ Result<> MemoryAccount::admit(size_t more, size_t held, size_t margin) const {
     return fail(ErrorCode::kUnauthenticated,
                 "this cluster has users: present a password, a token or a certificate");
   if (more > budget.request_bytes_max() + margin) return beyond_any_request(budget);
-  return fail(ErrorCode::kOverloaded,
-              "this node has as many requests as it has memory for; try again later");
+  return fail(ErrorCode::kOverloaded, "this node has no memory for more requests; try again later");
 }
 
 Result<> MemoryCharge::admit(size_t more) const {

@@ -15,7 +15,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} runs and does not serve"
-          description: "GET /readyz on that node tells the reason."
+          description: "GET /readyz on that node gives the reason."
       - alert: KahunaDiskFull
         expr: kahuna_disk_full == 1
         labels: {severity: critical}
@@ -75,7 +75,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.instance }} has lost data that is not back yet"
+          summary: "The disk of {{ $labels.instance }} has lost data that is not repaired yet"
           description: "The node fetches it from others. If this lasts, they are down."
       - alert: KahunaPeerDisconnected
         expr: kahuna_peer_connected == 0
@@ -112,13 +112,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Over 1 % of the requests to {{ $labels.instance }} fail"
-          description: "The label outcome tells whether they were done: unavailable (no) or unknown."
+          description: "The label outcome shows whether they were done: unavailable (no) or unknown."
       - alert: KahunaLeadersChangeOften
         expr: increase(kahuna_elections_won_total[15m]) > 50
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has begun to lead {{ $value }} times in 15 minutes"
-          description: "Nodes lose sight of each other. Check processors, disks and network."
+          description: "Nodes miss heartbeats. Check processors, disks and network."
       - alert: KahunaBackupTooOld
         expr: min by (job) (kahuna_backup_age_seconds) > 2 * max by (job) (kahuna_backup_interval_seconds) + 600
         for: 5m

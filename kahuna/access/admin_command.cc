@@ -19,7 +19,7 @@ Result<> require(bool holds, std::string otherwise) {
 
 Result<> require_name(const std::string& name) {
   return require(valid_name(name),
-                 shown(name) + " is no name: use 1..64 of letters, digits, '-', '_', '.'");
+                 shown(name) + " is not a valid name: use 1..64 of letters, digits, '-', '_', '.'");
 }
 
 Result<> require_role(const Users& all, const std::string& name) {
@@ -89,7 +89,7 @@ Result<> check_user_name(std::string_view name) {
   const auto is_forbidden = [](unsigned char c) { return c < ' ' || c == 0x7f || c == '/'; };
   return require(!name.empty() && name.size() <= kUserNameBytesMax && !name.starts_with(' ') &&
                      !name.ends_with(' ') && std::ranges::none_of(name, is_forbidden),
-                 shown(name) + " is no name: use 1.." + std::to_string(kUserNameBytesMax) +
+                 shown(name) + " is not a valid name: use 1.." + std::to_string(kUserNameBytesMax) +
                      " bytes, without '/', control characters, or spaces at the ends");
 }
 
@@ -105,7 +105,7 @@ std::string encode(const AdminCommand& command) {
 Result<AdminCommand> decode_admin_command(std::string_view bytes) {
   const auto body = Body<users::Wish>::read(bytes);
   if (!body || What((*body)->what()) > What::kCompare || Right((*body)->right()) > Right::kAdmin)
-    return fail(ErrorCode::kInvalid, "the request's body is not understood");
+    return fail(ErrorCode::kInvalid, "the request's body is malformed");
   const users::Wish& sent = **body;
   return AdminCommand{.what = What(sent.what()),
                       .name = flatbuffers::GetString(sent.name()),
@@ -137,7 +137,7 @@ std::string describe(const AdminCommand& command) {
 
 Result<Users> apply_command(Users users, const AdminCommand& command) {
   RETURN_IF_ERROR(require(command.what != What::kList && command.what != What::kCompare,
-                          "the request is no change"));
+                          "the request changes nothing"));
   RETURN_IF_ERROR(check_user_name(command.name));
   RETURN_IF_ERROR(command.what < What::kAddRole ? change_user(users, command)
                                                 : change_role(users, command));

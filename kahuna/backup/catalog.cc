@@ -24,7 +24,8 @@ Result<OpenFile> lock_directory(const std::string& directory) {
   if (!file) return system_failure("open " + directory);
   if (flock(fileno(file.get()), LOCK_EX | LOCK_NB) == 0) return file;
   if (errno != EWOULDBLOCK) return system_failure("lock " + directory);
-  return fail(ErrorCode::kInUse, "another command writes to " + directory + "; wait for its end");
+  return fail(ErrorCode::kInUse,
+              "another command writes to " + directory + "; wait until it finishes");
 }
 
 Result<Catalog> list_catalog(const std::string& directory, const Access& access) {

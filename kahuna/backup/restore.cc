@@ -83,7 +83,7 @@ Result<Chosen> choose_chain(const Source& source) {
       return Chosen{{{.path = source.path}}};
     return fail(ErrorCode::kInvalid,
                 "--cluster, --backup and --as-of choose from a directory of backups, and " +
-                    source.path + " is none");
+                    source.path + " is not one");
   }
   ASSIGN_OR_RETURN(Catalog catalog, list_catalog(source.path, source.access));
   if (catalog.empty()) return fail(ErrorCode::kNotFound, source.path + " holds no finished backup");

@@ -131,7 +131,7 @@ Result<> check_place(std::string_view path) {
   const size_t scheme = path.find("://");
   if (is_in_s3(path) || scheme == std::string_view::npos || path.find('/') < scheme) return {};
   return fail(ErrorCode::kInvalid,
-              "backups lie in a directory or at s3://BUCKET/PREFIX; AWS_ENDPOINT_URL names the "
+              "backups go to a directory or to s3://BUCKET/PREFIX; AWS_ENDPOINT_URL names the "
               "server of another provider");
 }
 

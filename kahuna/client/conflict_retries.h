@@ -31,10 +31,10 @@ class ConflictRetries {
   }
   // `key`: of the last conflict, or empty.
   static Error over(std::string_view key = {}) {
-    return {ErrorCode::kTimeout, "others changed or locked " +
-                                     (key.empty() ? "what the transaction reads or writes"
-                                                  : "the key " + access::shown(key)) +
-                                     " in each of its attempts; it was not committed"};
+    return {ErrorCode::kTimeout,
+            "other clients changed or locked " +
+                (key.empty() ? "the transaction's keys" : "the key " + access::shown(key)) +
+                " in each of its attempts; it was not committed"};
   }
 
  private:

@@ -20,8 +20,7 @@ void add(Client& client, std::string_view key, int64_t amount, std::optional<Dur
     if (!reply) return done(fail(std::move(reply.error())));
     const auto added = Body<counters::Added>::read(reply->body);
     if (!added)
-      return done(
-          fail(ErrorCode::kVersion, "the server's answer to an addition is not understood"));
+      return done(fail(ErrorCode::kVersion, "the server's answer to an addition is malformed"));
     done(AddReply{.value = (*added)->value(),
                   .revision = reply->revision,
                   .stamp = reply->stamp,

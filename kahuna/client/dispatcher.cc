@@ -548,7 +548,7 @@ void Dispatcher::on_response(Session& session, const wire::Response& response) {
   // Another attempt may still change a provisional answer.
   if (!current && response.provisional() && !MUTANT(provisional_answers_count)) return;
   if (!well_formed(operation->kind, response)) {
-    const Error reason(ErrorCode::kDamaged, "a response of the wrong shape");
+    const Error reason(ErrorCode::kDamaged, "the response is malformed");
     session.drop();
     return scatter(session, reason);
   }

@@ -262,7 +262,7 @@ struct Keeper {
           const Shared alive = weak.lock();
           if (!alive || alive->round != round || !alive->held) return;
           if (renewed && renewed->granted) return hold(alive, sent + alive->options.ttl);
-          if (renewed) return alive->lose("its time was over, or somebody has unlocked it");
+          if (renewed) return alive->lose("the lock expired or was released");
           // A renewal can succeed until the hold expires.
           alive->renewal =
               alive->host.clock->call_at(alive->now() + alive->options.ttl / 20, [weak, round] {

@@ -19,16 +19,16 @@ void send_partition_command(Client& client, std::string command, Callback<void(R
 }
 
 void send_split(Client& client, std::string command, Callback<void(Result<PartitionId>)> done) {
-  client.ask({.kind = kWish, .writes = true, .key = std::move(command)},
-             [done = std::move(done)](Result<Reply> reply) mutable {
-               if (!reply) return done(fail(std::move(reply.error())));
-               const std::string& text = reply->value;
-               uint64_t child = 0;
-               if (std::from_chars(text.data(), text.data() + text.size(), child).ec != std::errc())
-                 return done(
-                     fail(ErrorCode::kVersion, "the server's answer to a split is not understood"));
-               done(PartitionId(child));
-             });
+  client.ask(
+      {.kind = kWish, .writes = true, .key = std::move(command)},
+      [done = std::move(done)](Result<Reply> reply) mutable {
+        if (!reply) return done(fail(std::move(reply.error())));
+        const std::string& text = reply->value;
+        uint64_t child = 0;
+        if (std::from_chars(text.data(), text.data() + text.size(), child).ec != std::errc())
+          return done(fail(ErrorCode::kVersion, "the server's answer to a split is malformed"));
+        done(PartitionId(child));
+      });
 }
 
 void survey_from(Client& client, std::string cursor, Survey survey,

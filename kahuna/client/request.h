@@ -8,7 +8,7 @@ namespace kahuna::client {
 
 // The error for an answer of an unexpected shape.
 inline std::unexpected<Error> strange() {
-  return fail(ErrorCode::kVersion, "the server's answer is not understood");
+  return fail(ErrorCode::kVersion, "the server's answer is malformed");
 }
 
 // Client::ask() sends no request of this kind: it fails with kInvalid, and Request::value is the reason.

@@ -90,7 +90,7 @@ struct Running : std::enable_shared_from_this<Running> {
       return done(fail(std::move(reply.error())));
     }
     const auto ran = Body<scripts::Ran>::read(reply->body);
-    if (!ran) return done(fail(ErrorCode::kVersion, "the server's answer is not understood"));
+    if (!ran) return done(fail(ErrorCode::kVersion, "the server's answer is malformed"));
     if (!(*ran)->conflict() || !script.again) return done(outcome_of(**ran, *reply));
     const auto next = retries.next();
     if (!next) return done(outcome_of(**ran, *reply));
@@ -120,7 +120,7 @@ void prepare_script(Client& client, std::string_view text, std::optional<Duratio
                                   on_warning = std::move(on_warning)](Result<Reply> reply) mutable {
     if (!reply) return done(fail(std::move(reply.error())));
     const auto ran = Body<scripts::Ran>::read(reply->body);
-    if (!ran) return done(fail(ErrorCode::kVersion, "the server's answer is not understood"));
+    if (!ran) return done(fail(ErrorCode::kVersion, "the server's answer is malformed"));
     if (!(*ran)->hash())
       return done(fail(ErrorCode::kInvalid, std::string(view_of((*ran)->reason()))));
     if (on_warning && !reply->value.empty()) on_warning(reply->value);

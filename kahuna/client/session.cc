@@ -28,7 +28,7 @@ Session::Session(const Host& host, Owner& owner, size_t index, Address address,
       liveness_(*host.clock,
                 [this] {
                   SOMETIMES(client_session_dead);
-                  lose(Error(ErrorCode::kTimeout, to_string(address_) + " gives no sign of life"));
+                  lose(Error(ErrorCode::kTimeout, to_string(address_) + " does not answer pings"));
                 }),
       silence_(*host.clock,
                {.is_awaited = [this] { return owner_.is_awaited(*this); },
@@ -147,7 +147,7 @@ void Session::on_frame(codec::FrameConnection&, codec::FrameKind kind, ByteView 
     const wire::Hello* hello = verified_hello(payload);
     return hello ? owner_.on_members(*this, *hello) : void();
   }
-  lose(Error(ErrorCode::kDamaged, to_string(address_) + " sent a frame that does not belong here"));
+  lose(Error(ErrorCode::kDamaged, to_string(address_) + " sent an unexpected frame"));
 }
 
 void Session::on_disconnect(codec::FrameConnection&, Error reason) {
@@ -157,7 +157,7 @@ void Session::on_disconnect(codec::FrameConnection&, Error reason) {
 const wire::Hello* Session::verified_hello(ByteView payload) {
   flatbuffers::Verifier verifier(reinterpret_cast<const uint8_t*>(payload.data()), payload.size());
   if (!verifier.VerifyBuffer<wire::Hello>()) {
-    lose(Error(ErrorCode::kDamaged, to_string(address_) + " sent a malformed greeting"));
+    lose(Error(ErrorCode::kDamaged, to_string(address_) + " sent a malformed handshake"));
     return nullptr;
   }
   const auto& hello = *flatbuffers::GetRoot<wire::Hello>(payload.data());

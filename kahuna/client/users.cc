@@ -14,7 +14,7 @@ void send_user_command(Client& client, const std::string& body, int attempts,
         if (!reply) return done(fail(std::move(reply.error())));
         if (reply->done) return done({});
         if (attempts > 1) return send_user_command(client, body, attempts - 1, std::move(done));
-        done(fail(ErrorCode::kOverloaded, "others change the users all the time; try again"));
+        done(fail(ErrorCode::kOverloaded, "other clients keep changing the users; try again"));
       });
 }
 
@@ -26,7 +26,7 @@ void list_users(Client& client, Callback<void(Result<access::Users>)> done) {
                if (!reply) return done(fail(std::move(reply.error())));
                std::optional<access::Users> users = access::decode_users(reply->body);
                if (!users)
-                 return done(fail(ErrorCode::kVersion, "the server's answer is not understood"));
+                 return done(fail(ErrorCode::kVersion, "the server's answer is malformed"));
                done(*std::move(users));
              });
 }

@@ -122,16 +122,15 @@ struct Watch::State : std::enable_shared_from_this<State> {
       return;
     }
     const auto body = Body<watch::Events>::read(reply->body);
-    if (!body) return ended({ErrorCode::kVersion, "the server's answer is not understood"});
+    if (!body) return ended({ErrorCode::kVersion, "the server's answer is malformed"});
     if ((*body)->other_cluster())
       return ended({ErrorCode::kTooOld,
                     "compacted: the watch began in another cluster, or before this one was "
                     "restored; list the keys, and watch from the version of that list on"});
     if ((*body)->compacted())
-      return ended(
-          {ErrorCode::kTooOld,
-           "compacted: not all that happened since then is kept any more; list the keys, and "
-           "watch from the version of that list on"});
+      return ended({ErrorCode::kTooOld,
+                    "compacted: some events since then are no longer kept; list the keys, and "
+                    "watch from the version of that list on"});
     has_begun = true;
     is_in_outage = false;
     from = (*body)->from();

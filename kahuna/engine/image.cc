@@ -107,7 +107,7 @@ Result<Image> read_image(Suspend suspend, Disk& disk, const std::string& dir, Im
     return damaged("its body fails its checksum");
   if (header.number != name.number || (header.full != 0) != name.full)
     return damaged("it belongs under another name");
-  if (header.marks > body.size() / kMarkBytes) return damaged("its marks do not fit");
+  if (header.marks > body.size() / kMarkBytes) return damaged("its applied indexes are truncated");
   for (uint64_t i = 0; i < header.marks; ++i) {
     std::array<uint64_t, 3> mark;
     std::memcpy(mark.data(), body.data() + i * kMarkBytes, kMarkBytes);

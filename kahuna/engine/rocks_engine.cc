@@ -42,7 +42,7 @@ Result<Marks> read_marks(RocksDatabase& database, const rocksdb::Snapshot* snaps
                                                        Term(read_big(value.substr(8)))};
         return true;
       }));
-  if (malformed) return fail(ErrorCode::kDamaged, "engine: malformed applied mark");
+  if (malformed) return fail(ErrorCode::kDamaged, "engine: malformed applied index");
   return marks;
 }
 
@@ -404,7 +404,7 @@ void RocksEngine::pump() {
   if (ran) post_pump(database_->take_rest());  // one job a turn; stops by itself
   if (!pump_finishes_) return;
   auto outcome = database_->flush_outcome();
-  if (!outcome && !ran) outcome = fail(ErrorCode::kIo, "engine: a flush was given up");
+  if (!outcome && !ran) outcome = fail(ErrorCode::kIo, "engine: a flush was abandoned");
   if (!outcome) return;
   pump_finishes_ = false;
   finish_soon(std::move(*outcome));

@@ -129,9 +129,10 @@ Result<> Recoverer::open_files() {
   });
   for (size_t i = 1; i < segments_.size(); ++i)
     if (segments_[i]->life() == segments_[i - 1]->life())
-      return fail(ErrorCode::kDamaged,
-                  "journal segments " + segment_name(segments_[i - 1]->header.id.file) + " and " +
-                      segment_name(segments_[i]->header.id.file) + " claim the same life");
+      return fail(ErrorCode::kDamaged, "journal segments " +
+                                           segment_name(segments_[i - 1]->header.id.file) +
+                                           " and " + segment_name(segments_[i]->header.id.file) +
+                                           " have the same sequence number");
   return {};
 }
 
@@ -238,7 +239,7 @@ Result<> Recoverer::choose_start() {
   if (!links && (chain_.size() != 1 || chain_[0].batch_max != 1))
     return fail(ErrorCode::kDamaged, "journal: no batch of segment " +
                                          segment_name(chain_[0].segment->header.id.file) +
-                                         " is whole; nothing was changed");
+                                         " is intact; nothing was changed");
   if (!links) links = BatchLinks{0, 1, chain_[0].segment->life()};
   next_ = links->oldest_batch;
   size_t skip = 0;
@@ -247,7 +248,7 @@ Result<> Recoverer::choose_start() {
   chain_.erase(chain_.begin(), chain_.begin() + static_cast<ptrdiff_t>(skip));
   if (chain_.empty() || chain_[0].segment->life() != links->oldest_life || next_ == 0 ||
       next_ > kBatchMax)
-    return fail(ErrorCode::kDamaged, "journal: the segment of life " +
+    return fail(ErrorCode::kDamaged, "journal: the segment with sequence number " +
                                          std::to_string(links->oldest_life) +
                                          ", where its log begins, is missing" + kAdvice);
   return {};
@@ -301,9 +302,8 @@ Result<> Recoverer::walk_segment(const Survey& survey, uint64_t cut) {
       apply_held();
       out_.replay.apply_damaged(batch.items, segment.life(), where);
     } else if (later) {
-      return fail(ErrorCode::kDamaged,
-                  "journal damaged below what was synced: " + where +
-                      " has lost both body and header" + kAdvice);
+      return fail(ErrorCode::kDamaged, "journal damaged in its synced part: " + where +
+                                           " has lost both body and header" + kAdvice);
     } else {
       return judge_last(*image, segment, batch);
     }
@@ -416,12 +416,11 @@ Result<Recovery> recover(Suspend suspend, const SegmentPlace& place, const Optio
   ASSIGN_OR_RETURN(Recovery found, Recoverer(suspend, place, options).run());
   if (found.journal == 0 && options.must_exist && !MUTANT(lost_journal_begins_anew)) {
     SOMETIMES(journal_is_gone);
-    return fail(ErrorCode::kDamaged,
-                "the log in directory '" + place.dir +
-                    "' is gone, with what this node has promised the others, its votes "
-                    "included: put it back as it was, or remove this node from the cluster and "
-                    "start a new one on an empty "
-                    "directory");
+    return fail(
+        ErrorCode::kDamaged,
+        "the log in directory '" + place.dir +
+            "' is gone, including this node's votes and acknowledged entries: put it back, or "
+            "remove this node from the cluster and start a new one on an empty directory");
   }
   return found;
 }

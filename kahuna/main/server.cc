@@ -356,11 +356,11 @@ class Server {
       if (why.empty())
         log_.info("reconnected", {{"text", "this node reaches a majority of the members again"}});
       else
-        log_.warn("cut-off", {{"text",
-                               "this node reaches no majority of the members, and serves "
-                               "nothing until it does; 'kahuna members list' of another "
-                               "one says where they are"},
-                              {"asked", std::string(why)}});
+        log_.warn("cut-off",
+                  {{"text",
+                    "this node reaches no majority of the members, and serves nothing until it "
+                    "does; 'kahuna members list' at another node shows their addresses"},
+                   {"asked", std::string(why)}});
     };
     node_ = node::Node::start(world_.host(), std::move(options), [this](Error error) {
       fatal_.emplace(std::move(error));
@@ -425,15 +425,15 @@ class Server {
   void tell_waiting() {
     const std::string asked = node_->asked();
     if (!asked.empty())
-      return log_.warn("waiting", {{"for", options_.joins ? "being let into the cluster"
+      return log_.warn("waiting", {{"for", options_.joins ? "admission to the cluster"
                                                           : "all founders to found the cluster"},
                                    {"asked", asked}});
     if (!options_.joins) return log_.warn("waiting", {{"for", "recovery"}});
     const std::string listen = to_string(options_.listen);
-    log_.warn("waiting", {{"for", options_.join.empty()
-                                      ? "recovery, or 'kahuna members add " + listen +
-                                            "', to be asked of the cluster that is to let it in"
-                                      : "recovery"}});
+    log_.warn("waiting",
+              {{"for", options_.join.empty() ? "recovery, or 'kahuna members add " + listen +
+                                                   "' at a member of the cluster"
+                                             : "recovery"}});
   }
 
   LoopWorld& world_;

@@ -173,11 +173,11 @@ Result<> copy_all(Suspend suspend, engine::Engine& old, Salvage& salvage, const 
 Error explained(Error error, const Options& options) {
   const bool full = error.code == ErrorCode::kNoSpace;
   error.text =
-      std::string(full ? "no room" : "no way") +
-      " to copy what is whole of the damaged store of node '" + options.name + "' (" + error.text +
-      "); nothing of it is given up: " + (full ? "free some space" : "see to that") +
-      " and start the node again. If the other nodes are well, '" + old_dir(kEngineDir) +
-      "' may be removed from its directory first: then all of it is fetched from the log and from "
+      std::string(full ? "no room" : "unable") +
+      " to copy the intact data from the damaged store of node '" + options.name + "' (" +
+      error.text + "); nothing was discarded: " + (full ? "free some space" : "fix that error") +
+      " and start the node again. If the other nodes are healthy, '" + old_dir(kEngineDir) +
+      "' may be removed from its directory first: the store is then rebuilt from the log and from "
       "them";
   return error;
 }

@@ -37,7 +37,7 @@ Result<> validate(const Options& o) {
   if (o.replicas > raft::kVotersMax || o.placement.pace < Duration::millis(1))
     return fail(ErrorCode::kInvalid, "placement takes 0..9 replicas and a pace of 1 ms or more");
   if (o.scrub_bytes_per_second == 0)
-    return fail(ErrorCode::kInvalid, "a scrub must read some bytes a second");
+    return fail(ErrorCode::kInvalid, "the scrub rate must be above 0");
   // A command that fits no segment would stop the node that was asked to log it.
   const size_t command = partition::command_bytes_max(o.value_bytes_max);
   const size_t entry = journal::entry_bytes_max(o.journal);

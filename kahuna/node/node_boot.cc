@@ -63,8 +63,9 @@ Result<> NodeImpl::lay_out_journals(Suspend s) {
   const Layout before = identity_->layout(), after{loops(), identity_->boot().number};
   if (auto copied = copy_journals(s, before, after); !copied) {
     Error error = std::move(copied.error());
-    error.text += "; this while the logs were copied for --loops " + std::to_string(after.loops) +
-                  "; they are as they were, for --loops " + std::to_string(before.loops);
+    error.text += "; this happened while copying the logs for --loops " +
+                  std::to_string(after.loops) + "; they are unchanged, and still fit --loops " +
+                  std::to_string(before.loops);
     return fail(std::move(error));
   }
   RETURN_IF_ERROR(identity_->lay_out(s, host_, after, true));

@@ -25,7 +25,7 @@ void NodeImpl::on_disk_health(DiskHealth health) {
 Result<> NodeImpl::open_engine(Suspend s) {
   const bool alone = is_alone();
   ASSIGN_OR_RETURN(bool known, is_engine_damaged(s, *host_.disk));
-  std::string why = "as it found when it last ran";
+  std::string why = "detected in the previous run";
   if (!known || alone) {
     if (!known) RETURN_IF_ERROR(remove_salvaged(s, *host_.disk, kEngineDir));
     auto opened = options_.open_engine(s, host_, fibers_, kEngineDir);
@@ -43,13 +43,12 @@ Result<> NodeImpl::open_engine(Suspend s) {
     partitions = partition::founding_descriptors(founding->partitions);
   ASSIGN_OR_RETURN(Salvage salvage, salvage_engine(s, host_, fibers_, options_, partitions));
   engine_ = std::move(salvage.engine);
-  on_damage(
-      "the store of node '" + options_.name + "' is damaged (" + why + "): " +
-      (salvage.kept == 0
-           ? "all of it is fetched from the log and the other nodes"
-           : "the states of " + std::to_string(salvage.kept) + " of " +
-                 std::to_string(salvage.kept + salvage.lost) +
-                 " partitions are whole; the others are fetched from the log and the other nodes"));
+  on_damage("the store of node '" + options_.name + "' is damaged (" + why + "): " +
+            (salvage.kept == 0 ? "all of it is fetched from the log and the other nodes"
+                               : "the states of " + std::to_string(salvage.kept) + " of " +
+                                     std::to_string(salvage.kept + salvage.lost) +
+                                     " partitions are intact; the others are fetched from the log "
+                                     "and the other nodes"));
   return {};
 }
 
@@ -99,8 +98,8 @@ void NodeImpl::note_only(bool only) {
 void NodeImpl::on_engine_rotten(Error reason) {
   if (!is_alone()) return on_engine_damaged(std::move(reason));
   on_damage("the store of node '" + options_.name +
-            "' is damaged, and no other node has what it holds: restore a backup; "
-            "the node goes on until it meets the damage");
+            "' is damaged, and no other node has its data: restore a backup; the node runs until "
+            "it reads the damaged part");
 }
 
 void NodeImpl::on_engine_damaged(Error reason) {

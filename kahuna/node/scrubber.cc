@@ -64,8 +64,8 @@ void Scrubber::scrub_journals(Suspend suspend) {
     if (report.damaged.empty()) continue;
     SOMETIMES(node_scrub_finds_damage_in_a_journal);
     hooks_.on_damage(
-        "the log: what " + std::to_string(report.repaired) + " of " +
-        std::to_string(report.damaged.size()) + " damaged segments held is written anew" +
+        "the log: " + std::to_string(report.repaired) + " of " +
+        std::to_string(report.damaged.size()) + " damaged segments were rewritten" +
         (report.repaired < report.damaged.size() ? "; the others are tried again" : ""));
   }
 }

@@ -59,7 +59,7 @@ std::string encode_page(const Survey& page, std::string_view next) {
 
 Result<std::string> add_page(std::string_view bytes, Survey& survey) {
   const auto body = Body<placing::Survey>::read(bytes);
-  if (!body) return fail(ErrorCode::kVersion, "the server's list of partitions is not understood");
+  if (!body) return fail(ErrorCode::kVersion, "the server's list of partitions is malformed");
   const placing::Survey& page = **body;
   survey.factor = page.factor();
   survey.balances = page.balances();

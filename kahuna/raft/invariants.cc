@@ -178,8 +178,7 @@ InvariantChecker::Violation InvariantChecker::check_handed_over(const Shadow& sh
   if (now.role != Role::kLeader || now.hard_state.term != shadow.handed_over.term ||
       now.last.index == shadow.handed_over.index)
     return std::nullopt;
-  return violation("R11", now,
-                   "appended " + text(now.last) + " after it had told another to take over");
+  return violation("R11", now, "appended " + text(now.last) + " after a leadership transfer");
 }
 
 InvariantChecker::Violation InvariantChecker::check_quiet(const Group& group, const Status& now) {
@@ -192,7 +191,7 @@ InvariantChecker::Violation InvariantChecker::check_quiet(const Group& group, co
                          ", applied " + text(now.applied) + ", durable " + text(now.durable));
   auto leader = group.leaders.find(now.hard_state.term);
   if (leader == group.leaders.end() || leader->second != now.leader)
-    return violation("R14", now, "is quiet under " + text(now.leader) + ", who does not lead");
+    return violation("R14", now, "is quiet under " + text(now.leader) + ", which does not lead");
   if (now.role != Role::kLeader) return std::nullopt;
   for (const auto& [id, shadow] : group.shadows) {
     if (!shadow.known || !now.configuration->contains(id) || shadow.status.promised.index >= last ||
@@ -260,7 +259,7 @@ InvariantChecker::Violation InvariantChecker::check_log(const Replica& replica, 
     terms.push_back(seen.term);
     if (entry->kind == EntryKind::kConfiguration && i > now.configuration_index)
       return violation("R12", now,
-                       "does not go by its configuration " + text(LogPosition{i, seen.term}));
+                       "does not use its configuration " + text(LogPosition{i, seen.term}));
     if (entry->kind == EntryKind::kConfiguration)
       if (auto named = decode_configuration(entry->payload.view()))
         shadow.named[i] = std::make_shared<const Configuration>(std::move(*named));
@@ -301,8 +300,8 @@ InvariantChecker::Violation InvariantChecker::check_in_force(Group& group, const
   }
   if (*now.configuration == *expected) return std::nullopt;
   return violation("R12", now,
-                   "goes by a configuration, of " + text(now.configuration_index) +
-                       " or before, that neither its log nor what was committed below it names");
+                   "uses a configuration, of " + text(now.configuration_index) +
+                       " or before, that is neither in its log nor committed");
 }
 
 // What a leader appended from `from` on.
@@ -491,7 +490,7 @@ InvariantChecker::Violation InvariantChecker::check_candidacy(const Group& group
   if (told != group.successors.end() && told->second == message.from) return std::nullopt;
   return violation("R15", shadow.status,
                    "asks for votes in term " + text(message.term) +
-                       " in the name of a leader that did not tell it to take over");
+                       " for a leadership transfer that no leader began");
 }
 
 void InvariantChecker::read_asked(const Replica& replica, ReadToken token) {
@@ -505,15 +504,16 @@ InvariantChecker::Violation InvariantChecker::read_granted(const Replica& replic
   std::map<ReadToken, Index>& reads = groups_[now.group].shadows[now.self].reads;
   auto read = reads.find(grant.token);
   if (read == reads.end())
-    return violation("R9", now, "granted read " + std::to_string(grant.token) + " nobody asked");
+    return violation("R9", now,
+                     "granted read " + std::to_string(grant.token) + " without a request");
   Index needed = read->second;
   reads.erase(read);
   if (groups_[now.group].shadows[now.self].handed_over.term == now.hard_state.term)
-    return violation("R11", now, "granted a read after it had told another to take over");
+    return violation("R11", now, "granted a read after a leadership transfer");
   if (grant.index < needed)
     return violation("R9", now,
                      "granted a read at " + text(grant.index) + " though " + text(needed) +
-                         " was committed when it was asked");
+                         " was committed when it was requested");
   return std::nullopt;
 }
 

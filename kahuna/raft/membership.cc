@@ -15,19 +15,19 @@ Result<LogPosition> Replica::change(Time now, std::vector<ReplicaId> voters,
   // Until an entry of this term is committed a change of an earlier leader may still come to light,
   // and quorums of the two need not meet.
   if (!can_serve() && !MUTANT(change_before_own_term))
-    return fail(ErrorCode::kUnavailable, "this replica leads only since now; try again");
+    return fail(ErrorCode::kUnavailable, "this replica has only just been elected; try again");
   if (transfer_.stage >= Transfer::Stage::kHold) return fail_handing_over();
   const Configuration& before = configuration();
   if (before.joint() || (configurations_.index() > commit_ && !MUTANT(second_change_at_once)))
-    return fail(ErrorCode::kUnavailable, "another change of members is on its way; try again");
+    return fail(ErrorCode::kUnavailable, "another change of members is in progress; try again");
   Configuration next{std::move(voters), {}, std::move(learners)};
   std::sort(next.voters.begin(), next.voters.end());
   std::sort(next.learners.begin(), next.learners.end());
   if (next.voters != before.voters) next.outgoing = before.voters;
   if (!next.known() || !next.well_formed() || !next.may_follow(before))
     return fail(ErrorCode::kInvalid,
-                "no such change in one step: voters are made of learners, at most " +
-                    std::to_string(kVotersMax) + " of them, and at most " +
+                "invalid membership change: only learners become voters; at most " +
+                    std::to_string(kVotersMax) + " voters, and at most " +
                     std::to_string(kLearnersMax) + " learners");
   if (next == before) return log_.position(std::max(configurations_.index(), log_.base().index));
   // The last who can lead must not be outvoted by those who cannot, nor leave them to themselves.
@@ -39,7 +39,7 @@ Result<LogPosition> Replica::change(Time now, std::vector<ReplicaId> voters,
     somebody_leads = somebody_leads || has_state;
   }
   if (!somebody_leads)
-    return fail(ErrorCode::kUnavailable, "none of those who are to vote has a state; try again");
+    return fail(ErrorCode::kUnavailable, "no future voter has a state yet; try again");
   if (next.joint()) SOMETIMES(raft_enters_joint);
   return append_configuration(now, std::move(next));
 }

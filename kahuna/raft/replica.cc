@@ -273,7 +273,7 @@ Result<LogPosition> Replica::propose(Time now, EntryKind kind, Payload payload, 
              !MUTANT(proposals_wait_without_end)) {
     SOMETIMES(raft_refuses_while_proposals_wait);
     return fail(ErrorCode::kOverloaded,
-                "what this partition was given before waits too long to be committed and applied");
+                "this partition's earlier writes take too long to be committed and applied");
   }
   Entry entry;
   entry.index = last.index.next();

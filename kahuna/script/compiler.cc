@@ -78,7 +78,7 @@ bool Compiler::another(std::string_view end, bool& more) {
 bool Compiler::name(std::string_view of) {
   if (!at(Token::Kind::kName)) {
     const bool is_keyword = at(Token::Kind::kWord) && token().text != "@";
-    return expected(of, is_keyword ? "; a keyword as a name stands in `" : "");
+    return expected(of, is_keyword ? "; to use a keyword as a name, quote it with `" : "");
   }
   ++next_;
   return true;
@@ -86,7 +86,7 @@ bool Compiler::name(std::string_view of) {
 // False: the nesting is too deep.
 bool Compiler::too_deep() {
   if (depth_ <= kDepthMax) return true;
-  return wrong(token(), "brackets and blocks stand more than 256 deep in each other");
+  return wrong(token(), "brackets and blocks nest more than 256 deep");
 }
 
 // --- instructions ---
@@ -205,7 +205,7 @@ bool Compiler::no_statement() {
   else if (is_word("and") || is_word("or"))
     hint = is_word("and") ? "; write &&" : "; write ||";
   else if ((token().is("+") || token().is("[")) && !program_->commands.empty())
-    hint = "; a key that is computed stands in parentheses, as in get (keys[0])";
+    hint = "; a computed key needs parentheses, as in get (keys[0])";
   else if (token().is(Word::kEnd) || token().is(Word::kElse))
     hint = "; no block is open here";
   return expected("a statement", hint);
@@ -236,7 +236,7 @@ bool Compiler::option() {
   option.name = first.text;
   for (const Option& each : program_->options)
     if (each.name == option.name)
-      return wrong(first, "the option " + option.name + " stands here twice");
+      return wrong(first, "the option " + option.name + " is given twice");
   if (program_->options.size() == kOptionsMax) return wrong(first, "there are too many options");
   if (!expect("=")) return false;
   const bool negative = take("-");
@@ -352,7 +352,7 @@ void Compiler::end_loop() {
 bool Compiler::leave_loop() {
   const bool breaks = is_word("break");
   if (loops_.empty())
-    return wrong(token(), std::string(breaks ? "BREAK" : "CONTINUE") + " stands in no loop");
+    return wrong(token(), std::string(breaks ? "BREAK" : "CONTINUE") + " is outside of a loop");
   ++next_;
   Loop& loop = loops_.back();
   if (!breaks) {
@@ -400,7 +400,7 @@ bool Compiler::begins_expression() const {
 bool Compiler::function() {
   const Token& first = token();
   ++next_;
-  if (scope_ || depth_ > 1) return wrong(first, "a function stands in no other block");
+  if (scope_ || depth_ > 1) return wrong(first, "a function cannot be defined inside a block");
   const Token& named = token();
   if (!name("the name of the function")) return false;
   const auto place = static_cast<uint32_t>(program_->functions.size());
@@ -472,8 +472,7 @@ bool Compiler::resolve_calls() {
       return wrong(call.name, "there is no function '" + name + "'" +
                                   (is_known ? "; did you mean '" + lower + "'?" : ""));
     }
-    if (call.is_statement)
-      return wrong(call.name, "nothing is done with what '" + name + "' returns");
+    if (call.is_statement) return wrong(call.name, "the result of '" + name + "' is unused");
     if (call.arguments < function->least || call.arguments > function->most) {
       // As in Kahuna for .NET, only a call that is reached is an error.
       program_->constants.emplace_back("Invalid number of arguments for '" + name + "' function",

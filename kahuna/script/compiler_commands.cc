@@ -63,7 +63,7 @@ bool Compiler::key(std::string_view of, Command& command) {
                        (sign.is("/") || sign.is(":") || sign.is(".") ||
                         (sign.is("-") && sign.touches_next && token(1).kind == Token::Kind::kName));
   if (goes_on && sign.is(".") && is_variable(its.text))
-    return wrong(its, "a key that is computed stands in parentheses: (" + its.text + ".…)");
+    return wrong(its, "a computed key needs parentheses: (" + its.text + ".…)");
   if (goes_on)
     return wrong(its, "a name with '" + sign.text + "' in it is written in quotes: \"" + its.text +
                           sign.text + "…\"");
@@ -183,7 +183,7 @@ bool Compiler::set_options(Command& command) {
     uint8_t& place = option.is(Word::kCmp)      ? command.compare
                      : option.is(Word::kCmprev) ? command.revision
                                                 : command.ttl;
-    if (place != 0) return wrong(option, quoted(option) + " stands here twice");
+    if (place != 0) return wrong(option, quoted(option) + " is given twice");
     if (!expression()) return false;
     place = ++command.values;
   }

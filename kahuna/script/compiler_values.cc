@@ -182,7 +182,7 @@ bool Compiler::decimal(const Token& token) {
 
 bool Compiler::no_value() {
   return expected("a value", names_command(token())
-                                 ? "; a command is none, but LET x = GET … keeps what it reads"
+                                 ? "; a command is not a value, but LET x = GET … keeps its result"
                                  : "");
 }
 

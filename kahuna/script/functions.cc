@@ -52,8 +52,7 @@ Result<Value> limited(std::vector<Value> items, RunContext& around) {
     return wrong("An array has at most " + std::to_string(kItemsMax) + " items");
   Value list(std::move(items), &around.memory);
   if (list.depth() > Value::kDepthMax)
-    return wrong("Arrays and objects stand at most " + std::to_string(Value::kDepthMax) +
-                 " deep in each other");
+    return wrong("Arrays and objects nest at most " + std::to_string(Value::kDepthMax) + " deep");
   return list;
 }
 
@@ -397,9 +396,9 @@ Result<Value> cluster_counter(Arguments, RunContext& around) {
 const std::vector<Function>& functions() {
   static const std::vector<Function> all = {
       {"abs", 1, 1, absolute, "(number): without its sign"},
-      {"append", 2, 2, append, "(array, value): the array with the value behind it"},
+      {"append", 2, 2, append, "(array, value): the array with the value appended"},
       {"ceil", 1, 1, ceiling, "(number): rounded up"},
-      {"concat", 2, 2, concat, "(text, text): both in one"},
+      {"concat", 2, 2, concat, "(text, text): the two joined"},
       {"contains", 2, 2, contains,
        "(text, part), (array, value), (object, name): whether it is there"},
       {"count", 1, 1, item_count, "(array or object): how many items or members it has"},
@@ -428,7 +427,7 @@ const std::vector<Function>& functions() {
       {"keys", 1, 1, keys_of, "(object): the names of its members"},
       {"len", 1, 1, length, "(text): how many characters it has"},
       {"length", 1, 1, length, "(text): how many characters it has"},
-      {"lower", 1, 1, change_case<false>, "(text): in small letters"},
+      {"lower", 1, 1, change_case<false>, "(text): in lower case"},
       {"max", 2, 2, greatest, "(number, number): the larger one"},
       {"min", 2, 2, least, "(number, number): the smaller one"},
       {"nearly_equals", 3, 3, nearly_equals,
@@ -454,7 +453,7 @@ const std::vector<Function>& functions() {
       {"to_str", 1, 1, to_text, "(value)"},
       {"to_string", 1, 1, to_text, "(value)"},
       {"trim", 1, 1, trim, "(text): without spaces around it"},
-      {"upper", 1, 1, change_case<true>, "(text): in capitals"},
+      {"upper", 1, 1, change_case<true>, "(text): in upper case"},
   };
   return all;
 }

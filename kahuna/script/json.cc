@@ -196,14 +196,13 @@ Result<Value> read_json(std::string_view text, Memory& memory) {
   boost::json::basic_parser<Reader> parser(options, memory);
   const size_t read = parser.write_some(/*more=*/false, text.data(), text.size(), error);
   if (parser.handler().is_too_large())
-    return wrong("What the JSON describes needs more memory than a script has");
+    return wrong("The JSON value exceeds a script's memory limit");
   if (!error && read == text.size()) return parser.handler().result();
   using Code = boost::json::error;
   if (error == Code::array_too_large || error == Code::object_too_large)
     return wrong("An array or object has at most " + std::to_string(kItemsMax) + " items");
   if (error == Code::too_deep)
-    return wrong("Arrays and objects stand at most " + std::to_string(Value::kDepthMax) +
-                 " deep in each other");
+    return wrong("Arrays and objects nest at most " + std::to_string(Value::kDepthMax) + " deep");
   return wrong(
       "The text is not JSON: " + (error ? error.message() : "something follows its value") +
       " after " + std::to_string(read) + " bytes");

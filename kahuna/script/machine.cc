@@ -364,7 +364,7 @@ Machine::Next Machine::make_list(const Instruction& at) {
   stack_.push_back(is_object ? Value(std::move(names), std::move(items), &memory_)
                              : Value(std::move(items), &memory_));
   if (stack_.back().depth() > Value::kDepthMax)
-    return fail_at(at.line, "Arrays and objects stand at most 64 deep in each other");
+    return fail_at(at.line, "Arrays and objects nest at most 64 deep");
   return Next::kOn;
 }
 
@@ -501,7 +501,7 @@ Machine::Next Machine::was(const Instruction& at) {
   const LastCommand& last = all[at.b];
   if (!last.did)
     return fail_at(at.line, "Invalid NOT " + std::string(last.name) +
-                                " expression: no command before it says so");
+                                " expression: no such command precedes it");
   stack_.emplace_back(*last.did);
   return Next::kOn;
 }

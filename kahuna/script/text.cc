@@ -314,13 +314,13 @@ class Lexer {
     const std::string character(rest.substr(0, size));
     constexpr std::string_view kQuotes = "‘’‚“”„«»";
     if (size > 1 && kQuotes.contains(character))
-      return wrong("unexpected typographic quote " + character + "; texts stand in ' or \"");
+      return wrong("unexpected typographic quote " + character + "; quote texts with ' or \"");
     if (character == "\xc2\xa0") return wrong("unexpected no-break space; type a plain one");
     if (size == 1)
       return wrong("unexpected character '" + character + "'" +
-                   (character == ";" ? "; statements need nothing between them" : ""));
+                   (character == ";" ? "; statements need no separator" : ""));
     return wrong("unexpected character '" + character + "' (" + code_point(character) +
-                 "); it may stand in texts, comments and names in `");
+                 "); it is allowed in texts, comments and names in `");
   }
 
   // "U+00E9"

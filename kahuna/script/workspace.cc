@@ -31,7 +31,7 @@ Result<std::string> stored_text(const Value& value) {
     return fail(ErrorCode::kTooLarge, "A key holds at most 1 MiB");
   }
   return fail(ErrorCode::kInvalid,
-              "A key holds a text or a number, and no " +
+              "A key holds a text or a number, but no " +
                   std::string(value.type() == Value::Type::kArray ? "array" : "object") +
                   ": write to_json(…)");
 }

@@ -60,7 +60,8 @@ Result<Reader> Reader::parse(std::string_view text) {
                                          error.message());
   }
   document->root = parser.release();
-  if (!document->root.is_object()) return fail(ErrorCode::kInvalid, "the body is no JSON object");
+  if (!document->root.is_object())
+    return fail(ErrorCode::kInvalid, "the body is not a JSON object");
   const void* object = &document->root.as_object();
   return Reader(std::move(document), object);
 }

@@ -76,12 +76,12 @@ Result<uint64_t> read_size(std::string_view typed) {
   const bool is_unit = rest.empty() || (power > 0 && (rest == "b" || rest == "i" || rest == "ib"));
   // "500.000" means half a million, and "1.5" lacks its unit.
   if (power == 0 && text.contains('.') && !text.ends_with(".0"))
-    return refuse_typed(text, "is no size: write bytes without a point, or add a unit like GiB");
+    return refuse_typed(text, "is not a size: write bytes without a point, or add a unit like GiB");
   if (error == std::errc() && power != std::string_view::npos && is_unit) {
     for (size_t i = 0; i < power; ++i) number *= rest == "b" ? 1000 : 1024;
     if (number >= 1 && number <= 1e18) return static_cast<uint64_t>(number);
   }
-  return refuse_typed(text, "is no size" + number_flaw(text) +
+  return refuse_typed(text, "is not a size" + number_flaw(text) +
                                 ": write 1 to 10^18 bytes, as digits or like 512MiB or 10GB");
 }
 

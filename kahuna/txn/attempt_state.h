@@ -37,7 +37,7 @@ inline uint64_t ttl_millis_of(std::optional<Duration> ttl) {
   return ttl ? static_cast<uint64_t>(std::max<int64_t>(ttl->nanos() / 1'000'000, 1)) : 0;
 }
 inline std::unexpected<Error> strange() {
-  return fail(ErrorCode::kVersion, "the server's answer is not understood");
+  return fail(ErrorCode::kVersion, "the server's answer is malformed");
 }
 inline std::unexpected<Error> too_much(std::string_view verb, size_t limit, std::string_view of) {
   return fail(ErrorCode::kTooLarge, "the transaction " + std::string(verb) + " more than " +
@@ -46,7 +46,7 @@ inline std::unexpected<Error> too_much(std::string_view verb, size_t limit, std:
 }
 
 inline std::unexpected<Error> conflict_error() {
-  return fail(ErrorCode::kTimeout, "another transaction has changed what this one has read");
+  return fail(ErrorCode::kTimeout, "another transaction has changed a key that this one has read");
 }
 
 struct Attempt::State : std::enable_shared_from_this<State> {
@@ -291,9 +291,8 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   // A transaction in one bucket takes no keys of others.
   Result<> check_bucket(std::string_view key) const {
     if (options.bucket.empty() || partition::space_of(key) == options.bucket) return {};
-    return fail(ErrorCode::kInvalid, "the transaction is about keys in the bucket '" +
-                                         options.bucket + "' alone; '" + std::string(key) +
-                                         "' is not there");
+    return fail(ErrorCode::kInvalid, "the transaction is limited to the bucket '" + options.bucket +
+                                         "' alone; '" + std::string(key) + "' is not there");
   }
 
   auto put_reads(flatbuffers::FlatBufferBuilder& builder, bool of_commit = false) const {
@@ -317,7 +316,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     const bool names_earlier = checks_only || !options.checks_at_commit;
     if (reads.size() >= kSinglePartitionReadsMax && !checks_only && names_earlier)
       return done(fail(ErrorCode::kTooLarge,
-                       "a transaction that keeps to one bucket reads it " +
+                       "a single-bucket transaction reads " +
                            std::to_string(kSinglePartitionReadsMax) +
                            " times at most; without naming a bucket it may read more"));
     Request request{.kind = kReadNear, .key = key, .timeout = options.timeout};

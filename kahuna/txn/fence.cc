@@ -17,7 +17,7 @@ Result<std::optional<Revision>> find_hold(Suspend s, Asks& asks, std::string_vie
   };
   ASSIGN_OR_RETURN(const Reply reply, await<Result<Reply>>(s, show));
   const auto held = Body<locks::Held>::read(reply.body);
-  if (!held) return fail(ErrorCode::kVersion, "a node's answer is not understood");
+  if (!held) return fail(ErrorCode::kVersion, "a node's answer is malformed");
   for (const locks::Holder* holder : all((*held)->holders()))
     if (holder->token() == token.value()) return reply.revision;
   return std::nullopt;

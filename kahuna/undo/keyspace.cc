@@ -87,7 +87,7 @@ class KeyspaceUndo {
                            .key = std::string(keyspace::kNamePrefix).append(name),
                            .body = keyspace::encode(request)}));
     std::optional<keyspace::Reply> reply = keyspace::decode_reply(response.body);
-    if (!reply) return fail(ErrorCode::kVersion, "the server's answer is not understood");
+    if (!reply) return fail(ErrorCode::kVersion, "the server's answer is malformed");
     if (reply->refusal == Refusal::kNone || reply->refusal == accepted) return *std::move(reply);
     const std::string subject = "the keyspace '" + name_ + "' ";
     switch (reply->refusal) {

@@ -278,7 +278,7 @@ class KeySolver {
     return true;
   }
   bool contradicts(const Slot& state, OperationNumber because) {
-    return reject("a condition was judged on a state that was not there" + line(because) +
+    return reject("a condition was evaluated on a state that never existed" + line(because) +
                   (state.mutation ? line(*state.mutation) : ""));
   }
 

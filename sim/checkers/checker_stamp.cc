@@ -83,16 +83,16 @@ Judgement check_causes(const History& history) {
         before.stamp >= op.reply.stamp)
       return violation(
           history,
-          fmt::format("client {} had heard of stamp {} when it asked for a write stamped {}",
-                      op.client, before.stamp, op.reply.stamp),
+          fmt::format("client {} had observed stamp {} when it sent a write stamped {}", op.client,
+                      before.stamp, op.reply.stamp),
           before.from, event.operation, kCausality);
     const bool is_timed =
         op.reply.version != kNoStamp && op.reply.version > kTimelineBegins.value();
     if (writes && is_timed && before.version > op.reply.version)
       return violation(
           history,
-          fmt::format("client {} had seen version {} when it asked for a write of version {}",
-                      op.client, before.version, op.reply.version),
+          fmt::format("client {} had seen version {} when it sent a write of version {}", op.client,
+                      before.version, op.reply.version),
           before.version_from, event.operation, kCausality);
     when_asked.erase(event.operation);
     Heard& now = heard[op.client];

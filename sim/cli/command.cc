@@ -115,12 +115,10 @@ int run_one(const CommandOptions& options) {
   if (!options.replay_line.empty() && report.verdict == Verdict::kPass)
     console::print("This one run passes. A token fits only the code that made it, so run all seeds too.\n");
   if (const Selection none = not_met(options.run, report); !none.empty() && !options.machine)
-    console::print("note: the run had nothing of that name and number: {}\n", none.text());
+    console::print("note: these faults or operations did not occur: {}\n", none.text());
   if (!options.plan_hash.empty() && options.plan_hash != to_string(report.hash))
-    console::print(
-        "note: the run the plan was written after had another hash, {}: another build, or\n"
-        "      other options\n",
-        options.plan_hash);
+    console::print("note: the plan records another hash, {}: the build or the options differ\n",
+                   options.plan_hash);
   if (!options.machine && options.run.drive.empty()) console::print("successes: {}\n", to_string(report.work));
   console::print("{}{}\n", report.measured, report.last_line(options.run.seed));
   return status_of(report);

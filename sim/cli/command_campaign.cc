@@ -155,7 +155,7 @@ class Campaign {
       auto found = probes_.find(std::string(name));
       if (found != probes_.end() && found->second > 0) continue;
       if (const std::string_view scenario = steers_to(name); !scenario.empty()) {
-        console::print("probe {:<40} is what scenario {} is for\n", name, scenario);
+        console::print("probe {:<40} is reached by scenario {}\n", name, scenario);
         ++steered;
         continue;
       }

@@ -41,12 +41,12 @@ bool Cluster::replace_member(RandomStream& dice, std::string& text) {
   }
   text = slots_[node].name;
   if (slots_[node].vacant) {
-    text += ", where one comes";
+    text += ", joins";
     add_member(node);
     return true;
   }
   if (slots_[node].learns && dice.chance(1, 2)) {
-    text += ", which learns, is to vote";
+    text += ", is promoted";
     promote_member(node);
     return true;
   }
@@ -55,7 +55,7 @@ bool Cluster::replace_member(RandomStream& dice, std::string& text) {
   dead = dead && can_spare_a_node() && members_settled();
   if (dead) text += ", which is dead";
   if (options_.vacancies > 0 && dice.chance(1, 2)) {
-    text += ", for good";
+    text += ", permanently";
     comes_next(node, Coming::kNobody);
   }
   remove_member(node, dead);

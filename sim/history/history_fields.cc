@@ -85,7 +85,7 @@ Result<> check_register(const Json& line, Function function, bool has_condition)
 Result<> check_fields(const Json& line, const Operation& named) {
   bool has_condition = false;
   for (const auto& [name, value] : line.fields) {
-    if (line.find(name) != &value) return bad_field(name, "stands twice");
+    if (line.find(name) != &value) return bad_field(name, "is given twice");
     const auto* known =
         std::ranges::find(kFieldTypes, name, &std::pair<std::string_view, FieldType>::first);
     const bool is_condition = name.starts_with("if_") || name.starts_with("if-");

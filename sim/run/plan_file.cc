@@ -106,7 +106,7 @@ std::string padded(std::string line, const std::string& comment) {
 }
 
 std::string fault_lines(const RunReport& report) {
-  if (!report.fault_log_whole) return "# Too many faults to list: all that are drawn strike.\n";
+  if (!report.fault_log_whole) return "# Too many faults to list: all drawn faults occur.\n";
   if (report.fault_log.empty()) return "fault none\n";
   std::string text;
   for (const FaultRecord& fault : report.fault_log)

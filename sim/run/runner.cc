@@ -573,7 +573,7 @@ class Run {
   // each of these faults struck and each of these arrivals became an operation.
   std::optional<std::string> sings() const {
     if (!canary_) return std::nullopt;
-    std::string song = "all that was asked for happened";
+    std::string song = "all listed faults and operations occurred";
     Selection issued = issued_in(state_.history), struck = struck_in(report_.fault_log);
     for (const auto& [name, number] : canary_->items())
       if (!issued.has(name, number) && !struck.has(name, number)) return std::nullopt;

@@ -48,7 +48,7 @@ class Liveness {
     if (auto wrong = settled ? std::nullopt : misplaced()) return wrong;
     if (!settled)
       return Violation{"members",
-                       fmt::format("members did not settle within {} in a healed cluster\n{}",
+                       fmt::format("members did not converge within {} in a healed cluster\n{}",
                                    to_string(patience_ * 3), cluster_.describe())};
     std::erase_if(core_, [&](size_t node) { return cluster_.vacant(node); });  // by now
     bool booted = world_.run_until([&] { return cluster_.stuck() || cluster_.all_booted(core_); },
@@ -286,7 +286,7 @@ class Liveness {
     if (auto wrong = settled ? std::nullopt : misplaced()) return wrong;
     if (!settled)
       return Violation{"liveness",
-                       fmt::format("the replicas did not settle within {} of virtual time\n{}",
+                       fmt::format("the replicas did not converge within {} of virtual time\n{}",
                                    to_string(patience_), cluster_.describe())};
     if (auto text = cluster_.differences(core_, partitions_))
       return Violation{"convergence", *text + "\n" + cluster_.describe()};

@@ -6,8 +6,8 @@ namespace kahuna::sim {
 namespace {
 
 // What a node says of a partition that damage has stopped.
-constexpr std::string_view kOnAMajority = "serves nothing until one that has it is back";
-constexpr std::string_view kNoState = "no node leads from which to fetch it";
+constexpr std::string_view kOnAMajority = "serves nothing until an intact replica is back";
+constexpr std::string_view kNoState = "there is no leader to fetch it from";
 
 // The third of three is cut off, and lacks what the other two commit.
 size_t cut_off_the_third(Stage& s, size_t lead, size_t other) {
@@ -74,11 +74,11 @@ void rotten_tail(Stage& s) {
     s.crash(node);
     s.damage_newest(node);
     s.start(node);
-    s.must("it is back, and whole again", [&] { return s.whole(node); });
+    s.must("it is back, and repaired", [&] { return s.whole(node); });
   });
   s.settle();
   for (size_t node = 0; node < s.nodes(); ++node)
-    s.must("nobody takes that for lost", !s.said(node, kOnAMajority));
+    s.must("no node reports a loss", !s.said(node, kOnAMajority));
 }
 
 // Two of three hold what was acknowledged; one of them is wiped, the other stops. The wiped one is
@@ -93,7 +93,7 @@ void wiped_returns(Stage& s) {
   s.mend(wiped, behind);
   s.start(wiped);
   s.run(Duration::seconds(10));
-  s.must("the wiped one elected nobody", !s.leader());
+  s.must("the wiped node elected no leader", !s.leader());
   s.resume(lead);
   s.heal();
   s.writes_go_on("the two that forgot nothing serve");
@@ -116,7 +116,7 @@ void roll_back(Stage& s, int boots_alone, bool all_restart = false) {
        ++boot) {  // of a second one the first would be known
     s.crash(old, CrashKind::kProcess);
     s.start(old);
-    s.until("it boots anew", [&] { return s.hosts(old); });
+    s.until("it boots again", [&] { return s.hosts(old); });
     uint64_t before = s.writes_done();
     s.until("and serves", [&] { return s.writes_done() > before + 20; });
   }
@@ -135,7 +135,7 @@ void roll_back(Stage& s, int boots_alone, bool all_restart = false) {
   if (boots_alone > 0) s.isolate(old);
   for (int boot = 0; boot < boots_alone; ++boot) {
     s.start(old);
-    s.until("it boots where nobody hears it", [&] { return s.hosts(old); });
+    s.until("it boots while cut off", [&] { return s.hosts(old); });
     s.crash(old, CrashKind::kProcess);
   }
   if (all_restart) {
@@ -149,7 +149,7 @@ void roll_back(Stage& s, int boots_alone, bool all_restart = false) {
   s.mend(old, behind);
   s.start(old);
   s.run(Duration::seconds(10));
-  s.must("the rolled-back one elected nobody", !s.leader());
+  s.must("the rolled-back node elected no leader", !s.leader());
   s.prove("its earlier boot was noticed", s.probe("earlier_boot_refused") > refused);
   if (all_restart) {
     s.prove("by the log", s.probe("unapplied_boot_contradicts") > 0);
@@ -236,7 +236,7 @@ void deposed_loses_its_state(Stage& s) {
     s.until("its log does not hold all of its state any more",
             [&] { return s.status(old).base.index > raft::kFoundingBase.index; });
     s.isolate(old);
-    s.until("its log ends with what nobody else has",
+    s.until("its log ends with unreplicated entries",
             [&] { return s.status(old).durable.value() > s.commit(old) + 2 || !s.leads(old); });
     s.until("another leads, and has committed more", [&] {
       const auto next = s.leader_but(old);
@@ -304,7 +304,7 @@ void rot_is_scrubbed(Stage& s) {
            s.probe("replica_starts_with_a_faulty_log") == faulty);
   }
   s.prove("damage was found", s.probe("node_scrub_finds_damage_in_a_journal") > found + 3);
-  for (size_t node = 0; node < s.nodes(); ++node) s.must("all logs are whole", s.whole(node));
+  for (size_t node = 0; node < s.nodes(); ++node) s.must("all logs are intact", s.whole(node));
 }
 
 // A node starts without entries that its state covers, so it never fetches them. Another node is
@@ -323,7 +323,7 @@ void applied_entries_are_lost(Stage& s) {
   for (uint64_t index = first; index <= flushed; ++index)
     s.lose_entry(node, 1, {Index(index), Term(term)});
   s.start(node);
-  s.must("its log is whole again", [&] { return s.whole(node); });
+  s.must("its log is repaired", [&] { return s.whole(node); });
   s.prove("its state covers lost entries", s.probe("raft_lost_entries_are_in_the_engine") > 0);
   s.run(Duration::seconds(5));
   const uint64_t found = s.probe("node_scrub_finds_damage_in_a_journal"),
@@ -400,7 +400,7 @@ void intact_copy_is_down(Stage& s) {
     bool faulty = !s.whole(rotten);
     s.run(Duration::seconds(10));
     if (faulty) {
-      s.must("nobody leads without the entry", !s.leader());
+      s.must("no replica leads without the entry", !s.leader());
       s.must("it says why", s.said(rotten, kOnAMajority));
       waited = true;
     }
@@ -433,15 +433,15 @@ void all_copies_are_lost(Stage& s) {
     for (size_t node : {other, lead, behind}) s.start(node);
     s.until("they are back", [&] { return s.hosts(other) && s.hosts(lead) && s.hosts(behind); });
     if (s.whole(other) || s.whole(lead)) {
-      s.must("who has it helps", [&] { return s.whole(other) && s.whole(lead); });
+      s.must("an intact replica helps", [&] { return s.whole(other) && s.whole(lead); });
       continue;
     }
     const uint64_t before = s.writes_done();
     s.run(Duration::seconds(10));
     if (s.whole(other)) continue;  // they had lost different ones
-    s.must("nobody leads", !s.leader());
+    s.must("there is no leader", !s.leader());
     s.must("nothing is served", s.writes_done() == before);
-    s.must("it is said why", s.said(other, kOnAMajority) || s.said(lead, kOnAMajority));
+    s.must("the reason is reported", s.said(other, kOnAMajority) || s.said(lead, kOnAMajority));
     return;
   }
   s.prove("both had lost the same", false);
@@ -476,7 +476,7 @@ void all_states_are_lost(Stage& s) {
     s.prove("all lack the state still", lost() && !s.leader());
     s.must("nothing is served", s.writes_done() == before);
     s.must(
-        "it is said why",
+        "the reason is reported",
         [&] {
           return std::all_of(all.begin(), all.end(),
                              [&](size_t node) { return s.said(node, kNoState); });

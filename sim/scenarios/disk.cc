@@ -99,7 +99,7 @@ void engine_ahead(Stage& s) {
   for (int round = 0; round < 6 && s.going(); ++round) {
     size_t lead = s.settle();
     s.disk(lead).slow_until(s.now() + Duration::seconds(10), 60);
-    s.until("the leader has committed what its own disk does not hold",
+    s.until("the leader has committed entries that its own disk lacks",
             [&] { return s.commit(lead) > s.status(lead).durable.value(); });
     s.crash(lead);
     s.disk(lead).slow_until(TrueTime(), 1);
@@ -111,7 +111,7 @@ void engine_ahead(Stage& s) {
 
 // One partition is written to, the others are idle and have their last words in the oldest segment.
 void idle_groups_pin(Stage& s) {
-  s.must_hit("what idle partitions hold is copied forward", "journal_copies_forward", {},
+  s.must_hit("entries of idle partitions are copied forward", "journal_copies_forward", {},
              Duration::seconds(240));
   s.must(
       "and segments are used again", [&] { return s.probe("journal_recycles") > 2; },
@@ -135,7 +135,7 @@ void loops_change(Stage& s) {
     s.must("it is back", [&] { return s.hosts(node); });
     if (round >= 10 && s.probe("journals_laid_out_anew") > anew + 2) break;
   }
-  s.prove("journals were laid out anew", s.probe("journals_laid_out_anew") > anew);
+  s.prove("journals were redistributed", s.probe("journals_laid_out_anew") > anew);
   s.settle();
 }
 
@@ -157,8 +157,7 @@ void sync_fails(Stage& s) {
             [&] { return !s.up(lead) || s.leader_but(lead).has_value(); });
     if (s.disk(lead).forgive_next_sync()) continue;
     ++failed;
-    s.must(
-        "it stops when it hears of that", [&] { return !s.up(lead); }, Duration::seconds(10));
+    s.must("it stops when the sync fails", [&] { return !s.up(lead); }, Duration::seconds(10));
     s.must("another leads", [&] { return s.leader().has_value(); });
   }
   s.prove("leaders' syncs failed", failed >= 3);

@@ -99,7 +99,7 @@ void copies_around_a_lost_entry(Stage& s) {
     s.crash(node, CrashKind::kProcess);
     s.damage_engine(node, kBits);  // so that it goes by its log alone
     s.start(node);
-    s.must("it is back, and whole again", [&] { return s.whole(node, group); });
+    s.must("it is back, and repaired", [&] { return s.whole(node, group); });
   }
   s.prove("segments were copied from around lost entries", copied > 0);
   s.start(away);

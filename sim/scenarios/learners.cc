@@ -12,7 +12,7 @@ size_t one_learns(Stage& s) {
   const NodeId before = s.member(node);
   s.remove(node, s.random().chance(1, 2), Coming::kLearns);
   s.settle_members();
-  s.prove("another came, and learns",
+  s.prove("a learner has joined",
           s.member(node) != before && s.learns(node) && !s.votes(s.member(node)));
   return node;
 }
@@ -36,8 +36,7 @@ void counts_for_nothing(Stage& s) {
   }
   s.run(Duration::millis(100));  // what was acknowledged before is committed
   const uint64_t committed = s.commit(lead);
-  s.until("the learner has more than what is committed",
-          [&] { return s.last(learner) > committed; });
+  s.until("the learner has uncommitted entries", [&] { return s.last(learner) > committed; });
   s.until("another leads", [&] { return s.leader_but(lead).has_value(); });
   s.must("a learner makes no majority", s.commit(lead) == committed);
   s.heal();
@@ -61,13 +60,13 @@ void promoted_under_the_next(Stage& s) {
   s.promote(learner);
   s.until("that is recorded", [&] { return !s.learns(learner); });
   s.run(Duration::seconds(1));
-  s.must("who cannot be reached does not vote", !s.votes(s.member(learner)));
+  s.must("an unreachable learner does not vote", !s.votes(s.member(learner)));
   s.crash(lead);
   s.until("others lead",
           [&] { return s.leader_but(lead).has_value() && s.leader_but(lead, kMeta).has_value(); });
   s.heal();
   s.must(
-      "it comes to vote",
+      "it becomes a voter",
       [&] { return s.votes(s.member(learner)) && s.votes(s.member(learner), kMeta); },
       Duration::seconds(60));
   s.start(lead);
@@ -81,7 +80,7 @@ void never_promoted(Stage& s) {
   const NodeId before = s.member(learner);
   s.remove(learner, s.random().chance(1, 2), Coming::kLearns);
   s.settle_members();
-  s.prove("another came, and learns", s.member(learner) != before && s.learns(learner));
+  s.prove("a learner has joined", s.member(learner) != before && s.learns(learner));
   const size_t lead = s.settle();
   const uint64_t written = s.writes_done();
   s.crash(lead);

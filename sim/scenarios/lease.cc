@@ -50,9 +50,9 @@ void leader_without_time(Stage& s) {
       return next && s.term(*next) > term;
     });
     uint64_t before = s.writes_done();
-    s.until("it writes, and clients ask both",
+    s.until("it writes, and clients call both",
             [&] { return s.writes_done() > before + 20 && s.asked() > asked + 50; });
-    s.prove("the one without time still leads, as far as it knows",
+    s.prove("the node with the frozen clock still acts as leader",
             s.leads(old) && s.term(old) == term);
     s.heal();
     s.run(Duration::millis(500));
@@ -139,7 +139,7 @@ void hand_over_is_lost(Stage& s) {
     });
     s.hand_over(1, to);
     if (s.happens([&] { return told; }, Duration::seconds(1)))
-      s.must("somebody leads in a new term", [&] {
+      s.must("a node leads in a new term", [&] {
         auto now = s.leader();
         return now && s.term(*now) > term;
       });

@@ -28,7 +28,7 @@ void orphans_give_way(Stage& s) {
   size_t old = s.settle();
   uint64_t truncated = s.probe("raft_truncates_tail");
   s.isolate(old);
-  s.until("the cut-off leader appends what nobody else has", [&] {
+  s.until("the cut-off leader appends unreplicated entries", [&] {
     uint64_t others = 0;
     for (size_t node : s.others(old)) others = std::max(others, s.last(node));
     return s.leads(old) && s.last(old) > others;
@@ -63,12 +63,12 @@ void inherited_tail(Stage& s) {
         },
         Duration::seconds(2));
   }
-  s.prove("the heir has an entry that is not committed", has);
+  s.prove("the successor has an uncommitted entry", has);
   uint64_t inherited = s.last(heir);
   s.crash(old);
   s.mend(heir, third);  // what the old leader sent the third stays where it is
-  s.until("the heir leads", [&] { return s.leads(heir); });
-  s.must("it did not begin below what it inherited", s.last(heir) > inherited);
+  s.until("the successor leads", [&] { return s.leads(heir); });
+  s.must("it began after its inherited entries", s.last(heir) > inherited);
   s.must("the third has the inherited entry", [&] { return s.commit(third) >= inherited; });
 }
 
@@ -78,8 +78,7 @@ void proposals_without_quorum(Stage& s) {
   size_t old = s.settle();
   uint64_t stepped = s.probe("raft_steps_down_without_quorum");
   for (size_t node : s.others(old)) s.crash(node);
-  s.until("the leader has entries that nobody acknowledges",
-          [&] { return s.last(old) > s.commit(old); });
+  s.until("the leader has unacknowledged entries", [&] { return s.last(old) > s.commit(old); });
   s.must("it steps down", [&] { return s.probe("raft_steps_down_without_quorum") > stepped; });
   uint64_t left = s.last(old);
   for (size_t node : s.others(old)) s.start(node);
@@ -196,7 +195,7 @@ void unknown_progress(Stage& s) {
   if (!old) return;
   s.crash(*old, CrashKind::kProcess);
   s.heal();
-  s.until("another leads that has never heard of the straggler's log",
+  s.until("the new leader does not know the straggler's log",
           [&] { return s.leader_but(*old).has_value(); });
   size_t next = s.leader_but(*old).value_or(0);
   uint64_t goal = s.commit(next);
@@ -333,7 +332,7 @@ void follower_cannot_apply(Stage& s) {
   // It does not give leadership away because of its engine.
   for (int tries = 0; tries < 30 && s.going() && !s.happens(bounded, Duration::seconds(2)); ++tries)
     if (s.leads(behind)) s.hand_over(1, lead);
-  s.must("it takes no more of what it cannot apply", bounded, Duration::seconds(5));
+  s.must("it accepts no further entries", bounded, Duration::seconds(5));
   s.writes_go_on("the others go on", 50);
   s.hold("engine_refuses_a_write", behind, false);
   s.must("it has caught up", [&] {

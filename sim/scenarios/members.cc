@@ -49,7 +49,7 @@ void all_members(Stage& s) {
     const uint64_t written = s.writes_done();
     s.remove(node, false);
     s.settle_members();
-    s.prove("another member came", s.member(node) != before);
+    s.prove("another member joined", s.member(node) != before);
     s.must("clients write meanwhile", [&] { return s.writes_done() > written; });
   }
   const bool answered = s.idle_client_is_answered(Duration::seconds(10));
@@ -95,9 +95,9 @@ void killed_while_members_change(Stage& s) {
       s.start(victim);
     }
     s.settle_members();
-    s.prove("another member came", s.member(goes) != before);
+    s.prove("another member joined", s.member(goes) != before);
   }
-  s.prove("two came", s.probe("node_was_let_in") > let_in + 1);
+  s.prove("two joined", s.probe("node_was_let_in") > let_in + 1);
 }
 
 // Two come where nobody was, at the same time, and count: those who founded the cluster make no
@@ -171,7 +171,7 @@ void leader_of_meta(Stage& s) {
   s.must("another leads meta", [&] { return s.leader_but(lead, kMeta).has_value(); });
   s.prove("it handed over", s.probe("members_leader_hands_over") > handed);
   s.settle_members();
-  s.prove("another member came", s.member(lead) != before);
+  s.prove("another member joined", s.member(lead) != before);
 }
 
 // A member is removed while it is cut off, for less or more than the others dial it. When it comes
@@ -196,9 +196,10 @@ void cut_off_member(Stage& s) {
   s.prove("it does not know yet", s.hosts(gone) && s.probe("sim_member_has_left") == left);
   s.heal();
   s.must(
-      "it is told, and leaves", [&] { return s.probe("sim_member_has_left") > left; }, kPatience);
+      "it is notified, and leaves", [&] { return s.probe("sim_member_has_left") > left; },
+      kPatience);
   s.settle_members();
-  s.prove("another member came", s.member(gone) != before);
+  s.prove("another member joined", s.member(gone) != before);
 }
 
 // A node learns already, and is cut off before it votes; or the leader that is to promote it is.
@@ -208,16 +209,17 @@ void cut_off_learner(Stage& s) {
   const uint64_t before = s.probe("members_come_to_learn");
   s.remove(joiner, true);
   s.until(
-      "it comes to learn", [&] { return s.probe("members_come_to_learn") > before; }, kPatience);
+      "it joins as a learner", [&] { return s.probe("members_come_to_learn") > before; },
+      kPatience);
   const bool leader_goes = s.random().chance(1, 3);
   const size_t old = s.leader().value_or(0);
   s.isolate(leader_goes ? old : joiner);
   if (leader_goes) {
     s.run(Duration::seconds(5));
-    s.prove("who learns makes no majority", !s.leader_but(old));
+    s.prove("a learner makes no majority", !s.leader_but(old));
   } else {
     s.writes_go_on("the others write without it");
-    s.prove("who cannot be reached does not vote",
+    s.prove("an unreachable learner does not vote",
             !s.member(joiner) || !s.votes(s.member(joiner)) || s.members_settled());
   }
   s.heal();
@@ -258,7 +260,7 @@ void all_others(Stage& s) {
     const NodeId left = s.member(node);
     s.remove(node, false);
     s.must(
-        "another member came", [&] { return s.member(node) != left && s.votes(s.member(node)); },
+        "another member joined", [&] { return s.member(node) != left && s.votes(s.member(node)); },
         kPatience);
   }
   s.run(Duration::seconds(20));        // and nobody lingers
@@ -267,7 +269,7 @@ void all_others(Stage& s) {
   s.heal();
   s.settle_members();
   s.prove("it is the member that it was", s.member(away) == before);
-  s.prove("and was told by one that it did not know",
+  s.prove("a member that it did not know notified it",
           s.probe("stranger_brings_news_of_members") > news);
 }
 
@@ -290,7 +292,7 @@ void needed_until_then(Stage& s) {
   s.must("it votes still", s.votes(before));
   s.start(down);
   s.settle_members();
-  s.prove("another member came", s.member(goes) != before);
+  s.prove("another member joined", s.member(goes) != before);
 }
 
 // Who comes has its state when much was written since, and is cut off at that moment: it is far
@@ -346,18 +348,18 @@ void needed_by_another(Stage& s) {
            !s.status(lead, kMeta).configuration->contains({before, 1});
   });
   s.happens([&] { return !s.hosts(goes); }, Duration::seconds(3));  // it would be too early
-  s.prove("one leads still that cannot",
+  s.prove("a leader without a quorum remains",
           s.leads(leads_other, kOther) &&
               s.status(leads_other, kOther).configuration->votes({before, 1}));
   for (size_t node : down) s.crash(node);
   const uint64_t committed = s.commit(leads_other, kOther);
   s.must(
-      "those who are left write", [&] { return s.commit(leads_other, kOther) > committed + 20; },
+      "the remaining members write", [&] { return s.commit(leads_other, kOther) > committed + 20; },
       Duration::seconds(30));
   s.heal();
   for (size_t node : down) s.start(node);
   s.settle_members();
-  s.prove("another member came", s.member(goes) != before);
+  s.prove("another member joined", s.member(goes) != before);
 }
 
 // What a member is told of its removal is lost, and it hears nothing of meta's log any more: it is
@@ -382,9 +384,9 @@ void told_in_vain(Stage& s) {
   s.prove("it does not know", s.probe("node_was_removed") == told && s.member(gone) == before);
   for (size_t node : s.others(gone)) s.hold("member_list_is_lost", node, false);
   s.must(
-      "it is told", [&] { return s.probe("node_was_removed") > told; }, Duration::seconds(30));
+      "it is notified", [&] { return s.probe("node_was_removed") > told; }, Duration::seconds(30));
   s.settle_members();
-  s.prove("another member came", s.member(gone) != before);
+  s.prove("another member joined", s.member(gone) != before);
 }
 
 // A leader whose clock stands still, and that hears nothing, knows neither that others lead nor
@@ -405,14 +407,14 @@ void asked_in_the_past(Stage& s) {
   s.until(
       "the member has left", [&] { return s.member(gone) != before; }, kPatience);
   s.must(
-      "another member came",
+      "another member joined",
       [&] {
         auto lead = s.leader_but(kOld, kMeta);
         return lead && s.member(gone) &&
                s.status(*lead, kMeta).configuration->votes({s.member(gone), 1});
       },
       kPatience);
-  s.prove("one leads still that does not know",
+  s.prove("a stale leader remains",
           s.leads(kOld, kMeta) && s.status(kOld, kMeta).configuration->votes({before, 1}));
   s.heal();
   s.deafen(kOld, false);
@@ -446,7 +448,7 @@ void lost_on_the_way(Stage& s) {
         return true;
       },
       Duration::seconds(4));
-  s.prove("nobody waited for the one that has left",
+  s.prove("no node waited for the member that left",
           s.probe("snapshot_stream_to_one_who_left") > ended);
   s.settle_members();
 }
@@ -507,7 +509,7 @@ void asks_a_leader_of_the_past(Stage& s) {
   s.until("others lead",
           [&] { return s.leader_but(kOld).has_value() && s.leader_but(kOld, kMeta).has_value(); });
   s.until(
-      "another member came",
+      "another member joined",
       [&] {
         const NodeId now = s.member(kSlot);
         return now && now != first && s.votes(now) && s.votes(now, kMeta);

@@ -14,7 +14,7 @@ bool silent(const Stage& s, uint64_t group = 1) {
 size_t fall_silent(Stage& s) {
   s.settle();
   s.stop_clients();
-  s.must("nothing is said in the group any more", [&] { return silent(s); });
+  s.must("the group is silent", [&] { return silent(s); });
   return s.leader().value_or(0);
 }
 
@@ -82,7 +82,7 @@ void forgotten_founder(Stage& s) {
     const NodeId before = s.member(node);
     s.remove(node);
     s.must(
-        "another member came", [&] { return s.member(node) != before && s.members_settled(); },
+        "another member joined", [&] { return s.member(node) != before && s.members_settled(); },
         Duration::seconds(120));
   }
   s.until("clients write", [&] { return s.writes_done() > 300; });
@@ -131,7 +131,7 @@ void quiet_and_deposed(Stage& s) {
   int reached = 0;
   for (int round = 0; round < 12 && reached < 2 && s.going(); ++round) {
     s.settle();
-    s.until("nothing is said in the group any more", [&] { return silent(s); });
+    s.until("the group is silent", [&] { return silent(s); });
     size_t old = s.leader().value_or(0);
     s.isolate(old);
     uint64_t before = s.writes_done();
@@ -148,11 +148,11 @@ void cold_write(Stage& s) {
   for (int round = 0; round < 4 && s.going(); ++round) {
     s.settle();
     uint64_t written = 0, asked = 0;
-    s.until("nothing is said in the group any more", [&] {
+    s.until("the group is silent", [&] {
       written = s.writes_done(), asked = s.asked();
       return silent(s);
     });
-    s.until("a client asks for something", [&] { return s.asked() > asked; });
+    s.until("a client sends a request", [&] { return s.asked() > asked; });
     TrueTime began = s.now();
     s.must("it is written", [&] { return s.writes_done() > written; });
     s.must("within 100 ms", s.now() <= began + Duration::millis(100));

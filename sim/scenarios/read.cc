@@ -9,7 +9,7 @@ void cut_off_leader_is_read(Stage& s) {
   size_t old = s.settle();
   uint64_t term = s.term(old), asked = s.asked();
   s.isolate(old);
-  s.until("clients ask while the cut-off leader still leads",
+  s.until("clients read while the cut-off leader still leads",
           [&] { return s.leads(old) && s.asked() > asked + 1; });
   s.must("another leads", [&] {
     auto next = s.leader_but(old);
@@ -51,7 +51,7 @@ void paused_leader_is_read(Stage& s) {
     uint64_t term = s.term(old);
     s.pause(old);
     uint64_t asked = s.asked();
-    s.until("another leads and clients have asked meanwhile", [&] {
+    s.until("another leads, and clients have sent requests", [&] {
       auto next = s.leader_but(old);
       return next && s.term(*next) > term && s.asked() > asked + 10;
     });
@@ -80,7 +80,7 @@ void paused_lease(Stage& s) {
     s.must("another leads and writes",
            [&] { return s.leader_but(old) && s.writes_done() > written + 10; });
     const uint64_t asked = s.asked();
-    s.until("clients ask on", [&] { return s.asked() > asked + 20; });
+    s.until("clients keep sending", [&] { return s.asked() > asked + 20; });
     met += s.leads(old) && s.term(old) == term;
     s.resume(old);
     s.run(Duration::millis(300));

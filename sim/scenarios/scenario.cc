@@ -104,7 +104,7 @@ bool Stage::must(std::string what, const std::function<bool()>& reached, Duratio
 
 void Stage::must(std::string what, bool so) {
   if (going() && !so)
-    cluster_.report("scenario", fmt::format("is not so: {}\n{}", what, cluster_.describe()));
+    cluster_.report("scenario", fmt::format("does not hold: {}\n{}", what, cluster_.describe()));
 }
 
 bool Stage::writes_go_on(std::string what, uint64_t more, Duration limit) {
@@ -131,12 +131,12 @@ void Stage::replace(size_t node, bool lost) {
   const NodeId before = member(node);
   remove(node, lost);
   settle_members();
-  prove("another member came", member(node) != before);
+  prove("another member joined", member(node) != before);
 }
 
 void Stage::settle_members() {
   must(
-      "all members are where they are to be", [&] { return members_settled(); },
+      "all membership changes are complete", [&] { return members_settled(); },
       Duration::seconds(120));
 }
 
@@ -172,7 +172,7 @@ size_t Stage::leave_one_behind() {
   const uint64_t had = last(away);
   crash(away);
   until(
-      "the others compact their logs beyond what it has",
+      "the others compact their logs beyond its last entry",
       [&] {
         for (size_t node : others(away))
           if (status(node).base.index.value() <= had) return false;
@@ -340,7 +340,7 @@ void Stage::heal() {
 
 void Stage::deafen(size_t node, bool on) {
   if (!going() || on == deaf_.contains(node)) return;
-  tell((on ? "deafen " : "let hear ") + world_.name(cluster_.handle(node)));
+  tell((on ? "deafen " : "undeafen ") + world_.name(cluster_.handle(node)));
   on ? (void)deaf_.insert(node) : (void)deaf_.erase(node);
   plan_.hold(kHearsNothing, node, on);
 }

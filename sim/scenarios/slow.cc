@@ -50,10 +50,10 @@ void leader_has_slow_disk(Stage& s) {
   const bool stalls = s.random().chance(1, 4);
   TrueTime since = s.now();
   make_slow(s, slow, stalls, s.random().chance(1, 2) ? 60 : 400);
-  s.until("what the others have committed waits for the leader's disk",
+  s.until("committed entries wait for the leader's disk",
           [&] { return waits_for_its_disk(s, slow, before.busy[0]); });
   s.until(
-      "clients suffer", [&] { return s.write_latency(since, 98) > before.most * 4; },
+      "writes are slow", [&] { return s.write_latency(since, 98) > before.most * 4; },
       Duration::seconds(3));
   for (uint64_t group : before.busy)
     s.must(
@@ -127,19 +127,19 @@ void slow_in_turns(Stage& s) {
 // Clients ask for more than the links between the nodes carry: leadership stays, and what waits
 // does not get more and more, for clients who gave up long ago.
 void links_are_full(Stage& s) {
-  s.until("somebody leads", [&] { return s.leader().has_value(); });
+  s.until("a node leads", [&] { return s.leader().has_value(); });
   s.run(Duration::seconds(10));
   const std::optional<size_t> lead = s.leader();
   const uint64_t term = lead ? s.term(*lead) : 0;
   const TrueTime since = s.now();
   s.run(Duration::seconds(20));
-  s.prove("more was asked than the links carry",
+  s.prove("requests overloaded the links",
           lead && s.write_latency(since, 50) > Duration::millis(300));
   s.must("the same leads", lead && s.leads(*lead) && s.term(*lead) == term);
   s.stop_clients();
   const uint64_t last = lead ? s.last(*lead) : 0;
   s.must(
-      "what waited is soon done", [&] { return s.status(*lead).applied.value() >= last; },
+      "waiting requests finish soon", [&] { return s.status(*lead).applied.value() >= last; },
       Duration::seconds(40));
 }
 

@@ -11,7 +11,7 @@ void catches_up_by_a_snapshot(Stage& s) {
   uint64_t written = s.writes_done();
   s.start(away);
   s.must("it is sent the state", [&] { return s.probe("snapshot_installed") > installed; });
-  s.must("it applies what was written since", [&] {
+  s.must("it applies the later entries", [&] {
     auto lead = s.leader();
     return lead && s.status(away).applied.value() + 20 > s.commit(*lead) &&
            s.writes_done() > written + 50;

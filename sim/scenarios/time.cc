@@ -102,7 +102,7 @@ void kept_with_the_state(Stage& s) {
   s.run(Duration::seconds(30));
   for (size_t node = 0; node < s.nodes(); ++node) s.start(node);
   s.settle();
-  s.must("all have it again after a time without anybody", all_have_it, Duration::seconds(60));
+  s.must("all have it again after a full outage", all_have_it, Duration::seconds(60));
 }
 
 constexpr Scenario kTimeScenarios[] = {

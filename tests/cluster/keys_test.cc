@@ -111,7 +111,7 @@ TEST_F(SharedKeys, AreReadAsTheyWere) {
   EXPECT_EQ(history["versions"].items[2]["value"].text, "10");
   const Ran future = run({"get", "shop/price", "--as-of", "2200-01-01"});
   EXPECT_EQ(future.status, 2);
-  EXPECT_NE(future.err.find("has not come yet"), std::string::npos) << future.err;
+  EXPECT_NE(future.err.find("in the future"), std::string::npos) << future.err;
   const Ran past = run({"get", "shop/price", "--as-of", "1d"});
   EXPECT_EQ(past.status, 1) << past.err;  // the cluster is younger than its retention
   expect({"hold", "prices", "--release"}, "");

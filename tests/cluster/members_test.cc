@@ -160,8 +160,8 @@ class MembersByHand : public ::testing::Test {
     EXPECT_EQ(server.wait(30_s), 1);
     const std::string said = read_file(log);
     const std::string last = "\nkahuna: removed: node '" + name +
-                             "' was removed from the cluster; its data directory is of no use any "
-                             "more: to come back, start it on an empty one with --join\n";
+                             "' was removed from the cluster; its data directory cannot be reused: "
+                             "to rejoin, start it on an empty one with --join\n";
     EXPECT_TRUE(said.ends_with(last)) << said;
   }
 };
@@ -181,8 +181,7 @@ TEST_F(MembersByHand, ThoseWhoWaitAreLetInALearnerIsPromotedAndTheFounderGoes) {
                   "', asked of a node of that, lets it in");
   const Ran status = n2.run({"status"});
   expect_said(status, 3, "no node that answers serves requests");
-  EXPECT_TRUE(
-      status.out.contains("waits to be let into a cluster: kahuna members add " + n2.address));
+  EXPECT_TRUE(status.out.contains("waits to join a cluster: kahuna members add " + n2.address));
   const std::string nobody = "127.0.0.1:" + std::to_string(ports[2]);
   expect_said(founder.run({"members", "add", nobody, "--timeout", "0.3"}), 3,
               "no node answers at " + nobody + ": start it there with --join wait");
@@ -230,7 +229,7 @@ TEST_F(MembersByHand, OneThatIsNotLetInSaysWhy) {
                  log);
   EXPECT_TRUE(await([&] { return read_file(log).find("event=waiting") != std::string::npos; }));
   const std::string said = read_file(log);
-  EXPECT_NE(said.find("for=\"being let into the cluster\" asked=\"" + nobody + ": "),
+  EXPECT_NE(said.find("for=\"admission to the cluster\" asked=\"" + nobody + ": "),
             std::string::npos)
       << said;
   EXPECT_NE(said.find("refused"), std::string::npos) << said;

@@ -313,7 +313,7 @@ TEST_F(Repair, OfAPartitionThatHasStopped) {
   };
   ASSERT_TRUE(await([&] {
     return note(1).find(
-               "1 partition has stopped: nodes that are up have lost what it takes; see "
+               "1 partition has stopped: the running nodes have lost required data; see "
                "docs/repair.md") != std::string::npos;
   })) << note(1)
       << cluster_.log(1);

@@ -150,7 +150,7 @@ class Reports(WithClients):
             "top --limit 101": "--limit", "top --every 1ms": "100ms or more",
             "du --db 16": "--db", "du --db 1 --keyspace a": "not both", "du --keyspace a/b": "--keyspace",
             "quota set --db 1": "set SIZE SCOPE", "quota set 1MB": "SCOPE is", "quota raise": "list",
-            "quota set 0 --db 1": "no size", "quota set 1XB --db 1": "no size", "quota set nan --db 1": "no size",
+            "quota set 0 --db 1": "not a size", "quota set 1XB --db 1": "not a size", "quota set nan --db 1": "not a size",
             "quota set 1 --prefix __kahuna:a": "__kahuna:", "quota set 1 --db 1 --keyspace a": "SCOPE is",
             "du __kahuna:": "reserved", "lease list 1": "list",
         }.items():

@@ -84,7 +84,7 @@ TEST(ScriptLimits, BoundMemory) {
       // A short text that describes very much.
       {"let s = '[],' for i in 1..16 do let s = s + s end let a = '[' + s + '0]' let b = a + ',' "
        "return from_json('[' + b + b + b + b + b + b + a + ']')",
-       "What the JSON describes needs more memory than a script has at line 1"},
+       "The JSON value exceeds a script's memory limit at line 1"},
       {"let s = '0,' for i in 1..17 do let s = s + s end return from_json('[' + s + '0]')",
        "An array or object has at most 100000 items at line 1"},
   });
@@ -96,7 +96,7 @@ TEST(ScriptLimits, BoundWhatGoesToKeys) {
   expect({
       {kLong + "set a s", "-"},
       {kLong + "set a s + 'x'", "A key holds at most 1 MiB at line 1"},
-      {"set a [1]", "A key holds a text or a number, and no array: write to_json(…) at line 1"},
+      {"set a [1]", "A key holds a text or a number, but no array: write to_json(…) at line 1"},
       {"set '' 1", "The key is empty at line 1"},
       {"set '" + repeated("k", 8193) + "' 1", "A key has at most 8 KiB at line 1"},
       {"set a 1 ex -1", "The time to live is negative at line 1"},
@@ -190,7 +190,7 @@ TEST(ScriptLimits, LeaveLittleOnTheStack) {
       if (!answers[i].empty()) EXPECT_EQ(told(*outcome), answers[i]);
     });
   }
-  const std::string too_deep = "Arrays and objects stand at most 64 deep in each other at line 1";
+  const std::string too_deep = "Arrays and objects nest at most 64 deep at line 1";
   expect({
       {"let x = [] while true do let x = [x] end", too_deep},
       {"let x = [] while true do let x = {a: x} end", too_deep},

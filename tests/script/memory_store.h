@@ -46,11 +46,11 @@ class MemoryStore final : public Store {
   Result<> sleep(int64_t ms) override {
     now_ms += ms;
     if (now_ms <= deadline_ms) return {};
-    return fail(ErrorCode::kTimeout, "the script's time is over");
+    return fail(ErrorCode::kTimeout, "the script timed out");
   }
   Result<> pause(Duration) override {
     if (++pauses <= pauses_max) return {};
-    return fail(ErrorCode::kTimeout, "the script's time is over");
+    return fail(ErrorCode::kTimeout, "the script timed out");
   }
   void set_time(RunContext& around) override { around.now_ms = around.cluster_ms = now_ms; }
 

@@ -150,7 +150,7 @@ TEST(ScriptStatements, AskWhatTheLastCommandDid) {
       {"delete a if not deleted then return 'none' end return 'gone'", "none"},
       {"extend a 5 if not extended then return 'none' end return 'more'", "none"},
       {"if not found then end",
-       "Invalid NOT FOUND expression: no command before it says so at line 1"},
+       "Invalid NOT FOUND expression: no such command precedes it at line 1"},
   });
 }
 
@@ -179,7 +179,7 @@ TEST(ScriptStatements, Sleep) {
       {"sleep '5'",
        "Invalid SLEEP duration: expected an integer, 0 to 300000 milliseconds, found a text at "
        "line 1"},
-      {"sleep 6000", "the script's time is over"},
+      {"sleep 6000", "the script timed out"},
   });
 }
 
@@ -195,7 +195,7 @@ TEST(ScriptStatements, TakeNumbersAndTokens) {
 
 TEST(ScriptOptions, AreChecked) {
   expect({
-      {"begin (timeout=100) sleep 200 commit end", "the script's time is over"},
+      {"begin (timeout=100) sleep 200 commit end", "the script timed out"},
       {"begin (locking=wrong) commit end",
        "Unsupported locking option: wrong at line 1: expected pessimistic or optimistic"},
       {"begin (nosuch=1) commit end",
@@ -209,7 +209,7 @@ TEST(ScriptOptions, AreChecked) {
        "A transaction that reads a snapshot writes nothing, at line 1"},
   });
   EXPECT_EQ(answer("begin (timeout=@t) sleep 200 commit end", {{"@t", "100"}}),
-            "the script's time is over");
+            "the script timed out");
 }
 
 }  // namespace

@@ -54,7 +54,7 @@ TEST(ScriptSyntax, SaysWhatWasExpected) {
       {"set 5 1", "1:5 expected a key, found '5'"},
       {"set a", "1:6 expected a value, found the end of the script"},
       {"set a 1 ex", "1:11 expected a value, found the end of the script"},
-      {"set a 1 ex 5 ex 6", "1:14 'ex' stands here twice"},
+      {"set a 1 ex 5 ex 6", "1:14 'ex' is given twice"},
       {"get by a", "1:8 expected BUCKET, found 'a'"},
       {"get by bucket", "1:14 expected the name of a bucket, found the end of the script"},
       {"scan a", "1:6 expected BY PREFIX, found 'a'"},
@@ -73,16 +73,17 @@ TEST(ScriptSyntax, SaysWhatWasExpected) {
       {"function f(a", "1:13 expected ',' or ')', found the end of the script"},
       {"function f(a, a) end", "1:15 there are two parameters 'a'"},
       {"function f() end function f() end", "1:27 there are two functions 'f'"},
-      {"if true then function f() end end", "1:14 a function stands in no other block"},
+      {"if true then function f() end end", "1:14 a function cannot be defined inside a block"},
       {"function f() commit end", "1:14 a function cannot end the transaction"},
       {"begin (timeout) commit end", "1:15 expected '=', found ')'"},
       {"begin (timeout=) commit end", "1:16 expected a value for timeout, found ')'"},
       {"begin (timeout=-x) commit end", "1:17 expected a number, found 'x'"},
       {"begin (timeout=5,) commit end", "1:18 expected the name of an option, found ')'"},
-      {"begin (timeout=5, timeout=6) commit end", "1:19 the option timeout stands here twice"},
-      {"break", "1:1 BREAK stands in no loop"},
-      {"while true do function f() continue end end", "1:15 a function stands in no other block"},
-      {"function f() continue end", "1:14 CONTINUE stands in no loop"},
+      {"begin (timeout=5, timeout=6) commit end", "1:19 the option timeout is given twice"},
+      {"break", "1:1 BREAK is outside of a loop"},
+      {"while true do function f() continue end end",
+       "1:15 a function cannot be defined inside a block"},
+      {"function f() continue end", "1:14 CONTINUE is outside of a loop"},
       {"commit", "1:1 there is no transaction to end"},
       {"scan by prefix a set a 1",
        "1:1 SCAN BY PREFIX reads all partitions, so a script that writes cannot use it; GET BY "
@@ -118,25 +119,26 @@ TEST(ScriptSyntax, GuessesWhatWasMeant) {
        "1:18 expected '=', found '['; arrays and objects do not change, but a variable can have a "
        "new one"},
       {"return get a",
-       "1:8 expected a value, found 'get'; a command is none, but LET x = GET … keeps what it "
-       "reads"},
+       "1:8 expected a value, found 'get'; a command is not a value, but LET x = GET … keeps its "
+       "result"},
       {"let x = set a 1",
-       "1:9 expected a value, found 'set'; a command is none, but LET x = GET … keeps what it "
-       "reads"},
+       "1:9 expected a value, found 'set'; a command is not a value, but LET x = GET … keeps its "
+       "result"},
       {"let end = 1",
-       "1:5 expected the name of a variable, found 'end'; a keyword as a name stands in `"},
+       "1:5 expected the name of a variable, found 'end'; to use a keyword as a name, quote it "
+       "with `"},
       {"set end 1", "1:5 expected a key, found 'end'; a keyword is written in quotes there"},
       {"get user/1", "1:5 a name with '/' in it is written in quotes: \"user/…\""},
       {"get user-name", "1:5 a name with '-' in it is written in quotes: \"user-…\""},
       {"return ABS(1)", "1:8 there is no function 'ABS'; did you mean 'abs'?"},
       {"return nofunction(1)", "1:8 there is no function 'nofunction'"},
-      {"abs(1)", "1:1 nothing is done with what 'abs' returns"},
+      {"abs(1)", "1:1 the result of 'abs' is unused"},
       {"return f(1) function f(a, b) end", "1:8 'f' takes 2 arguments, found 1"},
       {"begin commit end return 1",
        "1:18 expected the end of the script, found 'return'; BEGIN … END must be the whole script"},
       {"set a 1 begin commit end",
        "1:9 Nested transactions are not supported: BEGIN … END must be the whole script"},
-      {"return 1;", "1:9 unexpected character ';'; statements need nothing between them"},
+      {"return 1;", "1:9 unexpected character ';'; statements need no separator"},
   });
 }
 
@@ -187,16 +189,15 @@ TEST(ScriptSyntax, ReadsFilesOfAllEditors) {
   expect_errors({
       {"let a = 1\r\nreturn (a", "2:10 expected ')', found the end of the script"},
       {"let a = 1\rreturn (a", "2:10 expected ')', found the end of the script"},
-      {"return “x”", "1:8 unexpected typographic quote “; texts stand in ' or \""},
+      {"return “x”", "1:8 unexpected typographic quote “; quote texts with ' or \""},
       {"return\xc2\xa0"
        "1",
        "1:7 unexpected no-break space; type a plain one"},
       {"let größe = 1",
-       "1:7 unexpected character 'ö' (U+00F6); it may stand in texts, comments and names in `"},
+       "1:7 unexpected character 'ö' (U+00F6); it is allowed in texts, comments and names in `"},
       {"return 1\xe2\x80\x8b",
-       "1:9 unexpected character '\xe2\x80\x8b' (U+200B); it may stand in texts, comments and "
-       "names "
-       "in `"},
+       "1:9 unexpected character '\xe2\x80\x8b' (U+200B); it is allowed in texts, comments and "
+       "names in `"},
       {"return 'caf\xe9'", "1:12 unexpected byte 0xe9; a script is text in UTF-8"},
       {"\xff\xfer" + std::string(1, '\0') + "e",
        "1:1 unexpected byte 0xff; a script is text in UTF-8"},
@@ -235,7 +236,7 @@ TEST(ScriptSyntax, RefusesEmptyAndHugeScripts) {
 }
 
 TEST(ScriptSyntax, LimitsHowDeepItGoes) {
-  const std::string deep = "brackets and blocks stand more than 256 deep in each other";
+  const std::string deep = "brackets and blocks nest more than 256 deep";
   expect_errors({
       {"return " + repeated("(", 5000) + "1" + repeated(")", 5000), "1:263 " + deep},
       {"return " + repeated("- ", 5000) + "1", "1:516 " + deep},

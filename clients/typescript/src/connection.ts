@@ -19,7 +19,7 @@ export class NoAnswer extends Error {}
 /** The node is silent, and a spare connection has answered. */
 export class Overtaken extends NoAnswer {
   constructor() {
-    super('the node gives no sign of life');
+    super('the node does not answer pings');
   }
 }
 
@@ -184,7 +184,7 @@ export class Connection {
       return;
     }
     this.scheduleTick();
-    if (++this.silentTicks >= SILENT_TICKS_MAX) return this.lose('the node gives no sign of life');
+    if (++this.silentTicks >= SILENT_TICKS_MAX) return this.lose('the node does not answer pings');
     if (this.hello && this.silentTicks === TICKS_TO_PING)
       this.socket.write(makeFrame(Frame.Ping, EMPTY));
     const delay = TICKS_TO_PING + this.lagTicks + Math.floor(this.sentBytes / BYTES_PER_TICK);

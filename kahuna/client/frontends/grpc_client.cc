@@ -177,7 +177,7 @@ class GrpcClient final : public PointClient {
           reader.skip();
       }
     } catch (const protozero::exception&) {
-      return fail(ErrorCode::kDamaged, "the server's answer is no protobuf message");
+      return fail(ErrorCode::kDamaged, "the server's answer is not a protobuf message");
     }
     return read_compat(std::move(answer));
   }

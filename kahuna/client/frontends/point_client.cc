@@ -222,7 +222,7 @@ template <class T>
 void PointClient::refuse(Callback<void(Result<T>)> done) {
   host_.scheduler->post([done = std::move(done), protocol = protocol_]() mutable {
     done(fail(ErrorCode::kInvalid,
-              "with the protocol " + protocol + " there are the workloads put, get and mixed"));
+              "with the protocol " + protocol + " the only workloads are put, get and mixed"));
   });
 }
 

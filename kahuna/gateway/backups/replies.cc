@@ -71,7 +71,7 @@ Encoded info_of(const backup::Stored& stored, Action action, const std::string& 
       .text("requestedKind", 10, is_substitute ? "Incremental" : kind)
       .text("actualKind", 11, kind)
       .text("substitutionReason", 12,
-            is_substitute ? "this cluster has no chain that can grow" : "")
+            is_substitute ? "this cluster has no backup chain to extend" : "")
       .number("formatVersion", 13, 1)
       .truth("isInvalid", 14, !stored.flaw.empty())
       .text("invalidReason", 15, stored.flaw)

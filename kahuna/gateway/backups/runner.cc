@@ -54,7 +54,7 @@ Result<Outcome> Runner::execute(Suspend s, const Job& job) {
   if (job.action == Action::kList || job.action == Action::kChain)
     return backup::off_loop(s, requests_.host, work);
   if (settings_.is_busy->exchange(true))
-    return fail(ErrorCode::kOverloaded, "this node works on another backup; try again later");
+    return fail(ErrorCode::kOverloaded, "this node is busy with another backup; try again later");
   Result<Outcome> outcome =
       job.action <= Action::kCoordinated ? take(s, job) : backup::off_loop(s, requests_.host, work);
   *settings_.is_busy = false;

@@ -60,7 +60,7 @@ RangeChange register_space(Operations& operations, const std::string& space) {
 RangeChange unregister_space(Operations& operations, const std::string& space) {
   if (space.empty()) return {"InvalidInput", "the key space is missing"};
   return {.status = "KeyRangeDisabled",
-          .reason = "every key space is routed by ranges, for good; merge its ranges instead",
+          .reason = "every key space is always routed by ranges; merge its ranges instead",
           .count = std::ssize(operations.find_routing(space).ranges)};
 }
 

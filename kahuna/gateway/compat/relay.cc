@@ -185,7 +185,8 @@ node::Response Relay::send(Suspend s, int32_t number, std::string bytes) {
   const bool is_own = number == sessions_.own_number(s);
   if (!is_own && found() == nodes_.end()) nodes_ = sessions_.node_ids(s);
   if (!is_own && found() == nodes_.end())
-    return {.error = {ErrorCode::kUnavailable, "the session's node is no member of the cluster"}};
+    return {
+        .error = {ErrorCode::kUnavailable, "the session's node is not a member of the cluster"}};
   node::Request request;
   request.command.kind = node::kFrontendRequest;
   request.command.value = std::move(bytes);

@@ -64,7 +64,7 @@ ScriptReply run_script(Cluster& cluster, Suspend s, const Script& script) {
       return {.type = type == Type::kRetry ? Type::kAborted : type, .reason = response.error.text};
     }
     const auto ran = Body<scripts::Ran>::read(response.body);
-    if (!ran) return {.type = Type::kErrored, .reason = "a node's answer is not understood"};
+    if (!ran) return {.type = Type::kErrored, .reason = "a node's answer is malformed"};
     if (!(*ran)->conflict() || clock.now() + kPause > last) return reply_of(cluster, **ran);
     age = Timestamp((*ran)->age());
     s.sleep_until(clock.now() + kPause);

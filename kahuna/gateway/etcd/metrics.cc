@@ -54,7 +54,7 @@ void add_calls(Exposition& out, const node::NodeStatus& status) {
       if (i == 0 || its.begun > 0) out.sample(its.endings[i].count(), labels);
     }
   out.family("grpc_server_handling_seconds", MetricKind::kHistogram,
-             "Lengths of the calls that do not wait.");
+             "Durations of non-blocking calls.");
   for (const auto& [method, its] : all) {
     node::Latencies together;
     for (const node::Latencies& each : its.endings) together.add(each);
@@ -94,11 +94,11 @@ void add_replica(Exposition& out, const node::NodeStatus& status, PartitionId pa
              "From the arrival of a write at its leader until it is applied.");
   out.sample(node::stages_of(status)[static_cast<size_t>(node::Stage::kApplied)].coarse());
   out.family("etcd_network_peer_round_trip_time_seconds", MetricKind::kHistogram,
-             "From a ping to that node until its answer.");
+             "Round-trip time to the peer.");
   for (const node::NodeStatus::Peer& peer : status.peers)
     out.sample(peer.round_trips, {{"To", peer.name}});
   out.family("etcd_network_active_peers", MetricKind::kGauge,
-             "1: this node is connected to that one.");
+             "1: this node is connected to the peer.");
   for (const node::NodeStatus::Peer& peer : status.peers)
     out.sample(peer.connected ? 1 : 0, {{"Local", status.name}, {"Remote", peer.name}});
 }
@@ -106,7 +106,7 @@ void add_replica(Exposition& out, const node::NodeStatus& status, PartitionId pa
 void add_keyspace(Exposition& out, ServerContext& context, const Space& space, bool has_leader) {
   const keyspace::Status& known = space.known();
   out.family("etcd_server_version", MetricKind::kGauge,
-             "The release of etcd like which this port behaves.");
+             "The version of etcd that this port emulates.");
   out.sample(1, {{"server_version", kEtcdVersion}, {"keyspace", space.name}});
   out.gauge("etcd_server_has_leader", "1: the leader of the keyspace has answered.",
             has_leader ? 1 : 0);
@@ -119,7 +119,7 @@ void add_keyspace(Exposition& out, ServerContext& context, const Space& space, b
     out.gauge("etcd_server_quota_backend_bytes", "The keyspace's quota.", quota);
   out.gauge("etcd_debugging_mvcc_keys_total", "The keyspace's keys.", known.keys);
   out.gauge("etcd_debugging_mvcc_current_revision", "The keyspace's revision.", known.revision);
-  out.gauge("etcd_debugging_mvcc_compact_revision", "Its compact revision.",
+  out.gauge("etcd_debugging_mvcc_compact_revision", "The keyspace's compact revision.",
             std::max<int64_t>(known.compacted, 0));
 }
 

@@ -35,7 +35,7 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
     if (message.is_cut) return refuse_long(envelope);
     if (!envelope.is_valid()) {
       // The request cannot be identified, so its caller would wait for ever.
-      return responder_->finish(Code::kCancelled, "a request is no protobuf message");
+      return responder_->finish(Code::kCancelled, "a request is not a protobuf message");
     }
     const bool is_frame = envelope.small(kType) == kFrameType;
     if (!is_frame && try_run(envelope)) return;

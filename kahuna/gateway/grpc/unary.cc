@@ -15,7 +15,7 @@ void reply_once(Suspend s, compat::Operations& operations, const Method& method,
   const std::string reply = method.run(s, operations, request);
   if (reply.size() > Responder::kReplyBytesMax)
     return responder.finish(Code::kResourceExhausted,
-                            "the reply has more than 4 MiB: ask for less at once");
+                            "the reply has more than 4 MiB: request less at once");
   responder.send(reply);
   responder.finish(Code::kOk);
 }
@@ -56,7 +56,7 @@ class OneRequest final : public Handler {
                            bytes = std::exchange(request_, {})](Suspend s) {
       const Fields request(bytes);
       if (!request.is_valid())
-        return responder->finish(Code::kInvalidArgument, "the request is no protobuf message");
+        return responder->finish(Code::kInvalidArgument, "the request is not a protobuf message");
       if (const Result<> taken = responder->charge->take(memory_of_items(request)); !taken)
         return responder->finish(taken.error().code == ErrorCode::kOverloaded
                                      ? Code::kUnavailable

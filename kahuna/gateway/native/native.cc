@@ -202,7 +202,7 @@ class Session final : public node::NativeFrontend::Session {
     const wire::Request* request =
         kind == codec::FrameKind::kRequest ? node::decode_request(payload) : nullptr;
     if (!request || (request->forwarded() && !forwards_))
-      return fail(ErrorCode::kInvalid, "not a request of a client");
+      return fail(ErrorCode::kInvalid, "clients may not send this request");
     sign_in();
     const Result<uint64_t> id = responder_->begin(request->id(), payload.size());
     if (!id) {

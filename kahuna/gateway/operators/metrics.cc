@@ -59,15 +59,14 @@ void add_certificates(Exposition& out, const node::NodeStatus& status) {
 void add_health(Exposition& out, const node::NodeStatus& status) {
   out.family("kahuna_build_info", Kind::kGauge, "The version of this node's program; always 1.");
   out.sample(1, {{"version", status.version}});
-  out.family("kahuna_condition", Kind::kGauge, "1: it holds; /readyz says what to do.");
+  out.family("kahuna_condition", Kind::kGauge, "1: the condition is active; /readyz has advice.");
   for (const node::HealthCondition& each : node::evaluate_conditions(status.health))
     out.sample(each.text.empty() ? 0 : 1, {{"condition", each.name}});
   out.gauge("kahuna_clock_offset_seconds", "This machine's clock minus the members' time of day.",
             static_cast<double>(status.health.clock_error_ms) / 1000);
   if (status.disk_total_bytes == 0) return;
-  out.gauge("kahuna_disk_free_bytes", "Free room on the volume of the data.",
-            status.disk_free_bytes);
-  out.gauge("kahuna_disk_size_bytes", "Size of the volume of the data.", status.disk_total_bytes);
+  out.gauge("kahuna_disk_free_bytes", "Free space on the data volume.", status.disk_free_bytes);
+  out.gauge("kahuna_disk_size_bytes", "Size of the data volume.", status.disk_total_bytes);
 }
 
 void add_partitions(Exposition& out, const node::NodeStatus& status) {
@@ -90,7 +89,7 @@ void add_partitions(Exposition& out, const node::NodeStatus& status) {
              "Replicas on this node that know of no leader.");
   out.sample(without);
   out.family("kahuna_partitions_damaged", Kind::kGauge,
-             "Replicas on this node of which the disk has lost a part that is not back yet.");
+             "Replicas on this node with lost data that is not repaired yet.");
   out.sample(damaged);
   out.family("kahuna_partitions_moving", Kind::kGauge,
              "Partitions that this node leads and that wait for a new replica.");
@@ -98,7 +97,7 @@ void add_partitions(Exposition& out, const node::NodeStatus& status) {
   out.family("kahuna_cluster_partitions", Kind::kGauge,
              "Partitions of the whole cluster, meta included.");
   out.sample(status.cluster_partitions);
-  out.family("kahuna_drained", Kind::kGauge, "1: this node is to hold no replicas.");
+  out.family("kahuna_drained", Kind::kGauge, "1: this node is drained.");
   out.sample(status.drained ? 1 : 0);
 }
 
@@ -116,8 +115,7 @@ void add_writes(Exposition& out, const node::NodeStatus& status) {
     journal.segments += part.journal.segments;
   }
   out.family("kahuna_write_stage_seconds", Kind::kHistogram,
-             "Writes that this node leads: how long after it was received a write has reached each "
-             "stage.");
+             "Time from the arrival of a write at this leader to each stage.");
   const node::StageTimes stages = node::stages_of(status);
   for (size_t i = 0; i < node::kStages.size(); ++i)
     out.sample(stages[i].coarse(), {{"stage", node::kStages[i]}});
@@ -138,7 +136,7 @@ void add_writes(Exposition& out, const node::NodeStatus& status) {
              "Writes that are proposed and not answered yet.");
   out.sample(all.writes_pending);
   out.family("kahuna_elections_won_total", Kind::kCounter,
-             "How often a replica on this node has begun to lead.");
+             "Elections that replicas on this node have won.");
   out.sample(all.elections);
 }
 
@@ -173,10 +171,10 @@ void add_memory(Exposition& out, const node::NodeStatus& status, const MemoryBud
   out.sample(of_store(&Usage::index_bytes), {{"part", "indexes"}});
   out.sample(of_store(&Usage::buffer_bytes), {{"part", "write-buffers"}});
   out.sample(budget.used(), {{"part", "requests"}});
-  out.family("kahuna_cache_hits_total", Kind::kCounter, "Lookups that a cache has answered.");
+  out.family("kahuna_cache_hits_total", Kind::kCounter, "Cache hits.");
   out.sample(of_loops(&Counters::key_hits), {{"cache", "keys"}});
   out.sample(of_store(&Usage::cache_hits), {{"cache", "blocks"}});
-  out.family("kahuna_cache_misses_total", Kind::kCounter, "Lookups that a cache has not answered.");
+  out.family("kahuna_cache_misses_total", Kind::kCounter, "Cache misses.");
   out.sample(of_loops(&Counters::key_misses), {{"cache", "keys"}});
   out.sample(of_store(&Usage::cache_misses), {{"cache", "blocks"}});
   out.family(
@@ -201,15 +199,14 @@ std::string metrics_of(const node::NodeStatus& status, const MemoryBudget& budge
   out.sample(status.serving ? 1 : 0);
   out.family("kahuna_disk_full", Kind::kGauge, "1: the disk of this node is full.");
   out.sample(status.disk_full ? 1 : 0);
-  out.family("kahuna_peer_connected", Kind::kGauge, "1: this node is connected to that one.");
+  out.family("kahuna_peer_connected", Kind::kGauge, "1: this node is connected to the peer.");
   for (const node::NodeStatus::Peer& peer : status.peers)
     out.sample(peer.connected ? 1 : 0, {{"peer", peer.name}});
   out.family("kahuna_peer_relayed", Kind::kGauge,
-             "1: this node reaches that one only through a third node.");
+             "1: this node reaches the peer only through a relay.");
   for (const node::NodeStatus::Peer& peer : status.peers)
     out.sample(peer.relay.empty() ? 0 : 1, {{"peer", peer.name}});
-  out.family("kahuna_peer_round_trip_seconds", Kind::kHistogram,
-             "From a ping to that node until its answer.");
+  out.family("kahuna_peer_round_trip_seconds", Kind::kHistogram, "Round-trip time to the peer.");
   for (const node::NodeStatus::Peer& peer : status.peers)
     out.sample(peer.round_trips, {{"peer", peer.name}});
   out.family("kahuna_connections", Kind::kGauge,
@@ -218,13 +215,13 @@ std::string metrics_of(const node::NodeStatus& status, const MemoryBudget& budge
   out.family("kahuna_requests_in_flight", Kind::kGauge, "Requests that are not answered yet.");
   out.sample(status.in_flight);
   out.family("kahuna_request_memory_bytes", Kind::kGauge,
-             "Charged for the requests, replies and open transactions of clients.");
+             "Memory used by the requests, replies and open transactions of clients.");
   out.sample(budget.used());
-  out.family("kahuna_request_memory_limit_bytes", Kind::kGauge, "The budget for these charges.");
+  out.family("kahuna_request_memory_limit_bytes", Kind::kGauge, "The memory budget for requests.");
   out.sample(budget.capacity());
   add_memory(out, status, budget);
   out.family("kahuna_request_memory_refusals_total", Kind::kCounter,
-             "Times that a client had to wait, or was refused, for lack of room in that budget.");
+             "Requests that waited or were refused because the memory budget was full.");
   out.sample(budget.refusals());
   add_certificates(out, status);
   add_health(out, status);

@@ -6,7 +6,7 @@ void add_process(Exposition& out, const node::ProcessFigures& process) {
   out.family("process_cpu_seconds_total", Exposition::Kind::kCounter,
              "Processor time of the process.");
   out.sample(process.cpu_seconds);
-  out.gauge("process_start_time_seconds", "When the process began, since 1970.",
+  out.gauge("process_start_time_seconds", "Start time of the process, since 1970.",
             process.start_seconds);
   out.gauge("process_resident_memory_bytes", "Resident memory.", process.resident_bytes);
   out.gauge("process_virtual_memory_bytes", "Virtual memory.", process.virtual_bytes);
@@ -22,10 +22,9 @@ void add_backups(Exposition& out, const node::NodeStatus& status) {
   const node::BackupState& last = status.backups;
   if (schedule.target.empty()) return;
   out.gauge("kahuna_backup_age_seconds",
-            "Since the moment of the last good scheduled backup; before the first one, since the "
-            "schedule was set.",
+            "Age of the last good scheduled backup; before the first one, age of the schedule.",
             node::backup_age_seconds(schedule, last, status.wall_ms));
-  out.gauge("kahuna_backup_interval_seconds", "Between two scheduled backups.",
+  out.gauge("kahuna_backup_interval_seconds", "Interval of scheduled backups.",
             schedule.every_seconds);
   out.gauge("kahuna_backup_failing", "1: the last attempt has failed.", last.error.empty() ? 0 : 1);
   out.gauge("kahuna_backup_prune_failing", "1: expired backups could not be deleted.",

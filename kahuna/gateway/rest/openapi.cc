@@ -17,7 +17,7 @@ std::string openapi(std::string_view more_paths, std::string_view more_schemas) 
         "summary": "Lists keys, or shows their changes as server-sent events",
         "parameters": [
           {"name": "prefix", "in": "query", "required": true, "schema": {"type": "string"}, "description": "the prefix of the keys"},
-          {"name": "limit", "in": "query", "schema": {"type": "integer", "minimum": 1}, "description": "list only so many keys"},
+          {"name": "limit", "in": "query", "schema": {"type": "integer", "minimum": 1}, "description": "the maximum number of keys"},
           {"name": "watch", "in": "query", "allowEmptyValue": true, "schema": {"type": "string"}, "description": "send events: put, delete and expire"},
           {"name": "ephemeral", "in": "query", "allowEmptyValue": true, "schema": {"type": "string"}, "description": "keys that live in memory"}
         ],
@@ -48,7 +48,7 @@ std::string openapi(std::string_view more_paths, std::string_view more_schemas) 
       "put": {
         "summary": "Writes a key",
         "parameters": [
-          {"name": "ttl", "in": "query", "schema": {"type": "string", "examples": ["30s", "500ms", "5m"]}, "description": "the key expires so long after this"},
+          {"name": "ttl", "in": "query", "schema": {"type": "string", "examples": ["30s", "500ms", "5m"]}, "description": "the key's time to live"},
           {"name": "If-Match", "in": "header", "schema": {"type": "string"}, "description": "write only if the key has this revision, or exists (*)"},
           {"name": "If-None-Match", "in": "header", "schema": {"type": "string"}, "description": "write only if the key has none of these revisions, or does not exist (*)"}
         ],
@@ -76,10 +76,10 @@ std::string openapi(std::string_view more_paths, std::string_view more_schemas) 
       "post": {
         "summary": "Sends the changes of persistent keys as server-sent events",
         "requestBody": {"content": {"application/json": {"schema": {"type": "object", "properties": {
-          "scopeKind": {"enum": [0, 1, 2], "default": 0, "description": "0: a key, 1: keys that begin so, 2: keys of a bucket"},
+          "scopeKind": {"enum": [0, 1, 2], "default": 0, "description": "0: a key, 1: keys with this prefix, 2: keys of a bucket"},
           "scopeValue": {"type": "string"},
           "startKey": {"type": ["string", "null"], "description": "of a bucket: the first key"},
-          "endKey": {"type": ["string", "null"], "description": "of a bucket: the first key that is not wanted"},
+          "endKey": {"type": ["string", "null"], "description": "of a bucket: the end key, exclusive"},
           "keysOnly": {"type": "boolean", "description": "events have no values"},
           "partitions": {"type": "array", "items": {"type": "integer"}, "description": "only events of these"},
           "resumeFrom": {"$ref": "#/components/schemas/Time", "description": "the commitTimestamp of the last event before a break"}
@@ -98,7 +98,7 @@ std::string openapi(std::string_view more_paths, std::string_view more_schemas) 
           "holderId": {"type": ["string", "null"], "description": "acquire; list: of this holder alone"},
           "partitions": {"type": "array", "items": {"type": "integer"}, "description": "acquire: a hold for each"},
           "timestamp": {"$ref": "#/components/schemas/Time", "description": "versions since then are kept"},
-          "leaseMs": {"type": "integer", "description": "acquire, renew: for so long"},
+          "leaseMs": {"type": "integer", "description": "acquire, renew: the hold's duration"},
           "holdIds": {"type": "array", "items": {"type": "string"}, "description": "renew, release"}
         }}}}},
         "responses": {

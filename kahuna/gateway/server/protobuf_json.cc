@@ -203,7 +203,7 @@ Result<std::string> json_to_protobuf(const JsonDialect& dialect, std::string_vie
   boost::json::error_code error;
   const JsonValue value = boost::json::parse(json, error, {}, options);
   if (error) return fail(ErrorCode::kInvalid, "the body is not JSON: " + error.message());
-  if (!value.is_object()) return fail(ErrorCode::kInvalid, "the body is no JSON object");
+  if (!value.is_object()) return fail(ErrorCode::kInvalid, "the body is not a JSON object");
   return message_for(dialect, value.get_object(), shape);
 }
 

@@ -67,7 +67,7 @@ Result<> validate(const Shape& shape, std::string_view bytes) {
       RETURN_IF_ERROR(validate_field(*field, reader));
     }
   } catch (const protozero::exception&) {
-    return fail(ErrorCode::kInvalid, "the request is no protobuf message");
+    return fail(ErrorCode::kInvalid, "the request is not a protobuf message");
   }
   return {};
 }

@@ -34,7 +34,7 @@ struct ConditionList {
 void add_start_conditions(const Health& health, ConditionList& list) {
   list.add(health.is_waiting,
            {.name = "waiting",
-            .text = "waits to be let into a cluster: kahuna members add " + health.address,
+            .text = "waits to join a cluster: kahuna members add " + health.address,
             .advice = "run that command at a member",
             .is_problem = true,
             .failed_check = kMemberCheck});
@@ -74,7 +74,7 @@ void add_replica_conditions(const Health& health, ConditionList& list) {
   list.add(health.stopped > 0, {.name = "partitions_stopped",
                                 .text = with_unit(health.stopped, "partition") +
                                         (health.stopped == 1 ? " has" : " have") +
-                                        " stopped: nodes that are up have lost what it takes",
+                                        " stopped: the running nodes have lost required data",
                                 .advice = "see docs/repair.md, and start all nodes",
                                 .is_problem = true,
                                 .failed_check = kDamageCheck,

@@ -80,7 +80,7 @@ void Directory::trust_own_log() {
 
 Error Directory::not_current() {
   return {ErrorCode::kUnavailable,
-          "this node does not know the present users: it is starting, or reaches no majority; try "
+          "this node does not know the current users: it is starting, or reaches no majority; try "
           "again"};
 }
 

@@ -9,7 +9,7 @@ namespace {
 // Empty: the handshake is genuine.
 std::string forgery_in(const Hello& hello, const Certified& certified,
                        const std::vector<HelloMember>& members) {
-  if (certified.name.empty()) return "has shown no certificate";
+  if (certified.name.empty()) return "has presented no certificate";
   if (!certified.is_node && !MUTANT(any_certificate_makes_a_node))
     return "its certificate lacks OU=" + std::string(tls::kNodeUnit);
   if (certified.name != hello.name && !MUTANT(node_name_not_compared))

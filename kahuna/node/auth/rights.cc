@@ -25,7 +25,7 @@ using access::Right;
 template <class Table>
 Result<Body<Table>> body_of(const Request& request) {
   auto body = Body<Table>::read(request.command.body);
-  if (!body) return fail(ErrorCode::kInvalid, "the request's body is not understood");
+  if (!body) return fail(ErrorCode::kInvalid, "the request's body is malformed");
   return *std::move(body);
 }
 

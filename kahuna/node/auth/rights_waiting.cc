@@ -89,7 +89,7 @@ void authorize_lease(Admitted its, access::Right right, std::string_view from = 
     if (!response.ok()) return its.refuse(std::move(response.error));
     if (response.answer == Answer::kNotFound) return its.proceed();
     const auto page = Body<leases::Shown>::read(response.body);
-    if (!page) return its.refuse({ErrorCode::kVersion, "a node's answer is not understood"});
+    if (!page) return its.refuse({ErrorCode::kVersion, "a node's answer is malformed"});
     for (const leases::Key* key : all((*page)->keys()))
       if (!its.caller->has(right, view_of(key->bytes())))
         return its.refuse(

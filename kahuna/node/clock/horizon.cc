@@ -105,7 +105,7 @@ Result<partition::Command> Horizon::hold_command(const Request& request) const {
   const auto body = Body<keys::Hold>::read(request.command.body);
   const std::string& id = request.command.key;
   if (!body || id.empty() || id.size() > 128)
-    return fail(ErrorCode::kInvalid, "a hold is named by 1 to 128 bytes");
+    return fail(ErrorCode::kInvalid, "the name of a hold has 1 to 128 bytes");
   partition::Command command;
   command.key = std::string(kHoldPrefix) + id;
   if ((*body)->ttl_ms() == 0) {

@@ -119,7 +119,7 @@ void Oracle::on_recorded(Timestamp end, std::optional<WallTime> wall,
   if (!reply) return fail_all(confirmed_, reply.error());
   if (reply->outcome != partition::Outcome::kDone) {
     SOMETIMES(timeline_window_of_another_leader);
-    return fail_all(confirmed_, {ErrorCode::kUnavailable, "another node issues timestamps by now"});
+    return fail_all(confirmed_, {ErrorCode::kUnavailable, "another node now issues timestamps"});
   }
   revision_ = reply->revision;
   if (!is_void) timeline_.recorded(end);

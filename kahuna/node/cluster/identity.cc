@@ -51,10 +51,10 @@ Result<Founding> unpack(const meta::Founding& stored) {
   if (!stored.members() || stored.members()->size() == 0 ||
       stored.members()->size() > kMembersMax || f.partitions == 0 ||
       f.partitions > kPartitionsMax || !f.cluster)
-    return fail(ErrorCode::kDamaged, "the founding record is not well formed");
+    return fail(ErrorCode::kDamaged, "the founding record is malformed");
   for (const auto* m : *stored.members()) {
     if (!m->name() || !m->address() || m->node() == 0)
-      return fail(ErrorCode::kDamaged, "a founding member is not well formed");
+      return fail(ErrorCode::kDamaged, "a founding member is malformed");
     ASSIGN_OR_RETURN(Address address, parse_address(m->address()->string_view()));
     f.members.push_back({NodeId(m->node()), m->name()->str(), address, m->incarnation()});
   }
@@ -75,10 +75,10 @@ Result<Roster> unpack(const meta::Roster& stored) {
   Roster roster;
   roster.revision = Revision(stored.revision());
   if (!stored.members() || stored.members()->size() == 0 || stored.members()->size() > kRosterMax)
-    return fail(ErrorCode::kDamaged, "the roster is not well formed");
+    return fail(ErrorCode::kDamaged, "the member list is malformed");
   for (const auto* m : *stored.members()) {
     if (!m->name() || !m->address() || m->node() == 0 || m->state() < 1 || m->state() > 3)
-      return fail(ErrorCode::kDamaged, "a member of the roster is not well formed");
+      return fail(ErrorCode::kDamaged, "an entry of the member list is malformed");
     ASSIGN_OR_RETURN(Address address, parse_address(m->address()->string_view()));
     roster.members.push_back({NodeId(m->node()), m->name()->str(), std::move(address),
                               m->incarnation(), static_cast<MemberState>(m->state()),
@@ -86,7 +86,7 @@ Result<Roster> unpack(const meta::Roster& stored) {
   }
   if (std::none_of(roster.members.begin(), roster.members.end(),
                    [](const RosterMember& m) { return m.state == MemberState::kVoter; }))
-    return fail(ErrorCode::kDamaged, "nobody of the roster votes");
+    return fail(ErrorCode::kDamaged, "the member list has no voter");
   return roster;
 }
 
@@ -108,7 +108,7 @@ std::string encode_roster(const Roster& roster) {
 Result<Roster> decode_roster(ByteView bytes) {
   flatbuffers::Verifier verifier(reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size());
   if (bytes.empty() || !verifier.VerifyBuffer<meta::Roster>(nullptr))
-    return fail(ErrorCode::kDamaged, "the roster does not verify");
+    return fail(ErrorCode::kDamaged, "the member list cannot be decoded");
   return unpack(*flatbuffers::GetRoot<meta::Roster>(bytes.data()));
 }
 
@@ -121,7 +121,7 @@ std::string encode_founding(const Founding& founding) {
 Result<Founding> decode_founding(ByteView bytes) {
   flatbuffers::Verifier verifier(reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size());
   if (!verifier.VerifyBuffer<meta::Founding>(nullptr))
-    return fail(ErrorCode::kDamaged, "the founding record does not verify");
+    return fail(ErrorCode::kDamaged, "the founding record cannot be decoded");
   return unpack(*flatbuffers::GetRoot<meta::Founding>(bytes.data()));
 }
 

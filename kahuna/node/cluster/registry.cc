@@ -54,7 +54,7 @@ Result<> Registry::judge(NodeId node, const std::string& name, const Boots& boot
   auto known = recorded(node);
   if (!known)
     return fail(ErrorCode::kUnavailable,
-                "what is on record of node '" + name + "' cannot be read: " + known.error().text);
+                "the boot record of node '" + name + "' cannot be read: " + known.error().text);
   const bool stale = (*known && !can_have_been(boots, **known)) || contradicts_log(node, boots);
   const bool has_rival = met != heard_.end() && !can_have_been(boots, met->second.back());
   if ((!stale && !has_rival) || MUTANT(earlier_boot_accepted)) return {};
@@ -62,7 +62,7 @@ Result<> Registry::judge(NodeId node, const std::string& name, const Boots& boot
   if (stale) return fail(earlier_copy(name));
   // Either of the two may be the copy, so this refusal stops no node.
   return fail(ErrorCode::kUnavailable, "another boot of node '" + name +
-                                           "' was met; one of the two runs on an earlier copy");
+                                           "' was seen; one of the two runs on an earlier copy");
 }
 
 bool Registry::has_recorded_met(NodeId node) const {

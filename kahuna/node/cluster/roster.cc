@@ -45,8 +45,7 @@ const RosterMember* find_wished(const Roster& roster, std::string_view name) {
 }
 
 Error no_such_wish() {
-  return {ErrorCode::kInvalid,
-          "members join, are removed and are promoted; this server is older than its client"};
+  return {ErrorCode::kInvalid, "unknown membership command; this server is older than its client"};
 }
 
 Result<std::optional<Roster>> join(const Roster& roster, const std::vector<std::string>& words) {
@@ -82,10 +81,9 @@ Result<std::optional<Roster>> join(const Roster& roster, const std::vector<std::
 }  // namespace
 
 Error was_removed(std::string_view name) {
-  return {ErrorCode::kRemoved,
-          "node '" + std::string(name) +
-              "' was removed from the cluster; its data directory is of no use any more: to come "
-              "back, start it on an empty one with --join"};
+  return {ErrorCode::kRemoved, "node '" + std::string(name) +
+                                   "' was removed from the cluster; its data directory cannot be "
+                                   "reused: to rejoin, start it on an empty one with --join"};
 }
 
 const RosterMember* find_member(const Roster& roster, NodeId node) {
@@ -180,7 +178,7 @@ Result<std::optional<Roster>> fulfil(const Roster& roster, std::string_view wish
   if (member->state == MemberState::kRemoved) return fail(was_removed(member->name));
   if (member->state == MemberState::kVoter && count(roster, MemberState::kVoter) == 1)
     return fail(ErrorCode::kInvalid,
-                "'" + words[1] + "' is the last member that votes; nobody would hold the data");
+                "'" + words[1] + "' is the last voter; no node would hold the data");
   Roster next = roster;
   next.members[static_cast<size_t>(member - roster.members.data())].state = state;
   while (count(next, MemberState::kRemoved) > kRemovedMax)

@@ -8,7 +8,7 @@
 namespace kahuna::node {
 
 Result<> ShardEngine::write(const engine::WriteBatch&) {
-  UNREACHABLE("writes of a shard are asked for");
+  UNREACHABLE("a shard sends its writes to the main loop");
 }
 
 void ShardEngine::start_write(std::shared_ptr<const engine::WriteBatch> batch,

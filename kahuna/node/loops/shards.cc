@@ -334,10 +334,10 @@ void Shards::publish(ReplicaEvent event) {
 // --- from other loops ---
 
 void Shards::ask_write(std::shared_ptr<const engine::WriteBatch>) {
-  UNREACHABLE("replicas of the home loop write to the engine themselves");
+  UNREACHABLE("replicas of the main loop write to the engine themselves");
 }
 void Shards::ask_flush() {
-  UNREACHABLE("replicas of the home loop flush the engine themselves");
+  UNREACHABLE("replicas of the main loop flush the engine themselves");
 }
 
 void Shards::write_for(size_t loop, std::shared_ptr<const engine::WriteBatch> batch) {

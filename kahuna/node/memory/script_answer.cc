@@ -35,8 +35,7 @@ std::string write(const ScriptEnd& end, bool forgotten) {
 
 ScriptEnd conflict_end(Timestamp age) {
   return {.outcome = {.kind = script::Kind::kAborted,
-                      .reason = "Transaction aborted: another one has changed what it reads or "
-                                "writes"},
+                      .reason = "Transaction aborted: another one has changed one of its keys"},
           .conflict = true,
           .age = age};
 }

@@ -131,7 +131,8 @@ Reports::Reports(Host& host, Service& service, Router& router, const BackupSched
 
 void Reports::serve(Call&& call) {
   if (fibers_.live() >= kReportsAtOnce)
-    return call.done({.error = {ErrorCode::kOverloaded, "this node works on too many reports"}});
+    return call.done(
+        {.error = {ErrorCode::kOverloaded, "this node is busy with too many reports"}});
   fibers_.spawn("report", [this, its = std::move(call)](Suspend s) mutable {
     Result<std::string> report = make(s, its.request);
     its.done(report ? Response{.answer = Answer::kDone, .body = *std::move(report)}

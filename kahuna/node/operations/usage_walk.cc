@@ -26,7 +26,7 @@ std::vector<partition::PositionRange> user_ranges(const Service& service) {
 Result<std::vector<UsagePage>> read_pages(Suspend s, const UsageWalk& walk, UsageQuery query,
                                           std::span<const partition::PositionRange> ranges) {
   if (walk.service.level() < kUsageLevel)
-    return fail(ErrorCode::kVersion, "this needs the present version on all members");
+    return fail(ErrorCode::kVersion, "this needs the current version on all members");
   std::vector<Request> requests;
   for (const auto& [start, end] : ranges) {
     query.from = start;

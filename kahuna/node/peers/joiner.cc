@@ -22,7 +22,7 @@ std::string Joiner::outcomes() const {
   std::string all;
   for (size_t i = 0; i < addresses_.size(); ++i)
     all += (i ? "; " : "") + to_string(addresses_[i]) + ": " +
-           (outcomes_[i].empty() ? "not asked yet" : outcomes_[i]);
+           (outcomes_[i].empty() ? "not contacted yet" : outcomes_[i]);
   return all;
 }
 
@@ -113,11 +113,11 @@ void Joiner::on_response(ByteView payload) {
   if (code == ErrorCode::kOk && response->outcome() == wire::Outcome::Done) {
     SOMETIMES(node_was_let_in);
     back_off_.reset();
-    outcomes_[next_] = "it has let this node in; the members have not come to it yet";
+    outcomes_[next_] = "it has admitted this node; the members have not connected yet";
     return again(kPatience);
   }
   Error error(code, response->text() ? response->text()->str() : std::string());
-  if (code == ErrorCode::kOk) error.text = "somebody else changed members at that moment";
+  if (code == ErrorCode::kOk) error.text = "another membership change was in progress";
   if (code != ErrorCode::kRemoved && code != ErrorCode::kInvalid)
     return try_another(std::move(error.text));
   connection_.reset();

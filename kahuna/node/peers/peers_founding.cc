@@ -59,7 +59,7 @@ std::string Peers::asked() const {
   for (const auto& d : dialers_)
     all += (all.empty() ? "" : "; ") + d->name() + " at " + to_string(d->address()) + ": " +
            (d->up()                ? "it waits, too"
-            : d->trouble().empty() ? "not asked yet"
+            : d->trouble().empty() ? "not contacted yet"
                                    : d->trouble());
   return all;
 }

@@ -12,8 +12,8 @@ namespace {
 constexpr int kStoppedTimeouts = 4;
 
 constexpr std::string_view kNoHolder =
-    "no node leads from which to fetch it: start the nodes that are down, or give one that has it "
-    "its disk back; when all have lost it, restore a backup";
+    "there is no leader to fetch it from: start the nodes that are down, or reattach a disk that "
+    "has it; if all have lost it, restore a backup";
 
 constexpr std::string_view kAwaitsVoters =
     "the partition serves nothing until its other replicas show whether that write was "
@@ -49,7 +49,7 @@ void DamageReports::report_damage(Group& group) {
   groups_.publish(
       DamageNotice{"partition " + std::to_string(group.id.value()) + ": the disk of node '" +
                    options_.name + "' has lost " + std::to_string(status.lost) +
-                   " entries of its log behind entry " + std::to_string(status.last.index.value()) +
+                   " entries of its log after entry " + std::to_string(status.last.index.value()) +
                    (own(group).place.empty() ? "" : " (" + own(group).place + ")") +
                    ", perhaps acknowledged ones; they are fetched from the other replicas"});
 }
@@ -72,7 +72,7 @@ void DamageReports::report_repaired(Group& group) {
   own(group).stopped_since.reset();
   groups_.publish(
       DamageNotice{"partition " + std::to_string(group.id.value()) + ": the log on node '" +
-                   options_.name + "' is whole again" +
+                   options_.name + "' is repaired" +
                    (group.replica.took_as_torn()
                         ? "; no other replica had more, so the garbled write is taken as torn"
                         : "")});
@@ -97,10 +97,10 @@ void DamageReports::look_at(Group& group) {
   if (status.lost_with_most && status.lost > 0) {
     SOMETIMES(damage_is_on_a_majority);
     text += "of the " + std::to_string(status.lost) + " entries that node '" + options_.name +
-            "' has lost behind entry " + std::to_string(status.last.index.value()) + ", " +
+            "' has lost after entry " + std::to_string(status.last.index.value()) + ", " +
             nowhere(status) +
-            "; the partition serves nothing until one that has it is back: start the nodes that "
-            "are down, or give one its disk back";
+            "; the partition serves nothing until an intact replica is back: start the nodes that "
+            "are down, or reattach a disk that has the entry";
   } else if (!own(group).state_lost && status.hard_state.is_uncertain) {
     text +=
         "the last write of node '" + options_.name + "' is garbled; " + std::string(kAwaitsVoters);
@@ -124,11 +124,11 @@ std::vector<Damage> DamageReports::damaged() const {
       text = "the last write to the log is garbled; " +
              std::string(stopped ? kAwaitsVoters : "comparing the log with the other replicas");
     } else if (own(*group).faulty) {
-      text = "repairing " + std::to_string(status.lost) + " entries of the log behind entry " +
+      text = "repairing " + std::to_string(status.lost) + " entries of the log after entry " +
              std::to_string(status.last.index.value());
       if (status.lost_asked > 0) text += "; " + nowhere(status);
       if (stopped)
-        text += ": the partition has stopped, and serves nothing until one that has it is back";
+        text += ": the partition has stopped, and serves nothing until an intact replica is back";
     } else if (stopped) {
       text = "the state is lost, and " + std::string(kNoHolder);
     } else {

@@ -75,7 +75,7 @@ void LeaderTransfer::leave_slow_disk(Group& group) {
   slow_disk_.given_away(group.id, now);
   groups_.publish(SlowDiskNotice{"partition " + std::to_string(group.id.value()) +
                                  ": the disk of node '" + options_.name +
-                                 "' makes the others wait; another node is asked to lead"});
+                                 "' delays writes; leadership moves to another node"});
 }
 
 void LeaderTransfer::after_step(Group& group) {

@@ -84,7 +84,7 @@ bool Proposer::waits_for_readers(Group& group) {
 
 Result<> Proposer::serve_barrier(Group& group, const partition::Query& query) {
   const auto body = Body<txn::Barrier>::read(query.body);
-  if (!body || !(*body)->id()) return fail(ErrorCode::kInvalid, "the barrier is not understood");
+  if (!body || !(*body)->id()) return fail(ErrorCode::kInvalid, "the barrier is malformed");
   const ReadBarriers::Name name = partition::name_of(
       {.client = (*body)->id()->client(), .sequence = (*body)->id()->sequence()});
   const Time now = host_.clock->now();

@@ -38,14 +38,12 @@ Result<> ReadIndex::read(PartitionId id, Token token, Timestamp at, const partit
   if (groups_.stopped() || !group->leads()) return fail(groups_.refuse(*group));
   if (disk_.is_full() && !group->apply->waiting.empty() && !group->apply->is_fetching &&
       !group->replica.transferring())
-    return fail(ErrorCode::kNoSpace,
-                "the disk of node '" + options_.name +
-                    "' is full: it could not apply all that was "
-                    "written and answers no reads until there is room; free some space there");
+    return fail(ErrorCode::kNoSpace, "the disk of node '" + options_.name +
+                                         "' is full: it cannot apply its log and answers no reads "
+                                         "until there is room; free some space there");
   // Clients retry reads that time out, and a full disk or a busy engine may last.
   if (own(*group).confirmed.size() >= kReadsWaitingMax)
-    return fail(ErrorCode::kOverloaded,
-                "too many reads wait until this node has applied what was written");
+    return fail(ErrorCode::kOverloaded, "too many reads wait for this node to apply its log");
   if (query && query->kind == partition::kKeyspaceAwait && await_revision(*group, token, *query))
     return {};
   if (query && query->kind != partition::kReplicas && query->kind != partition::kListPart &&
@@ -249,7 +247,7 @@ void ReadIndex::fail_snapshots(Group& group) {
       own(group).confirmed.push_back(read);
     else
       end_read(group, read.token,
-               fail(ErrorCode::kNotLeader, "leadership was lost before all was applied"));
+               fail(ErrorCode::kNotLeader, "leadership was lost before the log was applied"));
   }
 }
 

@@ -19,9 +19,9 @@ Error lost_for_good(PartitionId id, Index reached) {
 Error promises_lost(PartitionId id, Index reached) {
   return {ErrorCode::kDamaged,
           "partition " + std::to_string(id.value()) +
-              ": neither its state nor its log is here any more, which reached entry " +
+              ": its state and its log are missing; the log had reached entry " +
               std::to_string(reached.value()) +
-              ": what this node has promised of it is not known; remove it from the cluster and "
+              ": this node's votes and acknowledgements are lost; remove it from the cluster and "
               "start a new one on an empty directory"};
 }
 

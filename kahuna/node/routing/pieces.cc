@@ -115,7 +115,7 @@ struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
     if (!piece.ok()) return done({.error = std::move(piece.error)});
     const auto counted = Body<keys::Counted>::read(piece.body);
     if (!piece.page || !counted)
-      return done({.error = {ErrorCode::kVersion, "a node's page is not understood"}});
+      return done({.error = {ErrorCode::kVersion, "a node's page is malformed"}});
     if (at == kFresh) at = piece.at;
     if (!route) route = std::move(piece.route);
     if (is_full() && !piece.page->items.empty()) {

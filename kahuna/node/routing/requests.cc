@@ -72,8 +72,8 @@ Response response_of(partition::Reply reply) {
     case partition::Outcome::kNotFound: response.answer = Answer::kNotFound; break;
     case partition::Outcome::kTooOld:
       response.error = {ErrorCode::kTooOld,
-                        "the operation's id is older than what this partition remembers; whether "
-                        "an earlier attempt was executed is not known"};
+                        "the request id is too old for this partition; whether an earlier attempt "
+                        "was executed is not known"};
       break;
     case partition::Outcome::kRefused:
       response.error = {ErrorCode::kInvalid,

@@ -239,9 +239,9 @@ void Service::check_time(Request& request, Origin origin) {
   auto go_on = [this, token, request = std::move(request)](Timestamp) mutable {
     if (!pending_.find(token)) return;
     if (has_unseen_timestamp(request))
-      return finish(token, {.error = {ErrorCode::kInvalid,
-                                      "the request names a time that has not come yet, by the "
-                                      "cluster's clock"}});
+      return finish(token,
+                    {.error = {ErrorCode::kInvalid,
+                               "the request names a time in the future of the cluster's clock"}});
     Pending checked = pending_.take(token);
     ask(request, std::move(checked.origin));
     consider_idle();
@@ -370,7 +370,7 @@ void Service::consider_idle() {
 }
 
 Error Service::stopping() const {
-  return {ErrorCode::kClosed, "node '" + options_.name + "' is about to stop; ask another"};
+  return {ErrorCode::kClosed, "node '" + options_.name + "' is about to stop; try another"};
 }
 
 void Service::sample(const Request& request) {
@@ -489,7 +489,7 @@ void Service::write(Token token, PartitionId id, partition::Command& command, bo
       on_write(token, std::move(reply));
     };
     Pending* admitted = pending_.find(token);
-    if (!admitted) return done(fail(ErrorCode::kTimeout, "nobody waits for the answer any more"));
+    if (!admitted) return done(fail(ErrorCode::kTimeout, "the request was abandoned"));
     if (refusal) return finish(token, *std::move(refusal));
     admitted->age = its->age;
     its->ephemeral ? apply_ephemeral(its->partition, its->command, done)
@@ -543,7 +543,7 @@ void Service::on_refused(Token token, const partition::Reply& reply) {
   std::optional<Refused> refused = read_refused(reply.body);
   if (!refused)
     return finish(token, {.error = {ErrorCode::kTooLarge,
-                                    "the transaction rests on too many ephemeral keys"}});
+                                    "the transaction has read too many ephemeral keys"}});
   const PartitionId partition = pending_.find(token)->partition;
   if (refused->intent.empty()) {
     // The transaction is too large for one entry, or an earlier attempt has used a coordinator.
@@ -581,7 +581,7 @@ void Service::on_write(Token token, Result<partition::Reply> reply) {
 
 Result<> Service::admit(Token token, size_t bytes) {
   Pending* pending = pending_.find(token);
-  if (!pending) return fail(ErrorCode::kTimeout, "nobody waits for the answer any more");
+  if (!pending) return fail(ErrorCode::kTimeout, "the request was abandoned");
   Result<> admitted = pending->origin.asker->admit_answer(bytes);
   if (!admitted) SOMETIMES(read_refused_for_unsent_answers);
   return admitted;

@@ -96,7 +96,7 @@ Result<Outcome> ScriptDirect::carry_out(const script::Command& command, const st
       request.body = make_body([&](auto& builder) { return counters::CreateAdd(builder, amount); });
       ASSIGN_OR_RETURN(const txn::Reply reply, write(command.ephemeral, std::move(request)));
       const auto added = Body<counters::Added>::read(reply.body);
-      if (!added) return fail(ErrorCode::kVersion, "a node's answer is not understood");
+      if (!added) return fail(ErrorCode::kVersion, "a node's answer is malformed");
       Outcome outcome = outcome_of(Kind::kSet, key, reply);
       outcome.items[0].value = std::to_string((*added)->value());
       return outcome;

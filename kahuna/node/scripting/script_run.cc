@@ -115,7 +115,7 @@ class Run {
     if (runner_.host.clock->now() >= runner_.deadline) {
       // The outcome of an earlier run is unknown.
       if (call_.again && may_write_)
-        return {.error = {ErrorCode::kTimeout, "the script's time is over"}};
+        return {.error = {ErrorCode::kTimeout, "the script timed out"}};
       return provisional({.outcome = aborted("Transaction aborted by timeout"), .timed_out = true});
     }
     return {.error = std::move(error)};

@@ -20,14 +20,14 @@ constexpr uint8_t kReadKind = 20, kRangeKind = 22;  // kahuna/partition/state/ki
 constexpr uint32_t kPageMax = 1000;
 
 std::unexpected<Error> malformed_reply() {
-  return fail(ErrorCode::kVersion, "a node's answer is not understood");
+  return fail(ErrorCode::kVersion, "a node's answer is malformed");
 }
 std::unexpected<Error> too_much() {
   return fail(ErrorCode::kTooLarge,
               "The script reads more than " + std::to_string(script::kMemoryMax >> 20) + " MiB");
 }
 std::unexpected<Error> too_late() {
-  return fail(ErrorCode::kTimeout, "the script's time is over");
+  return fail(ErrorCode::kTimeout, "the script timed out");
 }
 
 }  // namespace

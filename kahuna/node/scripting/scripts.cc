@@ -70,7 +70,7 @@ Scripts::Scripts(World world)
 
 void Scripts::run(Request&& request, Done done, CountedPtr<Responder> client) {
   const auto body = Body<scripts::Run>::read(request.command.body);
-  if (!body) return done(refused({ErrorCode::kInvalid, "the request's body is not understood"}));
+  if (!body) return done(refused({ErrorCode::kInvalid, "the request's body is malformed"}));
   if (!(*body)->text()) {
     const std::string hash(view_of((*body)->hash()));
     if (Program program = world_.programs->find(hash))
@@ -389,10 +389,9 @@ void Scripts::run_in_one_turn(const Shared& job, PartitionId target) {
         }
         if (reply.outcome == partition::Outcome::kOutOfRange) return job->done(split_meanwhile());
         if (reply.outcome == partition::Outcome::kTooOld)
-          return job->done(
-              refused({ErrorCode::kTooOld,
-                       "the operation's id is older than what this partition remembers; "
-                       "whether an earlier attempt was executed is not known"}));
+          return job->done(refused({ErrorCode::kTooOld,
+                                    "the request id is too old for this partition; whether an "
+                                    "earlier attempt was executed is not known"}));
         Response response = script_answer(std::move(reply.body), reply.version, reply.replayed);
         response.provisional = reply.outcome == partition::Outcome::kNotSet;
         job->done(std::move(response));

@@ -37,7 +37,7 @@ struct Listing::Pending {
     const auto body = Body<keys::Listing>::read(page.body);
     if (!page.ok() || !body) {
       if (!error)
-        error = page.ok() ? Error(ErrorCode::kVersion, "a node's listing is not understood")
+        error = page.ok() ? Error(ErrorCode::kVersion, "a node's listing is malformed")
                           : std::move(page.error);
     } else if ((*body)->end() && (end.empty() || view_of((*body)->end()) < end) &&
                !MUTANT(listing_leaves_a_gap)) {

@@ -322,7 +322,7 @@ void LockQueues::leader_changed() {
     SOMETIMES(waiters_for_a_lock_lose_their_leader);
     if (const auto found = queues_.find(lock); found != queues_.end())
       refuse_idle(lock, found->second,
-                  {ErrorCode::kNotLeader, "another node decides about this lock now"});
+                  {ErrorCode::kNotLeader, "the lock's partition has another leader now"});
   }
 }
 
@@ -337,7 +337,7 @@ void LockQueues::close() {
     });
     if (idle == queues_.end()) return;
     refuse_idle(std::string(idle->first), idle->second,
-                {ErrorCode::kClosed, "this node is about to stop; ask another"});
+                {ErrorCode::kClosed, "this node is about to stop; try another"});
   }
 }
 

@@ -197,7 +197,7 @@ Watches::~Watches() {
 void Watches::serve(Request&& request, Done done) {
   const auto body = Body<watch::Watch>::read(request.command.body);
   if (!body || request.command.key.size() > partition::kKeyBytesMax)
-    return done(Response{.error = {ErrorCode::kInvalid, "the request's body is not understood"}});
+    return done(Response{.error = {ErrorCode::kInvalid, "the request's body is malformed"}});
   if (const std::string& name = request.command.key;
       (name.starts_with(partition::kReservedPrefix) && name != partition::kDatabasePrefix) ||
       (name.empty() && !(*body)->prefix()))

@@ -71,7 +71,7 @@ class Siblings::Client final : public Responder {
          has_room(sibling_->bytes_in_transit(), read_bytes_, transit_max_)))
       return {};
     SOMETIMES(loop_reads_no_more_in_this_turn);
-    return fail(ErrorCode::kOverloaded, "more is read at a time than this node answers");
+    return fail(ErrorCode::kOverloaded, "too many reads are in flight on this node");
   }
 
  private:
@@ -108,8 +108,7 @@ Result<> Siblings::send(size_t loop, NodeId via, Token token, Request&& request,
                        (command.conditions.if_value ? command.conditions.if_value->size() : 0);
   if (bytes > 0 && !has_room(batch.request_bytes, bytes, bytes_max_)) {
     SOMETIMES(loop_is_not_given_a_request);
-    return fail(ErrorCode::kOverloaded,
-                "the event loop of the partition has more to write than it takes at a time");
+    return fail(ErrorCode::kOverloaded, "the write queue of the partition's event loop is full");
   }
   batch.request_bytes += bytes;
   request.caller.reset();  // it belongs to this loop, which has checked its rights

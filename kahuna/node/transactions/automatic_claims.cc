@@ -34,7 +34,7 @@ Response claimed(Timestamp version, const std::vector<txn::LockRange>& met) {
 Result<Body<txn::Claims>> claims_in(const Request& request) {
   auto body = Body<txn::Claims>::read(request.command.body);
   if (!body || all((*body)->claims()).size() > txn::kClaimsMax)
-    return fail(ErrorCode::kInvalid, "the transaction is not understood");
+    return fail(ErrorCode::kInvalid, "the transaction is malformed");
   for (const txn::Claim* each : all((*body)->claims()))
     RETURN_IF_ERROR(validate(CheckedRead{text_of(each->from()), text_of(each->to())}));
   return *std::move(body);

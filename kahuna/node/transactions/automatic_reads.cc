@@ -67,7 +67,7 @@ Result<Response> AutomaticLocks::read(Suspend s, Call& call, Time deadline) {
   }
   const auto queue = Body<txn::Queue>::read(value);
   if (!queue || all((*queue)->earlier()).size() > txn::kQueuedReadsMax)
-    return fail(ErrorCode::kInvalid, "the transaction is not understood");
+    return fail(ErrorCode::kInvalid, "the transaction is malformed");
   if (request.at == kFresh) {
     ASSIGN_OR_RETURN(request.at, timestamps_.next(s, deadline));
   }

@@ -125,7 +125,7 @@ void Coordinator::serve(Request&& request, Done done) {
 Result<> Coordinator::read(const Request& request, Work& work) {
   const partition::Command& command = request.command;
   auto body = Body<txn::Transaction>::read(command.body);
-  if (!body) return fail(ErrorCode::kInvalid, "the transaction is not understood");
+  if (!body) return fail(ErrorCode::kInvalid, "the transaction is malformed");
   work.of = command.operation;
   work.id = ids_.next(service_.watermark());
   work.anchor = command.key;
@@ -186,10 +186,9 @@ Response Coordinator::run(Suspend s, Request& request) {
   const bool its = outcome->is_this_run;
   resolver_.resolve(work.id, work.anchor, its ? commit : Timestamp(), work.keys());
   if (!outcome->is_decided() && !MUTANT(too_old_taken_for_aborted))
-    return refuse(
-        {ErrorCode::kTooOld,
-         "the transaction's id is older than what its anchor remembers; whether an earlier "
-         "attempt was committed is not known"});
+    return refuse({ErrorCode::kTooOld,
+                   "the transaction's id is too old for its anchor; whether an earlier attempt was "
+                   "committed is not known"});
   if (outcome->verdict != Verdict::kCommitted) {
     if (!valid) return refuse(std::move(valid.error()));
     return {.answer = Answer::kNotSet, .stamp = service_.watermark(), .body = work.refusal};
@@ -221,7 +220,7 @@ Response Coordinator::serve_txn_read(Suspend s, const Request& request) {
     return read.from < partition::user_positions();
   };
   if (earlier.size() > kEarlierReadsMax || std::ranges::any_of(earlier, is_of_meta))
-    return {.error = {ErrorCode::kInvalid, "the transaction is not understood"}};
+    return {.error = {ErrorCode::kInvalid, "the transaction is malformed"}};
   const Time deadline = host_.clock->now() + request.timeout;
   const auto now = timestamps_.next(s, deadline);
   if (!now) return {.error = now.error()};

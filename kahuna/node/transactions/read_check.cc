@@ -13,7 +13,7 @@ namespace kahuna::node {
 Result<> validate(const CheckedRead& read) {
   if (read.from >= partition::user_positions() && (read.to.empty() || read.from < read.to))
     return {};
-  return fail(ErrorCode::kInvalid, "the transaction is not understood");
+  return fail(ErrorCode::kInvalid, "the transaction is malformed");
 }
 
 Request check_request(const ReadCheck& check, PartitionId partition,
@@ -41,7 +41,7 @@ namespace {
 Result<Body<txn::Checked>> checked_in(const Response& response) {
   if (!response.ok()) return fail(response.error);
   auto checked = Body<txn::Checked>::read(response.body);
-  if (!checked) return fail(ErrorCode::kVersion, "a node's answer is not understood");
+  if (!checked) return fail(ErrorCode::kVersion, "a node's answer is malformed");
   return *std::move(checked);
 }
 

@@ -100,7 +100,7 @@ Result<Confirmation> confirm_reads(Suspend s, ReadCheck check, Timestamps& times
 Response serve_confirm(Suspend s, const ReadCheck& check, Timestamps& timestamps,
                        const Request& request) {
   const auto body = Body<txn::Confirm>::read(request.command.body);
-  if (!body) return {.error = {ErrorCode::kInvalid, "the transaction is not understood"}};
+  if (!body) return {.error = {ErrorCode::kInvalid, "the transaction is malformed"}};
   const auto reads = reads_to_confirm(**body);
   if (!reads) return {.error = reads.error()};
   const auto confirmed = confirm_reads(s, check, timestamps, *reads, (*body)->attempt());

@@ -203,7 +203,7 @@ void Batch::abort_expired() {
   std::erase_if(units_, [&](const auto& unit) {
     if (now() < unit->deadline) return false;
     const std::string& key = conflict_.empty() ? anchor_ : conflict_;
-    unit->abort("its time ran out behind other requests" +
+    unit->abort("it timed out behind other requests" +
                     (key.empty() ? "" : " for the key " + access::shown(key)),
                 /*is_recorded=*/false);
     return true;
@@ -229,12 +229,12 @@ Result<> Batch::find_earlier_runs() {
     TxnUnit& unit = **next++;
     if (!response.ok()) return fail(response.error);
     const auto shown = Body<txn::Shown>::read(response.body);
-    if (!shown) return fail(ErrorCode::kVersion, "a node's answer is not understood");
+    if (!shown) return fail(ErrorCode::kVersion, "a node's answer is malformed");
     const partition::Verdict verdict{(*shown)->verdict()};
     if ((*shown)->is_too_old())
       unit.fail({ErrorCode::kTooOld,
-                 "the operation's id is older than what this partition remembers; whether an "
-                 "earlier attempt was executed is not known"});
+                 "the request id is too old for this partition; whether an earlier attempt was "
+                 "executed is not known"});
     else if (verdict == partition::Verdict::kCommitted)
       unit.replay(s, {Timestamp((*shown)->commit()), true, text_of((*shown)->note())});
     else if (verdict == partition::Verdict::kAborted)

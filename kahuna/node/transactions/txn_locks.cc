@@ -114,7 +114,7 @@ void TxnLocks::release(PartitionId partition, const txn::LockOwner& owner, bool 
 void TxnLocks::serve(Request&& request, Callback<void(Response&&)> done) {
   const auto body = Body<txn::Lock>::read(request.command.body);
   if (!body || view_of((*body)->from()).empty())
-    return done({.error = {ErrorCode::kInvalid, "the request's body is not understood"}});
+    return done({.error = {ErrorCode::kInvalid, "the request's body is malformed"}});
   const txn::Lock& lock = **body;
   const txn::LockRange range{text_of(lock.from()), text_of(lock.to()), lock.exclusive()};
   const std::string piece = lock.piece() ? text_of(lock.piece()) : range.from;

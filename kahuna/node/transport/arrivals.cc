@@ -131,7 +131,7 @@ Result<> Arrivals::validate(const Hello& hello, const Hello& own, bool has_newer
   if (hello.role != wire::Role::Client && hello.loop != 0 &&
       links_.value() >= options_.loop_links_max)
     return fail(ErrorCode::kOverloaded,
-                "this node has as many connections of loops as it may have");
+                "this node has reached its limit of connections from peers' event loops");
   if (hello.role != wire::Role::Client) return {};
   if (hello.cluster && own.cluster && hello.cluster != own.cluster)
     return fail(ErrorCode::kWrongCluster,
@@ -141,7 +141,7 @@ Result<> Arrivals::validate(const Hello& hello, const Hello& own, bool has_newer
   SOMETIMES(client_refused_for_room);
   report_crowded();
   return fail(ErrorCode::kOverloaded,
-              "this node has as many connections as it may have; try another, or later");
+              "this node has reached its connection limit; try another, or later");
 }
 
 void Arrivals::handshake(Session& session, uint64_t id, ByteView payload) {

@@ -18,7 +18,7 @@ Dialer::Dialer(Host& host, Hooks& hooks, std::string name, std::vector<Address> 
       liveness_(*host.clock,
                 [this] {
                   SOMETIMES(peer_connection_dead);
-                  drop("it gives no sign of life");
+                  drop("it does not answer pings");
                 }),
       down_since_(host.clock->now()) {
   CHECK(!addresses_.empty());
@@ -28,10 +28,9 @@ Dialer::Dialer(Host& host, Hooks& hooks, std::string name, std::vector<Address> 
 
 Result<> Dialer::send(codec::FrameKind kind, ByteView payload) {
   if (!up_) return fail(ErrorCode::kUnavailable, "no connection to node '" + name_ + "'");
-  Result<> sent = admits()
-                      ? connection_->send(kind, payload)
-                      : fail(ErrorCode::kOverloaded, "the connection to node '" + name_ +
-                                                         "' carries less than it is asked for");
+  Result<> sent = admits() ? connection_->send(kind, payload)
+                           : fail(ErrorCode::kOverloaded,
+                                  "the connection to node '" + name_ + "' is congested");
   if (!MUTANT(peer_never_probed)) liveness_.on_use();  // refused too: it may be dead
   return sent;
 }
@@ -49,7 +48,7 @@ void Dialer::probe() {
 }
 
 void Dialer::hang_up() {
-  if (up_) drop("it is gone, as another connection to it tells");
+  if (up_) drop("another connection to it has failed");
 }
 
 void Dialer::retry_now() {
@@ -110,7 +109,7 @@ void Dialer::begin(std::unique_ptr<Stream> stream, codec::FrameKind kind,
   (void)connection_->send(kind, as_bytes(payload));
   timer_.start_after(kGreetTimeout, [this] {
     SOMETIMES(peer_never_greeted);
-    drop("it takes connections, and does not answer");
+    drop("it accepts connections, but does not answer");
   });
 }
 

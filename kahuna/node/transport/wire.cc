@@ -58,20 +58,20 @@ WallTime decode_wall(uint64_t wall_us) {
 
 Result<Hello> decode_hello(ByteView bytes) {
   const wire::Hello* w = verified<wire::Hello>(bytes);
-  if (!w) return fail(ErrorCode::kDamaged, "the greeting does not verify");
+  if (!w) return fail(ErrorCode::kDamaged, "the handshake is malformed");
   if (w->protocol() != kProtocolVersion)
     return fail(ErrorCode::kVersion, "the other side speaks protocol " +
                                          std::to_string(w->protocol()) + ", this one speaks " +
                                          std::to_string(kProtocolVersion));
   if (w->role() > wire::Role::MAX)
-    return fail(ErrorCode::kVersion, "the other side is in a role that this one does not know");
+    return fail(ErrorCode::kVersion, "the handshake names an unknown role");
   Hello h;
   h.role = w->role();
   h.credentials = {flatbuffers::GetString(w->user()), flatbuffers::GetString(w->secret())};
   h.cluster = ClusterId(w->cluster());
   h.node = NodeId(w->node());
   if (w->boots() && w->boots()->size() > kBootsMax)
-    return fail(ErrorCode::kDamaged, "the greeting names too many boots");
+    return fail(ErrorCode::kDamaged, "the handshake names too many boots");
   if (w->boots())
     for (const wire::Boot* boot : *w->boots()) h.boots.push_back({boot->number(), boot->nonce()});
   if (h.boots.empty()) h.boots.push_back({w->boot(), w->boot_nonce()});

@@ -24,7 +24,7 @@ std::optional<int64_t> read_integer(std::string_view text) {
 
 Result<> validate_add(const CommandView& command) {
   if (!Body<counters::Add>::read(command.body))
-    return fail(ErrorCode::kInvalid, "an addition names its amount in its body");
+    return fail(ErrorCode::kInvalid, "the body of an addition must hold its amount");
   return {};
 }
 

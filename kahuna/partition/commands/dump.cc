@@ -181,7 +181,7 @@ Result<DumpPage> dump_page(StateMachine& machine, const DumpRequest& ask, Timest
 
 Result<Answer> read_dump(StateMachine& state, const Query& query) {
   const std::optional<DumpRequest> ask = decode_dump_request(query.body);
-  if (!ask) return fail(ErrorCode::kInvalid, "the request's body is not understood");
+  if (!ask) return fail(ErrorCode::kInvalid, "the request's body is malformed");
   if (!state.descriptor().contains(ask->from))
     return fail(ErrorCode::kWrongPartition, "the position belongs to another partition");
   ASSIGN_OR_RETURN(DumpPage page, dump_page(state, *ask, query.at));

@@ -22,7 +22,7 @@ std::string ephemeral_part(uint64_t number, bool is_last, std::string_view bytes
 Result<> validate_ephemeral_begin(const CommandView& command) {
   const auto body = Body<ephemeral::Begin>::read(command.body);
   if (body && (*body)->how() <= static_cast<uint8_t>(EphemeralBegin::kGoesOn)) return {};
-  return fail(ErrorCode::kInvalid, "it does not say how it begins");
+  return fail(ErrorCode::kInvalid, "the ephemeral store's start mode is invalid");
 }
 
 Result<Reply> apply_ephemeral_begin(const CommandView& command, Change& change) {
@@ -34,7 +34,7 @@ Result<Reply> apply_ephemeral_begin(const CommandView& command, Change& change) 
 Result<> validate_ephemeral_part(const CommandView& command) {
   const auto body = Body<ephemeral::Part>::read(command.body);
   if (body && (*body)->bytes()) return {};
-  return fail(ErrorCode::kInvalid, "it has no part");
+  return fail(ErrorCode::kInvalid, "the part of the ephemeral store is missing");
 }
 
 Result<Reply> apply_ephemeral_part(const CommandView& command, Change& change) {

@@ -18,7 +18,7 @@ namespace kahuna::partition {
 
 Result<> validate_extend(const CommandView& command) {
   const auto body = Body<keys::Extend>::read(command.body);
-  if (!body) return fail(ErrorCode::kInvalid, "an extension names its time in its body");
+  if (!body) return fail(ErrorCode::kInvalid, "the body of an extension must hold its time");
   return validate_ttl((*body)->ttl_ms());
 }
 
@@ -62,7 +62,7 @@ std::string dropping(const std::vector<std::string>& positions) {
 
 Result<> validate_expire(const CommandView& command) {
   if (!Body<keys::Expire>::read(command.body))
-    return fail(ErrorCode::kInvalid, "an expiry says what expires in its body");
+    return fail(ErrorCode::kInvalid, "the body of an expiry must list its keys");
   return {};
 }
 

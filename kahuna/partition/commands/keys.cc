@@ -110,7 +110,7 @@ Result<> validate_ttl(uint64_t ttl_ms) {
 
 Result<> validate_put(const CommandView& command) {
   const auto options = Body<keys::Put>::read(command.body);
-  if (!options) return fail(ErrorCode::kInvalid, "the options of this write are not understood");
+  if (!options) return fail(ErrorCode::kInvalid, "the options of this write are malformed");
   return validate_ttl((*options)->ttl_ms());
 }
 

@@ -78,7 +78,7 @@ Result<> validate_body(const CommandView& command) {
   if (!lease_id(command.key))
     return fail(ErrorCode::kInvalid, "a lease is named by 16 hexadecimal digits, not all 0");
   if (!Body<Table>::read(command.body))
-    return fail(ErrorCode::kInvalid, "the request's body is not understood");
+    return fail(ErrorCode::kInvalid, "the request's body is malformed");
   return {};
 }
 
@@ -221,7 +221,7 @@ LeaseTerms terms_of_lease(std::string_view value) {
 Result<Answer> read_lease(StateMachine& state, const Query& query) {
   const auto body = Body<leases::Show>::read(query.body);
   if (!body || !lease_id(query.key))
-    return fail(ErrorCode::kInvalid, "the request's body is not understood");
+    return fail(ErrorCode::kInvalid, "the request's body is malformed");
   Answer answer;
   ASSIGN_OR_RETURN(const auto found, state.record_at(lease_position(query.key)));
   if (!found) return answer;
@@ -271,7 +271,7 @@ Result<Answer> read_lease(StateMachine& state, const Query& query) {
 
 Result<> validate_drop(const CommandView& command) {
   if (Body<leases::Drop>::read(command.body)) return {};
-  return fail(ErrorCode::kInvalid, "the request's body is not understood");
+  return fail(ErrorCode::kInvalid, "the request's body is malformed");
 }
 
 // J2. The operation's id is the lease's, with the key's place.

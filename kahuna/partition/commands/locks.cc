@@ -161,7 +161,7 @@ std::string lock_attempt(std::string_view body, LockAttempt attempt) {
 Result<> validate_lock(const CommandView& command) {
   const auto body = Body<locks::Acquire>::read(command.body);
   if (!body || (*body)->attempt() > uint8_t(LockAttempt::kBehind))
-    return fail(ErrorCode::kInvalid, "the request's body is not understood");
+    return fail(ErrorCode::kInvalid, "the request's body is malformed");
   RETURN_IF_ERROR(validate_owner(view_of((*body)->owner())));
   if (view_of((*body)->about()).size() > kOwnerBytesMax)
     return fail(ErrorCode::kInvalid, "the description of a lock's owner has at most 256 bytes");
@@ -210,7 +210,7 @@ Result<Reply> apply_lock(const CommandView& command, Change& change) {
 
 Result<> validate_lock_owner(const CommandView& command) {
   const auto body = Body<locks::Owner>::read(command.body);
-  if (!body) return fail(ErrorCode::kInvalid, "the request's body is not understood");
+  if (!body) return fail(ErrorCode::kInvalid, "the request's body is malformed");
   if (command.kind == kUnlock) {
     return (*body)->owner() ? validate_owner(view_of((*body)->owner())) : Result<>();
   }

@@ -35,7 +35,7 @@ bool is_sound_reshape(CommandKind kind, const reshape::Reshape& request) {
 Result<> validate_reshape(const CommandView& command) {
   const auto body = Body<reshape::Reshape>::read(command.body);
   if (body && is_sound_reshape(command.kind, **body)) return {};
-  return fail(ErrorCode::kInvalid, "the split or merge is not understood");
+  return fail(ErrorCode::kInvalid, "the split or merge is malformed");
 }
 
 Result<Reply> apply_reshape(const CommandView& command, Change& change) {

@@ -137,7 +137,7 @@ std::string write_next(const NextRequest& next) {
 
 Result<> validate_sequence(const CommandView& command) {
   const auto state = read_sequence(command.body);
-  if (!state) return fail(ErrorCode::kInvalid, "the request's body is not understood");
+  if (!state) return fail(ErrorCode::kInvalid, "the request's body is malformed");
   return validate_sequence_state(*state);
 }
 
@@ -151,7 +151,7 @@ Result<Reply> apply_sequence_create(const CommandView& command, Change& change) 
 
 Result<> validate_sequence_alter(const CommandView& command) {
   if (Body<sequences::Alter>::read(command.body)) return {};
-  return fail(ErrorCode::kInvalid, "the request's body is not understood");
+  return fail(ErrorCode::kInvalid, "the request's body is malformed");
 }
 
 Result<Reply> apply_sequence_alter(const CommandView& command, Change& change) {
@@ -183,7 +183,7 @@ Result<Reply> apply_sequence_alter(const CommandView& command, Change& change) {
 
 Result<> validate_sequence_next(const CommandView& command) {
   const auto next = read_next(command.body);
-  if (!next) return fail(ErrorCode::kInvalid, "the request's body is not understood");
+  if (!next) return fail(ErrorCode::kInvalid, "the request's body is malformed");
   if (next->idempotency.size() > kIdempotencyBytesMax)
     return fail(ErrorCode::kInvalid, "an idempotency key has at most 1024 bytes");
   if (next->count >= 1 && next->count <= kSequenceCountMax) return {};

@@ -16,7 +16,7 @@ namespace kahuna::partition {
 namespace {
 
 std::unexpected<Error> too_wide() {
-  return fail(ErrorCode::kTooLarge, "a transaction rests on a range of more than " +
+  return fail(ErrorCode::kTooLarge, "a transaction has read a range of more than " +
                                         std::to_string(kCheckedRowsMax) +
                                         " keys; read fewer at a time");
 }
@@ -100,7 +100,7 @@ Result<Answer> read_single_partition(StateMachine& state, const Query& query) {
       ASSIGN_OR_RETURN(const uint64_t sum,
                        state.sum_of(range, rows, kLatest, {0, read->identity() != 0}));
       if (rows == 0 || ++ranges > kRangesMax)
-        return fail(ErrorCode::kTooLarge, "a transaction that keeps to one bucket scans it " +
+        return fail(ErrorCode::kTooLarge, "a single-bucket transaction scans " +
                                               std::to_string(kRangesMax) + " times at most, and " +
                                               std::to_string(kRowsMax) +
                                               " keys; without naming a bucket it may read more");

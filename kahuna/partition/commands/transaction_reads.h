@@ -17,7 +17,7 @@ inline OperationId operation_in(const txn::Id& id) {
 }
 
 inline std::unexpected<Error> malformed() {
-  return fail(ErrorCode::kInvalid, "the transaction is not understood");
+  return fail(ErrorCode::kInvalid, "the transaction is malformed");
 }
 inline bool is_position(std::string_view position) {
   return position.size() > 2 && position.ends_with(std::string_view("\0\1", 2));

@@ -214,7 +214,7 @@ std::optional<UsageQuery> decode_usage_query(std::string_view body) {
 
 Result<UsagePage> decode_usage_page(std::string_view body) {
   const auto table = Body<usage::Page>::read(body);
-  if (!table) return fail(ErrorCode::kVersion, "a node's answer is not understood");
+  if (!table) return fail(ErrorCode::kVersion, "a node's answer is malformed");
   UsagePage page{text_of((*table)->from()), text_of((*table)->next())};
   for (const usage::Row* row : all((*table)->rows()))
     page.rows.push_back({UsageRow::Kind{row->kind()}, text_of(row->name()), row->keys(),
@@ -224,7 +224,7 @@ Result<UsagePage> decode_usage_page(std::string_view body) {
 
 Result<Answer> read_usage(StateMachine& machine, const Query& query) {
   const std::optional<UsageQuery> usage = decode_usage_query(query.body);
-  if (!usage) return fail(ErrorCode::kInvalid, "the request's body is not understood");
+  if (!usage) return fail(ErrorCode::kInvalid, "the request's body is malformed");
   auto& state = *machine.state_;
   const Descriptor& descriptor = state.descriptor;
   if (!descriptor.contains(usage->from))

@@ -13,7 +13,7 @@ namespace {
 constexpr size_t kHistoryLimitMax = 1000;
 
 std::unexpected<Error> unreadable_body() {
-  return fail(ErrorCode::kInvalid, "the request's body is not understood");
+  return fail(ErrorCode::kInvalid, "the request's body is malformed");
 }
 
 }  // namespace

@@ -46,13 +46,13 @@ Result<> validate_view(const CommandView& command, SemanticLevel level) {
   if (!has_id && !kind->is_inner)
     return fail(ErrorCode::kInvalid, "the operation id needs a client and a sequence above 0");
   if (command.operation.birth.value() >= kWatermarkMax)
-    return fail(ErrorCode::kInvalid, "the operation's birth is above any watermark");
+    return fail(ErrorCode::kInvalid, "the request id's watermark is invalid");
   if (command.watermark.value() >= 2 * kWatermarkMax)
-    return fail(ErrorCode::kInvalid, "the watermark is above any watermark");
+    return fail(ErrorCode::kInvalid, "the watermark is out of range");
   if (command.heard.value() >= kHeardMax)
-    return fail(ErrorCode::kInvalid, "the timestamp is above any timestamp");
+    return fail(ErrorCode::kInvalid, "the timestamp is out of range");
   if (command.log_time.value() >= kLogTimeMax)
-    return fail(ErrorCode::kInvalid, "the log time is above any log time");
+    return fail(ErrorCode::kInvalid, "the log time is out of range");
   if (command.if_revision && command.if_revision->value() < -1)
     return fail(ErrorCode::kInvalid, "revisions start at -1 (never written)");
   return {};

@@ -45,7 +45,7 @@ class Call final : public http::Exchange {
     if (!has_ended_ || !responder_->is_open()) return;
     // A message that is cut off may have lost anything.
     if (reader_.kept_bytes() > 0)
-      return responder_->finish(Code::kCancelled, "the last message is not whole");
+      return responder_->finish(Code::kCancelled, "the last message is incomplete");
     handler_->on_half_close();
   }
   void wait() {

@@ -115,15 +115,14 @@ Result<Head> H1Reader::request_line() {
   ASSIGN_OR_RETURN(const auto text, line(kHeadBytesMax));
   const std::string_view first = *text;
   const size_t method = first.find(' '), last = first.rfind(' ');
-  if (method == first.npos || method == last) return wrong("the first line is no request");
+  if (method == first.npos || method == last) return wrong("the request line is malformed");
   Head head;
   head.method = first.substr(0, method);
   const std::string_view version = first.substr(last + 1);
   const bool is_version = version.size() == 8 && version.starts_with("HTTP/") &&
                           number(version.substr(5, 1), 10) && version[6] == '.' &&
                           number(version.substr(7), 10);
-  if (!is_token(head.method) || !is_version)
-    return wrong("the first line is no request of HTTP/1.1");
+  if (!is_token(head.method) || !is_version) return wrong("the request line is not HTTP/1.1");
   if (version[5] != '1') return refuse(505, "use HTTP/1.1, or HTTP/2 with its connection preface");
   head.version = version[7] == '0' ? 10 : 11;
   std::string_view target = first.substr(method + 1, last - method - 1);
@@ -176,7 +175,7 @@ Result<> H1Reader::begin_body(const Head& head) {
     return wrong("the body's length is given in two ways");
   if (codings && *codings != "chunked") {
     const bool is_framed = trimmed(codings->substr(codings->rfind(',') + 1)) == "chunked";
-    return refuse(is_framed ? 501 : 400, "no other transfer-encoding than chunked is known");
+    return refuse(is_framed ? 501 : 400, "the only supported transfer-encoding is chunked");
   }
   left_ = length.value_or(0);
   state_ = codings ? State::kChunkSize : left_ > 0 ? State::kLength : State::kEnd;

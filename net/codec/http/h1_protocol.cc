@@ -35,7 +35,7 @@ void H1Protocol::take(ByteView bytes) {
   if (response_ && request_ended_)
     return refuse(500,
                   "the outcome is not known: this node has no memory for the pipeline behind it");
-  refuse(503, "this node has as many requests as it has memory for; try again later");
+  refuse(503, "this node has no memory for more requests; try again later");
 }
 
 void H1Protocol::on_input_end() {
@@ -106,7 +106,7 @@ void H1Protocol::handle(H1Reader::Event event) {
 }
 
 void H1Protocol::open(H1Reader::Event event) {
-  if (is_refused_) return refuse(503, "this node has as many connections as it may have");
+  if (is_refused_) return refuse(503, "this node has reached its connection limit");
   request_ended_ = body_paused_ = is_sending_ = false;
   progress_bytes_ = 0;
   waits_since_ = half_closed_since_ = transport_.now();

@@ -70,7 +70,7 @@ H2Protocol::H2Protocol(Transport& transport, const ServerContext& context, bool 
   CHECK_EQ(nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, 0, kConnectionWindow),
            0);
   if (!is_refused) return;
-  constexpr std::string_view kWhy = "this node has as many connections as it may have";
+  constexpr std::string_view kWhy = "this node has reached its connection limit";
   nghttp2_submit_goaway(session_, NGHTTP2_FLAG_NONE, 0, NGHTTP2_ENHANCE_YOUR_CALM, octets(kWhy),
                         kWhy.size());
   closing_ = Closing::kFinal;

@@ -287,7 +287,7 @@ Result<Message> Caller::read_reply(const Call& call) {
   report_violation(
       fmt::format("{} is answered with status {}, grpc-status {} and a body of {} bytes",
                   exchange.path, status, exchange.grpc_status, exchange.body.size()));
-  return fail(ErrorCode::kUnknown, "the reply is not understood");
+  return fail(ErrorCode::kUnknown, "the reply is malformed");
 }
 
 Result<Message> Caller::check_type(const Method& method, Message reply) {

@@ -44,7 +44,7 @@ Result<Message> read_v1_reply(Caller& caller, const Method& method, Exchange& ex
     if (auto reply = from_protobuf(signature_of(method.rpc).reply, *body)) return *std::move(reply);
   caller.report_violation(fmt::format("{} is answered with status {} and grpc-status {}",
                                       method.rpc, exchange.status, exchange.grpc_status));
-  return fail(ErrorCode::kUnknown, "the reply is not understood");
+  return fail(ErrorCode::kUnknown, "the reply is malformed");
 }
 
 bool is_final(const Result<Message>& reply) {

@@ -77,8 +77,7 @@ std::optional<std::string> check_subscription(const Transcript& transcript,
   std::map<uint64_t, uint64_t> last_of_publisher;
   for (const auto& [channel, text] : subscription.received) {
     const uint64_t number = parse_number(text).value_or(UINT64_MAX);
-    if (number >= transcript.messages.size())
-      return "gets " + text + ", which nobody has published";
+    if (number >= transcript.messages.size()) return "gets " + text + ", which was never published";
     const Message& message = transcript.messages[number];
     const auto gets = [&](std::string_view how) {
       return fmt::format("gets the message of #{} {}", message.call.operation, how);

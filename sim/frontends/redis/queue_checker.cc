@@ -53,7 +53,7 @@ class QueueChecker {
     for (size_t i = 0; i < pop.elements.size(); ++i) {
       const auto found = elements_.find(pop.elements[i]);
       if (found == elements_.end())
-        return fmt::format("#{} finds {}, which nobody has pushed", number, pop.elements[i]);
+        return fmt::format("#{} finds {}, which was never pushed", number, pop.elements[i]);
       Element& element = found->second;
       if (element.push->key != pop.key || !names(pop, pop.key))
         return fmt::format("#{} finds {} in another queue", number, element.text());

@@ -25,7 +25,7 @@ BYTES_PER_TICK = 1 << 17  # a ping waits behind the requests before it
 CONNECT_S = 3.0
 STOP_CHECK_S = 0.5
 FAILURES = (OSError, UnicodeError, struct.error)
-_SILENT = "the node gives no sign of life"
+_SILENT = "the node does not answer pings"
 _ADVICE = " (is it the --listen port? does it need TLS?)"
 
 

@@ -13,7 +13,7 @@ const finders: Record<string, (name: Uint8Array) => Promise<Found>> = {
   async keys(name) {
     const { keys } = await exactly<{ keys: { key: string; key_base64?: string; value: string; revision: Whole }[] }>(
       await fetch(`/v1/keys?prefix=${inAddress(name)}&limit=100`));
-    if (keys.length === 0) return "No key begins so.";
+    if (keys.length === 0) return "No key has this prefix.";
     const found = table(["Key", "Revision", "Value"],
       keys.map((each) => row(
         cell(shown(each.key_base64 ? decoded(each.key_base64) : new TextEncoder().encode(each.key)), "value"),
@@ -34,7 +34,7 @@ const finders: Record<string, (name: Uint8Array) => Promise<Found>> = {
   async lock(name) {
     const lock = await ask<{ type: number; owner: string | null; expires: { l?: number }; fencingToken: Whole }>(
       "/v1/locks/get-info", { resource: textOf(name), durability: 1 });
-    if (lock.type !== 4) return "Nobody holds this lock.";
+    if (lock.type !== 4) return "This lock is free.";
     return table(["Owner", "Until", "Token"],
       [row(cell(shown(decoded(lock.owner ?? "")), "value"), cell(moment(lock.expires)), cell(String(lock.fencingToken)))]);
   },

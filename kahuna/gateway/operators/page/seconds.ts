@@ -9,6 +9,6 @@ export function millisIn(typed: string): number | undefined {
   const isDecimal = /^\+?(\d+[.,]?\d*|[.,]\d+)(e[-+]?\d+)?$/i.test(text);
   const ms = Math.round(Number(text.replace(",", ".")) * 1000);
   if (isDecimal && ms > 0 && Number.isSafeInteger(ms)) return ms;
-  const cause = !isDecimal ? "is no number of seconds, such as 3600 or 1.5" : ms > 0 ? "is too long" : "is below a millisecond";
+  const cause = !isDecimal ? "is not a number of seconds, such as 3600 or 1.5" : ms > 0 ? "is too long" : "is below a millisecond";
   throw new Error(`The time to live "${text}" ${cause}. Leave it empty for a key that does not expire.`);
 }

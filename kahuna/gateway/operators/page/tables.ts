@@ -48,11 +48,11 @@ export async function showLocks(): Promise<void> {
       const rows = pages.flatMap((page, i) => (page.locks ?? []).flatMap((lock) => (lock.holders ?? []).map((holder) => [
         text(lock.name) + (i === 1 ? " (ephemeral)" : ""), text(holder.owner) + (holder.shared ? " (shared)" : ""),
         holder.token, duration(Number(holder.ttlMs ?? 0)), whole(lock.waiting)])));
-      return withRest(figures(["Lock", "Holder", "Token", "Left", "Waiters"], rows.slice(0, kRowsMax), "Nobody holds a lock.", 2),
+      return withRest(figures(["Lock", "Holder", "Token", "Left", "Waiters"], rows.slice(0, kRowsMax), "No lock is held.", 2),
         rows.length > kRowsMax || pages.some((page) => page.nextPageToken), "kahuna locks");
     }),
     fill("waits", async () => figures(["Lock", "Waiter", "State", "Wait"], (await report<Top>("top?limit=20")).lock_waits.map((each) =>
-      [shown(nameOf(each)), text(each.owner), each.state, duration(each.waited_ms)]), "Nobody has waited in the last minute.", 3)),
+      [shown(nameOf(each)), text(each.owner), each.state, duration(each.waited_ms)]), "No request has waited in the last minute.", 3)),
   ]);
 }
 
@@ -78,7 +78,7 @@ export async function showSequencesAndLeases(): Promise<void> {
 
 export async function showLoad(): Promise<void> {
   const top = report<Top>("top");
-  const kinds = [["keys", "Key", "No request has come."], ["prefixes", "Prefix", "No key with a prefix is in use."], ["users", "User", "No user is at work."]] as const;
+  const kinds = [["keys", "Key", "No request has arrived."], ["prefixes", "Prefix", "No key with a prefix is in use."], ["users", "User", "No user is active."]] as const;
   await Promise.all(kinds.map(([kind, title, empty]) => fill(`hot-${kind}`, async () => figures([title, "Reads a second", "Writes a second"],
     (await top)[kind].map((each) => [described(each), count(each.reads_per_second), count(each.writes_per_second)]), empty))));
   await fill("contended-keys", async () => figures(["Key", "Conflicts a second", "Waits a second"], ((await top).contended_keys ?? []).map((each) =>

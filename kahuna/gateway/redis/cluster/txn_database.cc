@@ -49,7 +49,7 @@ Result<> TxnDatabase::note_found(std::string_view key, txn::Attempt::Seen&& its)
   if (bytes_ <= kReadBytesMax) return {};
   return fail(ErrorCode::kTooLarge, "the values that are read have more than " +
                                         std::to_string(kReadBytesMax) +
-                                        " bytes together; ask for fewer keys");
+                                        " bytes together; request fewer keys");
 }
 
 TxnDatabase::Slot& TxnDatabase::slot_to_write(std::string_view key) {

@@ -136,7 +136,7 @@ Result<std::string_view> TxnDatabase::read_child(std::string_view key, collectio
     return std::string_view();
   if (++page_reads_ + slot.pages_used >= kManyPages && cluster_.host.clock->now() >= deadline_)
     return fail(ErrorCode::kTooLarge,
-                "the command reads too much of a collection to end in time; ask for a part of it");
+                "the command reads too much of a collection to end in time; request a part of it");
   if (!FAULT_POINT(redis_page_is_not_cached))
     if (const auto page = cluster_.service.cached_page(partition::page_key(key, id.tree, id.page),
                                                        slot.found->state.revision))

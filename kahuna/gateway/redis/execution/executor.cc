@@ -74,7 +74,7 @@ Result<Outcome> run_unit_at_leader(Suspend s, ServerContext& context, const Unit
       return fail(writes ? ErrorCode::kUnknown : fetched.error().code, fetched.error().text);
   std::optional<Outcome> outcome = unpack_outcome(response.value);
   if (!outcome || (outcome->replies && outcome->replies->size() != unit.jobs.size()))
-    return fail(ErrorCode::kUnknown, "the leader's answer is not understood");
+    return fail(ErrorCode::kUnknown, "the leader's answer is malformed");
   return *std::move(outcome);
 }
 
@@ -138,7 +138,7 @@ void Executor::serve(node::Call&& call) {
   if (!cluster.is_upgraded())
     return pending->call.done({.error = {ErrorCode::kUnavailable, "the leader is being upgraded"}});
   if (!unpack(request.command.value, context_.commands, pending->unit, pending->args))
-    return pending->call.done({.error = {ErrorCode::kVersion, "the commands are not understood"}});
+    return pending->call.done({.error = {ErrorCode::kVersion, "the commands are malformed"}});
   if (pending->unit.ticket.since_ns == 0 || request.again) return enqueue(pending);
   context_.waiters.admit(pending->key(), pending->unit.ticket, [this, pending](bool may_pop) {
     if (may_pop) return enqueue(pending);

@@ -44,7 +44,7 @@ Result<NamePage> list_page(Scope& scope, const std::string& prefix, const std::s
   if (charge) charge->set(charged);  // the caller charges for the keys that it keeps
   if (!response.ok()) return fail(response.error);
   const auto listing = Body<keys::Listing>::read(response.body);
-  if (!listing) return fail(ErrorCode::kVersion, "a node's listing is not understood");
+  if (!listing) return fail(ErrorCode::kVersion, "a node's listing is malformed");
   NamePage page{.keys = {}, .next = text_of((*listing)->next()), .at = response.version};
   for (const keys::Listed* item : all((*listing)->items()))
     page.keys.push_back(text_of(item->key()));

@@ -18,7 +18,8 @@ Result<> HandOvers::ask(raft::Replica& replica, Time now, NodeId to, Token token
   if (target == voters.end())
     return fail(ErrorCode::kInvalid, "that node has no replica of this partition that may lead");
   if (waiting_.contains(replica.group()))
-    return fail(ErrorCode::kOverloaded, "leadership of this partition is on the move already");
+    return fail(ErrorCode::kOverloaded,
+                "a leadership transfer of this partition is already in progress");
   RETURN_IF_ERROR(begin(replica, now, *target));
   waiting_[replica.group()] = {to, token};
   return {};
@@ -29,7 +30,7 @@ void HandOvers::time_out(PartitionId partition, Token token) {
   if (found == waiting_.end() || found->second.token != token) return;
   SOMETIMES(hand_over_times_out);
   waiting_.erase(found);
-  answer_(token, fail(ErrorCode::kUnavailable, "this node has not learned who leads now"));
+  answer_(token, fail(ErrorCode::kUnavailable, "this node does not know the new leader yet"));
 }
 
 void HandOvers::retire(raft::Replica& replica, Time now) {
@@ -63,7 +64,7 @@ void HandOvers::look(raft::Replica& replica, Time now) {
   if (leader == waiting.to) return answer_(waiting.token, {});
   SOMETIMES(leadership_was_not_taken);
   answer_(waiting.token, fail(ErrorCode::kUnavailable,
-                              leads ? "that node's replica lacks too much, or does not answer"
+                              leads ? "that node's replica is too far behind, or does not answer"
                                     : "another replica has taken leadership"));
 }
 
