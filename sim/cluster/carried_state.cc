@@ -5,11 +5,11 @@
 
 #include "kahuna/engine/memory_engine.h"
 #include "kahuna/partition/format/lock.h"
+#include "kahuna/partition/format/reshape_tables.h"
 #include "kahuna/partition/indexes/operation_merge.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/partition/state/command.h"
 #include "kahuna/partition/state/dump.h"
-#include "kahuna/partition/state/reshape_tables.h"
 
 namespace kahuna::sim {
 namespace {

@@ -5,6 +5,7 @@
 
 #include "kahuna/node/cluster/partition_map.h"
 #include "kahuna/partition/format/rows.h"
+#include "kahuna/partition/indexes/derived.h"
 #include "kahuna/text/encoding.h"
 #include "sim/cluster/cluster.h"
 

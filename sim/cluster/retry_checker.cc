@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/partition/format/reshape_tables.h"
 #include "kahuna/partition/indexes/operation_merge.h"
 #include "kahuna/partition/state/command.h"
-#include "kahuna/partition/state/reshape_tables.h"
 #include "runtime/probe.h"
 
 namespace kahuna::sim {

@@ -128,7 +128,7 @@ TEST(Layering, ReplicaPartsUseOnlyEarlierParts) {
   ASSERT_GE(uses.size(), 10u);
   for (const auto& item : fs::directory_iterator(folder)) {
     const std::string file = item.path().stem().string();
-    if (file.starts_with("groups")) continue;
+    if (item.is_directory() || file.starts_with("groups")) continue;
     const auto part =
         std::ranges::find_if(uses, [&](const auto& each) { return file.starts_with(each.first); });
     for (const std::string& header : all_of(text_of(item.path()), "#include .*replica/(\\w+)")) {
@@ -138,6 +138,15 @@ TEST(Layering, ReplicaPartsUseOnlyEarlierParts) {
           << item.path() << " may not include " << header;
     }
   }
+}
+
+// runtime/ is exempt: other projects include its headers by their paths (docs/library.md).
+TEST(Layering, NoFolderHasMoreThan45Files) {
+  std::map<fs::path, size_t> files;
+  for (const char* top : {"net", "kahuna", "sim"})
+    for (const auto& item : fs::recursive_directory_iterator(kRoot / top))
+      if (!item.is_directory()) ++files[item.path().parent_path()];
+  for (const auto& [folder, count] : files) EXPECT_LE(count, 45u) << folder;
 }
 
 TEST(Layering, RocksDbStaysInItsFiles) {

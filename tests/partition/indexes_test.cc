@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "kahuna/partition/format/rows.h"
+#include "kahuna/partition/indexes/derived.h"
 #include "kahuna/partition/indexes/head_cache.h"
 #include "kahuna/partition/indexes/names.h"
 #include "kahuna/partition/indexes/operation_table.h"

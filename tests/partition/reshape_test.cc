@@ -5,6 +5,7 @@
 #include <rapidcheck/gtest.h>
 
 #include "kahuna/partition/format/rows.h"
+#include "kahuna/partition/indexes/derived.h"
 #include "kahuna/partition/indexes/middle.h"
 #include "kahuna/partition/indexes/operation_merge.h"
 #include "kahuna/partition/state/kinds.h"

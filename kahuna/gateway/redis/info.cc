@@ -142,7 +142,7 @@ void refresh_counts(ServerContext& context) {
   const Time now = context.cluster.host.clock->now();
   if (now < context.counts_until) return;
   context.counts_until = Time::max();
-  context.spawn("redis counts", [&context](Suspend s) {
+  context.cluster.spawn("redis counts", [&context](Suspend s) {
     Scope scope{.s = s, .context = context};
     if (auto counts = count_databases(scope)) context.counts = *std::move(counts);
     context.counts_until = context.cluster.host.clock->now() + kInfoAgeMax;

@@ -102,7 +102,8 @@ void Connection::subscribe(const CountedPtr<Entry>& entry) {
   if (subscriptions() + entry->args().size() - 1 > kSubscriptionsMax)
     return entry->reply(Reply::error("ERR a connection has at most " +
                                      std::to_string(kSubscriptionsMax) + " subscriptions"));
-  context_.spawn("redis subscribe", [this, entry, &all = context_.subscriptions](Suspend s) {
+  context_.cluster.spawn("redis subscribe", [this, entry,
+                                             &all = context_.subscriptions](Suspend s) {
     const bool is_pattern = names_patterns(*entry->command);
     const Args names = entry->args().subspan(1);
     const Result<> prepared = all.prepare(s, std::ranges::any_of(names, [&](std::string_view name) {

@@ -68,6 +68,7 @@ node::OpenFrontend open_redis(Address listen, http::Limits limits) {
        port = std::make_shared<PortState>()](Host& host, Fibers& fibers, node::Service& service) {
         const auto factory = [&](const http::Limits& its) -> http::MakeProtocol {
           const auto context = std::make_shared<ServerContext>(host, fibers, service, its, port);
+          context->cluster.owner = context;
           serve_other_nodes(context);
           return [context](http::Transport& transport, std::string_view, bool is_refused) {
             return std::make_unique<Connection>(transport, *context, is_refused);

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "kahuna/partition/format/reshape_tables.h"
 #include "kahuna/partition/state/reshape.h"
-#include "kahuna/partition/state/reshape_tables.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

@@ -1,7 +1,7 @@
 #include "kahuna/node/balancer/reconciler.h"
 
+#include "kahuna/partition/format/reshape_tables.h"
 #include "kahuna/partition/state/reshape.h"
-#include "kahuna/partition/state/reshape_tables.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

@@ -6,6 +6,7 @@
 #include "kahuna/node/replica/applier.h"
 #include "kahuna/node/replica/state/load_meter.h"
 #include "kahuna/partition/format/rows.h"
+#include "kahuna/partition/indexes/derived.h"
 #include "kahuna/partition/indexes/names.h"
 #include "kahuna/partition/state/reshape.h"
 #include "runtime/probe.h"

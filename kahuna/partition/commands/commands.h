@@ -28,8 +28,6 @@ inline uint32_t limit_of(const Query& query) {
 Result<const Head*> current_record(Change& change);
 // The type of a key's record after a write (hidden_keys.h).
 uint8_t type_written(bool from_redis, const Change& change);
-// The deadline of a key with this time to live. The key expires when log time exceeds it.
-LogTime deadline_of(uint64_t ttl_ms, const Change& change);
 uint64_t time_left(LogTime deadline, LogTime now);  // in milliseconds; 0: there is no deadline
 Result<> validate_ttl(uint64_t ttl_ms);
 

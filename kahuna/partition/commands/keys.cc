@@ -91,12 +91,6 @@ uint8_t type_written(bool from_redis, const Change& change) {
   return from_redis && change.level() >= kDatabasesLevel ? kFlushableType : 0;
 }
 
-// Above kLeaseEnded, which no time to live leads to.
-LogTime deadline_of(uint64_t ttl_ms, const Change& change) {
-  const uint64_t now = MUTANT(ttl_counts_from_the_founding) ? 0 : change.log_time().value();
-  return std::max(LogTime(now + ttl_ms), kLeaseEnded.next());
-}
-
 uint64_t time_left(LogTime deadline, LogTime now) {
   if (!deadline) return 0;
   // An expired key exists until its partition has applied the expiry.

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "kahuna/partition/format/position.h"
-#include "kahuna/partition/state/reshape.h"
 #include "runtime/check.h"
 
 namespace kahuna::partition {

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "kahuna/partition/state/state_machine.h"
+#include "kahuna/partition/format/types.h"
 
 namespace kahuna::partition {
 

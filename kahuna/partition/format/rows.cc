@@ -4,11 +4,10 @@
 #include <bit>
 #include <cstring>
 
-#include "kahuna/partition/indexes/names.h"
-#include "kahuna/partition/indexes/transactions.h"
-#include "kahuna/partition/state/reshape.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/txn_generated.h"
 
 namespace kahuna::partition {
 
@@ -105,21 +104,6 @@ std::vector<engine::RowRange> rows_of(const Descriptor& descriptor) {
   std::string merges = make_merges_row(descriptor.id);
   if (!MUTANT(snapshot_without_merges)) ranges.emplace_back(merges, merges + '\0');
   return ranges;
-}
-
-std::vector<engine::RowRange> derived_rows_of(const Descriptor& descriptor) {
-  const PartitionId id = descriptor.id;
-  std::vector<engine::RowRange> ranges = name_rows_of(descriptor);
-  ranges.emplace_back(make_mortal_row(id, {}, ""), make_mortal_row(id.next(), {}, ""));
-  ranges.emplace_back(make_space_row(id, ""), make_space_row(id.next(), ""));
-  ranges.emplace_back(make_derived_row(id), make_derived_row(id.next()));
-  ranges.emplace_back(make_indexes_row(id, {}), make_indexes_row(id.next(), {}));
-  return ranges;
-}
-
-void remove_state(const Descriptor& descriptor, engine::WriteBatch& batch) {
-  for (const auto& [from, to] : rows_of(descriptor)) batch.remove_range(from, to);
-  for (const auto& [from, to] : derived_rows_of(descriptor)) batch.remove_range(from, to);
 }
 
 void put_descriptor(const Descriptor& descriptor, engine::WriteBatch& batch) {
@@ -439,8 +423,8 @@ bool is_well_formed(std::string_view row, std::string_view value) {
   std::deque<OperationRow> operations;
   switch (engine::RowKind(static_cast<uint8_t>(row[0]))) {
     case engine::RowKind::kRecord: return read_record_row(row, value).has_value();
-    case engine::RowKind::kIntent: return is_intent_value(value);
-    case engine::RowKind::kTransaction: return is_transaction_value(value);
+    case engine::RowKind::kIntent: return Body<txn::Intent>::read(value).has_value();
+    case engine::RowKind::kTransaction: return Body<txn::Record>::read(value).has_value();
     case engine::RowKind::kOperations:
       return read_operations_row(row, value, operations).has_value();
     case engine::RowKind::kState: return read_state_value(value).has_value();

@@ -63,7 +63,8 @@
 #include <utility>
 #include <vector>
 
-#include "kahuna/partition/state/state_machine.h"
+#include "kahuna/engine/engine.h"
+#include "kahuna/partition/format/types.h"
 
 namespace kahuna::partition {
 
@@ -120,10 +121,6 @@ struct WalkBudget {
 // Everything an engine holds of a partition's state that does not follow from other rows, its applied
 // mark and install row aside. Ascending.
 std::vector<engine::RowRange> rows_of(const Descriptor& descriptor);
-// The rows that follow from the records, except the names that lie among those of other partitions (names.h).
-std::vector<engine::RowRange> derived_rows_of(const Descriptor& descriptor);
-// Removes both.
-void remove_state(const Descriptor& descriptor, engine::WriteBatch& batch);
 void put_descriptor(const Descriptor& descriptor, engine::WriteBatch& batch);
 
 // First row of a kind at or after a position; "" = the kind's first. Positions end in 00 01, and no

@@ -10,13 +10,28 @@
 
 namespace kahuna::partition {
 
-Derived::Derived(engine::Engine& engine, const Descriptor& descriptor, const Limits& limits)
-    : names(engine, descriptor, limits.index_step),
-      counts(limits.index_step),
-      tombstones(std::min(limits.index_step, Gaps::kDeadMin)),
+std::vector<engine::RowRange> derived_rows_of(const Descriptor& descriptor) {
+  const PartitionId id = descriptor.id;
+  std::vector<engine::RowRange> ranges = name_rows_of(descriptor);
+  ranges.emplace_back(make_mortal_row(id, {}, ""), make_mortal_row(id.next(), {}, ""));
+  ranges.emplace_back(make_space_row(id, ""), make_space_row(id.next(), ""));
+  ranges.emplace_back(make_derived_row(id), make_derived_row(id.next()));
+  ranges.emplace_back(make_indexes_row(id, {}), make_indexes_row(id.next(), {}));
+  return ranges;
+}
+
+void remove_state(const Descriptor& descriptor, engine::WriteBatch& batch) {
+  for (const auto& [from, to] : rows_of(descriptor)) batch.remove_range(from, to);
+  for (const auto& [from, to] : derived_rows_of(descriptor)) batch.remove_range(from, to);
+}
+
+Derived::Derived(engine::Engine& engine, const Descriptor& descriptor, size_t index_step)
+    : names(engine, descriptor, index_step),
+      counts(index_step),
+      tombstones(std::min(index_step, Gaps::kDeadMin)),
       engine_(engine),
       descriptor_(descriptor),
-      split_deadlines_(4 * limits.index_step) {}
+      split_deadlines_(4 * index_step) {}
 
 std::string Derived::progress_value(Index applied) const {
   return make_number_value(applied.value()) + static_cast<char>(now_.has_names) +

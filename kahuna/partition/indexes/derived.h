@@ -15,17 +15,22 @@
 #include <vector>
 
 #include "kahuna/engine/engine.h"
+#include "kahuna/partition/format/types.h"
 #include "kahuna/partition/indexes/head_cache.h"
 #include "kahuna/partition/indexes/key_counts.h"
 #include "kahuna/partition/indexes/names.h"
-#include "kahuna/partition/state/state_machine.h"
 
 namespace kahuna::partition {
+
+// The rows that follow from the records, except the names that lie among those of other partitions (names.h).
+std::vector<engine::RowRange> derived_rows_of(const Descriptor& descriptor);
+// Removes these and rows_of().
+void remove_state(const Descriptor& descriptor, engine::WriteBatch& batch);
 
 class Derived {
  public:
   // The engine and the descriptor outlive it.
-  Derived(engine::Engine& engine, const Descriptor& descriptor, const Limits& limits);
+  Derived(engine::Engine& engine, const Descriptor& descriptor, size_t index_step);
   // `applied` and `version` are those of the saved state.
   Result<> load(Index applied, Timestamp version);
   // The partition has given its last positions to `child`, at that entry. `batch` takes the rows of both.

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "kahuna/engine/engine.h"
-#include "kahuna/partition/state/state_machine.h"
+#include "kahuna/partition/format/types.h"
 
 namespace kahuna::partition {
 

@@ -18,9 +18,9 @@
 #include <vector>
 
 #include "kahuna/engine/engine.h"
+#include "kahuna/partition/format/types.h"
 #include "kahuna/partition/indexes/gaps.h"
 #include "kahuna/partition/indexes/head_pool.h"
-#include "kahuna/partition/state/state_machine.h"
 
 namespace kahuna::partition {
 

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "kahuna/engine/engine.h"
+#include "kahuna/partition/format/types.h"
 #include "kahuna/partition/indexes/head_cache.h"
-#include "kahuna/partition/state/state_machine.h"
 
 namespace kahuna::partition {
 

@@ -6,10 +6,10 @@
 
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/format/rows.h"
+#include "kahuna/partition/format/types.h"
 #include "kahuna/partition/indexes/derived.h"
 #include "kahuna/partition/indexes/gaps.h"
 #include "kahuna/partition/indexes/head_cache.h"
-#include "kahuna/partition/state/state_machine.h"
 
 namespace kahuna::partition {
 

@@ -3,7 +3,6 @@
 #include <optional>
 
 #include "kahuna/partition/format/rows.h"
-#include "kahuna/partition/state/state_machine.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
@@ -220,13 +219,6 @@ std::string encode_intent_owner(std::string_view position, const Intent& intent)
   Intent named = intent;
   named.value.clear();
   return encode(named, key_of(position));
-}
-
-bool is_intent_value(std::string_view value) {
-  return Body<txn::Intent>::read(value).has_value();
-}
-bool is_transaction_value(std::string_view value) {
-  return Body<txn::Record>::read(value).has_value();
 }
 
 }  // namespace kahuna::partition

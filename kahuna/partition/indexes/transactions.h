@@ -172,8 +172,4 @@ std::vector<std::string> positions_written(const Command& command);
 // The keys of a `txn-check`; nullopt: it also checks ranges.
 std::optional<std::vector<std::string>> keys_checked(const Query& query);
 
-// An intent or a record as a row's value; for tests and repairs.
-bool is_intent_value(std::string_view value);
-bool is_transaction_value(std::string_view value);
-
 }  // namespace kahuna::partition

@@ -5,12 +5,14 @@
 #include <string>
 #include <string_view>
 
+#include "kahuna/partition/format/lease.h"
 #include "kahuna/partition/indexes/head_cache.h"
 #include "kahuna/partition/indexes/scan.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/partition/state/command.h"
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/partition/state/state_machine.h"
+#include "runtime/probe.h"
 
 namespace kahuna::partition {
 
@@ -105,5 +107,12 @@ class Change {
   Watermark stamp_;
   LogTime log_time_;
 };
+
+// The deadline of a key with this time to live. The key expires when log time exceeds it.
+// It is above kLeaseEnded, which no time to live leads to.
+inline LogTime deadline_of(uint64_t ttl_ms, const Change& change) {
+  const uint64_t now = MUTANT(ttl_counts_from_the_founding) ? 0 : change.log_time().value();
+  return std::max(LogTime(now + ttl_ms), kLeaseEnded.next());
+}
 
 }  // namespace kahuna::partition

@@ -5,7 +5,6 @@
 #include <cstring>
 #include <vector>
 
-#include "kahuna/partition/commands/commands.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "runtime/probe.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/partition/format/position.h"
-#include "kahuna/partition/state/reshape_tables.h"
+#include "kahuna/partition/format/reshape_tables.h"
 #include "runtime/probe.h"
 
 namespace kahuna::partition {
@@ -60,46 +60,6 @@ Command unfreeze_command(uint64_t left_generation) {
   return {.kind = kUnfreeze, .body = make_body([&](auto& builder) {
                                return reshape::CreateReshape(builder, 0, left_generation);
                              })};
-}
-
-std::string encode_merges(const Merges& merges) {
-  return make_body([&](auto& builder) {
-    std::vector<flatbuffers::Offset<reshape::Range>> absorbed;
-    for (const Descriptor& each : merges.absorbed) absorbed.push_back(range_in(builder, each));
-    const auto ranges = builder.CreateVector(absorbed);
-    std::vector<flatbuffers::Offset<reshape::Shift>> shifts;
-    shifts.reserve(merges.shifts.by_start.size());
-    for (const auto& [start, by_ms] : merges.shifts.by_start)
-      shifts.push_back(reshape::CreateShift(builder, bytes_in(builder, start), by_ms));
-    return reshape::CreateMerges(builder, merges.frozen_for, ranges,
-                                 shifts.empty() ? 0 : builder.CreateVector(shifts));
-  });
-}
-
-std::optional<Merges> decode_merges(std::string_view bytes) {
-  const auto body = Body<reshape::Merges>::read(bytes);
-  if (!body) return std::nullopt;
-  Merges merges{.frozen_for = (*body)->frozen_for()};
-  for (const reshape::Range* each : all((*body)->absorbed()))
-    merges.absorbed.push_back(descriptor_of(*each));
-  for (const reshape::Shift* each : all((*body)->shifts()))
-    merges.shifts.by_start[text_of(each->start())] = each->by_ms();
-  return merges;
-}
-
-std::string encode_descriptor(const Descriptor& descriptor) {
-  return make_body([&](auto& builder) { return range_in(builder, descriptor); });
-}
-
-std::optional<Descriptor> decode_descriptor(std::string_view bytes) {
-  const auto body = Body<reshape::Range>::read(bytes);
-  return body ? std::optional(descriptor_of(**body)) : std::nullopt;
-}
-
-Descriptor whole_spaces(Descriptor descriptor) {
-  descriptor.start = next_space_start(descriptor.start);
-  descriptor.end = next_space_start(descriptor.end);
-  return descriptor;
 }
 
 RangeDecision evaluate_split_or_merge(const CommandView& command, const Descriptor& own,

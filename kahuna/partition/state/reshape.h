@@ -18,7 +18,6 @@
 #include <string_view>
 #include <vector>
 
-#include "kahuna/partition/format/deadline_shifts.h"
 #include "kahuna/partition/state/command.h"
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/partition/state/state_machine.h"
@@ -48,26 +47,6 @@ Split read_split(std::string_view body);  // of a valid command
 // Begins a merge. The leaders of `right` complete it (node/balancer/merges.h).
 Command freeze_command(const Descriptor& left, const Descriptor& right);
 Command unfreeze_command(uint64_t left_generation);
-
-struct Merges {
-  uint64_t frozen_for = 0;  // the generation of the left neighbour; 0: the partition is not frozen
-  std::vector<Descriptor> absorbed;  // ids and starts (S5)
-  DeadlineShifts shifts;
-  bool empty() const { return frozen_for == 0 && absorbed.empty() && shifts.by_start.empty(); }
-};
-std::string encode_merges(const Merges& merges);
-std::optional<Merges> decode_merges(std::string_view bytes);
-
-std::string encode_descriptor(const Descriptor& descriptor);
-std::optional<Descriptor> decode_descriptor(std::string_view bytes);
-
-// The range of a partition's ephemeral store: the spaces that begin in the partition.
-Descriptor whole_spaces(Descriptor descriptor);
-// Whether `later` shows that the partition `earlier` was absorbed (S1, S2).
-inline bool was_absorbed(const Descriptor& earlier, const Descriptor& later) {
-  return later.id != earlier.id && later.generation > earlier.generation &&
-         later.contains(earlier.start);
-}
 
 // A partition's reply to a valid command, and its new descriptor if the command takes effect.
 struct RangeDecision {

@@ -41,7 +41,7 @@ struct StateMachine::State {
               seed),
         operations(seed),
         first_token(l.first_revision),
-        derived(engine, descriptor, limits) {}
+        derived(engine, descriptor, limits.index_step) {}
 
   engine::Engine& engine;
   Descriptor descriptor;

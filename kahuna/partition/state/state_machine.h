@@ -35,71 +35,11 @@
 
 #include "kahuna/engine/engine.h"
 #include "kahuna/partition/format/identity.h"
-#include "kahuna/partition/format/position.h"
-#include "kahuna/partition/format/record.h"
-#include "kahuna/raft/types.h"
+#include "kahuna/partition/format/types.h"
 #include "runtime/bytes.h"
-#include "runtime/error.h"
 #include "runtime/hash.h"
-#include "runtime/ids.h"
-#include "runtime/time.h"
 
 namespace kahuna::partition {
-
-// [start, end) of positions (partition/format/position.h); end empty = unbounded.
-struct Descriptor {
-  PartitionId id;
-  uint64_t generation = 1;
-  std::string start, end;
-  bool contains(std::string_view position) const {
-    return position >= start && (end.empty() || position < end);
-  }
-  // `range` has an end.
-  bool covers(const PositionRange& range) const {
-    return contains(range.start) && (end.empty() || range.end <= end);
-  }
-  friend bool operator==(const Descriptor&, const Descriptor&) = default;
-};
-
-// Of commands and queries alike, as the wire's requests have them (schemas/wire.fbs). What each is:
-// kinds.h. Nobody but that table and commands/ needs a name for one that came later than these.
-enum class CommandKind : uint8_t { kSet = 1, kDelete = 2, kGet = 3, kExists = 4, kScan = 5 };
-
-// Flags are ANDed.
-struct Conditions {
-  bool if_exists = false;  // XX
-  bool if_absent = false;  // NX: absent or deleted
-  // CMP: bytes equal; present but empty also matches a missing key.
-  std::optional<std::string> if_value;
-  std::optional<Revision> if_revision;  // CMPREV: includes a tombstone's revision and -1
-};
-
-struct Command {
-  CommandKind kind = CommandKind::kSet;
-  OperationId operation;
-  Watermark watermark;  // highest heard of by the proposing leader, as is `heard`
-  Timestamp heard;
-  std::string key;
-  std::string value;  // kSet
-  std::string body;   // of kinds that have one; only their own code reads it
-  Conditions conditions;
-  // Its entry is at least of this level, whatever that of the cluster. Not encoded.
-  SemanticLevel level;
-  Time received;  // by the leader, for its operators. Not encoded.
-};
-
-// Limits, part of the wire and disk contract.
-inline constexpr size_t kKeyBytesMax = 8 * 1024;
-inline constexpr size_t kValueBytesMax = 1024 * 1024;
-// Of a reply's body: it is remembered with the operation.
-inline constexpr size_t kReplyBodyBytesMax = 240;
-// No encoded command is larger whose value and body together, and whose comparand, have at most so
-// many bytes.
-constexpr size_t command_bytes_max(size_t value_bytes_max) {
-  return kKeyBytesMax + 2 * value_bytes_max + 256;
-}
-// Exactly-once records kept per partition; beyond it the floor rises past the oldest.
-inline constexpr size_t kOperationRecordsMax = 65'536;
 
 // kInvalid / kTooLarge, with a text that says the limit. Called by the gateway and by
 // clients.
@@ -110,65 +50,6 @@ Result<> validate_key(std::string_view key, SemanticLevel level = kCurrentSemant
 // `stamp` is the leader's log time, beside the command and no part of it: CommandView::log_time.
 Payload encode(const Command& command, LogTime stamp = LogTime());
 Result<Command> decode(ByteView payload);
-
-enum class Outcome : uint8_t {
-  kDone = 1,      // set or deleted; `revision` is the new one
-  kNotSet = 2,    // a condition did not hold; `revision` is the current one
-  kNotFound = 3,  // delete of an absent key, whatever its conditions; `revision` is the current one
-  // P2; outcome of the original unknown. `stamp` is the partition's last: born there is new enough.
-  kTooOld = 4,
-  kOutOfRange = 5,  // P4; not done
-  kRefused = 6,     // not a valid command of this semantic level; not done
-  // What the key holds does not allow the command; not done, and remembered as such. `body` says
-  // why, for people.
-  kUnfit = 7,
-  // The lock is taken, and the leader asks again when it is free: not done, and not remembered.
-  kWaits = 8,
-  // An intent of a transaction is in the way, or its own is: not done, and not remembered. `body` says
-  // whose (txn::Intent).
-  kBlocked = 9,
-};
-
-struct Reply {
-  Outcome outcome = Outcome::kDone;
-  Revision revision;
-  Watermark stamp;        // for the client to send back; 0 = nothing
-  Timestamp version;      // of what was written, or of what was found; 0 = nothing
-  bool replayed = false;  // answered from an exactly-once record
-  std::string body;       // what only the kind's own code reads; at most kReplyBodyBytesMax
-};
-
-struct Record {
-  std::string value;
-  Revision revision;
-  Watermark stamp;  // for the client to send back
-  Timestamp version;
-  Fields fields;
-  Origin created;
-};
-
-struct ScanItem {
-  std::string key;
-  Record record;
-  uint64_t ttl_ms = 0;  // what is left of it; 0: it does not expire, or was not asked for
-  uint64_t identity = 0;  // for a transaction
-};
-struct ScanPage {
-  std::vector<ScanItem> items;
-  std::string cursor;  // pass back to go on; empty = complete
-  uint64_t count = 0;  // of keys found, also when they are not in `items`
-  Timestamp drawn;     // the highest odd version that was looked at, of deleted keys too
-};
-struct ScanRequest {
-  enum class Only : uint8_t { kAll, kKeys, kCount };
-  std::string_view bucket, cursor;
-  size_t limit = 0;           // 1..1000; of a count the same, as if the keys were wanted
-  std::string_view from, to;  // keys of the bucket, [from, to); empty: no bound
-  bool descending = false;
-  Only only = Only::kAll;
-  Timestamp at = kLatest;
-  std::string_view start = {}, end = {};  // positions that bound it further; empty: no bound
-};
 
 // A version of a key, as its history shows it.
 struct Version {
@@ -200,18 +81,6 @@ struct Limits {
   // Entries and rows of a later level need a newer program. Lower than what this one knows: it
   // plays an older one.
   SemanticLevel level_max = kCurrentSemanticLevel;
-};
-
-// A page of a scan ends when its keys and values pass this many bytes, or after so many rows were
-// looked at (deleted ones count); its cursor then goes on.
-inline constexpr size_t kScanBytesMax = 1024 * 1024;
-inline constexpr size_t kScanRowsMax = 10'000;
-
-// A key that expires, a lease, or a deleted key that is to be forgotten.
-struct Mortal {
-  LogTime deadline;
-  std::string position;
-  friend auto operator<=>(const Mortal&, const Mortal&) = default;
 };
 
 // A split or a merge (reshape.h), as the partition on the left has applied it.

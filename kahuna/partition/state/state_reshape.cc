@@ -4,8 +4,8 @@
 
 #include "kahuna/partition/format/lease.h"
 #include "kahuna/partition/format/lock.h"
+#include "kahuna/partition/format/reshape_tables.h"
 #include "kahuna/partition/indexes/operation_merge.h"
-#include "kahuna/partition/state/reshape_tables.h"
 #include "kahuna/partition/state/state.h"
 #include "runtime/probe.h"
 

@@ -75,16 +75,16 @@ class Comparison {
 // Null if the object has no such member.
 const Json& member(const Json& object, std::string_view name);
 
-// http_compare_services.cc
+// compare_services.cc
 void compare_locks(Comparison& test);
 void compare_leases(Comparison& test);
 void compare_sequence(Comparison& test);
 void compare_holds(Comparison& test);
 void compare_pages(Comparison& test);
-// http_compare_keys.cc
+// compare_keys.cc
 void compare_keys(Comparison& test);
 void compare_session(Comparison& test);
-// http_compare_rights.cc. Both need a run with TLS, and accounts need etcd's port.
+// compare_rights.cc. Both need a run with TLS, and accounts need etcd's port.
 void compare_rights(Comparison& test);
 void compare_accounts(Comparison& test);
 

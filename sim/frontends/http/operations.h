@@ -42,30 +42,30 @@ Fields swap_request(const std::string& key, std::string value, const Message& fo
 Fields script_request(std::string_view text,
                       const std::vector<std::pair<std::string, std::string>>& parameters);
 
-// http_transactions.cc. Operation::argument is kIsSession for a session.
+// transactions.cc. Operation::argument is kIsSession for a session.
 inline constexpr int64_t kIsSession = 1;
 void run_session(Arrival& arrival);
 void run_script(Arrival& arrival);
 void run_plain_append(Arrival& arrival);
 void run_listing(Arrival& arrival);
 
-// http_services.cc
+// services.cc
 void run_lock(Arrival& arrival);
 void run_sequence(Arrival& arrival);
 void run_expiry(Arrival& arrival);
 void run_counter(Arrival& arrival);
 
-// http_v1.cc
+// v1.cc
 void run_v1_transaction(Arrival& arrival);
 void run_v1_append(Arrival& arrival);
 void run_v1_listing(Arrival& arrival);
 void run_v1_counter(Arrival& arrival);
 void run_v1_lock(Arrival& arrival);
 
-// http_models.cc
+// models.cc
 void run_model(Arrival& arrival);
 
-// http_watches.cc
+// watches.cc
 struct WatchPlan {
   bool has_ids = false;        // server-sent events of /v1/keys, and no frames
   std::optional<size_t> node;  // it stays there; otherwise it moves often

@@ -189,7 +189,7 @@ void run_v1_counter(Arrival& arrival) {
 
 // Waits for a lock, and releases it at once.
 void run_v1_lock(Arrival& arrival) {
-  constexpr int64_t kTtlMs = 3'000, kTrustedPercent = 65;  // as in http_services.cc
+  constexpr int64_t kTtlMs = 3'000, kTrustedPercent = 65;  // as in services.cc
   const std::string name = fmt::format("http-lock{}", arrival.random.below(2));
   const Fields owner{{"name", name}, {"owner", fmt::format("owner{}", arrival.fresh_value())}};
   const auto begin = [&](Function function) {

@@ -1,4 +1,4 @@
-// The model's commands that combine collections, or move elements between them (redis_model.h).
+// The model's commands that combine collections, or move elements between them (model.h).
 #pragma once
 
 #include "sim/frontends/redis/model.h"

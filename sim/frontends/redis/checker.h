@@ -1,4 +1,4 @@
-// Compares each reply on private keys with the model (redis_model.h). A pure function of the transcript.
+// Compares each reply on private keys with the model (model.h). A pure function of the transcript.
 //
 // It follows all states that the keys may be in:
 //

@@ -1,4 +1,4 @@
-// The lists, sets and sorted sets of the model (redis_model.h). Scores are whole numbers.
+// The lists, sets and sorted sets of the model (model.h). Scores are whole numbers.
 #pragma once
 
 #include "sim/frontends/redis/model.h"

@@ -1,5 +1,5 @@
 // A sequential Redis over a plain map, written from Redis' command reference. It shares no logic with
-// the server, and knows only the forms of commands that redis_draws.h sends.
+// the server, and knows only the forms of commands that draws.h sends.
 #pragma once
 
 #include <compare>

@@ -1,4 +1,4 @@
-// Checks the queues of redis_queues.h. A pure function of the transcript.
+// Checks the queues of queues.h. A pure function of the transcript.
 //
 //   RQ1 a popped element was pushed to that queue, by a push that had begun and was not refused;
 //   RQ2 no element is popped twice;

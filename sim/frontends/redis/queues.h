@@ -1,4 +1,4 @@
-// The part of the workload `redis` on shared queues of unique elements. redis_queue_checker.h checks it.
+// The part of the workload `redis` on shared queues of unique elements. queue_checker.h checks it.
 //
 // An era has two queues of one style: lists that fill from the right or from the left, or sorted sets
 // with rising scores. Its poppers first wait on short queues. Then the queues grow to many pages, and

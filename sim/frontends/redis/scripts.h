@@ -8,8 +8,7 @@ namespace kahuna::sim::redis {
 class ScriptRun;
 
 struct Script {
-  std::string_view
-      arguments;  // the arguments after the text in EVAL, as a pattern of redis_draws.cc
+  std::string_view arguments;  // the arguments after the text in EVAL, as a pattern of draws.cc
   std::string text;
   Value (*body)(ScriptRun& run);
 };

@@ -1,5 +1,5 @@
 // The part of the workload `redis` on private keys. A session owns ten keys and sends one pipeline at
-// a time, each through any node. redis_checker.h compares the replies with a model.
+// a time, each through any node. checker.h compares the replies with a model.
 #pragma once
 
 #include "sim/frontends/redis/caller.h"

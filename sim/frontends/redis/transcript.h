@@ -23,7 +23,7 @@ struct Pipeline {
 
 enum class Kind : uint8_t { kString, kHash, kList, kSet, kSortedSet };
 
-// Rounds of redis_databases.h own the databases from 1 up to this one. Sessions use 0 and those above.
+// Rounds of databases.h own the databases from 1 up to this one. Sessions use 0 and those above.
 inline constexpr int kSpareDatabase = 9;
 
 struct PageTree {

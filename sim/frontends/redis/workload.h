@@ -1,5 +1,5 @@
-// The workload `redis`: clients of the Redis port, on private keys (redis_sessions.h), on shared
-// ones (redis_lists.h, redis_limiter.h, redis_queues.h) and on channels (redis_channels.h).
+// The workload `redis`: clients of the Redis port, on private keys (sessions.h), on shared
+// ones (lists.h, limiter.h, queues.h) and on channels (channels.h).
 #pragma once
 
 #include "sim/workloads/family.h"

@@ -24,7 +24,14 @@ class Cluster : public Requests {
 
   // kVersion: a member lacks databases, collections and messages.
   Result<> is_upgraded() const;
+  // The fiber keeps `owner` alive.
+  template <class Body>
+  void spawn(const char* name, Body body) {
+    fibers.spawn(name,
+                 [kept = owner.lock(), body = std::move(body)](Suspend s) mutable { body(s); });
+  }
 
+  std::weak_ptr<void> owner;  // of this object
   RandomStream random = host.random("redis choices");
 };
 

@@ -222,8 +222,8 @@ void run_blocking(ServerContext& context, CountedPtr<Entry> entry,
     return entry->reply(reply_of(upgraded.error()));
   if (!nothing || !is_nil(*nothing))
     return entry->reply(nothing ? *nothing : reply_of(nothing.error()));
-  context.spawn("redis blocking", [&context, entry = std::move(entry),
-                                   caller = std::move(caller)](Suspend s) {
+  context.cluster.spawn("redis blocking", [&context, entry = std::move(entry),
+                                           caller = std::move(caller)](Suspend s) {
     ++context.port->blocked;
     const std::optional<Reply> reply = BlockedCommand(s, context, *entry, caller.get()).run();
     --context.port->blocked;

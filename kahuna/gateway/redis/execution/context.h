@@ -55,12 +55,6 @@ struct ServerContext : std::enable_shared_from_this<ServerContext> {
 
   // Counts a command for the node's operators. Null: it is refused.
   node::Meter::Begun begin(const Command* command);
-  // The fiber keeps this alive.
-  template <class Body>
-  void spawn(const char* name, Body body) {
-    cluster.fibers.spawn(
-        name, [kept = shared_from_this(), body = std::move(body)](Suspend s) mutable { body(s); });
-  }
 
   Cluster cluster;
   const std::shared_ptr<PortState> port;
@@ -71,8 +65,8 @@ struct ServerContext : std::enable_shared_from_this<ServerContext> {
   Notices notices{cluster};
   Executor executor{*this};
   Waiters waiters{cluster};
-  Publisher publisher{*this};
-  Subscriptions subscriptions{*this};
+  Publisher publisher{cluster, notices};
+  Subscriptions subscriptions{cluster, notices, port->subscribed_loops};
   std::vector<std::unique_ptr<lua::Interpreter>> interpreters;  // idle ones
   std::map<uint64_t, const Client*> clients;                    // by id
 

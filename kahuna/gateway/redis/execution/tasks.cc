@@ -17,20 +17,20 @@ Unit unit_of(std::span<const CountedPtr<Entry>> entries) {
 }
 
 void run_writes(ServerContext& context, Entries entries) {
-  context.spawn("redis writes", [&context, entries = std::move(entries)](Suspend s) {
+  context.cluster.spawn("redis writes", [&context, entries = std::move(entries)](Suspend s) {
     write_in_order(s, context, entries);
   });
 }
 
 void run_transaction(ServerContext& context, CountedPtr<Entry> entry) {
-  context.spawn("redis", [&context, entry = std::move(entry)](Suspend s) {
+  context.cluster.spawn("redis", [&context, entry = std::move(entry)](Suspend s) {
     const Result<Replies> replies = submit(s, context, unit_of({&entry, 1}));
     entry->reply(replies ? (**replies)[0] : reply_of(replies.error()));
   });
 }
 
 void run_in_scope(ServerContext& context, CountedPtr<Entry> entry) {
-  context.spawn("redis scope", [&context, entry = std::move(entry)](Suspend s) {
+  context.cluster.spawn("redis scope", [&context, entry = std::move(entry)](Suspend s) {
     s.set_charge(entry->make_charge());
     s.charge()->set_abandoned_check([entry] { return entry->is_abandoned(); });
     Scope scope{
@@ -46,7 +46,7 @@ void run_in_scope(ServerContext& context, CountedPtr<Entry> entry) {
 }
 
 void run_watch(ServerContext& context, CountedPtr<Entry> entry, WatchList list) {
-  context.spawn(
+  context.cluster.spawn(
       "redis watch", [&context, entry = std::move(entry), list = std::move(list)](Suspend s) {
         auto watched = watch(s, context.cluster, entry->database, entry->args().subspan(1));
         if (!watched) return entry->reply(reply_of(watched.error()));
@@ -56,8 +56,8 @@ void run_watch(ServerContext& context, CountedPtr<Entry> entry, WatchList list) 
 }
 
 void run_exec(ServerContext& context, CountedPtr<Entry> exec, Queued queued, WatchList watched) {
-  context.spawn("redis exec", [&context, exec = std::move(exec), queued = std::move(queued),
-                               watched = std::move(watched)](Suspend s) mutable {
+  context.cluster.spawn("redis exec", [&context, exec = std::move(exec), queued = std::move(queued),
+                                       watched = std::move(watched)](Suspend s) mutable {
     const std::shared_ptr<MemoryCharge> charge = exec->make_charge();
     charge->set(queued.memory);  // its connection has charged for it until now
     Unit unit = unit_of(queued.entries);

@@ -3,7 +3,7 @@
 #include <map>
 #include <utility>
 
-#include "kahuna/gateway/redis/execution/context.h"
+#include "kahuna/gateway/redis/pubsub/subscriptions.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
@@ -30,18 +30,19 @@ bool may_match_events(std::string_view name, bool is_pattern) {
   return may_begin("__keyspace@") || may_begin("__keyevent@");
 }
 
-KeyEvents::KeyEvents(ServerContext& context, Subscriptions& subscribers)
-    : context_(context), subscribers_(subscribers) {
+KeyEvents::KeyEvents(Cluster& cluster, Notices& notices, const Notices::Loops& loops,
+                     Subscriptions& subscribers)
+    : cluster_(cluster), subscribers_(subscribers) {
   const auto take = [this](Unpacker& in, Packer&) {
     setting_revision_ = Revision(static_cast<int64_t>(in.number()));
     setting_ = in.text();
   };
-  context.notices.on(Notice::kSettings, take, &context.port->subscribed_loops);
+  notices.on(Notice::kSettings, take, &loops);
 }
 
 bool KeyEvents::read_setting(Suspend s) {
   if (subscriptions + beginning_ == 0) return false;
-  const node::Response response = context_.cluster.call(
+  const node::Response response = cluster_.call(
       s, {.command = {.kind = partition::CommandKind::kGet, .key = events_setting_key()}});
   if (!response.ok() || response.revision < setting_revision_) return response.ok();
   setting_ = response.value;
@@ -54,14 +55,13 @@ bool KeyEvents::begin(Suspend s, Time until) {
   // This loop may have missed the notice of a CONFIG SET, and would drop the subscriber's events.
   const bool has_setting = MUTANT(redis_subscribes_with_old_setting) || read_setting(s);
   if (!std::exchange(is_running_, true))
-    context_.spawn("redis key events", [this](Suspend its) { watch(its); });
+    cluster_.spawn("redis key events", [this](Suspend its) { watch(its); });
   while (has_setting && !is_watching_ && changed_.wait(s, until)) continue;
   --beginning_;
   return has_setting && is_watching_;
 }
 
 void KeyEvents::watch(Suspend s) {
-  Cluster& cluster = context_.cluster;
   std::map<uint64_t, uint64_t> positions;
   uint64_t from = 0;
   while (subscriptions + beginning_ > 0) {
@@ -72,12 +72,12 @@ void KeyEvents::watch(Suspend s) {
       return watch::CreateWatchDirect(builder, true, &list, from, is_watching_ ? kEventsWaitMs : 0);
     });
     const node::Response response =
-        cluster.call(s, {.command = {.kind = node::kWatchRequest,
-                                     .key = std::string(partition::kDatabasePrefix),
-                                     .body = body}});
+        cluster_.call(s, {.command = {.kind = node::kWatchRequest,
+                                      .key = std::string(partition::kDatabasePrefix),
+                                      .body = body}});
     const auto events = response.ok() ? Body<watch::Events>::read(response.body) : std::nullopt;
     if (!events) {
-      s.sleep_until(cluster.host.clock->now() + kEventsRetry);
+      s.sleep_until(cluster_.host.clock->now() + kEventsRetry);
       continue;
     }
     is_watching_ = !(*events)->compacted();

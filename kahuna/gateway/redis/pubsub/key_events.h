@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "kahuna/gateway/redis/cluster/notices.h"
 #include "kahuna/gateway/redis/commands/command.h"
 #include "runtime/sync.h"
 
@@ -19,7 +20,8 @@ bool may_match_events(std::string_view name, bool is_pattern);
 
 class KeyEvents {
  public:
-  KeyEvents(ServerContext& context, Subscriptions& subscribers);
+  KeyEvents(Cluster& cluster, Notices& notices, const Notices::Loops& loops,
+            Subscriptions& subscribers);
 
   // Returns when the setting is read and the watch has begun. False: one has failed in that time.
   bool begin(Suspend s, Time until);
@@ -33,7 +35,7 @@ class KeyEvents {
   void watch(Suspend s);
   void notify(std::string_view name, bool has_expired);
 
-  ServerContext& context_;
+  Cluster& cluster_;
   Subscriptions& subscribers_;
   std::string setting_;
   Revision setting_revision_;

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "kahuna/gateway/redis/execution/context.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -25,16 +24,16 @@ Result<std::vector<int64_t>> Publisher::publish(Suspend s, std::vector<Message> 
   own->messages = std::move(messages);
   waiting_.push_back(own);
   if (!std::exchange(is_sending_, true))
-    context_.spawn("redis publish", [this](Suspend its) { drain(its); });
+    cluster_.spawn("redis publish", [this](Suspend its) { drain(its); });
   own->done.wait(s);
   RETURN_IF_ERROR(own->outcome);
   return std::move(own->receivers);
 }
 
 void Publisher::drain(Suspend s) {
-  const node::Service& service = context_.cluster.service;
+  const node::Service& service = cluster_.service;
   while (!waiting_.empty()) {
-    if (last_.client == 0) last_ = context_.cluster.next_operation();
+    if (last_.client == 0) last_ = cluster_.next_operation();
     ++last_.sequence;
     Packer notice = begin_notice();
     notice.number(service.self().value()).number(service.loop());
@@ -64,7 +63,7 @@ void Publisher::drain(Suspend s) {
 
 // PUB3.
 Packer Publisher::begin_notice() const {
-  const node::Service& service = context_.cluster.service;
+  const node::Service& service = cluster_.service;
   std::vector<NodeId> lagging;
   for (const auto& [node, member] : members_)
     if (member.unacknowledged != 0) lagging.push_back(node);
@@ -79,20 +78,20 @@ Packer Publisher::begin_notice() const {
 Result<> Publisher::send(Suspend s, const std::string& notice, std::vector<int64_t>& receivers) {
   std::vector<NodeId> awaited, missed;
   const uint64_t batch = last_.sequence;
-  for (const NodeId node : context_.cluster.service.members()) {
+  for (const NodeId node : cluster_.service.members()) {
     Member& member = members_[node];
     member.unacknowledged = batch;
     (member.is_failing ? missed : awaited).push_back(node);
   }
   for (const NodeId node : missed)
-    context_.notices.send(node, notice, kGapRelied,
-                          lifetime_.guard([this, node, batch](const node::Response& response) {
-                            if (!response.ok()) return;
-                            Member& member = members_[node];
-                            member.is_failing = false;
-                            if (member.unacknowledged == batch) member.unacknowledged = 0;
-                          }));
-  const std::vector<node::Response> responses = context_.notices.ask(s, awaited, notice);
+    notices_.send(node, notice, kGapRelied,
+                  lifetime_.guard([this, node, batch](const node::Response& response) {
+                    if (!response.ok()) return;
+                    Member& member = members_[node];
+                    member.is_failing = false;
+                    if (member.unacknowledged == batch) member.unacknowledged = 0;
+                  }));
+  const std::vector<node::Response> responses = notices_.ask(s, awaited, notice);
   for (size_t i = 0; i < awaited.size(); ++i) {
     // Each loop with subscribers has given a number for each message.
     Unpacker in(responses[i].value);
@@ -110,13 +109,13 @@ Result<> Publisher::send(Suspend s, const std::string& notice, std::vector<int64
 }
 
 Result<> Publisher::write_gap(Suspend s, NodeId node) {
-  const Time now = context_.cluster.host.clock->now();
+  const Time now = cluster_.host.clock->now();
   if (now < members_[node].gap_until || MUTANT(redis_gap_is_not_written)) return {};
   SOMETIMES(redis_node_misses_messages);
   const std::string ttl =
       make_body([](auto& builder) { return keys::CreatePut(builder, 2 * kGapRelied.millis()); });
-  const node::Response response = context_.cluster.call(
-      s, {.command = {.kind = partition::kPut, .key = gap_key(node), .body = ttl}});
+  const node::Response response =
+      cluster_.call(s, {.command = {.kind = partition::kPut, .key = gap_key(node), .body = ttl}});
   if (!response.ok())
     return fail(ErrorCode::kUnknown,
                 "the subscribers of a node may have missed the message: " + response.error.text);

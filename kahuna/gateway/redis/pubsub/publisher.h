@@ -24,7 +24,7 @@ std::string gap_key(NodeId node);
 
 class Publisher {
  public:
-  explicit Publisher(ServerContext& context) : context_(context) {}
+  Publisher(Cluster& cluster, Notices& notices) : cluster_(cluster), notices_(notices) {}
 
   // The number of receivers of each message. kUnknown: a subscriber may miss one without notice.
   Result<std::vector<int64_t>> publish(Suspend s, std::vector<Message> messages);
@@ -49,7 +49,8 @@ class Publisher {
   Result<> send(Suspend s, const std::string& notice, std::vector<int64_t>& receivers);
   Result<> write_gap(Suspend s, NodeId node);
 
-  ServerContext& context_;
+  Cluster& cluster_;
+  Notices& notices_;
   std::deque<std::shared_ptr<Waiting>> waiting_;
   bool is_sending_ = false;
   OperationId last_;  // names this loop and its last batch

@@ -1,6 +1,5 @@
 #include "kahuna/gateway/redis/pubsub/subscriptions.h"
 
-#include "kahuna/gateway/redis/execution/context.h"
 #include "kahuna/gateway/redis/protocol/text.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
@@ -30,21 +29,20 @@ Result<bool> fits_in_time(std::string_view pattern, std::string_view channel) {
 
 }  // namespace
 
-Subscriptions::Subscriptions(ServerContext& context) : context_(context), events_(context, *this) {
-  const Notices::Loops* loops = &context.port->subscribed_loops;
-  context.notices.on(Notice::kMessages, std::bind_front(&Subscriptions::on_messages, this, false),
-                     loops);
-  context.notices.on(Notice::kMessagesAfterGap,
-                     std::bind_front(&Subscriptions::on_messages, this, true), loops);
-  context.notices.on(Notice::kChannels, std::bind_front(&Subscriptions::on_channels, this), loops);
+Subscriptions::Subscriptions(Cluster& cluster, Notices& notices, Notices::Loops& loops)
+    : cluster_(cluster), loops_(loops), events_(cluster, notices, loops, *this) {
+  notices.on(Notice::kMessages, std::bind_front(&Subscriptions::on_messages, this, false), &loops);
+  notices.on(Notice::kMessagesAfterGap, std::bind_front(&Subscriptions::on_messages, this, true),
+             &loops);
+  notices.on(Notice::kChannels, std::bind_front(&Subscriptions::on_channels, this), &loops);
 }
 
 Result<> Subscriptions::prepare(Suspend s, bool wants_events) {
-  RETURN_IF_ERROR(context_.cluster.is_upgraded());
-  const Time until = context_.cluster.deadline();
+  RETURN_IF_ERROR(cluster_.is_upgraded());
+  const Time until = cluster_.deadline();
   ++preparing_;
   if (!std::exchange(is_monitoring_, true))
-    context_.spawn("redis subscribers", [this](Suspend its) { monitor(its); });
+    cluster_.spawn("redis subscribers", [this](Suspend its) { monitor(its); });
   bool is_ready = true;
   do {
     is_ready = !wants_events || events_.begin(s, until);
@@ -56,14 +54,13 @@ Result<> Subscriptions::prepare(Suspend s, bool wants_events) {
 }
 
 void Subscriptions::monitor(Suspend s) {
-  Cluster& cluster = context_.cluster;
-  const uint64_t loop = uint64_t{1} << cluster.service.loop();
-  context_.port->subscribed_loops |= loop;
+  const uint64_t loop = uint64_t{1} << cluster_.service.loop();
+  loops_ |= loop;
   while (is_wanted()) {
-    const node::Response response = cluster.call(
+    const node::Response response = cluster_.call(
         s,
         {.command = {.kind = partition::kind_of(partition::RequestKind::Read),
-                     .key = gap_key(cluster.service.self()),
+                     .key = gap_key(cluster_.service.self()),
                      .body = make_body([](auto& builder) { return keys::CreateRead(builder); })}});
     const bool is_absent = response.ok() && response.answer == node::Answer::kNotFound;
     // A partition forgets a deleted key after a day.
@@ -72,9 +69,9 @@ void Subscriptions::monitor(Suspend s) {
     gap_ = is_absent ? std::optional(response.revision) : std::nullopt;
     changed_.all();
     events_.read_setting(s);
-    s.sleep_until(cluster.host.clock->now() + (gap_ ? kGapInterval : kGapRetry));
+    s.sleep_until(cluster_.host.clock->now() + (gap_ ? kGapInterval : kGapRetry));
   }
-  context_.port->subscribed_loops &= ~loop;
+  loops_ &= ~loop;
   is_monitoring_ = false;
   gap_.reset();
   last_batches_.clear();
@@ -138,7 +135,7 @@ int64_t Subscriptions::deliver(std::string_view channel, std::string_view text) 
 void Subscriptions::on_messages(bool names_nodes, Unpacker& in, Packer& out) {
   bool is_named = false;
   for (size_t left = names_nodes ? in.count() : 0; left > 0; --left)
-    is_named |= in.number() == context_.cluster.service.self().value();
+    is_named |= in.number() == cluster_.service.self().value();
   const std::pair sender{in.number(), in.number()};
   const OperationId batch{.client = in.number(), .sequence = in.number()};
   OperationId& last = last_batches_[sender];

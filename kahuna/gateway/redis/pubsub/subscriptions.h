@@ -34,7 +34,7 @@ class Subscriber {
 
 class Subscriptions {
  public:
-  explicit Subscriptions(ServerContext& context);
+  Subscriptions(Cluster& cluster, Notices& notices, Notices::Loops& loops);
 
   // Precedes add(), with no suspension in between. `wants_events`: one of the names may match a
   // notification of a key.
@@ -56,7 +56,8 @@ class Subscriptions {
   void on_channels(Unpacker& in, Packer& out) const;
   void monitor(Suspend s);
 
-  ServerContext& context_;
+  Cluster& cluster_;
+  Notices::Loops& loops_;  // those with subscribers
   Table channels_, patterns_;
   KeyEvents events_;
   std::map<std::pair<uint64_t, uint64_t>, OperationId> last_batches_;  // by node and loop

@@ -1,7 +1,7 @@
 // Converts descriptors to and from the tables of schemas/reshape.fbs.
 #pragma once
 
-#include "kahuna/partition/state/state_machine.h"
+#include "kahuna/partition/format/types.h"
 #include "schemas/body.h"
 #include "schemas/reshape_generated.h"
 #include "schemas/tables.h"
