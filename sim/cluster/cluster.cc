@@ -9,8 +9,8 @@
 #include "kahuna/partition/indexes/transactions.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
-#include "sim/cluster/carried_state.h"
-#include "sim/cluster/retry_checker.h"
+#include "sim/cluster/observers/carried_state.h"
+#include "sim/cluster/observers/retry_checker.h"
 #include "sim/etcd/workload.h"
 
 namespace kahuna::sim {

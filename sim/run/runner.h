@@ -10,7 +10,7 @@
 #include "runtime/error.h"
 #include "runtime/hash.h"
 #include "runtime/time.h"
-#include "sim/cluster/lineage.h"
+#include "sim/cluster/observers/lineage.h"
 #include "sim/cluster/recording.h"
 #include "sim/faults/fault_plan.h"
 #include "sim/history/history.h"

@@ -4,7 +4,7 @@
 #include "kahuna/partition/state/kinds.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
-#include "sim/cluster/cluster_deadlines.h"
+#include "sim/cluster/observers/cluster_deadlines.h"
 #include "tests/partition/replica.h"
 
 namespace kahuna::sim {

@@ -1,7 +1,7 @@
 // The judge of learners against what it must refuse.
 #include <gtest/gtest.h>
 
-#include "sim/cluster/cluster_learners.h"
+#include "sim/cluster/nodes/cluster_learners.h"
 
 namespace kahuna::sim {
 namespace {

@@ -1,5 +1,5 @@
 // The checker of splits and merges, against the histories that it must refuse.
-#include "sim/cluster/lineage.h"
+#include "sim/cluster/observers/lineage.h"
 
 #include <gtest/gtest.h>
 

@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "kahuna/partition/state/state_machine.h"
-#include "sim/cluster/cluster_log_time.h"
+#include "sim/cluster/observers/cluster_log_time.h"
 
 namespace kahuna::sim {
 namespace {

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "kahuna/journal/format.h"
-#include "sim/cluster/cluster_damage.h"
+#include "sim/cluster/injectors/cluster_damage.h"
 
 namespace kahuna::sim {
 namespace {

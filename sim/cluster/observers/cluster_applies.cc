@@ -1,4 +1,4 @@
-#include "sim/cluster/cluster_applies.h"
+#include "sim/cluster/observers/cluster_applies.h"
 
 #include <fmt/core.h>
 

@@ -21,7 +21,7 @@
 #include <utility>
 
 #include "kahuna/partition/state/state_machine.h"
-#include "sim/cluster/cluster_log_time.h"
+#include "sim/cluster/observers/cluster_log_time.h"
 
 namespace kahuna::sim {
 

@@ -1,4 +1,4 @@
-#include "sim/cluster/cluster_deadlines.h"
+#include "sim/cluster/observers/cluster_deadlines.h"
 
 #include <fmt/core.h>
 

@@ -1,4 +1,4 @@
-#include "sim/cluster/cluster_log_time.h"
+#include "sim/cluster/observers/cluster_log_time.h"
 
 #include <fmt/core.h>
 

@@ -1,4 +1,4 @@
-#include "sim/cluster/carried_state.h"
+#include "sim/cluster/observers/carried_state.h"
 
 #include <algorithm>
 #include <tuple>

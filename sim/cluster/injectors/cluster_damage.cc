@@ -1,4 +1,4 @@
-#include "sim/cluster/cluster_damage.h"
+#include "sim/cluster/injectors/cluster_damage.h"
 
 #include <fmt/core.h>
 

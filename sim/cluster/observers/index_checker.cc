@@ -1,4 +1,4 @@
-#include "sim/cluster/index_checker.h"
+#include "sim/cluster/observers/index_checker.h"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "sim/cluster/retry_checker.h"
+#include "sim/cluster/observers/retry_checker.h"
 
 #include <fmt/core.h>
 

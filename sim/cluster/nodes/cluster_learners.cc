@@ -1,4 +1,4 @@
-#include "sim/cluster/cluster_learners.h"
+#include "sim/cluster/nodes/cluster_learners.h"
 
 #include <fmt/core.h>
 

@@ -1,4 +1,4 @@
-#include "sim/cluster/lineage.h"
+#include "sim/cluster/observers/lineage.h"
 
 #include <fmt/core.h>
 
