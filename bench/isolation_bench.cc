@@ -1,4 +1,4 @@
-// The cost of judging histories of transactions: correct ones, with many keys and with one, and
+// The cost of checking histories of transactions: correct ones, with many keys and with one, and
 // those of a store that serves old values, so that nearly all transactions are in one tangle. And
 // that of reading the file.
 #include <benchmark/benchmark.h>
@@ -83,7 +83,7 @@ History history_of(int64_t transactions, Load load) {
 void judge(benchmark::State& state, Load load, Finding finding) {
   const History history = history_of(state.range(0), load);
   for (auto _ : state)
-    if (check_isolation(history).finding != finding) state.SkipWithError("judged wrongly");
+    if (check_isolation(history).finding != finding) state.SkipWithError("wrong verdict");
   state.SetItemsProcessed(state.iterations() * state.range(0));
   state.SetLabel(check_isolation(history).kind);
 }

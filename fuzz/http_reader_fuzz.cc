@@ -2,7 +2,7 @@
 //
 // Input: the first byte seeds the cuts; the rest is what a client sends. The test checks:
 // 1. The same bytes give the same requests and the same verdict however they are cut.
-// 2. Requests written anew, in the plainest form, are read as they were: no reader behind ours can
+// 2. Requests written again, in the plainest form, are read as they were: no reader behind ours can
 //    find other requests in them.
 #include <string>
 

@@ -2,7 +2,7 @@
 //
 // Input: the body of a request. The test checks:
 // 1. Every field can be read as every kind. A field that is absent reads as absent.
-// 2. Fields that are written anew are read as they were, and nothing is wrong with them.
+// 2. Fields that are written again are read as they were, and nothing is wrong with them.
 // 3. Any bytes, written as a text and in base64, are read again.
 #include <string>
 

@@ -2,7 +2,7 @@
 //
 // Input: the first byte seeds the cuts; the rest is the body of a call. The test checks:
 // 1. The same bytes give the same messages and the same verdict however they are cut.
-// 2. The fields of a message, written anew, are read as they were.
+// 2. The fields of a message, written again, are read as they were.
 // 3. A message whose end is missing shows no field that the whole one does not have.
 // 4. Keys that are read from a request are written to a reply whole.
 #include <algorithm>

@@ -2,7 +2,7 @@
 //
 // Input: the first byte seeds the cuts; the rest is what a client sends. The test checks:
 // 1. The same bytes give the same requests and the same verdict however they are cut.
-// 2. Requests written anew, as arrays, are read as they were.
+// 2. Requests written again, as arrays, are read as they were.
 // 3. The memory of the reader grows with the bytes that have come, not with those that are announced.
 #include <string>
 #include <vector>

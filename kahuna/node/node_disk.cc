@@ -141,7 +141,7 @@ void NodeImpl::store_identity() {
     }
     storing_ = false;
     if (!departed_) return;
-    // If this fails, the cluster tells the node again.
+    // If this fails, the cluster notifies the node again.
     (void)identity_->mark_removed(s, host_);
     stop(was_removed(options_.name));
   });

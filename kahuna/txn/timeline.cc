@@ -27,7 +27,7 @@ std::optional<Timestamp> Timeline::issue(Time now, WallTime wall, Timestamp abov
   read(now, wall);
   const Timestamp next = std::max(last_version_after(std::max(issued_, above)).next(),
                                   timestamp_of(static_cast<uint64_t>(reading_ / kNanosPerMilli)));
-  // T3. A leader that is elected again hears the end of its own window, and so begins there too.
+  // T3. A leader that is elected again observes the end of its own window, and so begins there too.
   if (millis_of(above) > std::max({millis_of(issued_), millis_of(wanted_),
                                    static_cast<uint64_t>(reading_ / kNanosPerMilli)}))
     began_ = now;

@@ -2,7 +2,7 @@
 // aim at a step of the process.
 //
 //   M1 a step is the end of a turn in which the process has written to a stream or has called
-//      will_wait(). The greeting of the native protocol is no step;
+//      will_wait(). The handshake of the native protocol is no step;
 //   M2 the bytes of a step leave only after the step's observer has returned false, or at release().
 #pragma once
 

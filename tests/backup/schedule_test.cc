@@ -5,7 +5,7 @@
 namespace kahuna::node {
 namespace {
 
-TEST(BackupSchedule, AFailureBelongsToItsScheduleWhateverTheClocksSay) {
+TEST(BackupSchedule, AFailureBelongsToItsScheduleDespiteClockSkew) {
   const BackupState state =
       decode_backup_state(R"({"error":"full","failed_ms":50,"failed_set_ms":70})").value();
   EXPECT_EQ(state_under({.target = "/b", .set_ms = 70}, state).error, "full");

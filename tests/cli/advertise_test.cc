@@ -1,4 +1,4 @@
-// Which address a server tells others, and which flags are refused because nobody would reach it.
+// The address that a server advertises, and the refusal of flags that would make it unreachable.
 #include "kahuna/cli/server/advertise.h"
 
 #include <gtest/gtest.h>
@@ -34,7 +34,7 @@ std::string refusal(const Result<Advertised>& chosen) {
   return chosen ? "" : chosen.error().text;
 }
 
-TEST(Advertise, WhatTheFlagsSayCounts) {
+TEST(Advertise, ExplicitFlagsTakePrecedence) {
   for (const Address& listen : {Address{"10.0.0.1", 1}, Address{"127.0.0.1", 1}}) {
     const auto chosen = choose_address(server_at(listen), machine());
     ASSERT_TRUE(chosen);
@@ -96,7 +96,7 @@ TEST(Advertise, AnEntryOfAnEarlierAddressIsOutdated) {
   EXPECT_FALSE(outdated({"10.0.0.1", 1}, {"h1", 1})) << "a name follows its machine";
 }
 
-TEST(Advertise, WhatNamesNoMachineIsRefused) {
+TEST(Advertise, RefusesAddressesThatNameNoMachine) {
   ServerOptions options = server_at({"10.0.0.1", 1});
   EXPECT_TRUE(check_addresses(options));
   options.advertise = Address{"0.0.0.0", 1};

@@ -56,7 +56,7 @@ TEST(Arguments, EveryOptionRefusesAnEmptyValueUnlessItIsListedHere) {
   EXPECT_GT(tried, 400U);
 }
 
-TEST(Arguments, AnEmptyWordIsNotTakenForAMissingOne) {
+TEST(Arguments, AnEmptyArgumentDiffersFromAMissingOne) {
   expect_refusal({"partitions", "replicas", "3", ""}, "is empty");
   expect_refusal({"txn", ""}, "is empty");
   expect_refusal({"put", "k", "v", "--ttl", " \r"}, "is empty");

@@ -32,7 +32,7 @@ TEST(ScriptParameters, ValuesAreTakenAsTheyAre) {
   EXPECT_EQ(read({"value=@key [1,2] "}), "@value=@key [1,2] ");
 }
 
-TEST(ScriptParameters, SayWhatIsWrong) {
+TEST(ScriptParameters, ErrorsNameTheCause) {
   const auto says = [](const std::vector<std::string>& words, std::string_view text,
                        std::string_view script = kScript) {
     EXPECT_NE(read(words, script).find(text), std::string::npos) << read(words, script);
@@ -44,7 +44,7 @@ TEST(ScriptParameters, SayWhatIsWrong) {
   says({"x=1"}, "it has no parameters", "return 5");
 }
 
-TEST(ScriptParameters, AreNotJudgedByAScriptThatCannotBeRead) {
+TEST(ScriptParameters, AreNotValidatedAgainstAMalformedScript) {
   EXPECT_EQ(read({"x=1"}, "return 'no end"), "@x=1");
   EXPECT_EQ(read({"x=1"}, "-- @x\nreturn 1"), "(the script does not use @x: it has no parameters)");
 }
@@ -70,7 +70,7 @@ TEST(ScriptSource, HasItsLimitInBytesOfTheScript) {
   }
 }
 
-TEST(ScriptSource, SaysWhatIsWrongWithTheFile) {
+TEST(ScriptSource, ReportsFileErrors) {
   const auto says = [](const std::string& path, std::string_view text) {
     const auto read = read_script(path);
     ASSERT_FALSE(read.has_value()) << path;
@@ -103,7 +103,7 @@ TEST(ScriptOutcome, FailuresHaveAStatusAndAReason) {
     EXPECT_NE(reason_of(outcome(kind)), "");
 }
 
-TEST(Printable, EscapesWhatWouldMoveATerminal) {
+TEST(Printable, EscapesControlSequences) {
   EXPECT_EQ(text::printable("a\tb\nc"), "a\tb\nc");
   EXPECT_EQ(text::printable("\x1b[31m\r\x07\x7f"), "\\x1b[31m\\x0d\\x07\\x7f");
   EXPECT_EQ(text::printable("gr\xc3\xbc\xc3\x9f \xe2\x82\xac"), "gr\xc3\xbc\xc3\x9f \xe2\x82\xac");

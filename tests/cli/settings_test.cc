@@ -72,7 +72,7 @@ TEST(Settings, WhiteSpaceAtTheEndsIsDroppedEverywhere) {
   }
 }
 
-TEST(Settings, WhatCannotBeMeantIsRefusedEverywhere) {
+TEST(Settings, ImplausibleValuesAreRefusedEverywhere) {
   const auto expect_refused = [](const std::string& flag, const std::string& value,
                                  const std::string& why) {
     for (const Told& told : everywhere(flag, value)) {
@@ -155,7 +155,7 @@ TEST(Settings, AKeyOrValueMayBeginWithADash) {
   EXPECT_TRUE(std::get<GetOptions>(get->verb).raw);
 }
 
-TEST(Settings, UsageErrorsAreJsonWhenJsonIsAskedFor) {
+TEST(Settings, UsageErrorsAreJsonOnRequest) {
   const Environment none("KAHUNA_ENDPOINTS", "");
   for (const std::vector<std::string>& words :
        std::vector<std::vector<std::string>>{{"get", "--json"},

@@ -182,7 +182,7 @@ TEST(ShellErrors, CountLinesOfTheInput) {
 
 // --- help and completion ---
 
-TEST(ShellHelp, KnowsWordsOfTheLanguageOnly) {
+TEST(ShellHelp, CoversOnlyKeywords) {
   const std::vector<std::string>& words = script::words();
   for (const std::string& word : statement_words()) {
     EXPECT_NE(std::find(words.begin(), words.end(), word), words.end()) << word;

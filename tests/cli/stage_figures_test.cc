@@ -11,7 +11,7 @@ Json status_with(const std::string& counts, int sum_us, int boot = 1) {
                      std::to_string(sum_us * 1000) + R"(,"counts":)" + counts + "}}}}");
 }
 
-TEST(StageFigures, AddUpWhatAllNodesCountedBetweenTheReadings) {
+TEST(StageFigures, SumTheCountsOfAllNodesBetweenReadings) {
   const StageFigures figures(
       {{"a", status_with("[7,50]", 900)}, {"b", status_with("[]", 0)}},
       {{"a", status_with("[7,130]", 4900)}, {"b", status_with("[0,0,20]", 3000)}});

@@ -179,7 +179,7 @@ TEST(TxnText, LinesWithBlanksAloneAreEmpty) {
 
 // --- what is wrong, where, and what to write instead ---
 
-TEST(TxnText, ErrorsNameTheLineAndWhatToWrite) {
+TEST(TxnText, ErrorsNameTheLineAndTheFix) {
   struct Wrong {
     std::string_view text;
     int line;
@@ -226,7 +226,7 @@ TEST(TxnText, ErrorsNameTheLineAndWhatToWrite) {
   }
 }
 
-TEST(TxnText, ATransactionWithoutStepsSaysWhereTheyStand) {
+TEST(TxnText, ATransactionWithoutStepsExplainsTheFormat) {
   for (const char* text : {"", "\n\n\n", "# nothing\n", "mod(\"a\") = \"0\"\n"}) {
     const auto plan = read_plan(text);
     ASSERT_FALSE(plan.has_value()) << text;

@@ -63,7 +63,7 @@ TEST_F(TransactionsOfAClient, AConflictIsFollowedByAnotherOperationUntilTheirTim
   EXPECT_EQ(error_, ErrorCode::kTimeout);
 }
 
-TEST_F(TransactionsOfAClient, ALostAnswerIsAskedForAgain) {
+TEST_F(TransactionsOfAClient, RetryAfterALostReply) {
   node_.script = [this](const Asked&) -> std::optional<Told> {
     if (node_.asked.size() > 1) return Told{.replayed = true};
     node_.close_all();

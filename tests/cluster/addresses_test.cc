@@ -23,7 +23,7 @@ class Addresses : public ::testing::Test {
     const Ran ran = cluster_.run({"put", "k", "v", "--timeout", "30"});
     EXPECT_EQ(ran.status, 0) << why << ": " << ran.err << cluster_.log(1) << cluster_.log(2);
   }
-  // The members' record says so, by the word of a node that was told, and is at `at`.
+  // The members' record says so, according to the notified node at `at`.
   bool await_listed(const std::string& name, const Address& address, const Address& at) {
     const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(30);
     while (std::chrono::steady_clock::now() < end) {
@@ -40,7 +40,7 @@ class Addresses : public ::testing::Test {
   Cluster cluster_{3};
 };
 
-TEST_F(Addresses, MembersThatMovedFindEachOtherByTheWordOfOne) {
+TEST_F(Addresses, MovedMembersFindEachOtherThroughAThird) {
   for (const size_t node : {1, 2}) cluster_.kill(node);
   for (const size_t node : {1, 2}) {
     cluster_.move(node, elsewhere());

@@ -1,4 +1,4 @@
-// The load generator against each front door of a running cluster.
+// The load generator against each frontend of a running cluster.
 #include <gtest/gtest.h>
 
 #include "kahuna/cli/output/json.h"
@@ -8,7 +8,7 @@
 namespace kahuna::testing {
 namespace {
 
-TEST(Doors, TheBenchAsksEachOfThemWithoutAFailure) {
+TEST(Doors, TheBenchUsesEachWithoutAFailure) {
   constexpr uint64_t kOperationsMin = 200;
   Cluster cluster(3);
   std::string http;
@@ -41,7 +41,7 @@ TEST(Doors, TheBenchAsksEachOfThemWithoutAFailure) {
   }
 }
 
-TEST(Doors, ABenchOfNobodyFailsAtOnce) {
+TEST(Doors, ABenchWithoutAServerFailsAtOnce) {
   const std::string nobody = "127.0.0.1:" + std::to_string(reserve_ports(1)[0]);
   for (const char* protocol : {"http", "grpc", "v1"}) {
     const Ran ran = run_kahuna({"bench", "--protocol", protocol, "--workload", "put", "--duration",

@@ -68,7 +68,7 @@ TEST_F(Http, SlowSendersAreRefused) {
   EXPECT_TRUE(body.read_all().starts_with("HTTP/1.1 408 "));
 }
 
-TEST_F(Http, AServerThatStopsTellsItsClients) {
+TEST_F(Http, AStoppingServerNotifiesItsClients) {
   start();
   Socket old(ports_[1]), young(ports_[1]);
   old.send("GET / HTTP/1.1\r\nhost: x\r\n\r\n");

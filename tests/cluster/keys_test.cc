@@ -53,7 +53,7 @@ TEST_F(SharedKeys, ExpireWhenTheirTimeIsOver) {
   EXPECT_EQ(run({"put", "k", "v", "--ttl", "soon"}).status, 2);
 }
 
-TEST_F(SharedKeys, GoWithTheirLease) {
+TEST_F(SharedKeys, EndWithTheirLease) {
   std::string lease = run({"lease", "grant", "1h"}).out;
   ASSERT_EQ(lease.size(), 17u);
   lease.pop_back();
@@ -87,7 +87,7 @@ TEST_F(SharedKeys, AreListedByPrefixWhereverTheyLie) {
 }
 
 TEST_F(SharedKeys, AreReadAsTheyWere) {
-  // Writes of one moment share a version: the next one comes when the leader has heard of a later time.
+  // Writes of one moment share a version: the next one comes when the leader has observed a later time.
   const auto pass = [&](const std::string& version) {
     for (int i = 0; i < 1000; ++i)
       if (std::stoull(json({"put", "shop/probe", "x"})["version"].text) > std::stoull(version))
@@ -117,7 +117,7 @@ TEST_F(SharedKeys, AreReadAsTheyWere) {
   expect({"hold", "prices", "--release"}, "");
 }
 
-TEST_F(SharedKeys, ManyAreJudgedEachByItself) {
+TEST_F(SharedKeys, ManyAreEvaluatedIndependently) {
   expect({"put", "m1", "a", "m2", "b"}, "m1\trevision 0\nm2\trevision 0\n");
   expect({"put", "m2", "c", "m3", "d", "--nx"}, "m2\tnot done\nm3\trevision 0\n", 1);
   expect({"get", "m1", "nothing", "m2"}, "m1\ta\nm2\tb\n", 1);

@@ -107,7 +107,7 @@ TEST_P(Limits, AFullPortClosesAnIdleConnectionOfAnyLoop) {
   for (int i = 0; i < 2; ++i) EXPECT_TRUE(is_served(clients.emplace_back(redis))) << i;
 }
 
-TEST_P(Limits, AServerThatCannotDoWithItsLimitSaysSo) {
+TEST_P(Limits, AServerReportsAnInsufficientLimit) {
   start(40);
   EXPECT_EQ(server_->wait(60_s), 2);
   EXPECT_NE(read_file(log_).find("may have 40 open files, and needs at least"), std::string::npos)

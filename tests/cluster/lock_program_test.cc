@@ -110,7 +110,7 @@ TEST_F(SharedLockProgram, GetsTheSignalsOfKahuna) {
                 "9 HUP INT QUIT USR1 USR2\n");
 }
 
-TEST_F(SharedLockProgram, InheritsWhatKahunaInherited) {
+TEST_F(SharedLockProgram, InheritsTheProcessStateOfKahuna) {
   expect_output(R"sh(
     show='grep -E ^Sig(Ign|Blk) /proc/self/status'
     for how in --default-signal --ignore-signal=HUP,INT,PIPE --block-signal=TERM,USR1; do
@@ -131,7 +131,7 @@ TEST_F(SharedLockProgram, WaitsThroughIgnoredSignals) {
                 "ran\n0\n");
 }
 
-TEST_F(SharedLockProgram, DeadWaiterLeavesTheQueueWhicheverNodeItAsked) {
+TEST_F(SharedLockProgram, DeadWaiterLeavesTheQueueThroughAnyNode) {
   for (const Address& node : cluster_->addresses())
     for (const char* kind : {"", "--ephemeral"})
       expect_output(fmt::format(R"sh(
@@ -198,7 +198,7 @@ TEST_F(SharedLockProgram, IsNotStoppedWhereNoShellWouldResumeIt) {
   EXPECT_EQ(terminal.wait(), 4);
 }
 
-TEST_F(SharedLockProgram, ServersOutliveAHangupUnderNohupAndStopWhenAsked) {
+TEST_F(SharedLockProgram, ServersOutliveAHangupUnderNohupAndStopOnRequest) {
   for (const char* verb : {"server --listen 127.0.0.1:", "local --nodes 1 --base-port "})
     expect_output(fmt::format(R"sh(export KAHUNA_ENDPOINTS=127.0.0.1:{1}
       env --ignore-signal=HUP,INT,TERM,CHLD --block-signal=INT,TERM \

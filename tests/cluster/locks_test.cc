@@ -59,7 +59,7 @@ TEST_F(SharedLocks, AreGivenInTheOrderOfTheQueue) {
   EXPECT_EQ(text, "0\n1\n2\n");
 }
 
-// Somebody takes it by force: the holder learns it when it renews, and stops the program.
+// Another client takes it by force: the holder learns it when it renews, and stops the program.
 TEST_F(SharedLocks, StopTheProgramWhenTheyAreLost) {
   Process holder(
       {"lock", "lost", "--ttl", "5s", "--endpoints", cluster_->endpoints(), "--", "sleep", "60"},
@@ -82,7 +82,7 @@ TEST_F(SharedLocks, AreFreeAtOnceWhenAWaiterGivesUp) {
   EXPECT_EQ(run({"lock", "patience", "--wait", "0", "--", "true"}).status, 0);
 }
 
-TEST_F(SharedLocks, SequencesSayWhatIsWrong) {
+TEST_F(SharedLocks, SequenceErrorsNameTheCause) {
   EXPECT_EQ(run({"seq", "next", "none"}).status, 1);
   EXPECT_EQ(run({"seq", "create", "short", "--max", "2"}).status, 0);
   EXPECT_EQ(run({"seq", "create", "short"}).status, 1);
@@ -98,7 +98,7 @@ TEST_F(SharedLocks, SequencesSayWhatIsWrong) {
   EXPECT_EQ(run({"seq", "next", "short", "--ephemeral"}).status, 2);
 }
 
-TEST_F(SharedLocks, WatchesGoOnBehindAnEvent) {
+TEST_F(SharedLocks, WatchesResumeAfterAnEvent) {
   for (const char* value : {"1", "2", "3"}) run({"put", "watched/k", value});
   const std::string version = run({"history", "watched/k", "--json"}).out;
   // Since the first: versions of the last ten minutes can be watched.

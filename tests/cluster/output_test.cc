@@ -52,7 +52,7 @@ TEST_F(SharedOutput, AClosedPipeEndsEveryVerbQuietly) {
   EXPECT_EQ(shell("$K scan big $E | head -c 5; echo \" ${PIPESTATUS[0]}\""), "big/1 141\n");
 }
 
-TEST_F(SharedOutput, AFullDiskIsToldAndReturned) {
+TEST_F(SharedOutput, AFullDiskIsReportedAndReturned) {
   for (const char* verb :
        {"scan big $E", "get big/1 $E", "get big/1 --raw $E", "put k v $E", "exists big/1 $E",
         "status $E", "members list $E", "scrub $E", "move-leader 1 n1 $E",

@@ -113,7 +113,7 @@ TEST_F(Partitions, ALargeOneSplitsByItselfAndSaysWhy) {
   EXPECT_EQ(run({"scan", "big", "--count"}).out, "64\n");
 }
 
-TEST_F(Partitions, UnfitWishesAreRefusedWithTheCause) {
+TEST_F(Partitions, InvalidAdminCommandsAreRefusedWithTheCause) {
   expect_refusal({"split"}, "either a key");
   expect_refusal({"split", "__kahuna:roster"}, "meta");
   expect_refusal({"split", "--partition", "99"}, "no partition 99");

@@ -40,7 +40,7 @@ class SharedScriptsCli : public SharedCluster {
 
 // --- kahuna run ---
 
-TEST_F(SharedScriptsCli, RunPrintsWhatTheScriptReturns) {
+TEST_F(SharedScriptsCli, RunPrintsTheResult) {
   EXPECT_EQ(told(run_file("set run/a @v\nlet n = get run/a\nreturn n", {"v=5"})),
             "2: |kahuna: " + file_ +
                 ": Syntax error at line 1, column 5: a name with '/' in it is written in quotes: "
@@ -70,7 +70,7 @@ TEST_F(SharedScriptsCli, RunExitsAsOtherVerbsDo) {
   EXPECT_EQ(run({"run"}).status, 2);
 }
 
-TEST_F(SharedScriptsCli, RunTellsProgramsAllThatIsKnown) {
+TEST_F(SharedScriptsCli, RunReportsAllDetailsToPrograms) {
   run({"put", "run/json", "v", "--ttl", "1h"});
   const auto found = cli::parse_json(run_file("get @k", {"k=run/json", "--json"}).out);
   ASSERT_TRUE(found.has_value());
@@ -89,7 +89,7 @@ TEST_F(SharedScriptsCli, RunTellsProgramsAllThatIsKnown) {
   EXPECT_EQ((*error)["reason"].text, "no at line 1");
 }
 
-TEST_F(SharedScriptsCli, RunOnlyReadsTheScriptWhenAsked) {
+TEST_F(SharedScriptsCli, RunOnlyParsesTheScriptOnRequest) {
   const Ran checked = run_file("set run_d 1", {"--check"});
   EXPECT_EQ(checked.status, 0) << checked.err;
   EXPECT_EQ(checked.out.size(), 65u) << "a SHA-256 in digits: " << checked.out;
@@ -135,7 +135,7 @@ TEST_F(SharedScriptsCli, ShellStopsAtTheFirstErrorAndNamesItsLine) {
             "1: 2/|kahuna: line 1: there is no such key/kahuna: no at line 3/");
 }
 
-TEST_F(SharedScriptsCli, ShellSaysWhatToWriteInstead) {
+TEST_F(SharedScriptsCli, ShellSuggestsCorrections) {
   const auto advises = [](const std::string& line, const std::string& advice) {
     const std::string told = shell(line);
     EXPECT_TRUE(told.starts_with("2: |kahuna: Syntax error at line 1")) << told;
@@ -146,7 +146,7 @@ TEST_F(SharedScriptsCli, ShellSaysWhatToWriteInstead) {
   advises("set config/a 5", "/  a key with such characters stands in quotes: 'config/a'");
 }
 
-TEST_F(SharedScriptsCli, ShellVerbsForgetTheWordsOfEarlierOnes) {
+TEST_F(SharedScriptsCli, ShellVerbsForgetEarlierArguments) {
   EXPECT_EQ(shell("seq create sh1 --start 5 --cycle\nseq create sh2\nseq next sh1\nseq next sh2\n"
                   "put sh3 1 --ttl 1h\nput sh3 2 --nx",
                   {"--keep-going"})
@@ -162,7 +162,7 @@ TEST_F(SharedScriptsCli, ShellGivesItsOptionsToVerbs) {
   EXPECT_NE(json.find("{\"found\":false}"), std::string::npos) << json;
 }
 
-TEST_F(SharedScriptsCli, ShellRefusesWhatWouldReadItsStatements) {
+TEST_F(SharedScriptsCli, ShellRefusesVerbsThatWouldReadItsInput) {
   for (const char* line : {"put k -", "txn", "run -"}) {
     const std::string refused = shell(std::string(line) + "\nreturn 1");
     EXPECT_TRUE(refused.starts_with("2: |")) << refused;
@@ -233,7 +233,7 @@ TEST_F(SharedShellPrompt, InterruptsEndTheWaitingAlone) {
   EXPECT_EQ(shell->wait(), 0);
 }
 
-TEST_F(SharedShellPrompt, EscapesWhatWouldMoveTheTerminal) {
+TEST_F(SharedShellPrompt, EscapesControlSequences) {
   run({"put", "tty_bytes", "-"}, "\x1b[2J\x07");
   const auto shell = open();
   EXPECT_EQ(shell->answer("get tty_bytes", kPrompt), "\\x1b[2J\\x07\r\n");
@@ -266,7 +266,7 @@ TEST_F(SharedShellPrompt, RemembersStatements) {
   EXPECT_TRUE(shell->await("\r\nagain\r\n"));
 }
 
-TEST_F(SharedShellPrompt, KeepsNoHistoryWhenAskedNotTo) {
+TEST_F(SharedShellPrompt, HistoryCanBeDisabled) {
   const auto shell = open({"KAHUNA_HISTORY="});
   EXPECT_EQ(shell->answer("return 1", kPrompt), "1\r\n");
   EXPECT_EQ(history(), "");

@@ -95,7 +95,7 @@ TEST_F(SharedScripts, AnswerAsTheFirstKahunaDoes) {
       EXPECT_EQ(static_cast<int64_t>(outcome.kind), each.answer.at("type").as_int64()) << each.key;
       continue;
     }
-    // Of a request without a text a door says that its input is wrong.
+    // A frontend reports a request without a text as invalid input.
     if (each.script.empty() && each.answer.at("type").as_int64() == 100) continue;
     ++scripts;
     EXPECT_EQ(script::testing::differs(each.answer, outcome), "")
@@ -229,7 +229,7 @@ TEST_F(SharedScripts, RunByHashAtALeaderThatLacksTheText) {
 // The scripts outlast the test, so it has a cluster of its own.
 using Scripts = SharedScripts;
 
-TEST_F(Scripts, ThatComputeForLongDelayNobody) {
+TEST_F(Scripts, LongComputationsDelayNoOtherRequest) {
   bool ended = false;
   for (int i = 0; i < 20; ++i)
     client::run_script(loop_->host(), *client_,
@@ -253,7 +253,7 @@ std::string name_of(std::string_view bucket, int key) {
   return std::string(bucket) + (key % 2 == 0 ? "/" : "-") + std::to_string(key);
 }
 
-TEST_F(SharedScripts, DoWhatTheSameTransactionDoesInCpp) {
+TEST_F(SharedScripts, MatchTheSameTransactionInCpp) {
   constexpr int kKeys = 5;
   EXPECT_TRUE(rc::check("random scripts", [&] {
     const auto ops = *rc::gen::container<std::vector<std::tuple<int, int, int>>>(rc::gen::tuple(

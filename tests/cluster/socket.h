@@ -1,4 +1,4 @@
-// A client that says what it is told to, to a port of 127.0.0.1.
+// A client that sends raw bytes to a port of 127.0.0.1.
 #pragma once
 
 #include <arpa/inet.h>

@@ -80,7 +80,7 @@ std::vector<TransactionOptions> anywhere_and_in(const std::string& bucket) {
   return {{}, {.bucket = bucket}};
 }
 
-TEST_F(SharedTransactions, ReadTheirOwnWritesAndNobodyElseDoes) {
+TEST_F(SharedTransactions, UncommittedWritesAreVisibleOnlyInside) {
   run([&](Suspend s) {
     for (const TransactionOptions& options : anywhere_and_in("own")) {
       put(s, "own/1", "before");
@@ -147,7 +147,7 @@ TEST_F(SharedTransactions, AllReadsShowOneInstant) {
 }
 
 // In one bucket there is no instant to go back to.
-TEST_F(SharedTransactions, OfOneBucketHearAtOnceThatSomebodyWasFaster) {
+TEST_F(SharedTransactions, OfOneBucketDetectAConflictAtOnce) {
   run([&](Suspend s) {
     put(s, "near/1", "old");
     put(s, "near/2", "old");
@@ -159,7 +159,7 @@ TEST_F(SharedTransactions, OfOneBucketHearAtOnceThatSomebodyWasFaster) {
   });
 }
 
-TEST_F(SharedTransactions, AreNotCommittedWhenWhatTheyReadHasChanged) {
+TEST_F(SharedTransactions, AbortWhenTheirReadsHaveChanged) {
   run([&](Suspend s) {
     for (const TransactionOptions& options : anywhere_and_in("changed")) {
       put(s, "changed/1", "old");
@@ -174,7 +174,7 @@ TEST_F(SharedTransactions, AreNotCommittedWhenWhatTheyReadHasChanged) {
   });
 }
 
-TEST_F(SharedTransactions, AScanRestsOnWhatItHasSeen) {
+TEST_F(SharedTransactions, AScanValidatesTheRangeThatItRead) {
   run([&](Suspend s) {
     for (const TransactionOptions& options : anywhere_and_in("seen")) {
       for (const char* key : {"seen/2", "seen/4", "seen/6"}) put(s, key, "old");
@@ -194,7 +194,7 @@ TEST_F(SharedTransactions, AScanRestsOnWhatItHasSeen) {
   });
 }
 
-TEST_F(SharedTransactions, BeginAnewUntilTheyAreCommitted) {
+TEST_F(SharedTransactions, RetryUntilTheyAreCommitted) {
   run([&](Suspend s) {
     for (const TransactionOptions& options : anywhere_and_in("retry")) {
       put(s, "retry/1", "1");
@@ -312,7 +312,7 @@ TEST_F(SharedTransactions, CountTogetherWithLocksAndWithout) {
   }
 }
 
-TEST_F(SharedTransactions, OthersWaitForWhatIsLocked) {
+TEST_F(SharedTransactions, OthersWaitForLockedKeys) {
   std::string order;
   Transaction first(*client_, {.timeout = 60_s});
   run([&](Suspend s) {
@@ -358,7 +358,7 @@ TEST_F(SharedTransactions, LockABucketAgainstNewKeys) {
 }
 
 // The older one takes the lock from the younger.
-TEST_F(SharedTransactions, LocksInOppositeOrdersMakeNobodyWaitForEver) {
+TEST_F(SharedTransactions, LocksInOppositeOrdersDoNotDeadlock) {
   const auto lock_both = [&](const std::string& first, const std::string& second) {
     return [&, first, second](Suspend s) {
       for (int i = 0; i < 5; ++i) {

@@ -49,7 +49,7 @@ class SharedTxn : public SharedCluster {
   }
 };
 
-TEST_F(SharedTxn, DoesOneThingOrTheOtherAndSaysWhich) {
+TEST_F(SharedTxn, RunsOneBranchAndReportsIt) {
   const std::string text =
       "mod(\"job\") > \"0\"\n\nget job\nput job \"taken over\"\n\nput job \"begun\"\nget none\n";
   expect(text, "FAILURE\n\nOK\n\n", 1);
@@ -141,7 +141,7 @@ TEST_F(SharedTxn, OfEphemeralKeysLiesInOneBucket) {
   EXPECT_EQ(cluster_->run({"get", keys[0], "--ephemeral"}).status, 1);
 }
 
-TEST_F(SharedTxn, SaysWhatIsWrongAndDoesNothing) {
+TEST_F(SharedTxn, ReportsErrorsAndChangesNothing) {
   const auto expect_said = [](const std::string& said, const Ran& ran) {
     EXPECT_EQ(ran.status, 2) << ran.err;
     EXPECT_EQ(ran.out, "");

@@ -28,7 +28,7 @@ TEST(Setting, WhiteSpaceAtTheEndsIsDropped) {
   EXPECT_EQ(cleaned(" "), "");
 }
 
-TEST(Setting, WhatCannotBeMeantIsRefusedWithTheReason) {
+TEST(Setting, ImplausibleValuesAreRefusedWithTheReason) {
   const auto refused = [](std::string_view typed, Setting kind, std::string_view why) {
     EXPECT_NE(cleaned(typed, kind).find(why), std::string::npos) << cleaned(typed, kind);
   };
@@ -48,7 +48,7 @@ TEST(Setting, WhatCannotBeMeantIsRefusedWithTheReason) {
 }
 
 // "é\nü" and a character beyond the first plane, as editors save it.
-TEST(Encoding, ReadsWhatEditorsSave) {
+TEST(Encoding, ReadsTheEncodingsOfEditors) {
   const std::string text = "\xc3\xa9 = 1\n\xf0\x9f\x8c\xba\n";
   EXPECT_EQ(text::decode_text(text), text);
   EXPECT_EQ(text::decode_text("\xef\xbb\xbf" + text), text);
@@ -90,7 +90,7 @@ TEST(Files, ErrorsNameThePathAndTheReason) {
   EXPECT_EQ(write_file("/dev/full", "x").error().code, ErrorCode::kNoSpace);
 }
 
-TEST(Files, ReadWhatWasWritten) {
+TEST(Files, RoundTrip) {
   std::string path = (std::filesystem::temp_directory_path() / "kahuna-file-XXXXXX").string();
   ::close(::mkstemp(path.data()));
   const std::string bytes("\xff\0\r\n", 4);
@@ -109,7 +109,7 @@ template <class Run>
   ::_exit(finish(0));
 }
 
-TEST(Output, WhatCannotBeWrittenIsToldAndReturned) {
+TEST(Output, AFailedWriteIsReportedAndReturned) {
   const auto full = ::testing::ExitedWithCode(kOutputLost);
   const char* why = "cannot write to standard output: No space left on device";
   EXPECT_EXIT(with_output_to("/dev/full", [] { print("{}\n", 1); }), full, why);
@@ -141,7 +141,7 @@ TEST(Output, AClosedPipeEndsTheProcessQuietly) {
   EXPECT_EXIT(run(), ::testing::KilledBySignal(SIGPIPE), "^$");
 }
 
-TEST(Output, AMessageThatNobodyTakesIsDropped) {
+TEST(Output, AMessageWithoutAReaderIsDropped) {
   const auto run = [] {
     if (!std::freopen("/dev/full", "w", stderr)) std::abort();
     print_error("{}", "lost");

@@ -124,7 +124,7 @@ TEST(RocksDamage, AScanNoticesTheFirstBlockOfAnyTable) {
 }
 
 // A scan that stopped before the damage has nothing to do with it.
-TEST(RocksDamage, WhatAScanDoesNotReachIsNotItsMatter) {
+TEST(RocksDamage, AScanIgnoresDamageBeyondItsRange) {
   Tables tables(1);
   for (const std::string& table : fill_level(tables)) tables.damage(table);
   ASSERT_TRUE(tables.reopen().has_value());

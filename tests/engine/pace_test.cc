@@ -27,7 +27,7 @@ class EnginePace : public testing::TestWithParam<Kind> {
   Machine machine_{GetParam()};
 };
 
-TEST_P(EnginePace, WhatIsWrittenDuringAFlushIsNotFlushed) {
+TEST_P(EnginePace, AFlushExcludesConcurrentWrites) {
   apply(7);
   bool done = false;
   machine_.engine().flush([&](Result<> flushed) { done = flushed.has_value(); });
@@ -43,7 +43,7 @@ TEST_P(EnginePace, WhatIsWrittenDuringAFlushIsNotFlushed) {
   EXPECT_EQ(at(machine_.engine().applied()), Index(7));
 }
 
-TEST_P(EnginePace, ACrashDuringAFlushLeavesWhatWasFlushedBefore) {
+TEST_P(EnginePace, ACrashDuringAFlushKeepsThePreviousFlush) {
   apply(7);
   machine_.engine().flush([](Result<>) {});
   machine_.loop().advance(Duration::seconds(2));

@@ -16,7 +16,7 @@ using rocksdb::FileOptions;
 using rocksdb::IODebugContext;
 using rocksdb::IOStatus;
 
-// No file can be made on it, for a reason told as RocksDB tells it.
+// No file can be made on it, and the error has RocksDB's wording.
 class Refusing final : public rocksdb::FileSystemWrapper {
  public:
   explicit Refusing(int number)

@@ -22,7 +22,7 @@ class Edges(Case):
         connection.request("POST", f"/v3/{path}", encode(request), headers or {})
         return connection
 
-    def test_a_slow_watcher_misses_nothing_and_delays_nobody(self):
+    def test_a_slow_watcher_misses_nothing_and_delays_no_client(self):
         node = self.k.at(0)
         with node.watch(**ALL, prev_kv=True) as slow, node.watch(key="last") as quick:
             revisions = [node.put("large", "x" * 400_000) for _ in range(30)] + [node.put("last")]
@@ -101,7 +101,7 @@ class Edges(Case):
         self.cluster.nodes[node].start()
         until("all serve", self.k.serves)
 
-    def test_the_default_keyspace_begins_anew_after_its_deletion(self):
+    def test_the_default_keyspace_is_recreated_after_its_deletion(self):
         default = self.cluster.default
         default.put("old")
         with default.watch(**ALL) as watch:

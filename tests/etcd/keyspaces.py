@@ -100,7 +100,7 @@ class Many(Case):
         until("the copy follows", lambda: copy.get("last"))
         self.assertEqual(values(copy), values(self.k))
 
-    def test_local_tells_how_to_reach_it(self):
+    def test_local_prints_how_to_reach_it(self):
         with Local(PROGRAM, "--etcd", "--partitions=2") as local:
             advice = local.until("it names etcd's ports", lambda: re.search(r"(.*export ETCDCTL_ENDPOINTS=.*\n.*)\n", local.log()))[1]
             self.assertEqual(run("sh", "-ec", f"{advice} --command-timeout={TIMEOUT_S}s").stdout, "OK\n")

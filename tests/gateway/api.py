@@ -188,7 +188,7 @@ class RequestIds(Case):
         self.assertEqual((raised.exception.code, raised.exception.outcome), ("unknown", "id-too-old"))
         self.assertEqual(CLUSTER.run("get", "old/sum").stdout.strip(), "1")
 
-    def test_an_invented_watermark_stops_nobody(self):
+    def test_an_invented_watermark_stops_no_client(self):
         self.fails("invalid_argument", put, "invented", "", request_id=f"{2**62}:a", says="watermark")
         for wrong in "a", "1", "1:", "-1:a", ":a":
             self.fails("invalid_argument", put, "invented", "", request_id=wrong, says="WATERMARK:TEXT")

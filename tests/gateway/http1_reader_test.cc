@@ -71,7 +71,7 @@ TEST(Http1Reader, ReadsRequestsHoweverTheyAreCut) {
 }
 
 // Each of these is read in two ways by some pair of proxy and server.
-TEST(Http1Reader, RefusesWhatCouldBeReadInTwoWays) {
+TEST(Http1Reader, RefusesAmbiguousRequests) {
   const std::string start = "POST / HTTP/1.1\r\nHost: x\r\n";
   const char* const rests[] = {
       "Content-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n",

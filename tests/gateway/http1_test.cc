@@ -24,7 +24,7 @@ size_t count(std::string_view text, std::string_view words) {
   return found;
 }
 
-TEST(Http1, KeepsTheConnectionUnlessToldNotTo) {
+TEST(Http1, KeepsTheConnectionByDefault) {
   World world;
   EXPECT_EQ(world.ask(get("/hello") + get("/hello")), kHello + kHello);
   EXPECT_EQ(world.ask(get("/hello", "connection: close\r\n") + get("/hello")),
@@ -100,7 +100,7 @@ TEST(Http1, RefusesLongBodiesAndHeads) {
   EXPECT_TRUE(world.ask("hello\r\n\r\n").starts_with("HTTP/1.1 400 "));
 }
 
-TEST(Http1, EndsWhatDoesNotMove) {
+TEST(Http1, ClosesStalledConnections) {
   World world;
   Caller idle(world.host, world.address), head(world.host, world.address),
       body(world.host, world.address), steady(world.host, world.address);

@@ -264,7 +264,7 @@ TEST(Http2, IdleConnectionsAreNotifiedOfTheirEnd) {
   EXPECT_EQ(client.last_streams, std::vector<int32_t>{INT32_MAX});
   EXPECT_FALSE(client.closed);
   client.received.clear();
-  // Those that have not heard yet have a second for a last request.
+  // Clients that have not received it yet have a second for a last request.
   world.host.advance(1_s);
   // nghttp2's client has no use for this frame any more, and does not read it.
   EXPECT_EQ(client.received, frame(NGHTTP2_GOAWAY, 0, 0, std::string("\0\0\0\1\0\0\0\0", 8)));

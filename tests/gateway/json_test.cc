@@ -21,7 +21,7 @@ TEST(RestReader, FindsFieldsWithoutRegardToCase) {
   EXPECT_EQ(in.wrong(), "");
 }
 
-TEST(RestReader, TellsNullFromAnEmptyText) {
+TEST(RestReader, DistinguishesNullFromAnEmptyText) {
   const text::Reader in = read(R"({"a":null,"b":""})");
   EXPECT_EQ(in.bytes("a"), std::nullopt);
   EXPECT_EQ(in.bytes("b"), "");
@@ -51,7 +51,7 @@ TEST(RestReader, SaysWhereTheTextStopsBeingJson) {
     EXPECT_FALSE(text::Reader::parse(text)) << text;
 }
 
-TEST(RestWriter, GoesThereAndBack) {
+TEST(RestWriter, RoundTrips) {
   for (size_t size = 0; size < 70; ++size) {
     std::string bytes;
     for (size_t i = 0; i < size; ++i) bytes.push_back(static_cast<char>(i * 37 + size));

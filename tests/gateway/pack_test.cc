@@ -18,7 +18,7 @@ Set example() {
                      .operation_high = UINT64_MAX}};
 }
 
-TEST(Pack, GoesThereAndBack) {
+TEST(Pack, RoundTrips) {
   Packer out;
   const std::vector<Entry> entries{{.key = "x", .type = Type::kDoesNotExist, .revision = -1},
                                    {.value = "y"}};

@@ -200,7 +200,7 @@ class AcrossNodes(Nodes):
             self.assertFalse(reader("GET", key) if turn % 2 else reader("LRANGE", key, 0, 0), key)
             self.assertEqual(reader("EXISTS", key), 0, key)
 
-    def test_an_endless_script_ends_and_delays_nobody(self) -> None:
+    def test_an_endless_script_ends_and_delays_no_client(self) -> None:
         endless, answered = self.connect(0), 0
         endless.send("EVAL", "while true do end", 0)
         deadline = time.monotonic() + TIMEOUT_S

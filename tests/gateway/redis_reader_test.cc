@@ -80,7 +80,7 @@ TEST(RedisReader, ReadsTypedLines) {
   EXPECT_EQ(read_all("SET a \"\"\r\n"), "[SET|a|]");
 }
 
-TEST(RedisReader, EndsAtWhatIsNoRequest) {
+TEST(RedisReader, EndsAtAMalformedRequest) {
   EXPECT_EQ(read_all("*x\r\n"), "!Protocol error: invalid multibulk length");
   EXPECT_EQ(read_all("*1048577\r\n"), "!Protocol error: invalid multibulk length");
   EXPECT_EQ(read_all("*1\r\n+PING\r\n"), "!Protocol error: expected '$', got '+'");
@@ -109,7 +109,7 @@ TEST(RedisReader, RefusesLinesWithoutEnd) {
 }
 
 // RD2
-TEST(RedisReader, SkipsWhatIsTooLarge) {
+TEST(RedisReader, SkipsOversizedRequests) {
   const std::string large(kArgBytesMax + 1, 'v'), largest(kArgBytesMax, 'v');
   const std::string bytes = array({"SET", "a", large, "EX", "5"}) + array({"GET", "a"});
   const std::string said = "(ERR value is too long: 1048577 bytes, at most 1048576)[GET|a]";
@@ -127,7 +127,7 @@ TEST(RedisReader, SkipsWhatIsTooLarge) {
 }
 
 // RD1
-TEST(RedisReader, KeepsNoMoreThanHasCome) {
+TEST(RedisReader, BuffersOnlyReceivedBytes) {
   Reader reader;
   const std::string begin = "*1000000\r\n$1048576\r\nabc";
   reader.add(as_bytes(begin));
@@ -143,7 +143,7 @@ TEST(RedisReader, KeepsNoMoreThanHasCome) {
   EXPECT_GE(other.kept_bytes(), large.size());
 }
 
-TEST(RedisReader, SkipsTheRestOfWhatIsRefused) {
+TEST(RedisReader, SkipsTheRestOfARefusedRequest) {
   for (const size_t cut : {5u, 16u, 17u, 30u, 36u}) {
     const std::string whole = "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$10\r\n0123456789\r\n";
     Reader reader;

@@ -17,7 +17,7 @@ TEST(SessionId, HasTheStartWatermarkOfItsOperation) {
   }
 }
 
-// An operation may be told to be older than it is, and never younger: then it could be carried out twice.
+// An operation may be dated older than it is, and never younger: then it could be carried out twice.
 TEST(SessionId, RoundsALateStartWatermarkDown) {
   for (int bits = 36; bits <= 61; ++bits)
     for (const uint64_t known : {uint64_t{1} << (bits - 1), (uint64_t{1} << bits) - 1}) {

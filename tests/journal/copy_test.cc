@@ -70,7 +70,7 @@ TEST(JournalCopies, NothingThatWasReplacedFromRottenSegments) {
 }
 
 #ifdef KAHUNA_MUTANTS
-TEST(JournalCopies, MutantThatForgetsWhatALostBatchReplacedIsSeen) {
+TEST(JournalCopies, MutantThatForgetsTheTruncationOfALostBatchIsSeen) {
   set_active_mutant("lost_batch_replaces_nothing");
   uint64_t seed = 1;
   while (seed <= 300 && run(seed).empty()) ++seed;

@@ -80,7 +80,7 @@ class Large(unittest.TestCase):
         status, answer = self.node.ask("POST", "/v1/kv/try-exists-many", {"items": [{"key": "big/000"}] * 200})
         self.assertEqual({each["type"] for each in json.loads(answer)["items"]}, {10})
 
-    def test_a_request_that_can_never_fit_is_not_told_to_retry(self) -> None:
+    def test_a_request_that_can_never_fit_is_not_retryable(self) -> None:
         for count in (70_000, 300_000, 700_000):
             status, answer = self.node.ask("POST", "/v1/kv/try-get-many", {"items": [{"key": "none/0000"}] * count})
             self.assertEqual(status, 413, count)
@@ -94,7 +94,7 @@ class Large(unittest.TestCase):
         answer = until("there is room", lambda: (got := self.node.ask("GET", "/v1/keys/big/001"))[0] != 503 and got)
         self.assertEqual(answer, (200, VALUE))
 
-    def test_a_session_refuses_what_its_commit_could_not_write(self) -> None:
+    def test_a_session_refuses_writes_beyond_the_commit_limit(self) -> None:
         for sizes in ([2 * MIB], [MIB - 100] * 3):
             begun = self.node.ask("POST", "/v1/kv/start-tx-session", {"coordinatorKey": "c", "timeout": 60_000})[1]
             within = {"transactionId": json.loads(begun)["transactionId"]}

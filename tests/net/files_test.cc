@@ -90,7 +90,7 @@ class FilesTest : public testing::TestWithParam<IoBackend> {
 INSTANTIATE_TEST_SUITE_P(BackEnds, FilesTest, testing::Values(IoBackend::kEpoll, IoBackend::kUring),
                          [](const auto& info) { return std::string(name_of(info.param)); });
 
-TEST_P(FilesTest, AReadEndsBeforeTheFileOnlyWhereAReadThatMayWaitSaysSo) {
+TEST_P(FilesTest, OnlyABlockingReadReportsAShortFile) {
   auto file = create("data");
   const std::string text(10'000, 'x');
   ASSERT_EQ(run([&](IoDone done) { file->write_at(0, as_bytes(text), std::move(done)); }),

@@ -1,4 +1,4 @@
-// Intents that somebody has left: whoever meets them goes on all the same.
+// A request that meets abandoned intents still completes.
 #include "kahuna/node/transactions/blocking_intents.h"
 
 #include <gtest/gtest.h>
@@ -80,7 +80,7 @@ TEST_F(BlockingIntentsTest, AnOlderTransactionDoesNotWait) {
   EXPECT_TRUE(*waits) << "and it waits for nothing any more";
 }
 
-TEST_F(BlockingIntentsTest, ACommittedTransactionIsSeenAtOnceWhereItIsNotSettledYet) {
+TEST_F(BlockingIntentsTest, ACommittedTransactionIsVisibleBeforeItIsResolved) {
   const Timestamp before = node_.now(), commit = node_.now();
   decide(commit);
   ASSERT_NE(left(other_), "");
@@ -92,7 +92,7 @@ TEST_F(BlockingIntentsTest, ACommittedTransactionIsSeenAtOnceWhereItIsNotSettled
   EXPECT_EQ(left(other_), "");
 }
 
-TEST_F(BlockingIntentsTest, WhatIsLeftOfAnUndecidedTransactionIsTidiedUp) {
+TEST_F(BlockingIntentsTest, IntentsOfAnUndecidedTransactionAreRemoved) {
   node_.coordinator().recover(left(other_));
   node_.advance(100_ms);
   EXPECT_EQ(left(anchor_) + left(other_), "");
@@ -105,7 +105,7 @@ TEST_F(BlockingIntentsTest, WhatIsLeftOfAnUndecidedTransactionIsTidiedUp) {
   EXPECT_EQ(node_.value(other_), "old");
 }
 
-TEST_F(BlockingIntentsTest, WhatIsLeftOfACommittedTransactionIsSettledAndForgotten) {
+TEST_F(BlockingIntentsTest, IntentsOfACommittedTransactionAreResolvedAndForgotten) {
   decide(node_.now());
   node_.coordinator().recover(
       partition::encode_intent_owner({}, {.id = id_, .anchor = anchor_, .age = age_}));

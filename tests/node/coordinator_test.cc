@@ -39,7 +39,7 @@ TEST_F(CoordinatorTest, WritesInSeveralPartitionsHaveOneVersion) {
   EXPECT_EQ(node_.value(two_), "2");
 }
 
-TEST_F(CoordinatorTest, WhatWasReadMustBeThereStillWhereverItLies) {
+TEST_F(CoordinatorTest, ValidatesReadsInAllPartitions) {
   const Timestamp before = node_.now();
   node_.put(three_, "newer");
   node_.settle();
@@ -73,7 +73,7 @@ TEST_F(CoordinatorTest, AWriteBetweenPrepareAndTheCommitTimeIsNoticed) {
 }
 
 // Each finds the other's intent when it looks at its reads again.
-TEST_F(CoordinatorTest, OfTwoThatReadWhatTheOtherWritesOneIsCommitted) {
+TEST_F(CoordinatorTest, OnlyOneSideOfAWriteSkewCommits) {
   const Timestamp first = node_.now(), second = node_.now();
   const auto older = node_.commit(
       {.reads = {key_read(one_, first)}, .writes = {{two_, "1", first}}, .age = first});
@@ -102,7 +102,7 @@ TEST_F(CoordinatorTest, TheSameTransactionIsCommittedOnce) {
 }
 
 // What it writes without having read it is as old as the run that writes it.
-TEST_F(CoordinatorTest, WhatOthersHaveWrittenSinceOutlastsARetry) {
+TEST_F(CoordinatorTest, LaterWritesOutlastARetry) {
   const OperationId id = TxnNode::next_id();
   const TxnCommit both{.writes = {{one_, "1"}, {two_, "1"}}};
   const auto first = node_.commit(id, one_, both);
@@ -117,7 +117,7 @@ TEST_F(CoordinatorTest, WhatOthersHaveWrittenSinceOutlastsARetry) {
 }
 
 // TXC3.
-TEST_F(CoordinatorTest, ADecisionThatNobodyAnswersIsUnknown) {
+TEST_F(CoordinatorTest, AnUnansweredDecisionIsUnknown) {
   node_.on_command = [&](const partition::Command& command) {
     const auto body = Body<txn::Decide>::read(command.body);
     return command.kind != partition::kDecide || (*body)->commit() == 0;
@@ -136,8 +136,8 @@ TEST_F(CoordinatorTest, ADecisionThatNobodyAnswersIsUnknown) {
   EXPECT_EQ(node_.value(two_), "1");
 }
 
-// The anchor has decided, all was settled and forgotten, and no answer has come.
-TEST(CoordinatorDoubt, AnAnchorThatKnowsNothingAnyMoreLeavesItUnknown) {
+// The anchor has decided, all was resolved and forgotten, and no answer has come.
+TEST(CoordinatorDoubt, AnAnchorThatHasForgottenLeavesTheOutcomeUnknown) {
   TxnNode node({.operation_records_max = 1});
   const std::string one = node.key_in(1), two = node.key_in(2);
   const OperationId id = TxnNode::next_id();
@@ -162,7 +162,7 @@ TEST(CoordinatorDoubt, AnAnchorThatKnowsNothingAnyMoreLeavesItUnknown) {
   EXPECT_EQ(node.value(two), "1");
 }
 
-// Its client then begins anew, with a new id.
+// Its client then begins again, with a new id.
 TEST(CoordinatorDoubt, AnOperationThatIsTooOldWasNotExecuted) {
   TxnNode node({.operation_records_max = 1});
   const std::string one = node.key_in(1), two = node.key_in(2);
@@ -176,7 +176,7 @@ TEST(CoordinatorDoubt, AnOperationThatIsTooOldWasNotExecuted) {
 }
 
 // I2 of partition/indexes/transactions.h.
-TEST_F(CoordinatorTest, TheAnchorRemembersItWhileAnythingIsNotSettled) {
+TEST_F(CoordinatorTest, TheAnchorKeepsTheRecordUntilAllIntentsAreResolved) {
   node_.on_command = [](const partition::Command& command) {
     return command.kind != partition::kSettle;
   };
@@ -256,7 +256,7 @@ TEST_F(PlannedTransactions, AnswerAsInOnePartition) {
   EXPECT_EQ(node_.value(two_), "otherwise");
 }
 
-TEST_F(PlannedTransactions, AnswerWhatTheyHaveWrittenAsInOnePartition) {
+TEST_F(PlannedTransactions, ReportTheirWritesAsInOnePartition) {
   const auto writes_and_reads = [](const std::string& a, const std::string& b) {
     return TxnCommit{.then = {{Step::What::kPut, a, "new"}, {.key = a}, {.key = b}}};
   };
@@ -383,7 +383,7 @@ TEST(CoordinatorModel, AllOfATransactionHappensOrNothing) {
                       {.writes = {{payer, std::to_string(first - 1), at},
                                   {payee, std::to_string(second + 1), at}},
                        .age = at}});
-      // Clients send one again when they have heard nothing of it.
+      // Clients send one again when they got no reply.
       for (int times = *rc::gen::inRange(1, 4); times > 0; --times) {
         const auto& [id, transfer] =
             sent[sent.size() - 1 - *rc::gen::inRange<size_t>(0, sent.size())];

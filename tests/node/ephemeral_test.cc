@@ -1,4 +1,4 @@
-// The ephemeral half of a partition in a bounded memory, and how the next leader takes it over.
+// The ephemeral store of a partition in a bounded memory, and how the next leader takes it over.
 #include "kahuna/node/memory/ephemeral.h"
 
 #include <gtest/gtest.h>
@@ -64,7 +64,7 @@ class EphemeralTest : public testing::Test {
   uint64_t sequence_ = 0;
 };
 
-TEST_F(EphemeralTest, DropsWhatWasUsedLeastRecently) {
+TEST_F(EphemeralTest, EvictsTheLeastRecentlyUsed) {
   begin(size_t{1} << 20);
   ASSERT_EQ(put("used", "v"), 0);
   ASSERT_TRUE(lock("held", 1'000'000));
@@ -81,7 +81,7 @@ TEST_F(EphemeralTest, DropsWhatWasUsedLeastRecently) {
   EXPECT_TRUE(lock("held", 1)) << "its owner holds it still";
 }
 
-TEST_F(EphemeralTest, RefusesWhatIsNewWhenOnlyHeldLocksAreLeft) {
+TEST_F(EphemeralTest, RefusesNewEntriesWhenOnlyHeldLocksAreLeft) {
   begin(100'000);
   int locks = 0;
   while (locks < 10'000 && lock("l" + std::to_string(locks), 1'000'000)) ++locks;

@@ -1,4 +1,4 @@
-// What replicas tell clients that watch keys.
+// The events that replicas report to watches.
 #include "kahuna/node/memory/event_log.h"
 
 #include <gtest/gtest.h>
@@ -77,7 +77,7 @@ class EventLogTest : public testing::Test {
   uint64_t sequence_ = 0, watches_ = 0;
 };
 
-TEST_F(EventLogTest, TellsWhatCameLaterAndThenWaits) {
+TEST_F(EventLogTest, ReportsLaterEventsAndThenWaits) {
   begin(1'000'000);
   const Index first = put("a/1");
   put("a/2");
@@ -109,8 +109,8 @@ TEST_F(EventLogTest, SaysWhenEventsAreGone) {
   EXPECT_FALSE(watch("k", false, replica_.next_index().prev(), {})->compacted);
 }
 
-// It was told of events by a replica that is ahead of this one.
-TEST_F(EventLogTest, TellsNothingTwice) {
+// It got events from a replica that is ahead of this one.
+TEST_F(EventLogTest, ReportsNoEventTwice) {
   begin(1'000'000);
   const Index next = replica_.next_index();
   const auto told = watch("k", false, next);
@@ -122,7 +122,7 @@ TEST_F(EventLogTest, TellsNothingTwice) {
   EXPECT_EQ(told->events, Events{"Put k 1"});
 }
 
-TEST_F(EventLogTest, SaysWhenAnotherStateHasCome) {
+TEST_F(EventLogTest, ReportsAReplacedState) {
   begin(1'000'000);
   const auto told = watch("k", false, put("k"));
   put("other");

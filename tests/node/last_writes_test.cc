@@ -77,7 +77,7 @@ TEST(LastWritesTest, AReadOfManyKeysWaitsForAllOfTheLog) {
 }
 
 // An entry that a new leader has overwritten is waited for by nobody.
-TEST(LastWritesTest, NobodyWaitsForMoreThanTheLogHas) {
+TEST(LastWritesTest, NoReadWaitsBeyondTheEndOfTheLog) {
   LastWrites writes;
   writes.proposed(partition::set_command("k", "v", 1), Index(5));
   EXPECT_EQ(writes.before(get("k"), Index(3)), Index(3));

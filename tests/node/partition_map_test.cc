@@ -56,7 +56,7 @@ class PartitionMapTest : public testing::Test, public Meta {
   PartitionMap map_{*this};
 };
 
-TEST_F(PartitionMapTest, IsAsFoundedWhileMetaSaysNothing) {
+TEST_F(PartitionMapTest, KeepsTheFoundingMapWithoutARecordInMeta) {
   EXPECT_TRUE(map_.map().empty());
   map_.open({.partitions = 3});
   EXPECT_EQ(map_.map(), partition::Map(partition::founding_descriptors(3)));

@@ -22,7 +22,7 @@ TEST(RangeOwners, ChildWaitsUntilItsParentHasShrunk) {
   EXPECT_TRUE(range_owners.claim(claimed(2, 2, "m", "")).granted);
 }
 
-TEST(RangeOwners, ChildTakesNoOtherStateBeforeItsBirth) {
+TEST(RangeOwners, ChildTakesNoOtherStateBeforeItIsOpened) {
   RangeOwners range_owners;
   ASSERT_TRUE(range_owners.claim(claimed(1, 1, "a", "")).granted);
   range_owners.split(claimed(1, 2, "a", "m"), claimed(2, 2, "m", ""));

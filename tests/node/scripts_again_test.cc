@@ -1,4 +1,4 @@
-// Scripts that are sent again: a node's last word on a script stays true, whatever others write meanwhile.
+// Scripts that are sent again: the final outcome of a script stays true, whatever others write meanwhile.
 #include <gtest/gtest.h>
 
 #include <array>
@@ -17,12 +17,12 @@ constexpr uint8_t kSet = 0, kGot = 3, kAborted = 102;  // kahuna/script/machine.
 struct Case {
   std::string_view name;
   std::string_view text;
-  // Somebody else's write comes to @a.
+  // Another client's write comes to @a.
   bool other_is_ephemeral = false;
   // Where the script counts its runs.
   bool count_is_ephemeral = false;
   std::string_view value = "done";
-  // Somebody else has locked @a, and does not write it.
+  // Another client has locked @a, and does not write it.
   bool is_locked = false;
   uint64_t partition_of_a = 1;  // @count lies in partition 1
 };
@@ -54,7 +54,7 @@ eSET @count to_string(count) + 'x'
 commit
 end)",
          false, true, "", true},
-    // Long while @a is 40000, and short after somebody else's write.
+    // Long while @a is 40000, and short after another client's write.
     Case{"ephemeral keys in a fiber, then in one turn", R"(
 let a = eGET @a
 for i in 1..to_int(a) do let last = i end
@@ -78,7 +78,7 @@ class Client {
     node_.now();
   }
 
-  // Somebody else writes before that read or command of the script; 0: nobody does.
+  // Another client writes before that read or command of the script; 0: no write.
   Said ask(bool again, int other_at) {
     if (case_.is_locked && std::exchange(other_at, 0) != 0) lock();
     int place = 0;
@@ -152,7 +152,7 @@ class Client {
 
 class ScriptsAgain : public testing::TestWithParam<Case> {};
 
-TEST_P(ScriptsAgain, TheLastWordStaysTrue) {
+TEST_P(ScriptsAgain, TheFinalOutcomeStaysTrue) {
   const Case& its = GetParam();
   int conflicts = 0, steps = 1;
   for (int first_at = 0; first_at <= steps; ++first_at)

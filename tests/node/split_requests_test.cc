@@ -131,7 +131,7 @@ TEST_F(SplitBucket, RefusedReadsAreCheckedAtTheirNewOwner) {
   EXPECT_EQ(await_behind(told).answer, Answer::kNotSet);
 }
 
-TEST_F(SplitBucket, TheAnchorRemembersUntilKeysThatWereSplitOffAreSettled) {
+TEST_F(SplitBucket, TheAnchorRemembersUntilKeysThatWereSplitOffAreResolved) {
   split({"b/5"});
   node_.on_command = [&](const partition::Command& command) {
     if (command.kind == partition::kDecide) node_.split("b/3");

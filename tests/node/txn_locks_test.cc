@@ -105,7 +105,7 @@ class TxnLocksTest : public testing::Test {
   uint64_t sequence_ = 0;
 };
 
-TEST_F(TxnLocksTest, WhoeverWaitsIsAnsweredWhenTheLockIsFree) {
+TEST_F(TxnLocksTest, AWaiterIsAnsweredWhenTheLockIsFree) {
   lock("first", {1, "k"});
   lock("second", {2, "k"});
   EXPECT_TRUE(has("first"));
@@ -114,7 +114,7 @@ TEST_F(TxnLocksTest, WhoeverWaitsIsAnsweredWhenTheLockIsFree) {
   EXPECT_TRUE(has("second"));
 }
 
-TEST_F(TxnLocksTest, WhoeverWaitsTooLongHearsWhy) {
+TEST_F(TxnLocksTest, ATimedOutWaiterGetsTheReason) {
   lock("first", {1, "k"});
   lock("second", {.client = 2, .key = "k", .timeout = 3_s});
   host_.advance(2699_ms);
@@ -181,7 +181,7 @@ TEST_F(TxnLocksTest, AnOlderTransactionsCommitWaitsForNoYoungerLock) {
   EXPECT_TRUE(passes(kHere, commit(1, "k")));
 }
 
-TEST_F(TxnLocksTest, AfterAChangeOfLeadersNobodyWaitsForTheFormerOne) {
+TEST_F(TxnLocksTest, NoRequestWaitsForAFormerLeader) {
   lock("first", {1, "k"});
   lock("elsewhere", {1, "there"});
   lock("second", {2, "k"});
@@ -207,7 +207,7 @@ TEST_F(TxnLocksTest, PausedHolderDelaysAWriteBriefly) {
   EXPECT_EQ(locks_.tables(), 0U);
 }
 
-TEST_F(TxnLocksTest, ReadersStopQueueingForAKeyThatNobodyWrites) {
+TEST_F(TxnLocksTest, ReadersStopQueueingForAKeyWithoutWriters) {
   locks_.on_conflict("only read", {{position_of("k")}});
   EXPECT_FALSE(locks_.has_contended_keys());
   locks_.on_conflict("k", {{position_of("k")}});

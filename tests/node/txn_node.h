@@ -1,5 +1,5 @@
 // A node without disk, peers and log: what is proposed to its four partitions is applied at once. What
-// transactions need stands around them as in a real node. Time moves when told.
+// transactions need stands around them as in a real node. Time moves on request.
 #pragma once
 
 #include <algorithm>
@@ -112,12 +112,12 @@ class TxnNode final : private node::Partitions {
   partition::StateMachine& state_of(const std::string& key) {
     return replicas_.at(owner_of(key))->machine();
   }
-  // Of another node's coordinator, which this one has not heard of.
+  // Of another node's coordinator, which this one does not know.
   partition::Reply apply(partition::Command command) {
     const PartitionId id = owner_of(command.key);
     return apply(id, partition::encode(heard(std::move(command)), log_time()));
   }
-  // Somebody else's write, at once.
+  // Another client's write, at once.
   void write_now(const std::string& key, const std::string& value, bool ephemeral) {
     partition::Command command{
         .kind = CommandKind::kSet, .operation = next_id(), .key = key, .value = value};

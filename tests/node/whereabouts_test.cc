@@ -15,7 +15,7 @@ Roster roster_of(const Address& address, uint64_t boot = 0) {
   return roster;
 }
 
-TEST(Whereabouts, WhatAMemberTellsIsTriedFirstAndRecordedWhenItWasFoundThere) {
+TEST(Whereabouts, AnAnnouncedAddressIsTriedFirstAndRecordedOnSuccess) {
   Whereabouts w;
   const Roster roster = roster_of(kOld);
   const RosterMember& n1 = roster.members[0];
@@ -57,7 +57,7 @@ TEST(Whereabouts, TheLatestBootCounts) {
   EXPECT_TRUE(w.moves(roster_of(kOld)).empty()) << "it is back where it was";
 }
 
-TEST(Whereabouts, FlagsCountUntilTheMemberHasToldAnotherAddress) {
+TEST(Whereabouts, FlagsCountUntilTheMemberAnnouncesAnotherAddress) {
   Whereabouts w;
   EXPECT_EQ(w.places(roster_of(kOld).members[0], &kFlag), std::vector{kFlag});
   EXPECT_EQ(w.places(roster_of(kOld, 2).members[0], &kFlag), (std::vector{kOld, kFlag}));
@@ -65,7 +65,7 @@ TEST(Whereabouts, FlagsCountUntilTheMemberHasToldAnotherAddress) {
   EXPECT_EQ(w.places(roster_of(kOld).members[0], nullptr), (std::vector{kOld, kNew}));
 }
 
-TEST(Whereabouts, NobodyLooksForAMemberAtAWildcard) {
+TEST(Whereabouts, AWildcardAddressIsNeverDialed) {
   Whereabouts w;
   w.note_advertised(NodeId(1), 5, {"0.0.0.0", 2073});
   w.note_advertised(NodeId(1), 5, {"a", 0});

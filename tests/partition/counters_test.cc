@@ -1,4 +1,4 @@
-// Addition, judged at apply (kahuna/partition/commands/counters.cc).
+// Addition, evaluated at apply (kahuna/partition/commands/counters.cc).
 #include <gtest/gtest.h>
 
 #include "kahuna/partition/state/kinds.h"

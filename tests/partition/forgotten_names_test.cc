@@ -33,7 +33,7 @@ TEST(ForgottenNames, IsExactUpToItsBoundAndThenDiscarded) {
   EXPECT_EQ(names.bytes(), 0u);
 }
 
-TEST(ForgottenNames, IsDiscardedByWhatItCannotHold) {
+TEST(ForgottenNames, IsDiscardedByInputThatItCannotHold) {
   ForgottenNames names(1);
   names.add("a", Revision(1));
   const std::string bytes = names.encode();

@@ -12,7 +12,7 @@ namespace {
 
 // --- intents ---
 
-TEST_F(TransactionsTest, PlainWritesMeetAnIntentBeforeTheirConditionsAreJudged) {
+TEST_F(TransactionsTest, PlainWritesMeetAnIntentBeforeTheirConditionsAreEvaluated) {
   const Command before = set_command("a", "before", ++sequence_);
   apply(before);
   const OperationId other = prepared({"a"});
@@ -86,8 +86,8 @@ TEST_F(TransactionsTest, AnIntentBecomesAVersionOrGoes) {
   EXPECT_EQ(value("a"), "later");
 }
 
-// P3 of the state machine: several may be settled by one entry, in any order.
-TEST_F(TransactionsTest, VersionsRiseBehindAllThatWasSettled) {
+// P3 of the state machine: several may be resolved by one entry, in any order.
+TEST_F(TransactionsTest, VersionsRiseAboveAllResolvedIntents) {
   const OperationId late = id(), early = id();
   prepare(late, {"else", {{"a", "1", time(5)}}});
   prepare(early, {"else", {{"b", "1", time(5)}}});
@@ -109,7 +109,7 @@ TEST_F(TransactionsTest, ALatePrepareOfACommittedTransactionIsRefused) {
 }
 
 // Of a coordinator that names a time before its Prepare.
-TEST_F(TransactionsTest, NothingIsSettledBehindANewerVersion) {
+TEST_F(TransactionsTest, NoIntentIsResolvedBehindANewerVersion) {
   hear(10);
   put("a", "newer");
   const OperationId its = prepared({"a"});
@@ -141,7 +141,7 @@ TEST_F(TransactionsTest, APrepareLaysAllItsIntentsOrNone) {
 
 // --- decisions ---
 
-TEST_F(TransactionsTest, WhoIsNotPreparedIsAbortedWhateverIsAsked) {
+TEST_F(TransactionsTest, AnUnpreparedTransactionIsAlwaysAborted) {
   const OperationId its = id();
   EXPECT_EQ(apply(decide_command(its, "a", time(10))).outcome, Outcome::kNotSet);
   EXPECT_EQ(prepare(its, {"a", {{"a", "1", time(5)}}, {"a"}}), Verdict::kAborted);
@@ -161,7 +161,7 @@ TEST_F(TransactionsTest, TheFirstDecisionCounts) {
   EXPECT_EQ(intents(), 0u) << "those beside the anchor are settled with the decision";
 }
 
-// A client that has heard nothing sends its operation again, and another node carries it out as well.
+// A client that got no reply sends its operation again, and another node carries it out as well.
 TEST_F(TransactionsTest, OfAllRunsOfAnOperationOneCounts) {
   const OperationId asked = id(), first = prepared({"a"});
   EXPECT_EQ(apply(decide_command(first, "a", time(10), "note", asked)).version, time(10));
@@ -199,7 +199,7 @@ TEST_F(TransactionsTest, AnUndecidedRecordIsNotForgotten) {
   EXPECT_TRUE(machine().transactions().empty());
 }
 
-TEST_F(TransactionsTest, TheAnchorShowsWhatItKnows) {
+TEST_F(TransactionsTest, TheAnchorReportsTheTransactionsState) {
   struct Seen {
     Verdict verdict;
     Timestamp commit;
@@ -225,7 +225,7 @@ TEST_F(TransactionsTest, TheAnchorShowsWhatItKnows) {
 
 // --- checks of what was read ---
 
-TEST_F(TransactionsTest, ACheckAsksWhetherReadsStillHoldAtATime) {
+TEST_F(TransactionsTest, ACheckValidatesReadsAtATimestamp) {
   hear(10);
   put("x", "1");
   put("b/1", "1");
@@ -266,7 +266,7 @@ TEST_F(TransactionsTest, ACheckOfAnotherPartitionsKeysIsRefused) {
   }
 }
 
-TEST_F(TransactionsTest, ANearReadAnswersWhileEarlierReadsHold) {
+TEST_F(TransactionsTest, ASinglePartitionReadAnswersWhileEarlierReadsHold) {
   put("b/1", "1");
   put("b/2", "2");
   const std::vector<TxnRead> earlier{key_read("b/1", kLatest, 0), key_read("b/9", kLatest, -1)};
@@ -324,7 +324,7 @@ TEST_F(TransactionsExpiry, ComesBackAfterACommitThatKeepsTheDeadline) {
   EXPECT_NE(last.before, last.deadline) << "the leader schedules only a deadline that has changed";
 }
 
-TEST_F(TransactionsExpiry, OfWhatATransactionWritesCountsFromTheEntryThatWritesIt) {
+TEST_F(TransactionsExpiry, CountsFromTheEntryThatWritesTheKey) {
   apply(commit_command(id(), "a", {.writes = {{"a", "1", {}, kAnyRevision, 100}}}), 1000);
   const OperationId other = id();
   apply(prepare_command(other, {"else", {{"b", "1", time(5), kAnyRevision, 100}}}), 1000);
@@ -340,7 +340,7 @@ TEST_F(TransactionsExpiry, OfWhatATransactionWritesCountsFromTheEntryThatWritesI
 }
 
 // Of a key that was forgotten there is no version left that a later one could be compared with.
-TEST_F(TransactionsExpiry, WhoHasSeenAKeyBeforeItWasForgottenIsRefused) {
+TEST_F(TransactionsExpiry, AReadOfAKeyThatWasForgottenSinceIsRefused) {
   hear(10);
   put("x", "1");
   hear(20);
@@ -396,8 +396,8 @@ TEST_F(TransactionsTest, IntentsAndRecordsSurviveARestart) {
   EXPECT_EQ(value("c/1"), "new c/1");
 }
 
-// Laid and settled between two saves, an intent leaves no trace.
-TEST_F(TransactionsTest, WhatIsSettledBeforeItIsSavedLeavesNoRow) {
+// Written and resolved between two saves, an intent leaves no trace.
+TEST_F(TransactionsTest, AnIntentResolvedBeforeASaveLeavesNoRow) {
   const OperationId its = prepared({"a"});
   apply(decide_command(its, "a", time(10)));
   apply(forget_command(its, "a"));

@@ -200,7 +200,7 @@ TEST_F(Keyspace, FindsFewLivingKeysAmongManyDeletedOnes) {
   }
 }
 
-TEST_F(Keyspace, TellsAQuietKeysWatchInOnePageThatNothingHappened) {
+TEST_F(Keyspace, AdvancesTheWatchOfAQuietKeyInOnePage) {
   run(put("quiet"));
   fill(kPageRecords + 9);
   const Reply reply = page({kEvents, range({"quiet"}), 3});

@@ -1,4 +1,4 @@
-// Locks, judged at apply (kahuna/partition/format/lock.h).
+// Locks, evaluated at apply (kahuna/partition/format/lock.h).
 #include <gtest/gtest.h>
 
 #include "kahuna/partition/format/fence.h"
@@ -102,7 +102,7 @@ TEST_F(LockTest, IsFreeWhenItsTimeIsOver) {
   EXPECT_EQ(renew("b", 3002, 1000).outcome, Outcome::kNotFound);
 }
 
-TEST_F(LockTest, IsSharedByThoseWhoShare) {
+TEST_F(LockTest, AdmitsSeveralSharedHolders) {
   EXPECT_EQ(lock("a", 0, 1000, true).revision, Revision(0));
   EXPECT_EQ(lock("b", 0, 5000, true).revision, Revision(1));
   EXPECT_EQ(lock("c", 0).outcome, Outcome::kNotSet);

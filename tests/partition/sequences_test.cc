@@ -1,4 +1,4 @@
-// Sequences, judged at apply (kahuna/partition/format/sequence.h).
+// Sequences, evaluated at apply (kahuna/partition/format/sequence.h).
 #include <gtest/gtest.h>
 
 #include "kahuna/partition/format/position.h"
@@ -29,13 +29,13 @@ TEST(Sequence, EndsAtItsBound) {
             (std::vector<int64_t>{INT64_MAX - 1, INT64_MAX, INT64_MIN}));
 }
 
-TEST(Sequence, BeginsAnewWhenItCycles) {
+TEST(Sequence, RestartsWhenItCycles) {
   EXPECT_EQ(firsts({.max = 3, .cycle = true, .next = 2}, 1, 4), (std::vector<int64_t>{2, 3, 1, 2}));
   EXPECT_EQ(firsts({.max = 3, .cycle = true}, 2, 3), (std::vector<int64_t>{1, 1, 1}));
   EXPECT_EQ(firsts({.max = 3, .cycle = true}, 4, 1), (std::vector<int64_t>{INT64_MIN}));
 }
 
-TEST(Sequence, GivesWhatIsLeftToALeader) {
+TEST(Sequence, GivesTheRemainingValuesToALeader) {
   SequenceState state{.max = 3};
   const auto values = take(state, 1000, true);
   ASSERT_TRUE(values.has_value());
@@ -74,7 +74,7 @@ TEST_F(SequenceTest, RepeatsTheNumbersOfAnIdempotencyKey) {
   EXPECT_EQ(next("a"), 1);
   EXPECT_EQ(next(), 3);
   EXPECT_EQ(ask(37, write_next({.count = 2, .idempotency = "a"})).outcome, Outcome::kUnfit);
-  // Of a sequence that was made anew they are new.
+  // Of a sequence that was recreated they are new.
   ask(38, {});
   ask(35, write_sequence({}));
   EXPECT_EQ(next("a"), 1);
@@ -95,7 +95,7 @@ TEST_F(SequenceTest, IgnoresTheIdempotencyKeysOfAForgottenSequence) {
   EXPECT_EQ(next("a", 100), 5);
 }
 
-TEST_F(SequenceTest, IsChangedOnlyIfNobodyHasTakenValuesMeanwhile) {
+TEST_F(SequenceTest, IsChangedOnlyIfNoValuesWereTakenMeanwhile) {
   const auto alter = [](int64_t next, bool exhausted, Revision seen) {
     return make_body([=](auto& builder) {
       return sequences::CreateAlter(builder, {}, {}, {}, {}, {}, next, exhausted, seen.value());

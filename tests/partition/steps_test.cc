@@ -98,7 +98,7 @@ TEST_F(TransactionsSteps, AllConditionsMustHold) {
   EXPECT_EQ(value("a"), "otherwise");
 }
 
-TEST_F(TransactionsSteps, StepsSeeWhatThoseBeforeThemDid) {
+TEST_F(TransactionsSteps, StepsSeeTheEffectsOfEarlierSteps) {
   put("a", "old");
   put("b", "old");
   hear(10);
@@ -113,13 +113,13 @@ TEST_F(TransactionsSteps, StepsSeeWhatThoseBeforeThemDid) {
   EXPECT_EQ(result->steps[0]->revision(), 0);
   EXPECT_TRUE(result->steps[1]->done());
   EXPECT_EQ(text_of(result->steps[2]->value()), "new");
-  EXPECT_EQ(result->steps[2]->revision(), -1);  // several partitions could not tell it
+  EXPECT_EQ(result->steps[2]->revision(), -1);  // several partitions could not report it
   EXPECT_TRUE(result->steps[3]->done());
   EXPECT_FALSE(result->steps[4]->done());
   EXPECT_FALSE(result->steps[5]->done());
 }
 
-TEST_F(TransactionsSteps, AReplayTellsWhichStepsWereDoneAndNotWhatTheyRead) {
+TEST_F(TransactionsSteps, AReplayReportsTheBranchButNotTheReads) {
   put("a", "old");
   const Command command = commit_command(id(), "a",
                                          {.conditions = {{"a", Of::kValue, {}, 0, "old"}},
@@ -150,7 +150,7 @@ TEST_F(TransactionsSteps, MoreThanAnAnswerHoldsIsNotRead) {
 
 // --- what is wrong with one, whatever the state ---
 
-TEST_F(TransactionsTest, SaysWhatIsWrongWithACommit) {
+TEST_F(TransactionsTest, ExplainsAnInvalidCommit) {
   const auto error = [&](const TxnCommit& commit) {
     const auto valid = validate(commit_command({.client = 7, .sequence = 1}, "a", commit));
     return valid ? Error(ErrorCode::kOk, "") : valid.error();

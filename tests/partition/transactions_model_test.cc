@@ -296,7 +296,7 @@ class TransactionsModel {
   uint64_t sequence_ = 0;
 };
 
-TEST(TransactionsModelTest, ReplicasDoWhatTheContractSays) {
+TEST(TransactionsModelTest, ReplicasFollowTheContract) {
   ASSERT_TRUE(rc::check([] {
     TransactionsModel model;
     const int steps = *rc::gen::inRange(1, 100);

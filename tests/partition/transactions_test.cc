@@ -22,7 +22,7 @@ TEST_F(TransactionsTest, ACommitWritesEverythingAtOneVersion) {
   EXPECT_EQ(put("d", "v").revision, Revision(0)) << "its deletion deleted nothing";
 }
 
-TEST_F(TransactionsTest, ACommitIsRefusedWhenSomebodyHasWrittenWhatItRead) {
+TEST_F(TransactionsTest, ACommitIsRefusedWhenItsReadsWereOverwritten) {
   hear(10);
   put("x", "1");
   EXPECT_EQ(commit({.reads = {key_read("x", time(10))}, .writes = {{"a", "1"}}}).outcome,
@@ -156,7 +156,7 @@ TEST_F(TransactionsTest, ACommitThatRestsOnVeryManyKeysIsLeftToACoordinator) {
   EXPECT_EQ(attempt(key_read("b/1", time(10))).outcome, Outcome::kDone) << "it was remembered";
 }
 
-// --- the order of judgement: what comes first is the answer ---
+// --- the order of the checks: the first failure is the answer ---
 
 TEST_F(TransactionsTest, KeysOfOtherPartitionsComeFirst) {
   const Descriptor part = founding_descriptors(4)[2];
@@ -268,7 +268,7 @@ TEST_F(TransactionsTest, ACommitBelowTheFloorIsTooOld) {
 }
 
 // Both may be given the same time, when they asked for it together.
-TEST_F(TransactionsTest, OneOfTwoRunsCountsAndIsTold) {
+TEST_F(TransactionsTest, OneOfTwoRunsCountsAndIsReported) {
   const OperationId asked = id(), first = prepared({"a", "b"}), second = prepared({"c"});
   const Reply counts = apply(decide_command(first, "a", time(10), {}, asked));
   const Reply does_not = apply(decide_command(second, "c", time(10), {}, asked));
@@ -282,7 +282,7 @@ TEST_F(TransactionsTest, OneOfTwoRunsCountsAndIsTold) {
   EXPECT_EQ(intents(), 0u);
 }
 
-TEST_F(TransactionsTest, WhatWasDecidedIsRememberedWhenItsRecordIsForgotten) {
+TEST_F(TransactionsTest, ADecisionOutlivesItsRecord) {
   const OperationId its = prepared({"a", "b"});
   EXPECT_EQ(apply(decide_command(its, "a", time(10), "a note")).outcome, Outcome::kDone);
   apply(forget_command(its, "a"));

@@ -13,7 +13,7 @@
 
 namespace kahuna::partition {
 
-// The cluster's clock; what a partition writes after hearing of time(n) has version(n).
+// The cluster's clock; a write after the partition has observed time(n) has version(n).
 constexpr Timestamp time(uint64_t n) {
   return Timestamp(kTimelineBegins.value() + 2 * n);
 }

@@ -205,7 +205,7 @@ TEST(Versions, ThePastIsAsItWas) {
 }
 
 // P6 with all kinds of deadlines: replicas that save and restart at other times agree.
-TEST(Versions, ReplicasAgreeOnWhatExpiresAndIsForgotten) {
+TEST(Versions, ReplicasAgreeOnExpiredAndForgottenKeys) {
   ASSERT_TRUE(rc::check([] {
     const Limits limits{.heads_max = *rc::gen::element<size_t>(1, 100),
                         .revisions = *rc::gen::element<uint32_t>(1, 3),
@@ -277,7 +277,7 @@ class Expiry : public testing::Test {
   TestReplica replica_;
 };
 
-TEST_F(Expiry, AKeyGoesWhenItsTimeIsOverAndNotBefore) {
+TEST_F(Expiry, AKeyExpiresAtItsDeadlineAndNotBefore) {
   apply(put_command("k", 1, 100), 1000);
   expire({"k"}, 1100);
   EXPECT_TRUE(replica_.get("k").has_value());
@@ -287,7 +287,7 @@ TEST_F(Expiry, AKeyGoesWhenItsTimeIsOverAndNotBefore) {
   EXPECT_EQ(apply(set_command("k", "w", 2), 1102).revision, Revision(1));
 }
 
-TEST_F(Expiry, WhatIsWrittenAnewStays) {
+TEST_F(Expiry, ARewrittenKeyStays) {
   apply(put_command("k", 1, 100), 1000);
   apply(set_command("k", "w", 2), 1050);
   expire({"k"}, 1200);
@@ -336,7 +336,7 @@ TEST_F(Expiry, DeletedKeysAreForgottenOnceNoSnapshotShowsThem) {
 }
 
 // It is forgotten and there again before either was saved.
-TEST_F(Expiry, AKeyThatIsWrittenAnewOnceItWasForgottenIsListed) {
+TEST_F(Expiry, AForgottenKeyIsListedOnceItIsRewritten) {
   apply(set_command("tree/k", "v", 1), 1000);
   const Reply deleted = apply(delete_command("tree/k", 2), 1000);
   replica_.write();

@@ -5,7 +5,7 @@
 namespace kahuna::placement {
 namespace {
 
-TEST(AdminCommand, TakesItsWords) {
+TEST(AdminCommand, ParsesItsArguments) {
   const std::string key("a b/\0 ,", 7);
   EXPECT_EQ(parse_admin_command("split " + key)->key, key);
   EXPECT_EQ(parse_admin_command("move 7 a,b")->names, (std::vector<std::string>{"a", "b"}));

@@ -274,7 +274,7 @@ TEST(Plan, ManyMembersRepairTogetherBesideAnEmptyOne) {
   }
 }
 
-TEST(Plan, RandomClustersComeToRestInGoodOrder) {
+TEST(Plan, RandomClustersConverge) {
   for (uint64_t seed = 1; seed <= 200 && !HasFailure(); ++seed) {
     SCOPED_TRACE(seed);
     RandomStream random(seed, "cluster");

@@ -53,7 +53,7 @@ TEST(RaftInvariants, R12TheConfigurationInForceIsTheOneCommittedBelowTheLog) {
   expect_violation(checker.observe(founder(3, of({1, 3}))), "R12");
 }
 
-TEST(RaftInvariants, R15ACandidateInALeadersNameWasToldToTakeOver) {
+TEST(RaftInvariants, R15ATransferCandidateWasChosenByTheLeader) {
   Message told;
   told.kind = MessageKind::kTimeoutNow;
   told.group = Solo::kGroup;

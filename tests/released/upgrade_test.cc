@@ -87,7 +87,7 @@ class Upgrade : public ::testing::TestWithParam<std::string> {
   static bool is_of_level_two() {
     return std::ranges::count(releases_without_counters(), GetParam()) > 0;
   }
-  // The node has heard that all members run the new program.
+  // The node knows that all members run the new program.
   bool has_new_level(size_t node) const {
     return cluster_.status(node)["level"].text == std::to_string(kCurrentSemanticLevel.value());
   }

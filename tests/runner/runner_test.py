@@ -158,7 +158,7 @@ class Checks(Project):
 
 
 class FullRuns(Project):
-    def test_a_run_goes_on_after_a_kill_and_repeats_what_a_change_reaches(self) -> None:
+    def test_a_run_resumes_after_a_kill_and_repeats_the_affected_steps(self) -> None:
         self.add("stops", "[ -e stopped ] || { touch stopped; kill -KILL 0; }")
         self.assertEqual(self.dev("test", "--full", "tests", status=-signal.SIGKILL), UNITS | {"slow", "other"})
         self.assertEqual(self.dev("test", "--full", "tests"), {"stops"})

@@ -31,7 +31,7 @@ class PacedLoop : public ::testing::Test {
   int ended = 0;
 };
 
-TEST_F(PacedLoop, BoundsATurnWhateverTheNumberOfTasks) {
+TEST_F(PacedLoop, BoundsATurnForAnyNumberOfTasks) {
   for (int i = 0; i < 100; ++i) compute(300);
   do {
     ASSERT_LE(run_turn().micros(), 5 * WorkBudget::kSlice.micros());

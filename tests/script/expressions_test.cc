@@ -84,7 +84,7 @@ TEST(ScriptExpressions, TakeTextsAsNumbersOnlyBesideNumbers) {
   });
 }
 
-TEST(ScriptExpressions, CompareOnlyWhatIsAlike) {
+TEST(ScriptExpressions, CompareOnlyCompatibleTypes) {
   expect({
       {"return null = null", "true"},
       {"return null = 0", "false"},
@@ -100,7 +100,7 @@ TEST(ScriptExpressions, CompareOnlyWhatIsAlike) {
   });
 }
 
-TEST(ScriptExpressions, StopAtWhatDecides) {
+TEST(ScriptExpressions, ShortCircuit) {
   expect({
       {"return false && 1 / 0 = 1", "false"},
       {"return true || 1 / 0 = 1", "true"},

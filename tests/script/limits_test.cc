@@ -92,7 +92,7 @@ TEST(ScriptLimits, BoundMemory) {
   EXPECT_EQ(answer(kLong + "for i in 1..100 do set a substring(s, 1) end return 1"), "1");
 }
 
-TEST(ScriptLimits, BoundWhatGoesToKeys) {
+TEST(ScriptLimits, BoundKeysAndStoredValues) {
   expect({
       {kLong + "set a s", "-"},
       {kLong + "set a s + 'x'", "A key holds at most 1 MiB at line 1"},
@@ -200,7 +200,7 @@ TEST(ScriptLimits, LeaveLittleOnTheStack) {
 }
 
 // The memory of a node is shared: a script ends as overloaded when others have it.
-TEST(ScriptLimits, TellsWhenTheNodeHasNoMemoryLeft) {
+TEST(ScriptLimits, ReportsThatTheNodeHasNoMemoryLeft) {
   const auto program = compile(kLong + "return 1");
   MemoryStore store;
   Memory all(1000);

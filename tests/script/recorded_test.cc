@@ -22,7 +22,7 @@ TEST(RecordedScripts, AreAnsweredAsBefore) {
     ++count;
     store.now_ms += 1'000 + each.wait_ms;
     testing::replace_all(each.script, name, moment);
-    // Without a text or a key there is nothing to run: a door refuses it.
+    // Without a text or a key there is nothing to run: a frontend refuses it.
     if (each.answer.at("type").as_int64() == 100 && each.script.empty()) continue;
     const std::string script = each.is_script ? each.script : each.writes ? "set @k @v" : "get @k";
     if (!each.is_script) each.parameters = {{"@k", each.key}, {"@v", each.value}};

@@ -139,7 +139,7 @@ TEST(ScriptStatements, ThrowAnything) {
   });
 }
 
-TEST(ScriptStatements, AskWhatTheLastCommandDid) {
+TEST(ScriptStatements, TestTheOutcomeOfTheLastCommand) {
   expect({
       {"set a 1 nx if not set then return 'kept' end return 'new'", "new"},
       {"set a 1 set a 2 nx if not set then return 'kept' end return 'new'", "kept"},

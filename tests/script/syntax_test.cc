@@ -20,7 +20,7 @@ void expect_errors(std::initializer_list<testing::Case> cases) {
   }
 }
 
-TEST(ScriptSyntax, SaysWhatWasExpected) {
+TEST(ScriptSyntax, NamesTheExpectedToken) {
   expect_errors({
       {"garbage", "1:1 expected a statement, found 'garbage'"},
       {"5", "1:1 expected a statement, found '5'"},
@@ -107,7 +107,7 @@ TEST(ScriptSyntax, NamesTheBlockThatHasNoEnd) {
   });
 }
 
-TEST(ScriptSyntax, GuessesWhatWasMeant) {
+TEST(ScriptSyntax, SuggestsCorrections) {
   expect_errors({
       {"x = 5", "1:1 expected a statement, found 'x'; a variable is set with LET x = …"},
       {"if true then return 1 elseif true then return 2 end",
@@ -207,7 +207,7 @@ TEST(ScriptSyntax, ReadsFilesOfAllEditors) {
   });
 }
 
-TEST(ScriptSyntax, TellsCommentsFromDifferences) {
+TEST(ScriptSyntax, DistinguishesCommentsFromSubtractions) {
   expect({
       {"-- c\nreturn 1 -- d\n--3 is a comment, too", "1"},
       {"return 5 --note", "5"},
@@ -235,7 +235,7 @@ TEST(ScriptSyntax, RefusesEmptyAndHugeScripts) {
   });
 }
 
-TEST(ScriptSyntax, LimitsHowDeepItGoes) {
+TEST(ScriptSyntax, LimitsNesting) {
   const std::string deep = "brackets and blocks nest more than 256 deep";
   expect_errors({
       {"return " + repeated("(", 5000) + "1" + repeated(")", 5000), "1:263 " + deep},
@@ -283,7 +283,7 @@ TEST(ScriptText, FindsTheFirstKey) {
   EXPECT_EQ(first_key("?", parameters), "");
 }
 
-TEST(ScriptText, ListsItsWords) {
+TEST(ScriptText, ListsItsKeywords) {
   const std::vector<std::string>& all = words();
   EXPECT_TRUE(std::is_sorted(all.begin(), all.end()));
   for (const std::string_view word : {"set", "eget", "while", "function", "else"})

@@ -154,7 +154,7 @@ TEST(ScriptWorkspace, ListsItsOwnWrites) {
   });
 }
 
-TEST(ScriptWorkspace, TellsRevisions) {
+TEST(ScriptWorkspace, ReportsRevisions) {
   MemoryStore store;
   const auto revision = [&](std::string_view script) {
     const Outcome outcome = run(store, script);

@@ -130,7 +130,7 @@ class Browsers(unittest.TestCase):
         headers = node.ask(node.http, "GET", "/v1/keys/k", {"origin": LISTED})[1]
         self.assertEqual((headers["access-control-allow-origin"], headers["access-control-allow-credentials"]), ("*", None))
 
-    def test_wrong_settings_say_what_to_write(self) -> None:
+    def test_wrong_settings_suggest_a_fix(self) -> None:
         for words, text in [("--cors app.example.com", "write origins"), ("--cors https://a.test/page", "write origins"),
                             ("--cors https://*.a.test", "write origins"), ("--host-whitelist http://a.test", "whole host names"),
                             ("--host-whitelist ,", "names no host"), ("--client-cert-auth", "needs --tls-cert")]:

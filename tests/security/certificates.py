@@ -16,7 +16,7 @@ from security.secured import PASSWORD, Secured, certificate_of, issue, read, wri
 
 
 class Certificates(Secured):
-    def test_clients_without_tls_are_told(self):
+    def test_clients_without_tls_get_advice(self):
         self.assertIn("--tls-ca", self.kahuna(None, "status", KAHUNA_TLS_CA="").stdout)
         plain = http.client.HTTPConnection(self.web[0])
         plain.request("GET", "/")

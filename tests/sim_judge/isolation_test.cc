@@ -58,7 +58,7 @@ TEST(Isolation, AcceptsOverlappingTransactionsInEitherOrder) {
   expect_everywhere(h.history, "");
 }
 
-TEST(Isolation, AcceptsAnyOrderOfAppendsThatNobodyReads) {
+TEST(Isolation, AcceptsAnyOrderOfUnreadAppends) {
   HistoryBuilder h;
   const auto first = h.begin({h.append("x", 1), h.append("y", 1)});
   const auto second = h.begin({h.append("y", 2), h.append("x", 2)});
@@ -75,7 +75,7 @@ TEST(Isolation, FindsValuesFromNowhere) {
   expect_everywhere(h.history, "garbage");
 }
 
-TEST(Isolation, FindsBytesThatNobodyWrote) {
+TEST(Isolation, FindsBytesThatWereNeverWritten) {
   HistoryBuilder h;
   h.transact({h.see("x", {kGarbage})});
   expect_everywhere(h.history, "garbage");
@@ -100,7 +100,7 @@ TEST(Isolation, FindsTransactionsThatDoNotSeeTheirOwnAppends) {
   expect_everywhere(h.history, "internal");
 }
 
-TEST(Isolation, FindsTransactionsThatSeeWhatTheyAppendLater) {
+TEST(Isolation, FindsTransactionsThatSeeTheirLaterAppends) {
   HistoryBuilder h;
   h.transact({h.see("x", {1}), h.append("x", 1)});
   expect_everywhere(h.history, "internal");
@@ -182,7 +182,7 @@ TEST(Isolation, FindsLostUpdatesInListsThatWereOverwritten) {
   h.transact({h.see("x", {2})});
   for (const Isolation level : {kStrict, kSerial, kStrong, kSnap})
     EXPECT_EQ(found(h.history, level), "lost-update");
-  // The level permits it, and the order of the appends cannot be told.
+  // The level permits it, and the order of the appends is unknown.
   EXPECT_EQ(found(h.history, Isolation::kReadCommitted), "undecided");
 }
 
@@ -289,7 +289,7 @@ TEST(Isolation, BelievesReadsOfUnknownOutcomesOnlyIfTheyWereAnswered) {
   }
 }
 
-TEST(Isolation, CannotTellValuesApartThatWereAppendedTwice) {
+TEST(Isolation, CannotDistinguishValuesThatWereAppendedTwice) {
   HistoryBuilder h;
   h.transact({h.append("x", 1)});
   h.transact({h.append("x", 1)});

@@ -39,7 +39,7 @@ TEST(TransactionFile, HasALineForEachEvent) {
             "#0 p0 txn append a/1 7, read a/2 [3 4], read a/3 [] -> done [events 1..2]");
 }
 
-TEST(TransactionFile, AcceptsWhatJepsenWrites) {
+TEST(TransactionFile, AcceptsJepsenHistories) {
   const auto history = History::from_json_lines(
       R"({"index":0,"type":"invoke","process":0,"time":10,"f":"txn","value":[["r",3,null],["append",3,1]]}
 {"index":1,"type":"info","process":"nemesis","time":11,"f":"start-partition","value":["n1","n2"],"latency":1.5e-3}

@@ -68,7 +68,7 @@ TEST_F(LockTableTest, SharedLocksLieBesideEachOtherAndExclusiveOnesAlone) {
   EXPECT_FALSE(lock(lock_request(50, "e", "f", /*exclusive=*/false)));
 }
 
-TEST_F(LockTableTest, ItsOwnLocksAreInNobodysWay) {
+TEST_F(LockTableTest, OwnLocksDoNotBlockATransaction) {
   EXPECT_TRUE(lock(lock_request(10, "a", "c")));
   EXPECT_TRUE(lock(lock_request(10, "b", "d", /*exclusive=*/false)));
   EXPECT_EQ(table_.explicit_locks(), 2u);
@@ -112,7 +112,7 @@ TEST_F(LockTableTest, PlainWritesPreemptNothingAndHoldNothing) {
   EXPECT_TRUE(table_.empty());
 }
 
-TEST_F(LockTableTest, FirmLocksAreTakenFromNobodyAndTakeNothing) {
+TEST_F(LockTableTest, FirmLocksNeitherPreemptNorArePreempted) {
   EXPECT_TRUE(lock(firm(lock_request(30, "a", "b"))));
   EXPECT_FALSE(lock(lock_request(10, "a", "b")));
   EXPECT_FALSE(may_write(lock_request(10, "a", "b")));
@@ -122,7 +122,7 @@ TEST_F(LockTableTest, FirmLocksAreTakenFromNobodyAndTakeNothing) {
   EXPECT_TRUE(lock(lock_request(10, "a", "b")));
 }
 
-TEST_F(LockTableTest, WhoeverWaitsIsGrantedWhatIsFreeTheOldestFirst) {
+TEST_F(LockTableTest, GrantsFreeLocksToTheOldestWaiterFirst) {
   EXPECT_TRUE(lock(lock_request(10, "a", "b")));
   wait(1, lock_request(40, "a", "b"));
   wait(2, lock_request(20, "a", "b"));
@@ -261,7 +261,7 @@ class Crowd {
   LockTable table_;
 };
 
-TEST(LockTableModel, SomebodyCanAlwaysGoOn) {
+TEST(LockTableModel, NeverDeadlocks) {
   ASSERT_TRUE(rc::check([] {
     Crowd crowd;
     int steps = 0;

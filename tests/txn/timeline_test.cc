@@ -85,7 +85,7 @@ TEST(Timeline, FarAheadOfTheWallClockItsWindowsGrowAndSlowWritesSuffice) {
   EXPECT_EQ(millis_of(timeline.next_end()), millis_of(later) + Timeline::kWindowMillis);
 }
 
-TEST(Timeline, LeaderThatHearsItsOwnEndAgainAndAgainGainsNoLead) {
+TEST(Timeline, LeaderThatKeepsObservingItsOwnEndGainsNoLead) {
   Timeline timeline;
   timeline.begin({}, after(0));
   const WallTime wall = wall_at(kToday + 60'000);

@@ -48,7 +48,7 @@ class Horizon {
         ids_(host, "horizon"),
         clock_(*host.clock) {}
 
-  // Nothing was applied yet: the engine tells which versions it may have dropped.
+  // Nothing was applied yet: the engine reports which versions it may have dropped.
   void open(engine::Engine& engine);
   // This node's replica of meta may have applied or flushed more.
   void update();

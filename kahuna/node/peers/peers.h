@@ -264,8 +264,9 @@ class Peers final : public Forwarder,
   std::set<NodeId> full_disks_;            // as last reported
   Address listening_;                      // port 0: not yet
   flatbuffers::FlatBufferBuilder builder_{1024};
-  std::unique_ptr<Joiner> joiner_;                // null unless joining
-  std::vector<std::unique_ptr<Dialer>> dialers_;  // in the founders' order, then in the roster's
+  std::unique_ptr<Joiner> joiner_;  // null unless joining
+  std::vector<std::unique_ptr<Dialer>>
+      dialers_;  // in the founders' order, then in the member list's
   Timer dialers_timer_{*host_.clock};
   Time lingers_until_;  // members that were removed are dialed, connected or not
   SemanticLevel level_ = kFirstSemanticLevel;

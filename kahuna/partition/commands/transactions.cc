@@ -106,7 +106,7 @@ Result<> validate_receipts(const List<txn::StoredReceipt>* receipts, const Comma
   return {};
 }
 
-// --- judging ---
+// --- evaluation ---
 
 Reply committed(Timestamp at) {
   return {.outcome = Outcome::kDone, .version = at};
