@@ -21,7 +21,7 @@ type Lock struct {
 	client *Client
 }
 
-// Holder describes who holds a lock, or leads an election.
+// Holder describes the owner of a lock, or the leader of an election.
 type Holder = pb.Holder
 
 // A LockOption shapes a hold.
@@ -81,7 +81,7 @@ func (c *Client) acquire(ctx context.Context, request *pb.AcquireRequest) (*Lock
 			&pb.RenewRequest{Name: request.Name, Owner: request.Owner, TtlMs: request.TtlMs, Ephemeral: c.ephemeral})
 		return err
 	}
-	// After a wait, only a renewal tells when the hold ends.
+	// After a wait, only a renewal shows when the hold ends.
 	ttl := time.Duration(request.GetTtlMs()) * time.Millisecond
 	if err == nil && (time.Since(sent) > ttl/20 || reply.TtlMs < request.GetTtlMs()) {
 		sent = time.Now()
@@ -103,8 +103,8 @@ func (c *Client) withdraw(request *pb.AcquireRequest) {
 		defer close(done)
 		// The cluster records this answer, so a delayed copy of the request takes no lock after the release.
 		request.WaitMs = 0
-		settle := operation{client: c, method: pb.Locks_Acquire_FullMethodName, request: request}
-		_ = settle.run(context.Background(), &pb.HoldResponse{})
+		resolve := operation{client: c, method: pb.Locks_Acquire_FullMethodName, request: request}
+		_ = resolve.run(context.Background(), &pb.HoldResponse{})
 		_, _ = c.release(context.Background(), request.Name, request.Owner)
 	}()
 	select {
@@ -137,7 +137,7 @@ func (l *Lock) Unlock(ctx context.Context) error {
 	return err
 }
 
-// Holders returns who holds a lock, and how many requests wait for it.
+// Holders returns the holders of a lock, and how many requests wait for it.
 func (c *Client) Holders(ctx context.Context, name string) (holders []*Holder, waiting int64, err error) {
 	reply, err := call[pb.GetLockResponse](ctx, c, pb.Locks_Get_FullMethodName, &pb.GetLockRequest{Name: name, Ephemeral: c.ephemeral})
 	return reply.Lock.GetHolders(), reply.Lock.GetWaiting(), err

@@ -90,15 +90,15 @@ async def test_asyncio_with_a_client_of_its_own(sim: Simulation) -> None:
 
 @simulate(seeds=2, faults=False)
 async def test_the_ports_of_http_and_etcd_answer(sim: Simulation) -> None:
-    async def ask(_: object, port: int, path: str) -> bytes:
+    async def fetch(_: object, port: int, path: str) -> bytes:
         reader, writer = await asyncio.open_connection(sim.nodes[1], port)
         writer.write(f"GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
         return await reader.readline()
 
     sim.client().put("greeting", "hello")
-    asked = [sim.spawn(ask, 8081, "/v1/keys/greeting"), sim.spawn(ask, 2379, "/version")]
+    fetches = [sim.spawn(fetch, 8081, "/v1/keys/greeting"), sim.spawn(fetch, 2379, "/version")]
     sim.run()
-    assert [each.result for each in asked] == [b"HTTP/1.1 200 OK\r\n"] * 2
+    assert [each.result for each in fetches] == [b"HTTP/1.1 200 OK\r\n"] * 2
 
 
 @simulate(seeds=3, faults=False)

@@ -271,7 +271,7 @@ def nothing_repeats():
 
 def routes():
     pathlib.Path("password").write_text("a long password")
-    nodes = Nodes("door", protocols=["http"], flags=["--backup-dir", "served", "--root-password-file", "password"],
+    nodes = Nodes("frontend", protocols=["http"], flags=["--backup-dir", "served", "--root-password-file", "password"],
                   login=["--user", "root", "--password-file", "password"])
 
     def call(path, body=None, status=200, login="Basic cm9vdDphIGxvbmcgcGFzc3dvcmQ="):

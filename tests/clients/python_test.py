@@ -432,7 +432,7 @@ class ClientTest(unittest.TestCase):
         async def record(dispatcher: Dispatcher, request: Request, *rest: object, **options: object) -> Response:
             if request.kind == Kind.CLAIM:
                 sent.append(Claims.decode(request.body))
-            return await ask(dispatcher, request, *rest, **options)
+            return await real_call(dispatcher, request, *rest, **options)
 
         def body(txn: kahuna.Transaction) -> None:
             txn.get(key)
@@ -442,10 +442,10 @@ class ClientTest(unittest.TestCase):
             elif key == "throws/k":
                 raise LookupError
 
-        ask = Dispatcher.ask
+        real_call = Dispatcher.call
         for key in "throws/k", "reads/k":
             sent: list[Claims] = []
-            with mock.patch.object(Dispatcher, "ask", record), contextlib.suppress(LookupError):
+            with mock.patch.object(Dispatcher, "call", record), contextlib.suppress(LookupError):
                 db.transaction(body)
             self.assertEqual([(each.releases, each.age, len(each.claims)) for each in sent],
                              [(False, sent[0].age, 1), (True, sent[0].age, 1)], key)
@@ -547,10 +547,10 @@ class ClientTest(unittest.TestCase):
         with self.assertRaises(kahuna.LockLost), db.lock("forced", ttl=1) as lock:
             subprocess.run([WORLD["program"], "unlock", "forced", "--force", "--timeout", "60"])
             self.assertTrue(lock.lost.wait(60))
-        told = []
-        with self.assertRaisesRegex(kahuna.LockLost, "force"), db.lock("forced", ttl=600, on_lost=told.append):
+        losses = []
+        with self.assertRaisesRegex(kahuna.LockLost, "force"), db.lock("forced", ttl=600, on_lost=losses.append):
             cli("unlock", "forced", "--force")
-        self.assertEqual(len(told), 1)
+        self.assertEqual(len(losses), 1)
 
     def test_lost_answers_repeat_no_write(self):
         with kahuna.Client(WORLD["lossy"], timeout=60) as lossy:

@@ -365,7 +365,7 @@ await test('transactions queue for contended keys', async () => {
 });
 
 await test('a transaction that throws or only reads releases its lock', async (t) => {
-  const { mock } = t.mock.method(Dispatcher.prototype, 'ask');
+  const { mock } = t.mock.method(Dispatcher.prototype, 'call');
   for (const key of ['throws/k', 'reads/k']) {
     mock.resetCalls();
     let attempts = 0;

@@ -8,7 +8,7 @@
 namespace kahuna::testing {
 namespace {
 
-TEST(Doors, TheBenchUsesEachWithoutAFailure) {
+TEST(Frontends, TheBenchUsesEachWithoutAFailure) {
   constexpr uint64_t kOperationsMin = 200;
   Cluster cluster(3);
   std::string http;
@@ -41,7 +41,7 @@ TEST(Doors, TheBenchUsesEachWithoutAFailure) {
   }
 }
 
-TEST(Doors, ABenchWithoutAServerFailsAtOnce) {
+TEST(Frontends, ABenchWithoutAServerFailsAtOnce) {
   const std::string nobody = "127.0.0.1:" + std::to_string(reserve_ports(1)[0]);
   for (const char* protocol : {"http", "grpc", "v1"}) {
     const Ran ran = run_kahuna({"bench", "--protocol", protocol, "--workload", "put", "--duration",

@@ -160,8 +160,8 @@ class Caller:
 
     def leaders(self):
         """The nodes that claim to lead."""
-        told = [self.at(node)("maintenance/status") for node in range(3)]
-        return [node for node in range(3) if told[node].get("leader") == told[node]["header"]["member_id"]]
+        statuses = [self.at(node)("maintenance/status") for node in range(3)]
+        return [node for node in range(3) if statuses[node].get("leader") == statuses[node]["header"]["member_id"]]
 
     def words(self, *words):
         endpoints = ",".join(("https://" if self.tls else "") + address for address in self.addresses)

@@ -80,13 +80,13 @@ class Edges(Case):
     def test_watches_end_on_a_node_without_a_leader(self):
         strict = self.send("watch", {"Grpc-Metadata-hasleader": "true"}, create_request=ALL).getresponse()
         self.assertTrue(decode(strict.readline())["result"]["created"])
-        with self.k.at(0).watch(**ALL) as patient:
+        with self.k.at(0).watch(**ALL) as waiting_watch:
             for node in 1, 2:
                 self.cluster.nodes[node].kill()
             try:
                 self.assertEqual(decode(strict.readline())["error"]["message"], "etcdserver: no leader")
                 self.assertNotIn("leader", self.k.at(0)("maintenance/status"))
-                self.assertEqual(next(patient)["error"]["message"], "etcdserver: leader changed")
+                self.assertEqual(next(waiting_watch)["error"]["message"], "etcdserver: leader changed")
             finally:
                 for node in 1, 2:
                     self.cluster.nodes[node].start()

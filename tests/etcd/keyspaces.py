@@ -80,8 +80,8 @@ class Many(Case):
             copy = self.cluster.keyspace()
             self.cluster.cli("import", "-", "--keyspace", copy.name, given=text)
             self.assertTrue(values(copy) == values(self.k, revision=revision))
-            told = copy("lease/timetolive", ID=copy.get("leased")["lease"], keys=True)
-            self.assertEqual((told["grantedTTL"], told["keys"]), (600, ["leased"]))
+            lease_info = copy("lease/timetolive", ID=copy.get("leased")["lease"], keys=True)
+            self.assertEqual((lease_info["grantedTTL"], lease_info["keys"]), (600, ["leased"]))
 
     def test_an_import_goes_on_from_the_revision_of_the_export(self):
         old = self.cluster.keyspace("--revision", 5000)
@@ -151,9 +151,9 @@ class Backup(Case):
         until("it serves", again.serves)
         self.assertGreater(again.revision(), latest)
         quiet_floor = self.k.revision()
-        told = self.k("lease/timetolive", ID=lease, keys=True)
-        self.assertEqual((told["keys"], told["grantedTTL"]), (["b"], 600))
-        self.assertIn(told["TTL"], range(300, 601))
+        lease_info = self.k("lease/timetolive", ID=lease, keys=True)
+        self.assertEqual((lease_info["keys"], lease_info["grantedTTL"]), (["b"], 600))
+        self.assertIn(lease_info["TTL"], range(300, 601))
         self.k("lease/revoke", ID=lease)
         self.assertEqual((self.k.revision(), self.k.pairs()), (quiet_floor + 1, []))
 

@@ -342,7 +342,7 @@ class Operating(Case):
                 self.cluster.nodes[other].kill()
             self.assertEqual(alone.ctl("get", "k", "--consistency=s"), "k\nkept\n")
             self.assertIn("deadline exceeded", alone.ctl("get", "k", "--command-timeout=300ms", fails=True))
-            until("the metric tells", lambda: metrics(alone)["etcd_server_has_leader"] == 0)
+            until("the metric shows it", lambda: metrics(alone)["etcd_server_has_leader"] == 0)
             self.assertEqual(alone.get("k", serializable=True)["value"], "kept")
         finally:
             for other in others:

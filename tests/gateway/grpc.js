@@ -148,8 +148,8 @@ async function more(grpc, client, address) {
   assert.equal((await call(sequencer, 'NextSequenceValue', sequence)).Type, 'SEQUENCE_MAX_VALUE_EXCEEDED');
   assert.equal((await call(sequencer, 'UpdateSequence', { Name: 'changed', Increment: 5 })).Type, 'SEQUENCE_INVALID_INPUT');
 
-  const wish = { HolderId: 'feed', Partitions: [1, 2], TimestampPhysical: 5, TimestampCounter: 3, LeaseMs: 60_000 };
-  const held = await call(keys, 'HistoryHold', wish);
+  const holdRequest = { HolderId: 'feed', Partitions: [1, 2], TimestampPhysical: 5, TimestampCounter: 3, LeaseMs: 60_000 };
+  const held = await call(keys, 'HistoryHold', holdRequest);
   assert.deepEqual(held.Holds.map((hold) => [hold.HolderId, hold.PartitionId, hold.TimestampPhysical, hold.TimestampCounter]),
     [['feed', 1, '5', 3], ['feed', 2, '5', 3]]);
   const HoldIds = held.Holds.map((hold) => hold.HoldId);

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The figures that three nodes tell their operators agree with the requests they got, also while a node is down.
+"""The figures that three nodes report to their operators agree with the requests they got, also while a node is down.
 
     operators.py KAHUNA DEPLOY
 
@@ -165,7 +165,7 @@ def main():
         compare_under_load(cluster, 2)
         wait(http[0], "/readyz", 200)
         cluster.check()
-    print("operators: what the nodes tell agrees with what was asked of them")
+    print("operators: the figures agree with the requests")
 
 
 if __name__ == "__main__":

@@ -58,7 +58,7 @@ class Story:
     def exists(self, node, key):
         return self.ask(node, "kv/try-get", key=key, durability=PERSISTENT)["type"] != MISSING
 
-    def is_told(self, wanted, found):
+    def assert_type(self, wanted, found):
         assert found == wanted, f"{found}, not {wanted}"
 
     def run(self):
@@ -75,42 +75,42 @@ class Story:
                         session.set(0, key)
                     sessions.append(session)
         for session in committed:
-            self.is_told(COMMITTED, session.end(0))
+            self.assert_type(COMMITTED, session.end(0))
         frozen = Session(self, "frozen", 0, optimistic=True)
         frozen.set(0, "frozen/a")
 
         # It does not answer, and is told to commit later all the same.
         self.cluster.nodes[0].pause()
-        self.is_told(ABORTED, frozen.end(1))
+        self.assert_type(ABORTED, frozen.end(1))
         self.cluster.nodes[0].resume()
         self.cluster.await_ready()
-        self.is_told(ABORTED, frozen.end(0))
+        self.assert_type(ABORTED, frozen.end(0))
         assert not self.exists(0, "frozen/a")
 
         self.cluster.nodes[0].kill()
         for node in (1, 2):
             for session in committed:
-                self.is_told(COMMITTED, session.end(node))
-                self.is_told(COMMITTED, session.end(node, "rollback"))
+                self.assert_type(COMMITTED, session.end(node))
+                self.assert_type(COMMITTED, session.end(node, "rollback"))
         for session in open_ones:
-            self.is_told(ABORTED, session.end(1))
-            self.is_told(ABORTED, session.end(2))
-            self.is_told(ROLLED_BACK, session.end(2, "rollback"))
+            self.assert_type(ABORTED, session.end(1))
+            self.assert_type(ABORTED, session.end(2))
+            self.assert_type(ROLLED_BACK, session.end(2, "rollback"))
         # Its locks in the partition of the anchor are gone before that answer.
         for session in open_ones:
-            self.is_told(SET, self.set(2, session.keys[0], "2"))
+            self.assert_type(SET, self.set(2, session.keys[0], "2"))
 
         # The node has come back, and remembers no session.
         self.cluster.start()
         for session in committed:
-            self.is_told(COMMITTED, session.end(0))
+            self.assert_type(COMMITTED, session.end(0))
             assert all(self.exists(0, key) for key in session.keys)
         for session in open_ones:
-            self.is_told(ABORTED, session.end(0))
+            self.assert_type(ABORTED, session.end(0))
             assert not any(self.exists(0, key) for key in session.keys[1:])
         # Without an anchor nobody can be asked.
         open_ones[0].anchor = None
-        self.is_told(ERRORED, open_ones[0].end(0))
+        self.assert_type(ERRORED, open_ones[0].end(0))
 
 
 def main():

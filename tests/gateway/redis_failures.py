@@ -138,7 +138,7 @@ class AcrossNodes(Nodes):
         client = self.connect(node)
         client.send("BLPOP", key, 0)
         self.await_blocked(node, count)
-        time.sleep(0.2)  # No command shows whether the key's leader has heard of it.
+        time.sleep(0.2)  # No command shows whether the key's leader has received it.
         return client
 
     def test_a_cursor_continues_on_other_nodes(self) -> None:
@@ -162,9 +162,9 @@ class AcrossNodes(Nodes):
         for node in range(3):
             self.block(node, "jobs", 1).close()
             self.await_blocked(node, 0)
-        patient = self.block(0, "jobs", 1)
+        long_waiter = self.block(0, "jobs", 1)
         self.clients[1]("RPUSH", "jobs", "first", "second")
-        self.assertEqual(patient.reply(), [b"jobs", b"first"])
+        self.assertEqual(long_waiter.reply(), [b"jobs", b"first"])
         self.assertEqual(self.clients[2]("LRANGE", "jobs", 0, -1), [b"second"])
 
     def test_notifications_of_deleted_and_expired_keys(self) -> None:

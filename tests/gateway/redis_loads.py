@@ -1,4 +1,4 @@
-"""Loads of Redis clients that run while nodes are killed. Each notes what it was told, and checks that afterwards."""
+"""Loads of Redis clients that run while nodes are killed. Each records its replies, and checks them afterwards."""
 import abc
 import collections
 import contextlib

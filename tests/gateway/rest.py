@@ -18,8 +18,8 @@ class Everywhere(replay.Replay):
     """Any node takes any request, also of a session that another one has begun."""
 
     def __init__(self, addresses):
-        super().__init__(addresses[0], original=False)
-        self.others = [replay.Replay(address, original=False).connection for address in addresses[1:]]
+        super().__init__(addresses[0], dotnet=False)
+        self.others = [replay.Replay(address, dotnet=False).connection for address in addresses[1:]]
 
     def send(self, line):
         self.others.append(self.connection)

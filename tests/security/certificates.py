@@ -106,16 +106,16 @@ class Certificates(Secured):
     def test_replacing_all_certificates_and_their_ca_fails_no_request(self):
         issue("ca2", "/CN=ca2", None)
         write("both.pem", read("ca.pem") + read("ca2.pem"))
-        doors = {"native": self.native, "http": self.web, "grpc": self.web, "redis": self.resp}
+        protocols = {"native": self.native, "http": self.web, "grpc": self.web, "redis": self.resp}
         loads = [self.launch(None, *f"""bench --json --workload put --duration 600 --warmup 0 --connections 6 --rate 200
-                             --protocol {door} --prefix load-{door} --endpoints {",".join(ports)} --user root
-                             --password-file password --tls-ca both.pem""".split()) for door, ports in doors.items()]
+                             --protocol {protocol} --prefix load-{protocol} --endpoints {",".join(ports)} --user root
+                             --password-file password --tls-ca both.pem""".split()) for protocol, ports in protocols.items()]
         for load in loads:
             self.addCleanup(load.kill)
-        until("all loads run", lambda: all(len(self.root("list", f"load-{door}").split()) > 20 for door in doors))
+        until("all loads run", lambda: all(len(self.root("list", f"load-{protocol}").split()) > 20 for protocol in protocols))
 
         def presents_its_file(node):
-            return all(ssl.get_server_certificate(tuple(ports[node].split(":"))) == read(f"n{node}.pem") for ports in doors.values())
+            return all(ssl.get_server_certificate(tuple(ports[node].split(":"))) == read(f"n{node}.pem") for ports in protocols.values())
         write("n0.key", "half a file")
         until("the node complains", lambda: "event=tls-not-reloaded" in read("n0.log"))
         self.assertTrue(presents_its_file(0))
@@ -132,9 +132,9 @@ class Certificates(Secured):
         for load in loads:
             load.terminate()  # a background job ignores SIGINT
         for load in loads:
-            told = json.loads(load.communicate(timeout=120)[0])
-            self.assertEqual((told["failed"], told["unknown"]), (0, 0), told)
-            self.assertGreater(told["operations"], 20)
+            figures = json.loads(load.communicate(timeout=120)[0])
+            self.assertEqual((figures["failed"], figures["unknown"]), (0, 0), figures)
+            self.assertGreater(figures["operations"], 20)
 
 
 if __name__ == "__main__":

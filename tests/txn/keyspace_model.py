@@ -4,7 +4,7 @@
   keyspace_model.py [SEEDS]    (10)
 
 Two recipes of etcd's clients run in the world of model.py, beside its transactions, faults, splits and
-merges. Both must fail when the revision of a write is its version, although each write first hears a
+merges. Both must fail when the revision of a write is its version, although each write first observes a
 fresh timestamp. Both must hold when the revision is the keyspace's last + 1.
 """
 import sys
@@ -36,8 +36,8 @@ class Partition(model.Partition):
 
 
 def write(world, key, alive):
-    id, fresh = world.born(f'{key} at {world.time}'), (yield from model.timestamp(world))
-    yield from model.send(world, HOME, 'change', id, key, alive, heard=fresh)
+    id, fresh = world.register_id(f'{key} at {world.time}'), (yield from model.timestamp(world))
+    yield from model.send(world, HOME, 'change', id, key, alive, observed=fresh)
 
 
 def read(world):
@@ -84,7 +84,7 @@ def campaign(seeds, counts):
         world.counts, world.holders, world.wrong, world.grants = counts, set(), set(), 0
         for client in (contenders, list_then_watch, list_then_watch):
             world.spawn(client(world))
-        other = model.live(world) or model.judge(world)
+        other = model.live(world) or model.check_history(world)
         wrong.update(sorted(world.wrong) + ([other] if other else []))
         grants += world.grants
     name = 'last + 1' if counts else 'shared versions'

@@ -43,7 +43,7 @@ async function commit(dispatcher: Dispatcher, steps: schema.Step[]): Promise<sch
   const { key, what } = steps[0]!;
   const body = schema.Transaction.encode({ then: steps });
   for await (const _ of attempts(dispatcher.runtime, dispatcher.timeoutMs)) {
-    const response = await dispatcher.ask({ kind: Kind.Commit, key, body });
+    const response = await dispatcher.call({ kind: Kind.Commit, key, body });
     // A replayed reply lacks the values.
     if (response.outcome === Outcome.Done && !(response.replayed && what === GET)) return response;
   }

@@ -118,7 +118,8 @@ export class Claims {
     const first = claims.find(({ to }) => to.length === 0);
     const request = { kind: Kind.Claim, key: first ? keyOf(first.from) : SLASH, body };
     try {
-      return await this.dispatcher.ask(request, { timeoutMs: Math.max(timeoutMs, REQUEST_MS_MIN) });
+      const options = { timeoutMs: Math.max(timeoutMs, REQUEST_MS_MIN) };
+      return await this.dispatcher.call(request, options);
     } catch (error) {
       if (error instanceof KahunaError) return undefined;
       throw error;

@@ -73,7 +73,7 @@ export class Client {
 
   /** Returns a version for `at` and `after` that follows all completed writes. */
   async now(): Promise<bigint> {
-    return (await this.#dispatcher.ask({ kind: Kind.Timestamp })).version;
+    return (await this.#dispatcher.call({ kind: Kind.Timestamp })).version;
   }
 
   /** Returns undefined if there is no such key. */
@@ -87,7 +87,7 @@ export class Client {
       at || revision >= 0n
         ? { kind: Kind.Read, at, body: schema.Read.encode({ revision }) }
         : { kind: Kind.Get };
-    const found = await this.#dispatcher.ask({ ...how, key: toBytes(key) });
+    const found = await this.#dispatcher.call({ ...how, key: toBytes(key) });
     if (found.outcome !== Outcome.Found) return undefined;
     const ttlMs = found.body.length > 0 ? schema.Details.decode(found.body).ttlMs : 0n;
     return new Entry(key, found.value, found.revision, found.version, ttlMs);
@@ -109,7 +109,7 @@ export class Client {
   /** Adds to a decimal 64-bit number and returns the sum. An absent key counts as 0. */
   async add(key: string, amount: Integer = 1): Promise<bigint> {
     const body = schema.Add.encode({ amount: integer('amount', amount) });
-    const response = await this.#dispatcher.ask({ kind: Kind.Add, key: toBytes(key), body });
+    const response = await this.#dispatcher.call({ kind: Kind.Add, key: toBytes(key), body });
     return schema.Added.decode(response.body).value;
   }
 
@@ -118,7 +118,7 @@ export class Client {
     if (ttlMs === undefined)
       throw new InvalidRequest('ttlMs is undefined; pass milliseconds, or null for never');
     const body = schema.Extend.encode({ ttlMs: ttl(ttlMs) });
-    const response = await this.#dispatcher.ask({ kind: Kind.Extend, key: toBytes(key), body });
+    const response = await this.#dispatcher.call({ kind: Kind.Extend, key: toBytes(key), body });
     return response.outcome === Outcome.Done;
   }
 
@@ -200,7 +200,7 @@ export class Client {
     return during(await this.lock(name, options), body);
   }
 
-  /** Returns who holds the lock, and how many wait for it. */
+  /** Returns the lock's holders and the number of its waiters. */
   async lockInfo(name: string): Promise<LockInfo> {
     return (await showLock(this.#dispatcher, name))[0];
   }

@@ -51,7 +51,7 @@ export class Connection {
   onOverdue?: () => void;
   private readonly socket: Socket;
   private readonly reader = new FrameReader();
-  private readonly greetings: Waiters<Hello> = new Map();
+  private readonly handshakes: Waiters<Hello> = new Map();
   private readonly requests: Waiters<Response> = new Map();
   private cancelTick?: () => void;
   private silentTicks = 0;
@@ -77,11 +77,11 @@ export class Connection {
     });
   }
 
-  async greeted(timeoutMs: number, signal?: AbortSignal): Promise<Hello> {
-    return this.hello ?? this.wait(this.greetings, Symbol(), timeoutMs, signal);
+  async waitForHandshake(timeoutMs: number, signal?: AbortSignal): Promise<Hello> {
+    return this.hello ?? this.wait(this.handshakes, Symbol(), timeoutMs, signal);
   }
 
-  ask(request: Partial<Request>, timeoutMs: number, signal?: AbortSignal): Promise<Response> {
+  call(request: Partial<Request>, timeoutMs: number, signal?: AbortSignal): Promise<Response> {
     const frame = makeFrame(Frame.Request, Request.encode(request));
     if (this.silentTicks < TICKS_TO_PING) this.sentBytes += frame.length;
     this.socket.write(frame);
@@ -112,7 +112,7 @@ export class Connection {
   /** Fails the waiting calls. A handshake goes on. */
   release(reason: Error): void {
     this.closeSpares();
-    for (const settle of [...this.greetings.values(), ...this.requests.values()]) settle(reason);
+    for (const settle of [...this.handshakes.values(), ...this.requests.values()]) settle(reason);
   }
 
   private wait<T>(
@@ -158,7 +158,7 @@ export class Connection {
     if (hello.refused.length > 0 || hello.protocol !== PROTOCOL)
       throw new Error(hello.refused.toString() || 'the node needs a newer client');
     this.hello = hello;
-    for (const settle of this.greetings.values()) settle(hello);
+    for (const settle of this.handshakes.values()) settle(hello);
   }
 
   private lose(reason: string): void {
@@ -189,6 +189,6 @@ export class Connection {
       this.socket.write(makeFrame(Frame.Ping, EMPTY));
     const delay = TICKS_TO_PING + this.lagTicks + Math.floor(this.sentBytes / BYTES_PER_TICK);
     const overdue = this.silentTicks - TICKS_TO_ANSWER - (this.hello ? delay : 0);
-    if (overdue >= 0 && (this.hello || this.greetings.size > 0)) this.onOverdue?.();
+    if (overdue >= 0 && (this.hello || this.handshakes.size > 0)) this.onOverdue?.();
   }
 }

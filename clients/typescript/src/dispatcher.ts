@@ -43,9 +43,9 @@ const CUT_OFF = new Set([
   Code.Closed,
 ]);
 
-export type Question = Partial<Request> & { kind: Kind };
+export type PartialRequest = Partial<Request> & { kind: Kind };
 
-interface Patience {
+interface CallOptions {
   timeoutMs?: number;
   /** The node may hold the request for so long, on top of the timeout. */
   waitsMs?: number;
@@ -92,7 +92,7 @@ export class Dispatcher {
   private sequence = 0n;
   private cluster = 0n;
   private watermark = 0n;
-  private heard = 0n;
+  private versionSeen = 0n;
   private closed = false;
   /** The members that are no endpoints. */
   private members: string[] = [];
@@ -125,14 +125,14 @@ export class Dispatcher {
     this.pool.close(new Closed('the client was closed'));
   }
 
-  async ask(question: Question, patience: Patience = {}): Promise<Response> {
-    const request = { ...question };
+  async call(fields: PartialRequest, callOptions: CallOptions = {}): Promise<Response> {
+    const request = { ...fields };
     const parts = [request.key, request.value, request.compareValue, request.body];
     const size = parts.reduce((sum, part) => sum + (part?.length ?? 0), 0);
     if (size > REQUEST_BYTES_MAX)
       throw new InvalidRequest(`the request has ${size} bytes; the limit is ${REQUEST_BYTES_MAX}`);
     try {
-      return await this.retry(request, patience);
+      return await this.retry(request, callOptions);
     } catch (error) {
       if (!request.again) throw error;
       throw new UnknownOutcome(
@@ -141,8 +141,8 @@ export class Dispatcher {
     }
   }
 
-  private async retry(request: Question, patience: Patience): Promise<Response> {
-    const { timeoutMs = this.timeoutMs, waitsMs = 0, signal } = patience;
+  private async retry(request: PartialRequest, callOptions: CallOptions): Promise<Response> {
+    const { timeoutMs = this.timeoutMs, waitsMs = 0, signal } = callOptions;
     const reasons = new Map<string, string>();
     const isWatch = request.kind === Kind.Watch;
     const first = isWatch
@@ -177,7 +177,7 @@ export class Dispatcher {
         if (isWatch && !response.error) this.watchedMember = isListed ? undefined : endpoint;
         if (!response.error) return response;
         reasons.set(endpoint, response.text.toString());
-        judge(request, response);
+        checkRefusal(request, response);
         // The next endpoint may be the silent leader whose successor this node has found.
         if (!isRetry && namesLeader(response) && this.runtime.now() - sentAt < allowedMs * 0.75) {
           members.push(endpoint);
@@ -191,8 +191,8 @@ export class Dispatcher {
         members = [...this.members.slice(cut), ...this.members.slice(0, cut)];
       }
     }
-    const told = [...reasons].map(([endpoint, reason]) => `; ${endpoint}: ${reason}`).join('');
-    throw new Unavailable(`no node served the request in time${told}`);
+    const details = [...reasons].map(([endpoint, reason]) => `; ${endpoint}: ${reason}`).join('');
+    throw new Unavailable(`no node served the request in time${details}`);
   }
 
   private checkReplaced(endpoint: string): void {
@@ -206,7 +206,7 @@ export class Dispatcher {
 
   private async attempt(
     endpoint: string,
-    request: Question,
+    request: PartialRequest,
     timeoutMs: number,
     isRetry: boolean,
     signal?: AbortSignal,
@@ -214,7 +214,7 @@ export class Dispatcher {
     const deadline = this.runtime.now() + timeoutMs;
     const connection = this.pool.get(endpoint);
     if (isRetry) connection.pingEarly();
-    const hello = await connection.greeted(timeoutMs, signal);
+    const hello = await connection.waitForHandshake(timeoutMs, signal);
     this.cluster ||= hello.cluster;
     if (hello.cluster && hello.cluster !== this.cluster) connection.close(new ForeignNode());
     if (connection.failure) throw connection.failure;
@@ -223,19 +223,19 @@ export class Dispatcher {
         .map(({ address }) => address.toString())
         .filter((address) => !this.endpoints.includes(address));
     if (signal?.aborted) throw new NoAnswer('aborted');
-    this.hear(hello.watermark, 0n);
+    this.observe(hello.watermark, 0n);
     this.routes.onConnected(endpoint, hello.node);
     const left = Math.max(1, deadline - this.runtime.now());
     this.stamp(request, left);
     const isEphemeral = this.ephemeral && !NEVER_EPHEMERAL.has(request.kind);
     const sent = isEphemeral ? { ...request, kind: request.kind | EPHEMERAL } : request;
     try {
-      const response = await connection.ask(sent, left, signal);
+      const response = await connection.call(sent, left, signal);
       if (CUT_OFF.has(response.error) && (isRetry || !namesLeader(response)))
         this.pool.onRefusal(connection);
       if (response.route) this.routes.learn(response.route);
-      this.hear(response.watermark, response.at);
-      for (const each of [response, ...response.items]) this.hear(each.stamp, each.version);
+      this.observe(response.watermark, response.at);
+      for (const each of [response, ...response.items]) this.observe(each.stamp, each.version);
       return response;
     } catch (error) {
       request.again = !READS.has(request.kind);
@@ -243,10 +243,10 @@ export class Dispatcher {
     }
   }
 
-  private stamp(request: Question, leftMs: number): void {
+  private stamp(request: PartialRequest, leftMs: number): void {
     request.id = ++this.sequence;
     request.watermark = this.watermark;
-    request.heard = this.heard;
+    request.heard = this.versionSeen;
     // An eighth of the time is kept for the answer's way back.
     request.timeoutUs = BigInt(Math.ceil(leftMs * 875));
     if (READS.has(request.kind) || request.client) return;
@@ -261,10 +261,10 @@ export class Dispatcher {
     return new Connection(this.runtime, endpoint, this.tls, hello, cluster);
   }
 
-  private hear(watermark: bigint, version: bigint): void {
+  private observe(watermark: bigint, version: bigint): void {
     if (watermark > this.watermark) this.watermark = watermark;
     // A listing of ephemeral keys names LATEST, which is no time.
-    if (version > this.heard && version !== LATEST) this.heard = version;
+    if (version > this.versionSeen && version !== LATEST) this.versionSeen = version;
   }
 }
 
@@ -273,7 +273,7 @@ function namesLeader(refusal: Response): boolean {
 }
 
 /** Prepares `request` for another attempt, or throws the refusal if it is final. */
-function judge(request: Question, refusal: Response): void {
+function checkRefusal(request: PartialRequest, refusal: Response): void {
   const code = refusal.error;
   const text = refusal.text.toString() || `error ${code}`;
   // A newer code may mean anything.

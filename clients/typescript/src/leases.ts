@@ -1,5 +1,5 @@
 // Leases: keys that are deleted together when their holder stops renewing.
-import type { Dispatcher, Question } from './dispatcher';
+import type { Dispatcher, PartialRequest } from './dispatcher';
 import { InvalidRequest, LeaseLost, Unavailable, UnknownOutcome } from './errors';
 import { Hold, HoldTerms } from './holds';
 import { Kind, Outcome } from './protocol';
@@ -51,7 +51,7 @@ async function change(
   timeoutMs?: number,
 ) {
   const request = { kind, key: keyOf(id), body: schema.Grant.encode({ ttlMs: BigInt(ttlMs) }) };
-  return (await dispatcher.ask(request, { timeoutMs })).outcome === Outcome.Done;
+  return (await dispatcher.call(request, { timeoutMs })).outcome === Outcome.Done;
 }
 
 /** @internal */
@@ -94,7 +94,7 @@ export async function showLease(
   const keys: string[] = [];
   for (let from = EMPTY; ;) {
     const body = schema.Show.encode({ from });
-    const response = await dispatcher.ask({ kind: Kind.LeaseShow, key: keyOf(lease), body });
+    const response = await dispatcher.call({ kind: Kind.LeaseShow, key: keyOf(lease), body });
     if (response.outcome !== Outcome.Done && response.outcome !== Outcome.Found) return undefined;
     const page = schema.Shown.decode(response.body);
     if (page.ended) return undefined;
@@ -109,12 +109,12 @@ export async function showLease(
 export async function putUnder(
   dispatcher: Dispatcher,
   lease: Lease | string,
-  put: Question,
+  put: PartialRequest,
 ): Promise<schema.Response> {
   const key = keyOf(lease);
   for (let attachments = 0; attachments < ATTACHMENTS_MAX; attachments++) {
     const attach = { kind: Kind.LeaseAttach, key, body: schema.Attach.encode({ key: put.key }) };
-    const response = await dispatcher.ask(attach).catch((error) => {
+    const response = await dispatcher.call(attach).catch((error) => {
       if (!(error instanceof UnknownOutcome)) throw error;
       throw new Unavailable('the lease did not answer in time; the key was not written');
     });
@@ -122,7 +122,7 @@ export async function putUnder(
     const { place, stamp } = schema.Attached.decode(response.body);
     const body = schema.Put.encode({ lease: BigInt(`0x${key}`), place, attached: stamp });
     try {
-      return await dispatcher.ask({ ...put, kind: Kind.Put, body });
+      return await dispatcher.call({ ...put, kind: Kind.Put, body });
     } catch (error) {
       // After a merge, the key's partition refuses earlier attachments of a living lease too.
       if (!(error instanceof InvalidRequest && error.message.startsWith('its lease has ended')))

@@ -37,7 +37,7 @@ function renewalOf(dispatcher: Dispatcher, at: bigint): Renewal {
   return async (ttlMs) => {
     const body = schema.Hold.encode({ at, ttlMs });
     try {
-      await dispatcher.ask({ kind: Kind.Hold, key, body }, { timeoutMs: RETRY_MS });
+      await dispatcher.call({ kind: Kind.Hold, key, body }, { timeoutMs: RETRY_MS });
       return RENEWAL_MS;
     } catch (error) {
       return error instanceof Closed ? 0 : error instanceof AccessDenied ? RENEWAL_MS : RETRY_MS;
@@ -70,7 +70,7 @@ export async function* listKeys(
   try {
     do {
       const body = schema.List.encode({ prefix, from });
-      const response = await dispatcher.ask({ kind: Kind.List, limit: PAGE_KEYS, at, body });
+      const response = await dispatcher.call({ kind: Kind.List, limit: PAGE_KEYS, at, body });
       const listing = schema.Listing.decode(response.body);
       from = listing.next;
       if (from.length > 0) await hold.keep(dispatcher, at);
@@ -93,7 +93,7 @@ export async function* scanBucket(
   let cursor = EMPTY;
   try {
     do {
-      const page = await dispatcher.ask({ ...request, cursor });
+      const page = await dispatcher.call({ ...request, cursor });
       // "a/" means "a", unless it has keys such as "a//1".
       if (key.at(-1) === SLASH[0] && cursor.length + page.cursor.length + page.items.length === 0)
         return yield* scanBucket(dispatcher, key.subarray(0, -1), range, at);
@@ -149,7 +149,7 @@ export async function* listHistory(
   let from = -1n;
   do {
     const body = schema.History.encode({ from });
-    const response = await dispatcher.ask({ kind: Kind.History, key, body });
+    const response = await dispatcher.call({ kind: Kind.History, key, body });
     from = -1n;
     for (const { alive, value, revision, version } of schema.Versions.decode(response.body)
       .versions) {

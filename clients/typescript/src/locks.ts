@@ -1,4 +1,4 @@
-// Locks, and who holds them.
+// Locks and their holders.
 import type { Dispatcher } from './dispatcher';
 import { InvalidRequest, LockBusy, LockLost } from './errors';
 import { Hold, HoldTerms, WITHDRAW_MS } from './holds';
@@ -60,9 +60,9 @@ export async function acquireLock(
   const owner = toBytes(randomBytes(runtime, 16).toString('hex'));
   const ttlMs = millis('ttlMs', options.ttlMs ?? 10_000, 100, 86_400_000);
   const deadline = runtime.now() + millis('waitMs', options.waitMs ?? Infinity, 0, Infinity);
-  const ask = (kind: Kind, newTtlMs: number) => async (timeoutMs: number) => {
+  const call = (kind: Kind, newTtlMs: number) => async (timeoutMs: number) => {
     const body = Owner.encode({ owner, ttlMs: BigInt(newTtlMs) });
-    return (await dispatcher.ask({ kind, key, body }, { timeoutMs })).outcome === Outcome.Done;
+    return (await dispatcher.call({ kind, key, body }, { timeoutMs })).outcome === Outcome.Done;
   };
   const terms: HoldTerms = {
     runtime,
@@ -71,8 +71,8 @@ export async function acquireLock(
     timeoutMs,
     Loss: LockLost,
     taken: 'it expired or was unlocked by force',
-    renew: ask(Kind.Renew, ttlMs),
-    end: ask(Kind.Unlock, 0),
+    renew: call(Kind.Renew, ttlMs),
+    end: call(Kind.Unlock, 0),
   };
   let wasGranted = false;
   try {
@@ -86,7 +86,7 @@ export async function acquireLock(
         about,
         waitMs: BigInt(waitsMs),
       });
-      const response = await dispatcher.ask({ kind: Kind.Lock, key, body }, { waitsMs, signal });
+      const response = await dispatcher.call({ kind: Kind.Lock, key, body }, { waitsMs, signal });
       if (response.outcome !== Outcome.Done) continue;
       wasGranted = true;
       let lastsMs = Math.min(ttlMs, Number(Granted.decode(response.body).leftMs));
@@ -123,7 +123,7 @@ export interface LockInfo {
 
 /** @internal Also returns the revision of the lock's record. */
 export async function showLock(dispatcher: Dispatcher, name: string): Promise<[LockInfo, bigint]> {
-  const response = await dispatcher.ask({ kind: Kind.LockShow, key: lockKey(name) });
+  const response = await dispatcher.call({ kind: Kind.LockShow, key: lockKey(name) });
   const held = Held.decode(response.body);
   const holders = held.holders.map(({ about, token, shared, leftMs }) => ({
     about: toText(about),

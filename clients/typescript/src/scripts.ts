@@ -56,7 +56,7 @@ export async function runScript(
   let ran: Ran | undefined;
   let warning = '';
   for await (const waitsMs of attempts(dispatcher.runtime, timeoutMs)) {
-    const response = await dispatcher.ask({ kind: Kind.Script, body, age: ran?.age }, { waitsMs });
+    const response = await dispatcher.call({ kind: Kind.Script, body, age: ran?.age }, { waitsMs });
     ran = Ran.decode(response.body);
     warning = toText(response.value);
     if (!ran.conflict) break;

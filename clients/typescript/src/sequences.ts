@@ -42,7 +42,7 @@ export class Sequence {
     const min = integer('min', options.min ?? (increment > 0n ? next : -(2n ** 63n)));
     const max = integer('max', options.max ?? (increment > 0n ? 2n ** 63n - 1n : next));
     const body = schema.Sequence.encode({ ...options, next, increment, min, max });
-    return (await this.#ask(Kind.SequenceCreate, body)).outcome === Outcome.Done;
+    return (await this.#call(Kind.SequenceCreate, body)).outcome === Outcome.Done;
   }
 
   /** Changes the given settings. Throws NotFound. */
@@ -73,17 +73,17 @@ export class Sequence {
 
   /** Returns false if it did not exist. */
   async delete(): Promise<boolean> {
-    return (await this.#ask(Kind.SequenceDelete)).outcome === Outcome.Done;
+    return (await this.#call(Kind.SequenceDelete)).outcome === Outcome.Done;
   }
 
   async #use(kind: Kind, body: Buffer): Promise<Buffer> {
-    const response = await this.#ask(kind, body);
+    const response = await this.#call(kind, body);
     if (response.outcome === Outcome.Done) return response.body;
     throw new NotFound(`there is no sequence '${this.name}'; call create() first`);
   }
 
-  #ask(kind: Kind, body?: Buffer): Promise<schema.Response> {
+  #call(kind: Kind, body?: Buffer): Promise<schema.Response> {
     const key = Buffer.concat([toBytes('__kahuna:~seq:'), toBytes(this.name)]);
-    return this.#dispatcher.ask({ kind, key, body });
+    return this.#dispatcher.call({ kind, key, body });
   }
 }

@@ -5,7 +5,7 @@
 // (kahuna/node/transactions/read_confirmation.h). Ephemeral keys have no snapshots, so each of
 // their reads checks the earlier ones. Contended keys are locked (claims.ts).
 import { Claims, QUEUED_READS_MAX } from './claims';
-import { Dispatcher, Question } from './dispatcher';
+import { Dispatcher, PartialRequest } from './dispatcher';
 import { Conflict, InvalidRequest, LockLost } from './errors';
 import { Bounds, boundsOf, entryOf, PAGE_KEYS } from './listings';
 import { lockKey, showLock } from './locks';
@@ -21,7 +21,7 @@ const ANY_REVISION = -2n;
 const KEEPS_EXPIRY = 1; // partition::Keeps
 const CONFLICT = 4; // partition::Verdict; the key follows
 
-type KeyRequest = Question & { key: Buffer };
+type KeyRequest = PartialRequest & { key: Buffer };
 
 export type Isolation = 'serializable' | 'snapshot';
 
@@ -272,7 +272,7 @@ export class Transaction {
   /** Reads the snapshot. The first read gets its timestamp, and a queued read may move it. */
   async #read(request: KeyRequest): Promise<schema.Response> {
     const begun = this.#readsBegun;
-    const response = await this.#askQueued({ ...request, at: this.#at || FRESH });
+    const response = await this.#callQueued({ ...request, at: this.#at || FRESH });
     if (response.queued === Queued.Restart) return this.#readWithoutLocks(request, response.value);
     if (!this.#at) {
       this.#at = response.at;
@@ -304,8 +304,8 @@ export class Transaction {
     return schema.Queue.encode({ age, earlier, locks: held.size, hasClaimed });
   }
 
-  async #askQueued(request: KeyRequest): Promise<schema.Response> {
-    const response = await this.#dispatcher.ask(request);
+  async #callQueued(request: KeyRequest): Promise<schema.Response> {
+    const response = await this.#dispatcher.call(request);
     if (response.queued) this.#claims.onQueued(positionOf(request.key), response);
     return response;
   }
@@ -330,7 +330,7 @@ export class Transaction {
   }
 
   async #readEphemeral(key: Buffer, checksOnly: boolean): Promise<schema.Response> {
-    const found = await this.#askQueued({
+    const found = await this.#callQueued({
       kind: Kind.TxnRead,
       key,
       value: checksOnly ? EMPTY : this.#queueFor(key),
@@ -402,7 +402,8 @@ export class Transaction {
     const [at, age] = [this.#at, this.#claims.age];
     const failures = this.#start.failures + 1;
     const body = schema.Confirm.encode({ at, reads: [...this.#reads.values()], attempt: failures });
-    const { outcome, version } = await this.#dispatcher.ask({ kind: Kind.Confirm, key, age, body });
+    const confirm = { kind: Kind.Confirm, key, age, body };
+    const { outcome, version } = await this.#dispatcher.call(confirm);
     if (outcome === Outcome.Done) return undefined;
     return { failures, at: version, certain: new Set(version ? this.#reads.keys() : []) };
   }
@@ -415,7 +416,7 @@ export class Transaction {
     if (!this.#mayWrite) return FIRST;
     // A timestamp orders it after all transactions that have ended.
     if (!this.#at && !this.#dispatcher.ephemeral)
-      this.#assignAge((await this.#dispatcher.ask({ kind: Kind.Timestamp })).version);
+      this.#assignAge((await this.#dispatcher.call({ kind: Kind.Timestamp })).version);
     const writes = [...this.#writes.values()].map((write) => {
       const read = this.#reads.get(idOf(positionOf(write.key)));
       if (read) return { ...write, at: read.at, revision: read.revision };
@@ -432,7 +433,7 @@ export class Transaction {
       restarts: true,
     });
     this.#hasSentCommit = true;
-    const response = await this.#dispatcher.ask({ kind: Kind.Commit, key, body });
+    const response = await this.#dispatcher.call({ kind: Kind.Commit, key, body });
     if (response.outcome !== Outcome.Done) {
       if (response.body[0] === CONFLICT) this.#claims.conflict = response.body.subarray(1);
       return FIRST;

@@ -83,7 +83,8 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
       waitMs: BigInt(waitsMs),
     });
     const request = { kind: Kind.Watch, key: this.#key, body };
-    const response = await this.#dispatcher.ask(request, { waitsMs, signal: this.#closing.signal });
+    const { signal } = this.#closing;
+    const response = await this.#dispatcher.call(request, { waitsMs, signal });
     const answer = schema.Events.decode(response.body);
     if (answer.compacted) {
       const why = answer.otherCluster

@@ -1,5 +1,5 @@
 // Puts and deletes of one key, with their conditions.
-import type { Dispatcher, Question } from './dispatcher';
+import type { Dispatcher, PartialRequest } from './dispatcher';
 import { ConditionFailed, InvalidRequest } from './errors';
 import { Lease, putUnder } from './leases';
 import { Kind, Outcome } from './protocol';
@@ -43,7 +43,7 @@ export async function writeKey(
   if (ifAbsent && ifExists) throw new InvalidRequest('ifAbsent and ifExists exclude each other');
   if (lease !== undefined && ifLock !== undefined)
     throw new InvalidRequest('lease and ifLock exclude each other');
-  const request: Question = { kind: value ? Kind.Set : Kind.Delete, key, value };
+  const request: PartialRequest = { kind: value ? Kind.Set : Kind.Delete, key, value };
   if (ttlMs || keepTtl)
     [request.kind, request.body] = [Kind.Put, schema.Put.encode({ ttlMs, keepTtl })];
   request.flags = (ifAbsent ? IF_ABSENT : 0) | (ifExists ? IF_EXISTS : 0);
@@ -68,13 +68,13 @@ export async function writeKey(
   if (ifLock !== undefined)
     written = await Transaction.run(dispatcher, fenced, 'serializable', dispatcher.timeoutMs);
   else if (lease !== undefined) written = await putUnder(dispatcher, lease, request);
-  else written = await dispatcher.ask(request);
+  else written = await dispatcher.call(request);
   if (!request.flags || written.outcome === Outcome.Done) return written;
   throw new ConditionFailed(`the condition on ${JSON.stringify(`${key}`)} does not hold`);
 }
 
 function holds(
-  { flags = 0, compareValue, compareRevision }: Question,
+  { flags = 0, compareValue, compareRevision }: PartialRequest,
   found: schema.Response,
 ): boolean {
   if (compareRevision !== undefined && compareRevision !== found.revision) return false;

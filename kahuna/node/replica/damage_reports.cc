@@ -78,9 +78,8 @@ void DamageReports::report_repaired(Group& group) {
                         : "")});
 }
 
-// A majority with damage, or nobody with a state: nobody can lead, and what clients hear is that
-// nobody does. Here it says why. Others may be about to lead, or to say that nobody ever had what
-// is lost: it is told when that did not come for a while.
+// No replica can lead if a majority is damaged or none has a state. This reports the cause, but only
+// after a while: a leader may still appear, or peers may show that no lost entry was committed.
 void DamageReports::look_at(Group& group) {
   if (own(group).faulty && group.replica.is_whole()) report_repaired(group);
   if (own(group).is_stop_reported || (!own(group).faulty && !own(group).state_lost)) return;

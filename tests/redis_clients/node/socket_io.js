@@ -23,14 +23,14 @@ async function serve(room) {
   const io = new Server(http, { adapter: createAdapter(publisher, subscriber) });
   io.on('connection', (socket) => socket.join(room));
   const user = connect(`http://127.0.0.1:${http.address().port}`, { transports: ['websocket'] });
-  const heard = [];
-  user.on('news', (news) => heard.push(news));
+  const received = [];
+  user.on('news', (news) => received.push(news));
   user.on('question', (answer) => answer(room));
   await next(user, 'connect');
   // The adapter does not wait for its subscriptions.
   await subscriber.ping();
   return {
-    io, user, heard,
+    io, user, received,
     async close() {
       user.close();
       await io.close();
@@ -48,8 +48,8 @@ async function main() {
   red.io.to('blue').emit('news', bytes);
   red.io.emit('end');
   await ends;
-  assert.deepEqual(red.heard, numbers);
-  assert.deepEqual(blue.heard, [...numbers, bytes]);
+  assert.deepEqual(red.received, numbers);
+  assert.deepEqual(blue.received, [...numbers, bytes]);
   // These two wait for as many servers as PUBSUB NUMSUB counts.
   assert.deepEqual((await blue.io.fetchSockets()).map(({ id }) => id).sort(), [red.user.id, blue.user.id].sort());
   assert.deepEqual((await blue.io.timeout(10_000).emitWithAck('question')).sort(), ['blue', 'red']);

@@ -39,7 +39,7 @@ async def _commit(dispatcher: Dispatcher, steps: list[Step]) -> Response:
     body = _schema.Transaction(then=tuple(steps)).encode()
     attempts = Attempts(dispatcher.runtime, dispatcher.timeout)
     while await attempts.next():
-        response = await dispatcher.ask(Request(kind=Kind.COMMIT, key=steps[0].key, body=body))
+        response = await dispatcher.call(Request(kind=Kind.COMMIT, key=steps[0].key, body=body))
         # A replayed reply lacks the values.
         if response.outcome == Outcome.DONE and not (response.replayed and steps[0].what == GET):
             return response

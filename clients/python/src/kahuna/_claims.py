@@ -54,7 +54,7 @@ class Claims:
         request = self._request(self.wanted, releases=False)
         self.held = set(self.wanted)  # a cancelled wait may have got them
         try:
-            response = await self._dispatcher.ask(request, max(timeout, REQUEST_S_MIN))
+            response = await self._dispatcher.call(request, max(timeout, REQUEST_S_MIN))
         except KahunaError:
             self.held.clear()
             return None
@@ -70,7 +70,7 @@ class Claims:
         request = self._request(self.held, releases=True)
         self.held.clear()
         with suppress(KahunaError):
-            await self._dispatcher.ask(request, REQUEST_S_MIN, is_urgent=True)
+            await self._dispatcher.call(request, REQUEST_S_MIN, is_urgent=True)
 
     def _request(self, ranges: Iterable[Range], releases: bool) -> Request:
         claims = tuple(

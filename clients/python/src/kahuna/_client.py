@@ -92,7 +92,7 @@ class Client:
 
     async def now(self) -> int:
         """Returns a version for `at` and `after` that follows all completed writes."""
-        return (await self._dispatcher.ask(Request(kind=Kind.TIMESTAMP))).version
+        return (await self._dispatcher.call(Request(kind=Kind.TIMESTAMP))).version
 
     async def get(
         self, key: str, *, at: int | None = None, revision: int | None = None
@@ -107,7 +107,7 @@ class Client:
         if at is not None or revision is not None:
             request.kind, request.at = Kind.READ, 0 if at is None else version(at)
             request.body = _schema.Read(-1 if revision is None else revision).encode()
-        found = await self._dispatcher.ask(request)
+        found = await self._dispatcher.call(request)
         if found.outcome != Outcome.FOUND:
             return None
         ttl = _schema.Details.decode(found.body).ttl_ms / 1000 if found.body else 0
@@ -164,13 +164,13 @@ class Client:
     async def add(self, key: str, amount: int = 1) -> int:
         """Adds to a decimal 64-bit number and returns the sum. An absent key counts as 0."""
         request = Request(kind=Kind.ADD, key=to_bytes(key), body=_schema.Add(amount).encode())
-        return _schema.Added.decode((await self._dispatcher.ask(request)).body).value
+        return _schema.Added.decode((await self._dispatcher.call(request)).body).value
 
     async def extend(self, key: str, ttl: float | None) -> bool:
         """Lets the key expire in `ttl` seconds, or never. Returns False if there is no such key."""
         body = _schema.Extend(ttl_ms(ttl)).encode()
         request = Request(kind=Kind.EXTEND, key=to_bytes(key), body=body)
-        return (await self._dispatcher.ask(request)).outcome == Outcome.DONE
+        return (await self._dispatcher.call(request)).outcome == Outcome.DONE
 
     async def get_many(self, keys: Iterable[str]) -> list[Entry | None]:
         """Reads the keys in batches, and returns an entry or None for each."""
@@ -259,7 +259,7 @@ class Client:
         )
 
     async def lock_info(self, name: str) -> LockInfo:
-        """Returns who holds the lock, and how many wait for it."""
+        """Returns the lock's holders and the number of its waiters."""
         return (await show_lock(self._dispatcher, name))[0]
 
     def locks(self, prefix: str = "") -> Pages[LockInfo]:
@@ -332,5 +332,5 @@ class Client:
 
     async def _write(self, request: Request, lock: Fence | None) -> _schema.Response:
         if lock is None:
-            return _writes.checked(request, await self._dispatcher.ask(request))
+            return _writes.checked(request, await self._dispatcher.call(request))
         return _writes.checked(request, await _writes.write_fenced(self._dispatcher, request, lock))

@@ -105,7 +105,7 @@ class Connection:
             socket = await self._runtime.connect(host, port, tls, CONNECT_S)
             if tls and tls.check_hostname and not _is_listed(host, socket):
                 raise ConnectionError(f"the server's certificate lacks the alternative name {host}")
-            answer = await self._greet(socket, hello)
+            answer = await self._handshake(socket, hello)
             accept(answer)
             with self.mutex:
                 if not self.failure:
@@ -119,10 +119,10 @@ class Connection:
                 if socket:
                     socket.close()
 
-    async def greeted(self, wait: Wait) -> None:
+    async def wait_for_handshake(self, wait: Wait) -> None:
         await self._call(object(), None, wait)
 
-    async def ask(self, request: Request, wait: Wait) -> Response:
+    async def call(self, request: Request, wait: Wait) -> Response:
         response = await self._call(request.id, make_frame(Frame.REQUEST, request.encode()), wait)
         assert isinstance(response, Response)
         return response
@@ -168,7 +168,7 @@ class Connection:
         for caller in self._callers.values():
             caller.end(result)
 
-    async def _greet(self, socket: Socket, hello: Hello) -> Hello:
+    async def _handshake(self, socket: Socket, hello: Hello) -> Hello:
         await socket.send(make_frame(Frame.HELLO, hello.encode()), CONNECT_S)
         ticks = 0
         while not (frame := take_frame(self._received)) or frame[0] != Frame.HELLO:

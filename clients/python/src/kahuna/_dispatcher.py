@@ -80,7 +80,7 @@ class Dispatcher:
         self._routes = Routes(endpoints, ephemeral)
         self._endpoints, self._tls, self._credentials = endpoints, tls, credentials
         self._closed = False
-        self._cluster = self._watermark = self._heard = self._sequence = 0
+        self._cluster = self._watermark = self._version = self._sequence = 0
         self._members: list[str] = []  # that are no endpoints
         self._watched_member: str | None = None  # it has served the last request of a watch
         self._replaced_since: float | None = None  # only another cluster has answered since then
@@ -107,7 +107,7 @@ class Dispatcher:
         """Whether a request that is not urgent would queue behind others."""
         return self._slots.are_taken()
 
-    async def ask(
+    async def call(
         self,
         request: Request,
         timeout: float | None = None,
@@ -149,7 +149,7 @@ class Dispatcher:
                 slots.give_back(was_served)
 
     async def _retry(
-        self, request: Request, timeout: float, patience: float, stopped: Callable[[], bool]
+        self, request: Request, timeout: float, attempt_timeout: float, stopped: Callable[[], bool]
     ) -> Response:
         reasons: dict[str, str] = {}
         is_watch, member = request.kind == Kind.WATCH, self._watched_member
@@ -163,7 +163,7 @@ class Dispatcher:
                 raise Closed("the client or watch was closed")
             endpoint = members.pop() if members else self.endpoint
             # Later attempts get more time, so that a slow request can finish.
-            allowed = min(attempts.left, patience + timeout - attempts.left)
+            allowed = min(attempts.left, attempt_timeout + timeout - attempts.left)
             sent = self.runtime.now()
             try:
                 response = await self._attempt(endpoint, request, allowed, stopped, bool(reasons))
@@ -187,7 +187,7 @@ class Dispatcher:
                     return response
                 is_first = not reasons
                 reasons[endpoint] = to_text(response.text)
-                _judge(request, response)
+                _check_refusal(request, response)
                 # The next endpoint may be the silent leader whose successor this node has found.
                 if (
                     is_first
@@ -200,8 +200,8 @@ class Dispatcher:
                 self._leave(endpoint)
             if is_watch and endpoint in self._endpoints and reasons.keys() >= set(self._endpoints):
                 members = self.runtime.random.sample(self._members, len(self._members))
-        told = "".join(f"; {endpoint}: {reason}" for endpoint, reason in reasons.items())
-        raise Unavailable(f"no node served the request in time{told}")
+        details = "".join(f"; {endpoint}: {reason}" for endpoint, reason in reasons.items())
+        raise Unavailable(f"no node served the request in time{details}")
 
     def _check_replaced(self, endpoint: str) -> None:
         since = self._replaced_since = self._replaced_since or self.runtime.now()
@@ -215,7 +215,7 @@ class Dispatcher:
         self,
         endpoint: str,
         request: Request,
-        patience: float,
+        attempt_timeout: float,
         stopped: Callable[[], bool],
         is_retry: bool,
     ) -> Response:
@@ -224,14 +224,14 @@ class Dispatcher:
         known = self._pools.pop(scope, None) if scope is MAIN_THREAD else self._pools.get(scope)
         pool = known or self._new_pool(scope)
         wait = Wait(
-            self.runtime.now() + patience,
+            self.runtime.now() + attempt_timeout,
             stopped,
             lambda silent: pool.search(silent, self._dial, self._move_to),
         )
         try:
             connection = pool.get(endpoint, self._dial)
             if not connection.hello:
-                await connection.greeted(wait)
+                await connection.wait_for_handshake(wait)
             elif is_retry:
                 await connection.ping_early()
             response = await self._exchange(connection, request, wait)
@@ -246,7 +246,7 @@ class Dispatcher:
         with self._mutex:
             self._sequence += 1
             request.id = self._sequence
-            request.watermark, request.heard = self._watermark, self._heard
+            request.watermark, request.heard = self._watermark, self._version
         if request.kind not in READS and not request.client:
             request.client, request.sequence = self._client, request.id
             request.birth = request.watermark
@@ -256,7 +256,7 @@ class Dispatcher:
         if self.ephemeral and request.kind not in _NEVER_EPHEMERAL:
             sent = replace(request, kind=request.kind | EPHEMERAL)
         try:
-            response = await connection.ask(sent, wait)
+            response = await connection.call(sent, wait)
         except BaseException as error:
             if not isinstance(error, InvalidRequest):  # the encoder raises it before any send
                 request.again = request.kind not in READS
@@ -266,7 +266,7 @@ class Dispatcher:
             versions = [response.version, response.at, *(item.version for item in response.items)]
             self._watermark = max(self._watermark, response.watermark, response.stamp, *stamps)
             # A listing of ephemeral keys names LATEST, which is no time.
-            self._heard = max(self._heard, *(each for each in versions if each != LATEST), 0)
+            self._version = max(self._version, *(each for each in versions if each != LATEST), 0)
             if response.route:
                 self._routes.learn(response.route)
         return response
@@ -310,7 +310,7 @@ def _names_leader(refusal: Response) -> bool:
     return refusal.error in _CUT_OFF and bool(refusal.route and refusal.route.leader)
 
 
-def _judge(request: Request, refusal: Response) -> None:
+def _check_refusal(request: Request, refusal: Response) -> None:
     """Prepares `request` for another attempt, or raises the refusal if it is final."""
     code = refusal.error
     if code == Code.UNKNOWN or code > max(Code):  # a newer code may mean anything

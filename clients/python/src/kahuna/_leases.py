@@ -36,7 +36,7 @@ class Lease(Hold[LeaseLost]):
 
     async def _begin(self) -> None:
         sent = self._runtime.now()
-        await self._ask(Kind.LEASE_GRANT, ttl_ms(self._ttl), self._dispatcher.timeout)
+        await self._call(Kind.LEASE_GRANT, ttl_ms(self._ttl), self._dispatcher.timeout)
         while self._runtime.now() - sent > self._ttl / 2:  # too little of it is certain
             sent = self._runtime.now()
             if not await self._extend(self._ttl / 2):
@@ -44,14 +44,14 @@ class Lease(Hold[LeaseLost]):
         self._safe_until = sent + self._ttl * SAFE_SHARE
 
     async def _extend(self, timeout: float) -> bool:
-        return await self._ask(Kind.LEASE_RENEW, 0, timeout)
+        return await self._call(Kind.LEASE_RENEW, 0, timeout)
 
     async def _end(self, timeout: float) -> bool:
-        return await self._ask(Kind.LEASE_REVOKE, 0, timeout)
+        return await self._call(Kind.LEASE_REVOKE, 0, timeout)
 
-    async def _ask(self, kind: Kind, new_ttl_ms: int, timeout: float) -> bool:
+    async def _call(self, kind: Kind, new_ttl_ms: int, timeout: float) -> bool:
         request = Request(kind=kind, key=self.id.encode(), body=_schema.Grant(new_ttl_ms).encode())
-        response = await self._dispatcher.ask(request, timeout, is_urgent=True)
+        response = await self._dispatcher.call(request, timeout, is_urgent=True)
         return response.outcome == Outcome.DONE
 
 
@@ -76,7 +76,7 @@ async def show_lease(dispatcher: Dispatcher, lease: HasId | str) -> LeaseInfo | 
     page = _schema.Shown()
     while True:
         body = _schema.Show(page.next).encode()
-        response = await dispatcher.ask(
+        response = await dispatcher.call(
             Request(kind=Kind.LEASE_SHOW, key=_key_of(lease), body=body)
         )
         if response.outcome not in (Outcome.DONE, Outcome.FOUND):
@@ -91,7 +91,7 @@ async def show_lease(dispatcher: Dispatcher, lease: HasId | str) -> LeaseInfo | 
 
 async def revoke_lease(dispatcher: Dispatcher, lease: HasId | str) -> bool:
     request = Request(kind=Kind.LEASE_REVOKE, key=_key_of(lease), body=_schema.Grant().encode())
-    return (await dispatcher.ask(request)).outcome == Outcome.DONE
+    return (await dispatcher.call(request)).outcome == Outcome.DONE
 
 
 async def put_under(dispatcher: Dispatcher, lease: HasId | str, put: Request) -> Response:
@@ -100,7 +100,7 @@ async def put_under(dispatcher: Dispatcher, lease: HasId | str, put: Request) ->
     while True:
         attach = Request(kind=Kind.LEASE_ATTACH, key=name, body=_schema.Attach(put.key).encode())
         try:
-            response = await dispatcher.ask(attach)
+            response = await dispatcher.call(attach)
         except UnknownOutcome:
             raise Unavailable("the lease did not answer in time; the key was not written") from None
         attachments += 1
@@ -109,7 +109,7 @@ async def put_under(dispatcher: Dispatcher, lease: HasId | str, put: Request) ->
         proof = _schema.Attached.decode(response.body)
         body = _schema.Put(lease=int(name, 16), place=proof.place, attached=proof.stamp).encode()
         try:
-            return await dispatcher.ask(replace(put, kind=Kind.PUT, body=body))
+            return await dispatcher.call(replace(put, kind=Kind.PUT, body=body))
         except InvalidRequest as error:
             # After a merge, the key's partition refuses earlier attachments of a living lease too.
             if not str(error).startswith("its lease has ended"):

@@ -58,7 +58,7 @@ class _SnapshotHold:
         request = Request(kind=Kind.HOLD, key=self._name)
         request.body = _schema.Hold(self._at, ttl_ms).encode()
         try:
-            await self._dispatcher.ask(request, RETRY_S, is_urgent=True)
+            await self._dispatcher.call(request, RETRY_S, is_urgent=True)
         except Closed:
             raise
         except KahunaError as error:
@@ -95,9 +95,9 @@ class Names(_Snapshot[str]):
 
     async def _fetch(self) -> list[str]:
         if self._at == FRESH:
-            self._at = (await self._dispatcher.ask(Request(kind=Kind.TIMESTAMP))).version
+            self._at = (await self._dispatcher.call(Request(kind=Kind.TIMESTAMP))).version
         request = Request(kind=Kind.LIST, limit=PAGE_KEYS, at=self._at, body=self._list.encode())
-        listing = _schema.Listing.decode((await self._dispatcher.ask(request)).body)
+        listing = _schema.Listing.decode((await self._dispatcher.call(request)).body)
         await self._on_page(is_last=not listing.next)
         self._list.from_ = listing.next
         return [to_text(item.key) for item in listing.items]
@@ -115,7 +115,7 @@ class Entries(_Snapshot[Entry]):
     async def _fetch(self) -> list[Entry]:
         request = Request(kind=Kind.RANGE, key=self._bucket, cursor=self._cursor, limit=PAGE_KEYS)
         request.at, request.body = self._at, self._bounds.encode()
-        page = await self._dispatcher.ask(request)
+        page = await self._dispatcher.call(request)
         # "a/" means "a", unless it has keys such as "a//1".
         if self._bucket.endswith(b"/") and not (self._cursor or page.cursor or page.items):
             self._bucket = self._bucket[:-1]
@@ -143,7 +143,7 @@ class History(Pages[Change]):
     async def _fetch(self) -> list[Change]:
         request = Request(kind=Kind.HISTORY, key=self._key)
         request.body = _schema.History(self._from).encode()
-        found = _schema.Versions.decode((await self._dispatcher.ask(request)).body).versions
+        found = _schema.Versions.decode((await self._dispatcher.call(request)).body).versions
         self._from = found[-1].revision - 1 if found else -1
         self._has_ended |= self._from < 0
         return [Change(v.value if v.alive else None, v.revision, v.version) for v in found]

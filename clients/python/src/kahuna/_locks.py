@@ -1,4 +1,4 @@
-"""Locks, and who holds them."""
+"""Locks and their holders."""
 
 import math
 from collections.abc import Callable
@@ -74,7 +74,7 @@ class Lock(Hold[LockLost]):
             self._runtime.now(),
             Request(kind=Kind.LOCK, key=self._key, body=body),
         )
-        response = await self._dispatcher.ask(self._unanswered, waits=wait, is_urgent=wait > 0)
+        response = await self._dispatcher.call(self._unanswered, waits=wait, is_urgent=wait > 0)
         self._unanswered = None
         if response.outcome != Outcome.DONE:
             return False
@@ -93,21 +93,21 @@ class Lock(Hold[LockLost]):
             # The request could arrive after the unlock. A copy that does not wait fixes its outcome.
             with suppress(KahunaError):
                 copy = replace(self._unanswered, body=self._acquire.encode())
-                await self._dispatcher.ask(copy, timeout, is_urgent=True)
+                await self._dispatcher.call(copy, timeout, is_urgent=True)
         with suppress(KahunaError):
             await self._end(timeout)
         done.set()
 
     async def _extend(self, timeout: float) -> bool:
-        return await self._ask(Kind.RENEW, self._acquire.ttl_ms, timeout)
+        return await self._call(Kind.RENEW, self._acquire.ttl_ms, timeout)
 
     async def _end(self, timeout: float) -> bool:
-        return await self._ask(Kind.UNLOCK, 0, timeout)
+        return await self._call(Kind.UNLOCK, 0, timeout)
 
-    async def _ask(self, kind: Kind, new_ttl_ms: int, timeout: float) -> bool:
+    async def _call(self, kind: Kind, new_ttl_ms: int, timeout: float) -> bool:
         body = _schema.Owner(self._acquire.owner, new_ttl_ms).encode()
         request = Request(kind=kind, key=self._key, body=body)
-        response = await self._dispatcher.ask(request, timeout, is_urgent=True)
+        response = await self._dispatcher.call(request, timeout, is_urgent=True)
         return response.outcome == Outcome.DONE
 
 
@@ -135,7 +135,7 @@ async def show_lock(
 ) -> tuple[LockInfo, int]:
     """Also returns the revision of the lock's record."""
     request = Request(kind=Kind.LOCK_SHOW, key=PREFIX + to_bytes(name))
-    response = await dispatcher.ask(request, is_urgent=is_urgent)
+    response = await dispatcher.call(request, is_urgent=is_urgent)
     held = _schema.Held.decode(response.body)
     holders = (Holder(to_text(h.about), h.token, h.shared, h.left_ms / 1000) for h in held.holders)
     return LockInfo(name, tuple(holders), held.waiting), response.revision

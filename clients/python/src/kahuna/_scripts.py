@@ -57,7 +57,7 @@ async def run_script(
     attempts, warning = Attempts(dispatcher.runtime, timeout), ""
     while await attempts.next():
         request = Request(kind=Kind.SCRIPT, body=body, age=ran.age)
-        response = await dispatcher.ask(request, waits=attempts.left)
+        response = await dispatcher.call(request, waits=attempts.left)
         ran = Ran.decode(response.body)
         if not ran.conflict:
             warning = to_text(response.value)

@@ -31,7 +31,7 @@ class Sequence:
         if max is None:
             max = 2**63 - 1 if increment > 0 else start
         body = _schema.Sequence(increment, min, max, cycle, gapless, next=start)
-        return (await self._ask(Kind.SEQUENCE_CREATE, body.encode())).outcome == Outcome.DONE
+        return (await self._call(Kind.SEQUENCE_CREATE, body.encode())).outcome == Outcome.DONE
 
     async def alter(
         self,
@@ -61,14 +61,14 @@ class Sequence:
 
     async def delete(self) -> bool:
         """Returns False if it did not exist."""
-        return (await self._ask(Kind.SEQUENCE_DELETE, b"")).outcome == Outcome.DONE
+        return (await self._call(Kind.SEQUENCE_DELETE, b"")).outcome == Outcome.DONE
 
     async def _use(self, kind: Kind, body: bytes) -> bytes:
-        response = await self._ask(kind, body)
+        response = await self._call(kind, body)
         if response.outcome != Outcome.DONE:
             raise NotFound(f"there is no sequence {self.name!r}; call create() first")
         return response.body
 
-    async def _ask(self, kind: Kind, body: bytes) -> _schema.Response:
+    async def _call(self, kind: Kind, body: bytes) -> _schema.Response:
         key = b"__kahuna:~seq:" + to_bytes(self.name)
-        return await self._dispatcher.ask(_schema.Request(kind=kind, key=key, body=body))
+        return await self._dispatcher.call(_schema.Request(kind=kind, key=key, body=body))

@@ -155,9 +155,9 @@ class Transaction:
             raise InvalidRequest("the transaction has ended; use it only inside its function")
         return to_bytes(key)
 
-    async def _ask(self, request: Request) -> Response:
+    async def _call(self, request: Request) -> Response:
         # The waiters for its locks may fill all of this client's connections.
-        return await self._dispatcher.ask(request, is_urgent=bool(self._claims.held))
+        return await self._dispatcher.call(request, is_urgent=bool(self._claims.held))
 
     async def _run_read(self, read: Callable[[], Awaitable[T]]) -> T:
         """Runs a get or a scan. Without a snapshot, concurrent ones wait for it."""
@@ -178,7 +178,7 @@ class Transaction:
     async def _read(self, request: Request) -> Response:
         """Reads the snapshot. The first read gets its timestamp, and a queued read may move it."""
         request.at, begun = self._at, self._reads_begun
-        response = await self._ask_queued(request)
+        response = await self._call_queued(request)
         if self._at == FRESH:
             self._at = response.at
             # Many transactions begin at one moment, but their ages must differ.
@@ -208,8 +208,8 @@ class Transaction:
         queue = _schema.Queue(claims.age, earlier, len(claims.held), self._restart.has_claimed)
         return queue.encode()
 
-    async def _ask_queued(self, request: Request) -> Response:
-        response = await self._ask(request)
+    async def _call_queued(self, request: Request) -> Response:
+        response = await self._call(request)
         if response.queued:
             await self._claims.on_queued(position_of(request.key), response)
             if response.queued != Queued.LOCKED:
@@ -250,7 +250,7 @@ class Transaction:
         body = _schema.Near(tuple(self._reads.values()), checks_only).encode()
         request = Request(kind=Kind.TXN_READ, key=key, body=body, limit=int(checks_only))
         request.value = b"" if checks_only else self._queue_for(key)
-        response = await self._ask_queued(request)
+        response = await self._call_queued(request)
         if response.body and not (checked := _schema.Checked.decode(response.body)).holds:
             raise self._overtaken(checked.conflict)
         return response
@@ -291,7 +291,7 @@ class Transaction:
             failures = self._restart.failures + 1
             body = _schema.Confirm(self._at, tuple(self._reads.values()), attempt=failures).encode()
             request = Request(kind=Kind.CONFIRM, key=self._anchor, body=body, age=self._claims.age)
-            response = await self._ask(request)
+            response = await self._call(request)
             if response.outcome != Outcome.DONE:
                 certain = frozenset(self._reads if response.version else ())
                 return Restart(failures, response.version or FRESH, certain)
@@ -305,7 +305,7 @@ class Transaction:
             return await self._confirm()
         if self._at == FRESH and not self._dispatcher.ephemeral:
             # A timestamp orders it after all transactions that have ended.
-            await self._ask(Request(kind=Kind.TIMESTAMP))
+            await self._call(Request(kind=Kind.TIMESTAMP))
         for key, write in self._writes.items():
             if read := self._reads.get((position_of(key), b"")):
                 write.at, write.revision = read.at, read.revision
@@ -317,7 +317,7 @@ class Transaction:
         body = _schema.Transaction(self._claims.age, reads, writes, restarts=True).encode()
         # The key only chooses the partition that decides.
         anchor = next(iter(self._writes), self._anchor or b"/")
-        response = await self._ask(Request(kind=Kind.COMMIT, key=anchor, body=body))
+        response = await self._call(Request(kind=Kind.COMMIT, key=anchor, body=body))
         if response.outcome == Outcome.DONE:
             if self._claims.held:  # the commit has released the locks of its writes
                 self._claims.held.difference_update(self._written())

@@ -103,7 +103,7 @@ class Watch:
         positions = tuple(sorted(self._positions.items()))
         body = _schema.Watch(self._prefix, positions, self._version, math.ceil(wait * 1000))
         request = _schema.Request(kind=Kind.WATCH, key=self._key, body=body.encode())
-        response = await self._dispatcher.ask(
+        response = await self._dispatcher.call(
             request, waits=wait, stop=self._closed, is_urgent=wait > 0
         )
         answer = _schema.Events.decode(response.body)

@@ -58,8 +58,8 @@ export async function simulate(
   const caller = placeOf(new Error());
   const serve: Serve = (kernel) => new Simulation(kernel, test, tolerate);
   return withSubstitutes(async () => {
-    const asked = options.replay ?? process.env.KAHUNA_REPLAY?.trim();
-    let token = asked;
+    const requested = options.replay ?? process.env.KAHUNA_REPLAY?.trim();
+    let token = requested;
     if (!token) {
       const isOff = /^(|0|false|no|off)$/i.test(process.env.KAHUNA_TWIN?.trim() ?? '');
       const twin = (options.twin ?? !isOff) ? ['--twin'] : [];
@@ -70,10 +70,10 @@ export async function simulate(
     }
     mkdirSync(reports, { recursive: true });
     const page = resolve(reports, `${caller.replace(/[^\w.]+/g, '-') || 'report'}.html`);
-    const words = [`--replay=${token}`, `--replay-line=KAHUNA_REPLAY=${token}`, `--report=${page}`];
-    const replay = await drive(serve, [...common, ...words]);
+    const args = [`--replay=${token}`, `--replay-line=KAHUNA_REPLAY=${token}`, `--report=${page}`];
+    const replay = await drive(serve, [...common, ...args]);
     if (replay.status === FAILED && replay.failure) throw explained(replay.failure, replay.text);
-    if (asked || replay.status !== 0) return conclude(replay);
+    if (requested || replay.status !== 0) return conclude(replay);
     throw new SimulationError(`the test is not deterministic: ${token} failed only once`);
   });
 }
@@ -92,7 +92,7 @@ function conclude({ status, text }: Outcome): string {
   return text;
 }
 
-async function drive(serve: Serve, words: string[]): Promise<Outcome> {
+async function drive(serve: Serve, args: string[]): Promise<Outcome> {
   // The path of a socket is short.
   const folder = mkdtempSync(join(tmpdir().length < 70 ? tmpdir() : '/tmp', 'kahuna-'));
   const path = join(folder, 'driver');
@@ -106,7 +106,7 @@ async function drive(serve: Serve, words: string[]): Promise<Outcome> {
   const program = process.env.KAHUNA_PROGRAM?.trim() || 'kahuna';
   try {
     await once(server, 'listening');
-    const simulator = spawn(program, ['sim', '--drive', path, ...words]);
+    const simulator = spawn(program, ['sim', '--drive', path, ...args]);
     const lines: string[] = [];
     for (const input of [simulator.stdout, simulator.stderr])
       createInterface({ input }).on('line', progressFilter(lines));

@@ -49,8 +49,8 @@ def show(value: object) -> str:
 
 
 def _text(name: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> str:
-    words = [*map(show, args), *(f"{key}={show(value)}" for key, value in kwargs.items())]
-    return f"{name}({', '.join(words)})"
+    arguments = [*map(show, args), *(f"{key}={show(value)}" for key, value in kwargs.items())]
+    return f"{name}({', '.join(arguments)})"
 
 
 @contextmanager

@@ -109,12 +109,12 @@ def simulate(
 
 def _search(driver: Driver, options: list[str], seeds: str) -> str | None:
     """Returns the token of a failing run."""
-    if asked := (settings.seeds or os.environ.get("KAHUNA_SEEDS") or "").strip():
-        if not re.fullmatch(r"0*[1-9]\d*|\d+\.\.\d+", asked):
+    if requested := (settings.seeds or os.environ.get("KAHUNA_SEEDS") or "").strip():
+        if not re.fullmatch(r"0*[1-9]\d*|\d+\.\.\d+", requested):
             raise SimulationError(
-                f"the seeds are {asked!r}; pass a count, or a range such as 1..10"
+                f"the seeds are {requested!r}; pass a count, or a range such as 1..10"
             )
-        seeds = f"1..{asked}" if asked.isdigit() else asked
+        seeds = f"1..{requested}" if requested.isdigit() else requested
     options = [*options, f"--seeds={seeds}"]
     options += ["--twin"] * settings.twin + ["--minimize-limit=0"] * (not settings.minimize)
     # Only the replay shows what the test prints.
