@@ -19,7 +19,7 @@ void NodeImpl::connect() {
     });
   };
   auto scrub = [this](Call&& call) {
-    if (call.request.command.key == options_.name && started()) scrubber_.begin();
+    if (call.request.argument() == options_.name && started()) scrubber_.begin();
     call.done({.status = scrubber_.to_json(options_.name)});
   };
   service_.handlers().add(kStatusRequest, {.name = "status",

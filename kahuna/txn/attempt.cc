@@ -268,7 +268,7 @@ void Attempt::commit(CommitAs how, Callback<void(Result<std::optional<Committed>
     if (!reply->done) {
       constexpr char kConflict = 4;  // partition::Verdict
       if (reply->body.starts_with(kConflict)) its->next.conflict = reply->body.substr(1);
-      its->has_met_a_lock = reply->body == "locked";
+      its->has_met_a_lock = reply->body == kLockedBody;
       return done(std::nullopt);
     }
     done(Committed{

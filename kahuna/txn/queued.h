@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string_view>
 
 namespace kahuna::txn {
 
@@ -15,5 +16,8 @@ enum class Queued : uint8_t {
 // An attempt with more reads queues no more.
 inline constexpr size_t kQueuedReadsMax = 16;
 inline constexpr size_t kClaimsMax = 4096;
+
+// The body of the refusal of a write that met a lock and would not queue.
+inline constexpr std::string_view kLockedBody = "locked";
 
 }  // namespace kahuna::txn

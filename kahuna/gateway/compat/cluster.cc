@@ -46,8 +46,4 @@ Type type_of(const Error& error, bool writes) {
   return may_retry(error.code) == Retry::kNever ? Type::kErrored : Type::kRetry;
 }
 
-bool is_locked(const node::Response& response) {
-  return response.ok() && response.answer == node::Answer::kNotSet && response.body == "locked";
-}
-
 }  // namespace kahuna::gateway::compat

@@ -40,6 +40,5 @@ inline Moment moment_of(Timestamp version) {
 
 // kRetry only if it has provably not happened.
 Type type_of(const Error& error, bool writes);
-bool is_locked(const node::Response& response);
 
 }  // namespace kahuna::gateway::compat

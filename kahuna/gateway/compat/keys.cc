@@ -59,7 +59,7 @@ Request request_of(const Set& set) {
 Entry written(const std::string& key, bool ephemeral, const Response& response, Type done,
               Type not_done) {
   Entry entry{.key = key, .type = done, .ephemeral = ephemeral};
-  if (!response.ok() || is_locked(response)) {
+  if (!response.ok() || response.is_locked()) {
     entry.type = response.ok() ? Type::kRetry : type_of(response.error, /*writes=*/true);
     if (response.error.code == ErrorCode::kTooLarge || response.error.code == ErrorCode::kNoSpace)
       entry.reason = response.error.text;

@@ -52,8 +52,7 @@ inline constexpr partition::CommandKind kReportsRequest =
                                         kSettingRequest =
                                             partition::kind_of(partition::RequestKind::Setting);
 
-// The age of a write that does not wait for a transaction's lock. It is refused with kNotSet and the body
-// "locked".
+// The age of a write that does not wait for a transaction's lock. See Response::is_locked().
 inline constexpr Timestamp kNoWait{1};
 
 // About users and roles (auth/directory.h): from a client to any node, and from there to the leader of meta.
@@ -65,32 +64,36 @@ inline constexpr partition::CommandKind kUsersRequest =
 class Caller;  // auth/caller.h
 
 struct Request {
-  // Queries use only kind, key and body. Scan: `key` is the bucket. MoveLeader: the name of the new leader.
-  // Members: an admin command (roster.h). Scrub: the name of the node that is to begin. Hold: its id, with the
-  // action in the body (horizon.h). Frontend: a call between the frontends of two nodes, which define its
-  // value.
+  // Queries use only kind, key and body. The key of a scan is its bucket; see also argument().
   partition::Command command;
   std::string cursor;  // of scans
   uint32_t limit = 0;
-  PartitionId partition;        // MoveLeader
-  Timestamp at = kLatest;       // reads at that timestamp; not with kinds of the first release
-  Timestamp age;                // of the reading transaction (blocking_intents.h); 0: none
-  Duration timeout;             // zero: this node's default
+  PartitionId partition;   // MoveLeader
+  Timestamp at = kLatest;  // reads at that timestamp; not with kinds of the first release
+  Timestamp age;           // of the reading transaction (blocking_intents.h); 0: none
+  Duration timeout;        // zero: this node's default
+
+  // Set by the sender.
   bool forwarded = false;       // by another node: it is served here or not at all
   bool ephemeral = false;       // for the partition's ephemeral store (ephemeral.h)
   bool own = false;             // sent by a part of this node, on behalf of a client
-  bool again = false;           // an earlier attempt may have been executed
+  bool again = false;           // a retry: an earlier attempt may have been executed
   bool regroups = false;        // Router: kWrongPartition ends it, and its sender regroups the work
-  bool was_held = false;        // Service: it has waited for a new partition's leader
   bool is_local = false;        // a read of this node's replica, however old its state is
   bool hides_versions = false;  // a read whose versions no client can use in a condition
-  uint8_t crossings = 0;        // Service: how often it has gone from loop to loop
+
+  // Set on its way.
+  bool was_held = false;                 // it has waited for a new partition's leader
+  uint8_t crossings = 0;                 // how often it has gone from loop to loop
   raft::Confirmation confirmation = {};  // of a forwarded read
   Timestamp confirmed_at = kLatest;      // `at`, when the follower gave that confirmation
   std::shared_ptr<Caller>
       caller;  // of a script or a kUsersRequest, on the loop that it entered; null: trusted
 
   partition::CommandKind kind() const { return command.kind; }
+  // An admin request has this in the place of a key. MoveLeader, Scrub: a node's name. Members,
+  // Place: a command's text. Hold: its id. Reports, Setting: the name of one.
+  const std::string& argument() const { return command.key; }
 };
 
 // kWaits is for LockQueues alone.
@@ -129,6 +132,8 @@ struct Response {
   std::optional<Route> route;  // where to send the next request
 
   bool ok() const { return error.code == ErrorCode::kOk; }
+  // A write with kNoWait met a transaction's lock, and was not executed.
+  bool is_locked() const { return answer == Answer::kNotSet && body == txn::kLockedBody; }
 };
 
 // The charge for a response (runtime/memory_budget.h): its data, and one copy in a client's protocol.
@@ -146,7 +151,7 @@ inline constexpr std::string_view kEphemeralKeysApart =
     "last '/'";
 
 inline Ending ending_of(const Response& response) {
-  if (response.answer == Answer::kNotSet && response.body == "locked") return Ending::kConflict;
+  if (response.is_locked()) return Ending::kConflict;
   return ending_of(response.error.code);
 }
 

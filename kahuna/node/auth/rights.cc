@@ -133,9 +133,9 @@ Result<> on_transaction_lock(Caller& caller, const Request& request) {
 
 // A node's certificate lets it ask to join under its own name.
 Result<> on_members(Caller& caller, const Request& request) {
-  const std::string action = "members " + access::shown(request.command.key);
+  const std::string action = "members " + access::shown(request.argument());
   std::string verb, id, name;
-  std::istringstream(request.command.key) >> verb >> id >> name;
+  std::istringstream(request.argument()) >> verb >> id >> name;
   if (!caller.certified().is_node || verb != "join" || name != caller.certified().name)
     return caller.may_administer(action);
   caller.note("admin", action);
@@ -147,7 +147,7 @@ Result<> on_members(Caller& caller, const Request& request) {
 Result<> on_hold(Caller& caller, const Request& request) {
   constexpr uint64_t kReaderHoldMsMax = 600'000;
   ASSIGN_OR_RETURN(const auto hold, body_of<keys::Hold>(request));
-  if (request.command.key.starts_with("reader-") && hold->ttl_ms() <= kReaderHoldMsMax)
+  if (request.argument().starts_with("reader-") && hold->ttl_ms() <= kReaderHoldMsMax)
     return caller.may_somewhere(Right::kRead);
   return caller.may_all(Right::kRead, "");
 }

@@ -25,7 +25,7 @@ std::string factor_text(uint64_t factor) {
 }  // namespace
 
 void Placer::accept_command(const Request& request, Callback<void(Response&&)> done) {
-  auto command = placement::parse_admin_command(request.command.key);
+  auto command = placement::parse_admin_command(request.argument());
   if (!command) return done({.error = std::move(command.error())});
   if (commands_.size() >= kCommandsMax)
     return done({.error = {ErrorCode::kOverloaded,

@@ -74,9 +74,9 @@ class PlacingImpl final : public Placing {
       return Response{.error = {ErrorCode::kInvalid, "there is no partition " +
                                                          std::to_string(id.value()) +
                                                          "; 'kahuna status --json' lists them"}};
-    if (!find_member(parts_.peers.roster(), request.command.key))
+    if (!find_member(parts_.peers.roster(), request.argument()))
       return Response{.error = {ErrorCode::kInvalid, "no node of this cluster is named '" +
-                                                         request.command.key +
+                                                         request.argument() +
                                                          "'; 'kahuna status' lists them"}};
     // The balancer must not undo an operator's choice.
     if (!request.own && !request.forwarded && parts_.options.placement.balances)
@@ -86,7 +86,7 @@ class PlacingImpl final : public Placing {
 
   void move_leader(Call& call) {
     const PartitionId id = call.request.partition;
-    const NodeId to = find_member(parts_.peers.roster(), call.request.command.key)->node;
+    const NodeId to = find_member(parts_.peers.roster(), call.request.argument())->node;
     auto done = [this, id,
                  respond = std::make_shared<Respond>(std::move(call.done))](Result<> moved) {
       Response response{.answer = Answer::kDone};

@@ -103,7 +103,7 @@ void Horizon::move(Timestamp now) {
 
 Result<partition::Command> Horizon::hold_command(const Request& request) const {
   const auto body = Body<keys::Hold>::read(request.command.body);
-  const std::string& id = request.command.key;
+  const std::string& id = request.argument();
   if (!body || id.empty() || id.size() > 128)
     return fail(ErrorCode::kInvalid, "the name of a hold has 1 to 128 bytes");
   partition::Command command;

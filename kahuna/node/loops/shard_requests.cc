@@ -103,7 +103,7 @@ bool Shard::expires_first(Token token, ReadRequest& request, const ReadAnswer& a
   const partition::Fields* fields = answer.record ? &answer.record->fields : nullptr;
   if (!fields || !fields->deadline || fields->deadline >= request.query.now ||
       (fields->type != 0 && fields->type != partition::kFlushableType) ||
-      request.query.at != kLatest || request.query.kind == partition::kLockShow ||
+      request.query.at != kLatest || !partition::properties_of(request.query.kind).expires_key ||
       request.has_expired || request.partition == kMetaPartition)
     return false;
   partition::Command expiry{
@@ -122,13 +122,13 @@ bool Shard::expires_first(Token token, ReadRequest& request, const ReadAnswer& a
 
 void Shard::on_read(Token token, Result<> granted) {
   ReadRequest request = std::move(reading_[static_cast<uint32_t>(token)]);
+  const partition::Kind& kind = partition::properties_of(request.query.kind);
   if (Reader* reader = reads_.find(token); granted && reader && reader->admit)
     granted = reader->admit();
-  if (granted && groups_->state(request.partition)->is_frozen() &&
-      request.query.kind != partition::kContent && request.query.kind != partition::kReplicas &&
+  if (granted && groups_->state(request.partition)->is_frozen() && !kind.serves_frozen &&
       !MUTANT(frozen_partition_reads))
     granted = fail(being_merged());
-  if (granted && request.query.kind == partition::kContent)
+  if (granted && kind.needs_flush)
     granted = groups_->splits().flush_before_merge(request.partition);
   if (!granted) return finish_read(token, fail(std::move(granted.error())));
   if (request.ephemeral)
@@ -138,8 +138,7 @@ void Shard::on_read(Token token, Result<> granted) {
   request.query.now = groups_->proposer().now(request.partition);
   partition::StateMachine& state = *groups_->state(request.partition);
   // J3 of partition/format/lease.h. The reply to the lease's last attachment may not have passed here yet.
-  if (request.query.kind == partition::kLeaseShow)
-    high_water_.observe({.stamp = state.last_stamp()});
+  if (kind.reports_stamp) high_water_.observe({.stamp = state.last_stamp()});
   Result<ReadAnswer> answer;
   const auto read = [&] {
     answer = request.script ? plan_in_turn(*request.script, state, request.query.now)
@@ -163,7 +162,7 @@ void Shard::on_read(Token token, Result<> granted) {
       return;
     }
   }
-  if (request.query.kind == partition::kListPart) groups_->saver().on_listed(request.partition);
+  if (kind.lists_names) groups_->saver().on_listed(request.partition);
   if (!answer && answer.error().code == ErrorCode::kDamaged)
     publish(StorageFailed{answer.error(), /*is_engine_damaged=*/true});
   // Another loop may have had versions dropped meanwhile.

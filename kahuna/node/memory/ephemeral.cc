@@ -33,14 +33,6 @@ partition::Limits limits_of(uint64_t losses) {
   return limits;
 }
 
-// The exceptions free memory or keep a lock, and are always served.
-bool takes_memory(partition::CommandKind kind) {
-  using enum partition::RequestKind;
-  constexpr std::array kExceptions{Delete, Extend,    Expire,     LockRenew,
-                                   Unlock, LeaseDrop, LeaseForget};
-  return std::ranges::count(kExceptions, kind, partition::kind_of) == 0;
-}
-
 partition::StateMachine open(engine::Engine& engine, const partition::Descriptor& descriptor,
                              uint64_t losses, partition::ForgottenNames& forgotten,
                              const EphemeralMemory& memory, uint64_t seed) {
@@ -159,7 +151,7 @@ Result<ReadAnswer> Ephemeral::serve(const ReadRequest& request) {
   if (FAULT_POINT(ephemeral_keys_are_forgotten_early)) drop(deleted_keys(state_, uses_));
   if (request.script) return run(*request.script);
   if (request.command) {
-    if (takes_memory(request.command->kind)) RETURN_IF_ERROR(make_room());
+    if (partition::properties_of(request.command->kind).takes_memory) RETURN_IF_ERROR(make_room());
     ASSIGN_OR_RETURN(partition::Reply reply, apply(*request.command));
     arm();
     ReadAnswer answer;

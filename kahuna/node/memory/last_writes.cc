@@ -12,14 +12,6 @@
 #include "runtime/probe.h"
 
 namespace kahuna::node {
-namespace {
-
-using partition::CommandKind;
-
-constexpr CommandKind kRead = partition::kind_of(partition::RequestKind::Read),
-                      kHistory = partition::kind_of(partition::RequestKind::History);
-
-}  // namespace
 
 size_t LastWrites::slot_of(std::string_view key) {
   return hash64(as_bytes(key)) % kSlots;
@@ -35,7 +27,7 @@ void LastWrites::proposed(const partition::Command& command, Index at) {
   if (!slots_) slots_ = std::make_unique<Slots>();
   if (!kind->checks_itself) return note(command.key);
   // Settle and Decide turn intents into versions, and a reader sees one or the other.
-  if (command.kind != partition::kCommit && command.kind != partition::kPrepare) return;
+  if (kind->keys != partition::KeyPlace::kInWrites) return;
   for (const std::string& position : partition::positions_written(command))
     note(partition::key_of(position));
 }
@@ -46,9 +38,7 @@ Index LastWrites::of(std::string_view key) const {
 
 Index LastWrites::before(const partition::Query& query, Index last) const {
   if (MUTANT(snapshot_waits_for_no_write)) return {};
-  if (query.kind == kRead || query.kind == kHistory || query.kind == CommandKind::kGet ||
-      query.kind == CommandKind::kExists)
-    return std::min(of(query.key), last);
+  if (partition::properties_of(query.kind).reads_one_key) return std::min(of(query.key), last);
   if (query.kind != partition::kTxnCheck) return last;
   const std::optional<std::vector<std::string>> keys = partition::keys_checked(query);
   if (!keys) return last;

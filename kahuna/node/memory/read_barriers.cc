@@ -10,8 +10,10 @@ namespace {
 
 // The positions at which a client's command may write a version of its own.
 std::vector<std::string> drawn_at(const partition::Command& command) {
-  if (command.kind == partition::kCommit) return partition::positions_written(command);
-  if (partition::find_kind(command.kind)->checks_itself) return {};
+  const partition::Kind& kind = partition::properties_of(command.kind);
+  if (kind.keys == partition::KeyPlace::kInWrites && !kind.writes_intents)
+    return partition::positions_written(command);
+  if (kind.checks_itself) return {};
   return {partition::position_of(command.key)};
 }
 

@@ -26,7 +26,7 @@ std::vector<std::string> keys_shown(const ReadRequest& request, const ReadAnswer
   for (const partition::ScanItem& item : answer.page.items)
     if (item.record.version == last) keys.push_back(item.key);
   // A listing of ephemeral keys has no snapshot.
-  if (query.kind != partition::kListPart) return keys;
+  if (!partition::properties_of(query.kind).lists_names) return keys;
   if (const auto listing = Body<keys::Listing>::read(answer.body))
     for (const keys::Listed* item : all((*listing)->items()))
       if (item->version() == last.value()) keys.push_back(text_of(item->key()));
@@ -85,13 +85,14 @@ bool ShownVersions::is_marked(std::string_view key, Timestamp last, Index applie
 bool ShownVersions::needs_new_version(const partition::Command& command, Timestamp last,
                                       Index applied) {
   if (!has_marks(last, applied)) return false;
-  if (command.kind == partition::kCommit)
+  // An expiry writes only tombstones, and an intent gets the timestamp of its commit.
+  const partition::Kind& kind = *partition::find_kind(command.kind);
+  if (kind.is_inner || kind.writes_intents) return false;
+  if (kind.keys == partition::KeyPlace::kInWrites)
     return std::ranges::any_of(partition::positions_written(command), [&](const auto& position) {
       return is_marked(partition::key_of(position), last, applied);
     });
-  // An expiry writes only tombstones, and an intent gets the timestamp of its commit.
-  const partition::Kind& kind = *partition::find_kind(command.kind);
-  return !kind.is_inner && !kind.checks_itself && is_marked(command.key, last, applied);
+  return !kind.checks_itself && is_marked(command.key, last, applied);
 }
 
 }  // namespace kahuna::node

@@ -141,7 +141,7 @@ void Reports::serve(Call&& call) {
 }
 
 Result<std::string> Reports::make(Suspend s, const Request& request) {
-  const std::string& name = request.command.key;
+  const std::string& name = request.argument();
   const std::string& body = request.command.body;
   if (body.size() > 8 * partition::kKeyBytesMax)
     return fail(ErrorCode::kTooLarge, "the prefix is longer than a key may be");

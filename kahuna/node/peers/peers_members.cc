@@ -75,7 +75,7 @@ void Peers::on_roster() {
 
 void Peers::serve_command(Call&& call) {
   constexpr std::string_view kLevelWord = "level ", kIdentifyWord = "identify ";
-  const std::string& text = call.request.command.key;
+  const std::string& text = call.request.argument();
   if (text.starts_with(kLevelWord))
     return service_.write_meta(call, registry_.change_hold(text.substr(kLevelWord.size())));
   if (!text.starts_with(kIdentifyWord)) return service_.write_meta(call, membership_.command(text));

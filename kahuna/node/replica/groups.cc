@@ -191,7 +191,7 @@ void Groups::watch(uint64_t id, WatchQuery query, EventLog::Done done) {
 Result<> Groups::propose(PartitionId id, partition::Command&& command, Token token) {
   Group* group = groups_.find(id);
   if (!group) return fail(ErrorCode::kWrongPartition, "this node does not host the partition");
-  if (partition::is_reshape(command.kind) && command.kind != partition::kUnfreeze)
+  if (partition::properties_of(command.kind).needs_saved_state)
     return splits_.begin(*group, command, token);
   return proposer_.propose(*group, std::move(command), token);
 }

@@ -70,7 +70,8 @@ Result<> Proposer::propose(Group& group, partition::Command&& command, Token tok
   RETURN_IF_ERROR(admit(group, command));
   if (MUTANT(condition_at_propose) && has_conditions(command))
     return check_conditions_early(group, command, token);
-  if (group.state.is_frozen() && command.kind != partition::kUnfreeze) return fail(being_merged());
+  if (group.state.is_frozen() && !partition::properties_of(command.kind).serves_frozen)
+    return fail(being_merged());
   if (!command.key.empty()) LoadMeter::on_request(group, command.key);
   pace_.on_request(host_.clock->now());
   if (!has_timestamp(group)) return hold(own(group).held, command, token);

@@ -8,7 +8,6 @@
 #include "kahuna/partition/state/keyspaces.h"
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/partition/state/reshape.h"
-#include "kahuna/partition/state/usage.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -18,9 +17,7 @@ constexpr Duration kRoundTimeout = Duration::millis(2), kAwaitTimeout = Duration
 constexpr size_t kReadsWaitingMax = 65'536;  // of one group, for its state machine
 
 bool reads_versions(const partition::Query* query) {
-  return query && query->at != kLatest &&
-         (query->kind == partition::kind_of(partition::RequestKind::Read) ||
-          query->kind == partition::kRange || query->kind == partition::kTxnCheck);
+  return query && query->at != kLatest && partition::properties_of(query->kind).reads_versions;
 }
 
 // Every later entry, of any leader, draws a version above the snapshot. So the applied state has all
@@ -46,8 +43,7 @@ Result<> ReadIndex::read(PartitionId id, Token token, Timestamp at, const partit
     return fail(ErrorCode::kOverloaded, "too many reads wait for this node to apply its log");
   if (query && query->kind == partition::kKeyspaceAwait && await_revision(*group, token, *query))
     return {};
-  if (query && query->kind != partition::kReplicas && query->kind != partition::kListPart &&
-      query->kind != partition::kUsage) {
+  if (query && partition::properties_of(query->kind).counts_as_load) {
     LoadMeter::on_request(*group, query->key);
     // Nodes request timestamps without a client, too.
     if (id != kMetaPartition) pace_.on_request(host_.clock->now());

@@ -6,8 +6,6 @@
 
 #include "kahuna/partition/commands/commands.h"
 #include "kahuna/partition/indexes/scan.h"
-#include "kahuna/partition/state/dump.h"
-#include "kahuna/partition/state/usage.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -226,24 +224,12 @@ void lock_in_pieces(Service& service, Request request, PositionRange left,
 }  // namespace
 
 PositionRange reach_of(const Request& request) {
-  const partition::CommandKind kind = request.kind();
-  if (is_scan(kind)) return reach_of_scan(request);
-  if (kind == partition::kDump)
-    if (const auto ask = partition::decode_dump_request(request.command.body))
-      return {ask->from, {}};
-  if (kind == partition::kUsage)
-    if (const auto query = partition::decode_usage_query(request.command.body))
-      return {query->from, {}};
-  if (kind == partition::kTxnLock || kind == partition::kTxnUnlock)
-    if (const auto lock = Body<txn::Lock>::read(request.command.body)) {
-      if ((*lock)->piece()) return {text_of((*lock)->piece()), {}};
-      // A lock lies in one bucket.
-      const std::string from = text_of((*lock)->from());
-      return {from, std::min(text_of((*lock)->to()), partition::next_space_start(from + '\1'))};
-    }
+  const partition::Kind& kind = partition::properties_of(request.kind());
+  if (kind.scans) return reach_of_scan(request);
+  if (kind.reach)
+    if (auto reach = kind.reach(request.command.body)) return *std::move(reach);
   std::string position = partition::position_of(request.command.key);
-  if ((request.ephemeral || partition::find_kind(kind)->names_a_lease) &&
-      !MUTANT(ephemeral_key_routed_by_itself))
+  if ((request.ephemeral || kind.names_a_lease) && !MUTANT(ephemeral_key_routed_by_itself))
     position.resize(partition::space_start(position).size());
   return {std::move(position), {}};
 }
@@ -252,12 +238,13 @@ bool goes_in_pieces(const Request& request, const PositionRange& reach,
                     const partition::Descriptor& owner) {
   if (reach.end.empty()) return false;
   return !owner.covers(reach) ||
-         (request.at == kFresh && is_scan(request.kind()) && !is_in_transaction(request));
+         (request.at == kFresh && partition::properties_of(request.kind()).scans &&
+          !is_in_transaction(request));
 }
 
 void send_in_pieces(Service& service, Request request, Callback<bool()> is_abandoned,
                     Callback<void(Response&&)> done) {
-  if (is_scan(request.kind())) {
+  if (partition::properties_of(request.kind()).scans) {
     const auto scan = std::make_shared<ScanInPieces>(service, std::move(request), std::move(done));
     scan->is_abandoned = std::move(is_abandoned);
     return scan->ask();

@@ -15,10 +15,6 @@
 
 namespace kahuna::node {
 
-inline bool is_scan(partition::CommandKind kind) {
-  return kind == partition::CommandKind::kScan || kind == partition::kRange;
-}
-
 // The positions by which a request with a key is routed. Without an end: `start` alone.
 partition::PositionRange reach_of(const Request& request);
 

@@ -3,16 +3,16 @@
 #include "kahuna/keyspace/prefixes.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/indexes/transactions.h"
-#include "kahuna/partition/state/dump.h"
 #include "kahuna/partition/state/keyspaces.h"
 #include "kahuna/partition/state/steps.h"
-#include "kahuna/partition/state/usage.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
 
 namespace kahuna::node {
 namespace {
+
+using partition::KeyPlace;
 
 Result<> admit_commit(const Quotas& quotas, const Request& request) {
   const auto transaction = Body<txn::Transaction>::read(request.command.body);
@@ -56,27 +56,23 @@ std::string key_in_commit(const Request& request, uint64_t choice) {
 }  // namespace
 
 Result<> admit_by_quotas(const Quotas& quotas, const Request& request) {
-  const partition::CommandKind kind = request.kind();
+  const partition::Kind& kind = partition::properties_of(request.kind());
   // A retry is refused, too: any client may call its request one. Its sender reports an unknown outcome.
-  if (request.ephemeral) return {};
-  if (kind == partition::kCommit) return admit_commit(quotas, request);
-  const bool stores = kind == partition::CommandKind::kSet || kind == partition::kPut ||
-                      kind == partition::kind_of(partition::RequestKind::Add);
-  return stores ? quotas.admit(request.command.key) : Result<>();
+  if (request.ephemeral || !kind.needs_quota) return {};
+  return kind.keys == KeyPlace::kInWrites ? admit_commit(quotas, request)
+                                          : quotas.admit(request.command.key);
 }
 
 std::string sampled_key(const Request& request, uint64_t choice) {
   const partition::CommandKind kind = request.kind();
   const partition::Kind* row = partition::find_kind(kind);
   if (!row) return kind == kRedisRunRequest || kind == kRedisReadRequest ? request.command.key : "";
-  if (kind == partition::kKeyspaceRead || kind == partition::kKeyspaceWrite)
-    return key_in_keyspace(request);
+  if (row->keys == KeyPlace::kInKeyspace) return key_in_keyspace(request);
   if (row->is_inner || row->is_of_nodes || row->names_a_partition || row->names_a_lease ||
-      kind == partition::kDump || kind == partition::kUsage || kind == partition::kKeyspaceAwait ||
-      (request.own && kind == partition::kTxnRead))
+      row->keys == KeyPlace::kNone || (request.own && kind == partition::kTxnRead))
     return {};
   std::string key =
-      kind == partition::kCommit ? key_in_commit(request, choice) : request.command.key;
+      row->keys == KeyPlace::kInWrites ? key_in_commit(request, choice) : request.command.key;
   const std::string_view owner = partition::owner_of_page(key);
   if (key.starts_with(partition::kFrontendStatePrefix)) return {};
   return owner.empty() ? key : std::string(owner);

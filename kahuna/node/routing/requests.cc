@@ -4,7 +4,6 @@
 #include <string>
 #include <utility>
 
-#include "kahuna/node/routing/pieces.h"
 #include "kahuna/partition/state/kinds.h"
 
 namespace kahuna::node {
@@ -35,7 +34,7 @@ Result<> validate(const Request& request) {
   if (request.ephemeral && request.at != kLatest)
     return fail(ErrorCode::kInvalid, "ephemeral data has no snapshots: read by revision");
   if (known->names_a_partition) return {};
-  if (!is_scan(kind)) return partition::validate_key(*known, request.command.key);
+  if (!known->scans) return partition::validate_key(*known, request.command.key);
   if (request.command.key.size() > partition::kKeyBytesMax)
     return fail(ErrorCode::kTooLarge, "the bucket is longer than a key may be");
   if (request.limit > kScanLimitMax)
@@ -104,7 +103,7 @@ Response response_of(ReadAnswer&& answer, partition::CommandKind kind) {
   Response response;
   response.uncertain = answer.uncertain;
   response.body = std::move(answer.body);
-  if (is_scan(kind)) {
+  if (partition::properties_of(kind).scans) {
     response.answer = Answer::kFound;
     response.page = std::move(answer.page);
     return response;

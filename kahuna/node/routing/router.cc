@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "kahuna/keyspace/messages.h"
 #include "kahuna/node/routing/pieces.h"
 #include "runtime/probe.h"
 #include "runtime/retry_pause.h"
@@ -11,8 +10,9 @@ namespace kahuna::node {
 namespace {
 
 bool reads_a_page(partition::CommandKind kind) {
-  return kind == kListRequest || is_scan(kind) ||
-         kind == partition::CommandKind(keyspace::kReadKind);
+  const partition::Kind& row = partition::properties_of(kind);
+  return kind == kListRequest || row.scans ||
+         (row.keys == partition::KeyPlace::kInKeyspace && row.read);
 }
 
 }  // namespace

@@ -413,7 +413,7 @@ void Service::serve(Request& request, PartitionId id, Origin origin) {
     return this->read(token, std::move(read));
   }
   if (request.age == kNoWait && links_.barrier->is_locked(id, command, request.ephemeral))
-    return origin.answer({.answer = Answer::kNotSet, .body = "locked"});
+    return origin.answer({.answer = Answer::kNotSet, .body = std::string(txn::kLockedBody)});
   const Token token = add(request, id, std::move(origin));
   if (request.ephemeral || links_.time->is_fresh())
     return write(token, id, command, request.ephemeral);

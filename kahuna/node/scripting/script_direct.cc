@@ -36,7 +36,7 @@ Result<txn::Reply> ScriptDirect::write(bool ephemeral, txn::Request request) {
   RouterSender& asks = ephemeral ? ephemeral_ : durable_;
   auto reply = await<Result<txn::Reply>>(
       s_, [&](auto done) { asks.ask(std::move(request), std::move(done)); });
-  if (reply && !reply->done && reply->body == "locked") {
+  if (reply && !reply->done && reply->body == txn::kLockedBody) {
     locked_ = true;
     return fail(ErrorCode::kTimeout, "another transaction has locked the key");
   }

@@ -332,7 +332,7 @@ void Scripts::commit(const Shared& job, partition::Answer plan, Timestamp now) {
   world_.router.send(
       std::move(request), job->deadline,
       [this, job, is_remembered, ran = std::move(plan.reply->body)](Response&& result) mutable {
-        if (job->is_unit && result.body != "locked" &&
+        if (job->is_unit && !result.is_locked() &&
             (result.answer == Answer::kNotSet || result.error.code == ErrorCode::kTooOld)) {
           job->may_have_run = partition::conflict_in(result.body).empty();
           return run_in_fiber(job);
@@ -340,7 +340,7 @@ void Scripts::commit(const Shared& job, partition::Answer plan, Timestamp now) {
         result.replayed &= !job->is_unit;
         if (!result.ok()) return job->done(refused(std::move(result.error)));
         // The lock has kept the commit from finding an earlier run.
-        if (job->request.again && result.answer != Answer::kDone && result.body == "locked")
+        if (job->request.again && result.is_locked())
           return job->done(refused({ErrorCode::kUnavailable, "a transaction has locked a key"}));
         if (result.answer != Answer::kDone) {
           SOMETIMES(script_is_overtaken);
@@ -350,7 +350,7 @@ void Scripts::commit(const Shared& job, partition::Answer plan, Timestamp now) {
           ran = std::move(result.body);
         }
         Response response = script_answer(std::move(ran), result.version, result.replayed);
-        response.provisional = !is_remembered || result.body == "locked";
+        response.provisional = !is_remembered || result.is_locked();
         job->done(std::move(response));
       });
 }

@@ -27,7 +27,8 @@ void Keyspaces::read_page(std::unique_ptr<Pending> pending) {
   Request request{.command = {.kind = partition::CommandKind(kind),
                               .key = pending->key,
                               .body = keyspace::encode(operation)}};
-  if (kind == keyspace::kWriteKind) request.command.operation = ids_.next(service_.watermark());
+  if (partition::properties_of(request.kind()).writes())
+    request.command.operation = ids_.next(service_.watermark());
   request.is_local = pending->reading.is_local;
   const Time deadline = clock_.now() + pending->timeout;
   std::shared_ptr<MemoryCharge> charge = pending->charge;

@@ -20,6 +20,10 @@ LockQueues::LockQueues(Host& host, Service& service) : host_(host), service_(ser
   const auto serve = [this](Call&& call) {
     add(std::move(call.request), std::move(call.responder), std::move(call.done));
   };
+  const auto serve_withdrawal = [this](Call&& call) {
+    withdraw(id_of(call.request.command.key, call.request.ephemeral), call.request.command);
+    call.done({.answer = Answer::kDone});
+  };
   const auto check = [](const Request& request, PartitionId) -> std::optional<Response> {
     if (request.own || !partition::is_attempt(request.command.body)) return std::nullopt;
     return Response{.error = {ErrorCode::kInvalid, "only a leader tries again"}};
@@ -33,7 +37,7 @@ LockQueues::LockQueues(Host& host, Service& service) : host_(host), service_(ser
   handlers.add(kWithdrawRequest, {.permission = partition::Permission::kAdmin,
                                   .sender = Sender::kNode,
                                   .level = kWithdrawLevel,
-                                  .serve = serve});
+                                  .serve = serve_withdrawal});
   handlers.add(partition::kLockShow,
                {.before_read = [this](partition::Query& query, bool ephemeral) {
                  query.waiting = waiting(id_of(query.key, ephemeral));
@@ -95,10 +99,6 @@ void LockQueues::withdraw(const std::string& lock, const partition::Command& com
 
 void LockQueues::add(Request&& request, CountedPtr<Service::Asker> asker, Done done) {
   const std::string lock = id_of(request.command.key, request.ephemeral);
-  if (request.kind() == kWithdrawRequest) {
-    withdraw(lock, request.command);
-    return done({.answer = Answer::kDone});
-  }
   if (!asker->is_there()) return done(connection_closed());
   Queue& queue = queues_[lock];
   auto waiter = std::make_unique<Waiter>();

@@ -162,7 +162,7 @@ class AutomaticLocks::Claiming {
   std::vector<txn::LockRange> met_;
 };
 
-Result<Response> AutomaticLocks::claim(Suspend s, const Call& call, Time deadline) {
+Result<Response> AutomaticLocks::claim(Suspend s, Call& call, Time deadline) {
   const Request& request = call.request;
   if (service_.level() < kQueueLevel)
     return fail(ErrorCode::kVersion,
@@ -193,7 +193,8 @@ Result<Response> AutomaticLocks::claim(Suspend s, const Call& call, Time deadlin
   return response;
 }
 
-Result<Response> AutomaticLocks::acquire(Suspend s, const Request& request, Time deadline) {
+Result<Response> AutomaticLocks::acquire(Suspend s, Call& call, Time deadline) {
+  const Request& request = call.request;
   ASSIGN_OR_RETURN(const auto claims, claims_in(request));
   const Timestamp age(claims->age());
   const txn::LockOwner owner = txn::automatic_owner(age);

@@ -13,30 +13,25 @@ AutomaticLocks::AutomaticLocks(Fibers& fibers, Service& service, Timestamps& tim
       timestamps_(timestamps),
       messages_(messages),
       locks_(locks) {
-  const auto serve = [this](Call&& call) { this->serve(std::move(call)); };
+  const auto by = [this](Step step) { return std::bind_front(&AutomaticLocks::spawn, this, step); };
   const auto accepts = [this](const Request& request, PartitionId) { return queues(request); };
   Handlers& handlers = service.handlers();
   handlers.add(partition::kind_of(partition::RequestKind::Read),
-               {.accepts = accepts, .serve = serve});
-  handlers.add(partition::kTxnClaim, {.serve = serve});
-  handlers.add(partition::kTxnAcquire, {.serve = serve});
+               {.accepts = accepts, .serve = by(&AutomaticLocks::read)});
+  handlers.add(partition::kTxnClaim, {.serve = by(&AutomaticLocks::claim)});
+  handlers.add(partition::kTxnAcquire, {.serve = by(&AutomaticLocks::acquire)});
 }
 
-void AutomaticLocks::serve(Call&& call) {
+void AutomaticLocks::spawn(Step step, Call&& call) {
   const Time deadline = now() + call.request.timeout;
-  fibers_.spawn("lock", [this, deadline, its = std::make_shared<Call>(std::move(call))](Suspend s) {
-    Result<Response> response;
-    if (its->request.kind() == partition::kTxnClaim)
-      response = claim(s, *its, deadline);
-    else if (its->request.kind() == partition::kTxnAcquire)
-      response = acquire(s, its->request, deadline);
-    else
-      response = read(s, *its, deadline);
-    if (response)
-      if (auto room = its->responder->admit_answer(memory_of(*response)); !room)
-        response = fail(std::move(room.error()));
-    its->done(response ? *std::move(response) : Response{.error = std::move(response.error())});
-  });
+  fibers_.spawn(
+      "lock", [this, step, deadline, its = std::make_shared<Call>(std::move(call))](Suspend s) {
+        Result<Response> response = (this->*step)(s, *its, deadline);
+        if (response)
+          if (auto room = its->responder->admit_answer(memory_of(*response)); !room)
+            response = fail(std::move(room.error()));
+        its->done(response ? *std::move(response) : Response{.error = std::move(response.error())});
+      });
 }
 
 // The response must arrive before its sender gives up.

@@ -23,7 +23,7 @@ class AutomaticLocks {
 
   // Of a `read` or a `txn-read` at its leader.
   bool queues(const Request& request) const;
-  void serve(Call&& call);
+  void serve(Call&& call) { spawn(&AutomaticLocks::read, std::move(call)); }
 
  private:
   class Claiming;
@@ -40,6 +40,8 @@ class AutomaticLocks {
   // The first snapshot from `at` on that shows the version.
   Result<Timestamp> snapshot_with(Suspend s, Timestamp version, Timestamp at, Time deadline);
 
+  using Step = Result<Response> (AutomaticLocks::*)(Suspend s, Call& call, Time deadline);
+  void spawn(Step step, Call&& call);
   // automatic_reads.cc
   bool is_starving(const Request& request) const;
   Result<Response> read(Suspend s, Call& call, Time deadline);
@@ -47,8 +49,8 @@ class AutomaticLocks {
                                std::vector<CheckedRead> earlier, Time deadline);
   Response restart(std::string key);
   // automatic_claims.cc
-  Result<Response> claim(Suspend s, const Call& call, Time deadline);
-  Result<Response> acquire(Suspend s, const Request& request, Time deadline);
+  Result<Response> claim(Suspend s, Call& call, Time deadline);
+  Result<Response> acquire(Suspend s, Call& call, Time deadline);
 
   Fibers& fibers_;
   Service& service_;

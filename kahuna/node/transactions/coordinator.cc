@@ -107,18 +107,25 @@ struct Coordinator::Work {
   }
 };
 
-void Coordinator::serve(Request&& request, Done done) {
-  struct Call {
-    Request request;
-    Done done;
-  };
-  auto call = std::make_shared<Call>(Call{std::move(request), std::move(done)});
-  fibers_.spawn("transaction", [this, call](Suspend s) {
-    Request& its = call->request;
-    if (its.kind() == partition::kTxnConfirm)
-      return call->done(
-          serve_confirm(s, new_check(its.age, host_.clock->now() + its.timeout), timestamps_, its));
-    call->done(its.kind() == partition::kCommit ? run(s, its) : serve_txn_read(s, its));
+void Coordinator::serve(Call&& call, auto respond) {
+  call.responder = {};  // the transaction may outlast its client
+  fibers_.spawn("transaction", [respond, its = std::make_shared<Call>(std::move(call))](Suspend s) {
+    its->done(respond(s, its->request));
+  });
+}
+
+void Coordinator::commit(Call&& call) {
+  serve(std::move(call), std::bind_front(&Coordinator::run, this));
+}
+
+void Coordinator::read(Call&& call) {
+  serve(std::move(call), std::bind_front(&Coordinator::serve_txn_read, this));
+}
+
+void Coordinator::confirm(Call&& call) {
+  serve(std::move(call), [this](Suspend s, Request& request) {
+    const Time deadline = host_.clock->now() + request.timeout;
+    return serve_confirm(s, new_check(request.age, deadline), timestamps_, request);
   });
 }
 
@@ -289,7 +296,7 @@ Result<bool> Coordinator::prepare(Suspend s, Work& work) {
       // The anchor will repeat a known outcome.
       if (response.body.starts_with(static_cast<char>(Verdict::kPrepared))) continue;
       // Only a batch tells a lock from a conflict.
-      if (work.restarts || response.body != "locked") work.refusal = std::move(response.body);
+      if (work.restarts || !response.is_locked()) work.refusal = std::move(response.body);
       return false;
     }
     if (left.empty()) return true;

@@ -32,7 +32,6 @@ namespace kahuna::node {
 class Coordinator {
  public:
   static constexpr Duration kRecoveryTimeout = Duration::seconds(5);
-  using Done = Callback<void(Response&&)>;
 
   // All outlive it.
   Coordinator(Host& host, Fibers& fibers, Service& service, Router& router, Timestamps& timestamps,
@@ -49,7 +48,9 @@ class Coordinator {
         bytes_max_(bytes_max) {}
 
   // `request.timeout` bounds the whole transaction.
-  void serve(Request&& request, Done done);
+  void commit(Call&& call);
+  void read(Call&& call);
+  void confirm(Call&& call);
   // Recovers the transaction of an abandoned intent or record (txn::Intent; without a key: a record).
   void recover(std::string_view left);
   // The ids of all its runs have this client.
@@ -57,6 +58,7 @@ class Coordinator {
 
  private:
   struct Work;
+  void serve(Call&& call, auto respond);
   Response run(Suspend s, Request& request);
   Result<> read(const Request& request, Work& work);
   Result<> begin(Suspend s, Work& work);

@@ -29,9 +29,6 @@ TxnService::TxnService(Host& host, Fibers& fibers, Service& service, Router& rou
   const auto lock = [this](Call&& call) {
     locks_.serve(std::move(call.request), std::move(call.done));
   };
-  const auto coordinate = [this](Call&& call) {
-    coordinator_.serve(std::move(call.request), std::move(call.done));
-  };
   const auto check = [this](const Request& request, PartitionId id) {
     return refuse_split_ephemeral(request, id);
   };
@@ -51,7 +48,8 @@ TxnService::TxnService(Host& host, Fibers& fibers, Service& service, Router& rou
   handlers.add(partition::kTxnShow, {.check = show_orphan});
   handlers.add(partition::kTxnLock, {.serve = lock});
   handlers.add(partition::kTxnUnlock, {.serve = lock});
-  handlers.add(partition::kTxnConfirm, {.serve = coordinate});
+  handlers.add(partition::kTxnConfirm,
+               {.serve = std::bind_front(&Coordinator::confirm, &coordinator_)});
   handlers.add(partition::kCommit,
                {.check = check,
                 .accepts =
@@ -62,8 +60,8 @@ TxnService::TxnService(Host& host, Fibers& fibers, Service& service, Router& rou
                       return is_spread;
                     },
                 .serve =
-                    [this, coordinate, &service, &host](Call&& call) {
-                      if (!is_plan(call.request)) return coordinate(std::move(call));
+                    [this, &service, &host](Call&& call) {
+                      if (!is_plan(call.request)) return coordinator_.commit(std::move(call));
                       run_plan(runner_, service.level(), host.clock->now(), std::move(call));
                     }});
   handlers.add(partition::kTxnRead,
@@ -73,9 +71,9 @@ TxnService::TxnService(Host& host, Fibers& fibers, Service& service, Router& rou
                       return automatic_.queues(request) || needs_coordinator(request, id);
                     },
                 .serve =
-                    [this, coordinate](Call&& call) {
+                    [this](Call&& call) {
                       if (automatic_.queues(call.request)) return automatic_.serve(std::move(call));
-                      coordinate(std::move(call));
+                      coordinator_.read(std::move(call));
                     }});
 }
 
@@ -90,7 +88,7 @@ bool TxnService::is_single_partition(const Request& request, PartitionId partiti
 std::optional<Response> TxnService::refuse_split_ephemeral(const Request& request,
                                                            PartitionId partition) const {
   if (!request.ephemeral || is_single_partition(request, partition)) return std::nullopt;
-  if (request.kind() == partition::kCommit)
+  if (partition::properties_of(request.kind()).writes())
     return Response{.error = {ErrorCode::kInvalid, std::string(kEphemeralKeysApart)}};
   // A split has separated the buckets of a script. The script starts again, as after a conflict.
   const auto conflict = [](auto& builder) { return txn::CreateChecked(builder, /*holds=*/false); };
@@ -108,20 +106,21 @@ bool TxnService::is_locked(PartitionId partition, const partition::Command& comm
 
 bool TxnService::concerns(PartitionId partition, const partition::Command& command,
                           bool ephemeral) const {
-  if (command.kind >= partition::kCommit && command.kind <= partition::kSettle) return true;
+  const partition::Kind& kind = partition::properties_of(command.kind);
+  if (kind.keys == partition::KeyPlace::kInWrites || kind.resolves_intents) return true;
   const txn::LockTable* table = locks_.table(partition);
   return table != nullptr && !MUTANT(writes_pass_locks) &&
          table->covers(lock_position(partition::position_of(command.key), ephemeral));
 }
 
 void TxnService::admit(Write& write, Callback<void(std::optional<Response>)> then) {
-  const partition::CommandKind kind = write.command.kind;
-  if (kind == partition::kDecide || kind == partition::kSettle) {
+  const partition::Kind& kind = partition::properties_of(write.command.kind);
+  if (kind.resolves_intents) {
     const PartitionId id = write.partition;
     const std::vector<partition::TransactionName> names = await_resolution(write);
     then(std::nullopt);
     // The outcome is final, so the next holders need not wait for this entry.
-    if (kind == partition::kSettle)
+    if (kind.number == partition::kSettle)
       for (const auto& [client, sequence] : names) locks_.release(id, {client, sequence});
     return;
   }
@@ -129,9 +128,9 @@ void TxnService::admit(Write& write, Callback<void(std::optional<Response>)> the
   if (!write.age) write.age = request.terms.age ? request.terms.age : locks_.new_age();
   request.terms.age = write.age;
   request.until = write.until;
-  if (kind == partition::kCommit || kind == partition::kPrepare) await_outcome(write, request);
+  if (kind.keys == partition::KeyPlace::kInWrites) await_outcome(write, request);
   // Explicit locks on ephemeral keys bind only the writes that do not wait.
-  if (request.ranges.empty() || (kind != partition::kPrepare && !locks_.table(write.partition)) ||
+  if (request.ranges.empty() || (!kind.writes_intents && !locks_.table(write.partition)) ||
       (write.ephemeral && locks_.is_locked(write.partition, request)))
     return then(std::nullopt);
   locks_.acquire(

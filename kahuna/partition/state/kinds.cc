@@ -17,6 +17,8 @@
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
+#include "schemas/tables.h"
+#include "schemas/txn_generated.h"
 
 namespace kahuna::partition {
 namespace {
@@ -24,6 +26,22 @@ namespace {
 // The leader answers it without the state.
 Result<Answer> read_nothing(StateMachine&, const Query&) {
   return Answer();
+}
+
+// A walk over all partitions goes on at the position `from`.
+template <auto decode>
+std::optional<PositionRange> reach_of_walk(std::string_view body) {
+  const auto query = decode(body);
+  return query ? std::optional(PositionRange{query->from, {}}) : std::nullopt;
+}
+
+std::optional<PositionRange> reach_of_lock(std::string_view body) {
+  const auto lock = Body<txn::Lock>::read(body);
+  if (!lock) return std::nullopt;
+  if ((*lock)->piece()) return PositionRange{text_of((*lock)->piece()), {}};
+  // A lock lies in one bucket.
+  const std::string from = text_of((*lock)->from());
+  return PositionRange{from, std::min(text_of((*lock)->to()), next_space_start(from + '\1'))};
 }
 
 constexpr SemanticLevel kFirst = kFirstSemanticLevel, kThird = kBodiesLevel;
@@ -43,7 +61,11 @@ constexpr Kind of_reshapes(CommandKind number, std::string_view name,
           .is_durable = true,
           .checks_itself = true,
           .is_of_nodes = true,
-          .names_a_partition = true};
+          .names_a_partition = true,
+          .serves_frozen = !writes || number == kUnfreeze,
+          .needs_saved_state = writes && number != kUnfreeze,
+          .counts_as_load = number != kReplicas,
+          .needs_flush = number == kContent};
 }
 
 constexpr Kind of_keyspaces(CommandKind number, std::string_view name) {
@@ -58,7 +80,8 @@ constexpr Kind of_keyspaces(CommandKind number, std::string_view name) {
           .prefetch = prefetch_keyspace,
           .names = keyspace::kNamePrefix,
           .is_durable = true,
-          .checks_itself = true};
+          .checks_itself = true,
+          .keys = number == kKeyspaceAwait ? KeyPlace::kNone : KeyPlace::kInKeyspace};
 }
 
 constexpr std::array kKinds{
@@ -66,13 +89,15 @@ constexpr std::array kKinds{
          .name = "set",
          .permission = Permission::kWriteKey,
          .level = kFirst,
-         .apply = apply_set},
+         .apply = apply_set,
+         .needs_quota = true},
     Kind{.number = CommandKind::kDelete,
          .name = "delete",
          .permission = Permission::kWriteKey,
          .level = kFirst,
          .validate = validate_delete,
-         .apply = apply_delete},
+         .apply = apply_delete,
+         .takes_memory = false},
     Kind{.number = kind_of(RequestKind::RedisDelete),
          .name = "redis-delete",
          .permission = Permission::kWriteKey,
@@ -84,35 +109,41 @@ constexpr std::array kKinds{
          .name = "get",
          .permission = Permission::kReadKey,
          .level = kFirst,
-         .read = read_key},
+         .read = read_key,
+         .reads_one_key = true},
     Kind{.number = CommandKind::kExists,
          .name = "exists",
          .permission = Permission::kReadKey,
          .level = kFirst,
-         .read = read_key},
+         .read = read_key,
+         .reads_one_key = true},
     Kind{.number = CommandKind::kScan,
          .name = "scan",
          .permission = Permission::kReadBucket,
          .level = kFirst,
-         .read = read_bucket},
+         .read = read_bucket,
+         .scans = true},
     Kind{.number = kind_of(RequestKind::Add),
          .name = "add",
          .permission = Permission::kWriteKey,
          .level = kThird,
          .validate = validate_add,
-         .apply = apply_add},
+         .apply = apply_add,
+         .needs_quota = true},
     Kind{.number = kPut,
          .name = "put",
          .permission = Permission::kWriteKey,
          .level = kThird,
          .validate = validate_put,
-         .apply = apply_put},
+         .apply = apply_put,
+         .needs_quota = true},
     Kind{.number = kind_of(RequestKind::Extend),
          .name = "extend",
          .permission = Permission::kWriteKey,
          .level = kThird,
          .validate = validate_extend,
-         .apply = apply_extend},
+         .apply = apply_extend,
+         .takes_memory = false},
     Kind{.number = kExpire,
          .name = "expire",
          .permission = Permission::kAdmin,
@@ -120,28 +151,36 @@ constexpr std::array kKinds{
          .validate = validate_expire,
          .apply = apply_expire,
          .prefetch = prefetch_expire,
-         .is_inner = true},
+         .is_inner = true,
+         .takes_memory = false},
     Kind{.number = kind_of(RequestKind::Read),
          .name = "read",
          .permission = Permission::kReadKey,
          .level = kThird,
-         .read = read_version},
+         .read = read_version,
+         .reads_one_key = true,
+         .reads_versions = true},
     Kind{.number = kind_of(RequestKind::History),
          .name = "history",
          .permission = Permission::kReadKey,
          .level = kThird,
-         .read = read_history},
+         .read = read_history,
+         .reads_one_key = true},
     Kind{.number = kRange,
          .name = "range",
          .permission = Permission::kReadBucket,
          .level = kThird,
-         .read = read_range},
+         .read = read_range,
+         .scans = true,
+         .reads_versions = true},
     Kind{.number = kListPart,
          .name = "list-part",
          .permission = Permission::kAdmin,
          .level = kThird,
          .read = read_listing,
-         .names_a_partition = true},
+         .names_a_partition = true,
+         .lists_names = true,
+         .counts_as_load = false},
     Kind{.number = kind_of(RequestKind::LeaseGrant),
          .name = "lease-grant",
          .permission = Permission::kWriteSomewhere,
@@ -184,7 +223,8 @@ constexpr std::array kKinds{
          .level = kThird,
          .read = read_lease,
          .is_durable = true,
-         .names_a_lease = true},
+         .names_a_lease = true,
+         .reports_stamp = true},
     Kind{.number = kind_of(RequestKind::LeaseDetach),
          .name = "lease-detach",
          .permission = Permission::kAdmin,
@@ -206,14 +246,16 @@ constexpr std::array kKinds{
          .permission = Permission::kAdmin,
          .level = kThird,
          .validate = validate_drop,
-         .apply = apply_drop},
+         .apply = apply_drop,
+         .takes_memory = false},
     Kind{.number = kLeaseForget,
          .name = "lease-forget",
          .permission = Permission::kAdmin,
          .level = kThird,
          .validate = validate_forget,
          .apply = apply_forget,
-         .names_a_lease = true},
+         .names_a_lease = true,
+         .takes_memory = false},
     Kind{.number = kLock,
          .name = "lock",
          .permission = Permission::kWriteKey,
@@ -227,20 +269,23 @@ constexpr std::array kKinds{
          .level = kThird,
          .validate = validate_lock_owner,
          .apply = apply_lock_renew,
-         .names = kLockPrefix},
+         .names = kLockPrefix,
+         .takes_memory = false},
     Kind{.number = kUnlock,
          .name = "unlock",
          .permission = Permission::kHeldLock,
          .level = kThird,
          .validate = validate_lock_owner,
          .apply = apply_unlock,
-         .names = kLockPrefix},
+         .names = kLockPrefix,
+         .takes_memory = false},
     Kind{.number = kLockShow,
          .name = "lock-show",
          .permission = Permission::kReadKey,
          .level = kThird,
          .read = read_lock,
-         .names = kLockPrefix},
+         .names = kLockPrefix,
+         .expires_key = false},
     Kind{.number = kind_of(RequestKind::SequenceCreate),
          .name = "sequence-create",
          .permission = Permission::kWriteKey,
@@ -300,7 +345,9 @@ constexpr std::array kKinds{
          .validate = validate_commit,
          .apply = apply_commit,
          .prefetch = prefetch_commit,
-         .checks_itself = true},
+         .checks_itself = true,
+         .keys = KeyPlace::kInWrites,
+         .needs_quota = true},
     Kind{.number = kPrepare,
          .name = "prepare",
          .permission = Permission::kAdmin,
@@ -310,7 +357,9 @@ constexpr std::array kKinds{
          .prefetch = prefetch_prepare,
          .is_durable = true,
          .checks_itself = true,
-         .is_of_nodes = true},
+         .is_of_nodes = true,
+         .keys = KeyPlace::kInWrites,
+         .writes_intents = true},
     Kind{.number = kDecide,
          .name = "decide",
          .permission = Permission::kAdmin,
@@ -319,7 +368,8 @@ constexpr std::array kKinds{
          .apply = apply_decide,
          .is_durable = true,
          .checks_itself = true,
-         .is_of_nodes = true},
+         .is_of_nodes = true,
+         .resolves_intents = true},
     Kind{.number = kSettle,
          .name = "settle",
          .permission = Permission::kAdmin,
@@ -329,7 +379,8 @@ constexpr std::array kKinds{
          .prefetch = prefetch_settle,
          .is_durable = true,
          .checks_itself = true,
-         .is_of_nodes = true},
+         .is_of_nodes = true,
+         .resolves_intents = true},
     Kind{.number = kTxnForget,
          .name = "txn-forget",
          .permission = Permission::kAdmin,
@@ -355,7 +406,8 @@ constexpr std::array kKinds{
          .is_durable = true,
          .checks_itself = true,
          .is_of_nodes = true,
-         .names_a_partition = true},
+         .names_a_partition = true,
+         .reads_versions = true},
     Kind{.number = kTxnClaim,
          .name = "txn-claim",
          .permission = Permission::kTxnClaim,
@@ -376,14 +428,16 @@ constexpr std::array kKinds{
          .level = kThird,
          .read = read_nothing,
          .is_durable = true,
-         .checks_itself = true},
+         .checks_itself = true,
+         .reach = reach_of_lock},
     Kind{.number = kTxnUnlock,
          .name = "txn-unlock",
          .permission = Permission::kReadSomewhere,
          .level = kThird,
          .read = read_nothing,
          .is_durable = true,
-         .checks_itself = true},
+         .checks_itself = true,
+         .reach = reach_of_lock},
     Kind{.number = kTxnRead,
          .name = "txn-read",
          .permission = Permission::kTxnRead,
@@ -421,14 +475,19 @@ constexpr std::array kKinds{
          .read = read_usage,
          .is_durable = true,
          .checks_itself = true,
-         .is_of_nodes = true},
+         .is_of_nodes = true,
+         .reach = reach_of_walk<decode_usage_query>,
+         .keys = KeyPlace::kNone,
+         .counts_as_load = false},
     Kind{.number = kDump,
          .name = "backup",
          .permission = Permission::kAdmin,
          .level = kReshapeLevel,
          .read = read_dump,
          .is_durable = true,
-         .checks_itself = true},
+         .checks_itself = true,
+         .reach = reach_of_walk<decode_dump_request>,
+         .keys = KeyPlace::kNone},
 };
 
 static_assert(std::ranges::max(kKinds, {}, &Kind::level).level <= kCurrentSemanticLevel,
@@ -438,8 +497,7 @@ static_assert(std::ranges::count(kKinds, Permission::kUnset, &Kind::permission) 
 
 // The positions of a query, where intents may block it.
 PositionRange positions_of(const Query& query) {
-  if (query.kind == CommandKind::kScan || query.kind == kRange)
-    return positions_of_space(query.key);
+  if (properties_of(query.kind).scans) return positions_of_space(query.key);
   std::string position = position_of(query.key);
   std::string end = position;
   end.back() = '\x02';
@@ -481,13 +539,10 @@ Result<Answer> read(StateMachine& state, const Query& query) {
   return kind->read(state, query);
 }
 
-const Kind* find_kind(CommandKind number) {
-  static constexpr auto kByNumber = [] {
-    std::array<const Kind*, 256> table{};
-    for (const Kind& kind : kKinds) table[uint8_t(kind.number)] = &kind;
-    return table;
-  }();
-  return kByNumber[uint8_t(number)];
-}
+constexpr std::array<const Kind*, 256> kKindsByNumber = [] {
+  std::array<const Kind*, 256> table{};
+  for (const Kind& kind : kKinds) table[uint8_t(kind.number)] = &kind;
+  return table;
+}();
 
 }  // namespace kahuna::partition

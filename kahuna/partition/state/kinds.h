@@ -10,6 +10,7 @@
 // kinds.cc.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -17,6 +18,7 @@
 #include <string_view>
 #include <vector>
 
+#include "kahuna/partition/format/position.h"
 #include "kahuna/partition/state/command.h"
 #include "kahuna/partition/state/state_machine.h"
 #include "schemas/kinds_generated.h"
@@ -91,6 +93,14 @@ struct Answer {
   bool uncertain = false;                 // set by the leader (node/memory/certain_versions.h)
 };
 
+// Where a request names the user keys that it concerns.
+enum class KeyPlace : uint8_t {
+  kInKey,
+  kInWrites,    // the body lists a transaction's writes
+  kInKeyspace,  // the body is an operation on a keyspace
+  kNone
+};
+
 struct Kind {
   CommandKind number;
   std::string_view name;  // for messages and metrics
@@ -118,6 +128,26 @@ struct Kind {
   bool names_a_partition = false;
   // Its key names a lease, which lies at the start of that space.
   bool names_a_lease = false;
+
+  // The positions by which it is routed, from its body. Null or nullopt: it is routed by its key.
+  std::optional<PositionRange> (*reach)(std::string_view body) = nullptr;
+  KeyPlace keys = KeyPlace::kInKey;
+  bool serves_frozen = false;  // a partition that is frozen for a merge still serves it
+  // Of commands.
+  bool needs_quota = false;        // a full prefix refuses it
+  bool takes_memory = true;        // a full ephemeral store refuses it
+  bool writes_intents = false;     // and no versions
+  bool resolves_intents = false;   // it carries the outcome of transactions
+  bool needs_saved_state = false;  // the leader saves its state to the engine before it proposes
+  // Of queries.
+  bool scans = false;           // its key is a bucket, and its answer a page
+  bool reads_one_key = false;   // only writes of that key can change its answer
+  bool reads_versions = false;  // at a snapshot it reads nothing but versions and intents
+  bool lists_names = false;     // its answer is a keys::Listing, from the index of names
+  bool counts_as_load = true;   // for splits and the pace of expiry
+  bool expires_key = true;      // a record beyond its deadline is removed first
+  bool needs_flush = false;     // the engine must have flushed the state that it reads
+  bool reports_stamp = false;   // the response's watermark covers every write of the partition
 
   bool writes() const { return apply != nullptr; }
 };
@@ -160,7 +190,15 @@ std::string ephemeral_part(uint64_t number, bool is_last, std::string_view bytes
 // Executes a query, unless an intent blocks it.
 Result<Answer> read(StateMachine& state, const Query& query);
 
+extern const std::array<const Kind*, 256> kKindsByNumber;
 // Null: this version has no such kind.
-const Kind* find_kind(CommandKind number);
+inline const Kind* find_kind(CommandKind number) {
+  return kKindsByNumber[static_cast<uint8_t>(number)];
+}
+// A kind without a row has the defaults.
+inline const Kind& properties_of(CommandKind number) {
+  static constexpr Kind kDefaults{};
+  return find_kind(number) ? *find_kind(number) : kDefaults;
+}
 
 }  // namespace kahuna::partition
