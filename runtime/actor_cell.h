@@ -42,7 +42,6 @@ class ActorCell : public Counted {
   const std::string& path() const { return path_; }
   ActorSystem* system() const { return system_; }  // null once stopped, or when it is gone
   bool closed() const { return stopping_ || stopped_.is_set(); }
-  uint64_t restarts() const { return restarts_; }
 
   // Takes no more messages, drops those that wait, lets the current one end. Children stop too.
   void stop();

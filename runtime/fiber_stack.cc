@@ -46,8 +46,8 @@ void FiberStackPool::grow() {
 
 void FiberStackPool::guard(std::byte* base) {
   if (::madvise(base, guard_bytes_, kGuardInstall) == 0) return;
-  if (::mprotect(base, guard_bytes_, PROT_NONE) == 0) return;
-  ++unguarded_;
+  // Old kernels allow only some 32,000 guards per process. Further stacks have none.
+  (void)::mprotect(base, guard_bytes_, PROT_NONE);
 }
 
 FiberStack FiberStackPool::take() {

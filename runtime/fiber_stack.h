@@ -37,10 +37,6 @@ class FiberStackPool {
   FiberStack take();
   void give_back(FiberStack stack);
 
-  size_t in_use() const { return in_use_; }
-  // Stacks that could not be guarded: old kernels allow only some 32,000 guards per process.
-  size_t unguarded() const { return unguarded_; }
-
  private:
   struct Slab {
     std::byte* base;
@@ -52,7 +48,6 @@ class FiberStackPool {
   size_t guard_bytes_;
   size_t stack_bytes_;
   size_t in_use_ = 0;
-  size_t unguarded_ = 0;
   size_t fresh_ = 0;  // stacks of the last slab that were never handed out
   std::vector<Slab> slabs_;
   std::vector<std::byte*> free_;  // bases of stacks given back, last in first out

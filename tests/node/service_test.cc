@@ -382,7 +382,8 @@ TEST(WireRequests, ARequestComesBackAsItWas) {
   const wire::Request* stored = decode_request(encode(request, 77, Watermark(4), builder));
   ASSERT_NE(stored, nullptr);
   EXPECT_EQ(stored->id(), 77u);
-  const Request back = to_request(*stored);
+  Request back;
+  read_request(*stored, back);
   EXPECT_EQ(back.command.kind, c.kind);
   EXPECT_EQ(back.command.operation.birth, Watermark(3));
   EXPECT_EQ(back.command.watermark, Watermark(4));

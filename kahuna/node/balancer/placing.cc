@@ -2,7 +2,6 @@
 
 #include "kahuna/node/balancer/placer.h"
 #include "kahuna/node/balancer/reporter.h"
-#include "kahuna/partition/state/reshape.h"
 
 namespace kahuna::node {
 namespace {

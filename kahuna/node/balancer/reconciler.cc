@@ -2,7 +2,6 @@
 
 #include "kahuna/partition/format/reshape_tables.h"
 #include "kahuna/partition/state/reshape.h"
-#include "runtime/probe.h"
 
 namespace kahuna::node {
 

@@ -2,7 +2,6 @@
 
 #include <charconv>
 
-#include "kahuna/partition/state/reshape.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/meta_generated.h"

@@ -2,9 +2,6 @@
 
 #include <algorithm>
 
-#include "kahuna/partition/format/map.h"
-#include "kahuna/partition/format/position.h"
-#include "kahuna/partition/state/reshape.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 

@@ -4,7 +4,6 @@
 #include "kahuna/node/loops/shard.h"
 #include "kahuna/node/memory/script_turn.h"
 #include "kahuna/partition/format/hidden_keys.h"
-#include "kahuna/partition/state/reshape.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

@@ -80,7 +80,6 @@ class Shards final : public MainLoop {
   void collect_status(Callback<void(std::vector<LoopStatus>)> done);
   // The age of the oldest such request that some loop has not answered; zero: there is none.
   Duration status_delay() const;
-  LoopStatus home_status() const { return near_->status(); }
   // Of this node, or of a peer as the main loop knows it.
   DiskHealth disk_health(NodeId node) const;
   void set_disk_health(DiskHealth health);

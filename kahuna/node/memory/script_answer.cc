@@ -1,6 +1,5 @@
 #include "kahuna/node/memory/script_answer.h"
 
-#include "kahuna/partition/state/state_machine.h"
 #include "schemas/body.h"
 #include "schemas/scripts_generated.h"
 #include "schemas/tables.h"

@@ -7,7 +7,6 @@
 #include "kahuna/node/operations/quota_monitor.h"
 #include "kahuna/node/services/activity_report.h"
 #include "kahuna/partition/format/hidden_keys.h"
-#include "kahuna/partition/format/lease.h"
 #include "kahuna/placement/survey.h"
 #include "kahuna/text/reader.h"
 #include "kahuna/text/writer.h"

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <map>
 
-#include "kahuna/keyspace/prefixes.h"
 #include "kahuna/partition/state/keyspaces.h"
 
 namespace kahuna::node {

@@ -38,7 +38,6 @@ class Departure {
 
   // This node was removed from a cluster that was founded with so many partitions.
   void begin(size_t founded);
-  bool begun() const { return begun_; }
   void heard(PartitionId as_founded);
   struct Word {
     std::string start, end;  // positions; an empty end has no bound

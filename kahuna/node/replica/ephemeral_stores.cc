@@ -6,8 +6,6 @@
 #include "kahuna/node/memory/fair_shares.h"
 #include "kahuna/node/memory/script_turn.h"
 #include "kahuna/partition/state/kinds.h"
-#include "kahuna/partition/state/reshape.h"
-#include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

@@ -6,7 +6,6 @@
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/replica/state/invariants.h"
 #include "kahuna/node/replica/state/load_meter.h"
-#include "kahuna/partition/state/reshape.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

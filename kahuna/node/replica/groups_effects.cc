@@ -3,7 +3,6 @@
 #include "kahuna/node/cluster/partition_map.h"
 #include "kahuna/node/replica/groups.h"
 #include "kahuna/partition/format/hidden_keys.h"
-#include "kahuna/partition/state/reshape.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

@@ -3,10 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/partition/format/lock.h"
 #include "kahuna/partition/format/rows.h"
 #include "kahuna/partition/indexes/transactions.h"
-#include "kahuna/partition/state/kinds.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

@@ -1,6 +1,5 @@
 #include "kahuna/node/replica/range_claims.h"
 
-#include "kahuna/partition/state/kinds.h"
 #include "kahuna/partition/state/reshape.h"
 #include "runtime/probe.h"
 

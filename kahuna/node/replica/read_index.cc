@@ -7,7 +7,6 @@
 #include "kahuna/node/replica/state/load_meter.h"
 #include "kahuna/partition/state/keyspaces.h"
 #include "kahuna/partition/state/kinds.h"
-#include "kahuna/partition/state/reshape.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

@@ -8,7 +8,6 @@
 #include "kahuna/partition/format/rows.h"
 #include "kahuna/partition/indexes/derived.h"
 #include "kahuna/partition/indexes/names.h"
-#include "kahuna/partition/state/reshape.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

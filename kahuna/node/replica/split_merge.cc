@@ -4,7 +4,6 @@
 
 #include "kahuna/node/replica/state/load_meter.h"
 #include "kahuna/partition/indexes/middle.h"
-#include "kahuna/partition/state/kinds.h"
 #include "kahuna/partition/state/reshape.h"
 #include "runtime/probe.h"
 

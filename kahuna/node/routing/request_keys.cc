@@ -3,7 +3,6 @@
 #include "kahuna/keyspace/prefixes.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/indexes/transactions.h"
-#include "kahuna/partition/state/keyspaces.h"
 #include "kahuna/partition/state/steps.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "kahuna/node/cluster/progress_keeper.h"
-#include "kahuna/node/replica/state/range_owners.h"
 
 namespace kahuna::node {
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "runtime/backoff.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/txn_generated.h"

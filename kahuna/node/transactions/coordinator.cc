@@ -17,7 +17,6 @@ namespace kahuna::node {
 namespace {
 
 using partition::Verdict;
-using Bytes = flatbuffers::Vector<uint8_t>;
 
 constexpr partition::CommandKind kRead = partition::kind_of(partition::RequestKind::Read);
 constexpr size_t kEarlierReadsMax = 4096;

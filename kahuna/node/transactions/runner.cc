@@ -5,7 +5,6 @@
 #include "kahuna/access/users.h"
 #include "kahuna/node/transactions/txn_locks.h"
 #include "kahuna/node/transactions/txn_messages.h"
-#include "kahuna/partition/format/hidden_keys.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"

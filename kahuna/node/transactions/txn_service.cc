@@ -5,7 +5,6 @@
 
 #include "kahuna/node/transactions/plans.h"
 #include "kahuna/node/transactions/write_locks.h"
-#include "kahuna/partition/state/reshape.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"

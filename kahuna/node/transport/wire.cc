@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "runtime/check.h"
-
 namespace kahuna::node {
 namespace {
 

@@ -8,11 +8,6 @@ namespace kahuna::node {
 
 // Into a request that may have been used before.
 void read_request(const wire::Request& stored, Request& request);
-inline Request to_request(const wire::Request& stored) {
-  Request request;
-  read_request(stored, request);
-  return request;
-}
 Response to_response(const wire::Response& stored);
 
 // Both build in `builder`, which they clear first; valid until it is used again. `id` is echoed.
