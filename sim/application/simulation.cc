@@ -30,17 +30,17 @@ WorldOptions production_world(Spec& spec) {
 }
 
 std::vector<size_t> all_nodes(const Cluster& cluster) {
-  std::vector<size_t> nodes(cluster.nodes());
+  std::vector<size_t> nodes(cluster.nodes.size());
   std::iota(nodes.begin(), nodes.end(), 0);
   return nodes;
 }
 
 bool serves(const Cluster& cluster, const std::vector<size_t>& nodes) {
-  if (!cluster.all_booted(nodes)) return false;
-  const std::vector<PartitionId> partitions = cluster.lineage().living();
+  if (!cluster.inspector.all_booted(nodes)) return false;
+  const std::vector<PartitionId> partitions = cluster.observers.lineage().living();
   const auto has_leader = [&](PartitionId id) {
     return std::ranges::any_of(nodes, [&](size_t node) {
-      const raft::Replica* replica = cluster.replica(node, id);
+      const raft::Replica* replica = cluster.nodes.replica(node, id);
       return replica && replica->role() == raft::Role::kLeader;
     });
   };
@@ -88,8 +88,8 @@ Result<> Simulation::build() {
   cluster_ = std::make_unique<Cluster>(*world_, cluster, state_);
   if (options_.record) recorder_ = std::make_unique<Recorder>(*world_, *cluster_);
   if (!spec_.pinned("fault.clients_too")) spec_.pin("fault.clients_too", "off");
-  plan_ =
-      std::make_unique<FaultPlan>(*world_, spec_, faults.of_cluster, *cluster_, step_fault_names());
+  plan_ = std::make_unique<FaultPlan>(*world_, spec_, faults.of_cluster, cluster_->target,
+                                      step_fault_names());
   step_faults_.emplace(*world_, spec_, *plan_, outages_.emplace(*world_),
                        timeline_.emplace(*world_), std::move(faults),
                        [this](Machine& machine) { crash(machine); });
@@ -103,7 +103,7 @@ Result<> Simulation::play() {
   RETURN_IF_ERROR(application_.begin(*this));
   start(*test);
   const TrueTime end = world_->now() + kLengthMax;
-  while (world_->run_until([&] { return cluster_->stuck() || is_healing_; }, end) &&
+  while (world_->run_until([&] { return cluster_->run.stuck() || is_healing_; }, end) &&
          !world_->stopped()) {
     is_healing_ = false;
     end_faults();
@@ -119,7 +119,8 @@ bool Simulation::await_service() {
   for (const TrueTime end = world_->now() + kServiceTimeout; !world_->stopped();) {
     if (serves(*cluster_, nodes)) return true;
     if (world_->now() >= end)
-      cluster_->report("liveness", "the healed cluster does not serve\n" + cluster_->describe());
+      cluster_->run.report("liveness",
+                           "the healed cluster does not serve\n" + cluster_->inspector.describe());
     world_->run_until(world_->now() + Duration::millis(20));
   }
   return false;
@@ -212,18 +213,18 @@ Result<> Simulation::inject(std::string_view kind, std::string_view target, Dura
   const auto found = std::ranges::find(machines_, target, &Machine::name);
   Machine* machine = found == machines_.end() ? nullptr : &*found;
   size_t node = 0;
-  while (node < cluster_->nodes() && cluster_->name(node) != target) ++node;
-  if (machine ? machine->number() == 0 : node == cluster_->nodes())
+  while (node < cluster_->nodes.size() && cluster_->nodes[node].name != target) ++node;
+  if (machine ? machine->number() == 0 : node == cluster_->nodes.size())
     return kahuna::fail(ErrorCode::kInvalid,
                         fmt::format("'{}' is neither a spawned process nor a node", target));
   world_->call_soon([=, this, kind = std::string(kind)] {
-    const NodeHandle handle = machine ? machine->handle() : cluster_->handle(node);
+    const NodeHandle handle = machine ? machine->handle() : cluster_->nodes.handle(node);
     if (!handle || !world_->running(handle)) return;
     if (kind == "pause") return outages_->pause(handle, length);
     if (kind == "cut") return outages_->cut(handle, length, Direction::kBoth);
     if (machine) return crash(*machine);
-    cluster_->crash(node, CrashKind::kProcess);
-    outages_->add(handle, length, [this, node] { cluster_->restart(node); });
+    cluster_->nodes.crash(node, CrashKind::kProcess);
+    outages_->add(handle, length, [this, node] { cluster_->nodes.restart(node); });
   });
   return {};
 }
@@ -253,7 +254,7 @@ RunReport Simulation::collect() {
   for (const Machine& machine : machines_) report.recording.machines.push_back(machine.name());
   timeline_->write_to(report);
   report.work.push_back(processes_);
-  if (const auto& violation = cluster_->violation())
+  if (const auto& violation = cluster_->run.violation())
     failure_ = fmt::format("Kahuna's own checker '{}': {}", violation->kind, violation->text);
   if (!failure_) return report;
   const size_t end = std::min(failure_->find('\n'), failure_->size());

@@ -45,7 +45,7 @@ class Simulation {
 
   World& world() { return *world_; }
   Timeline& timeline() { return timeline_.value(); }
-  std::vector<Address> nodes() const { return cluster_->addresses(); }
+  std::vector<Address> nodes() const { return cluster_->nodes.addresses(); }
   size_t machines() const { return machines_.size(); }
   Machine& machine(size_t number) { return machines_[number]; }
 

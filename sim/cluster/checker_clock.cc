@@ -53,16 +53,16 @@ Judgement check_clock(const History& history, const ClockBounds& bounds) {
 }
 
 ClockWatch::ClockWatch(World& world, Cluster& cluster) : world_(world), cluster_(cluster) {
-  const MachineClock& clock = world.clock(cluster.handle(0));
+  const MachineClock& clock = world.clock(cluster.nodes.handle(0));
   bounds_.epoch = WallTime::from_nanos(clock.wall(world.now()).nanos() - world.now().nanos() -
                                        clock.wall_error(world.now()).nanos());
   bounds_.skew = world.world_options().clock.wall_skew_max;
   bounds_.drift_ppb = world.world_options().clock.drift_ppb_max;
-  cluster.listen(this);
+  cluster.observers.listen(this);
 }
 
 ClockWatch::~ClockWatch() {
-  cluster_.unlisten(this);
+  cluster_.observers.unlisten(this);
 }
 
 // A scenario changes clocks by itself, and the plan's log does not show that.
@@ -70,8 +70,8 @@ void ClockWatch::compare_clocks() {
   if (bounds_.sound_until != Time::max()) return;
   const int64_t allowed_ns = bounds_.skew.nanos() + Duration::millis(10).nanos() +
                              (world_.now().nanos() / 1'000'000 * bounds_.drift_ppb / 1000);
-  for (size_t node = 0; node < cluster_.nodes(); ++node) {
-    if (std::abs(world_.clock(cluster_.handle(node)).wall_error(world_.now()).nanos()) <=
+  for (size_t node = 0; node < cluster_.nodes.size(); ++node) {
+    if (std::abs(world_.clock(cluster_.nodes.handle(node)).wall_error(world_.now()).nanos()) <=
         allowed_ns)
       continue;
     if (!wrong_node_) wrong_node_ = node;

@@ -286,43 +286,40 @@ node::Options Cluster::node_options(size_t node) {
   // Watches keep their connections busy, and would shut out all other requests.
   if (options_.sessions_spare > 0 && http::is_drawn(workload_.workload))
     limits.connections_max += 3 + 2 * workload_.workload.clients;
-  const std::string& host = slots_[node].address.host;
+  const std::string& host = nodes[node].address.host;
   gateway::http::Limits redis_limits = limits;
   // The workload `redis` needs room beside the connection that each client keeps for registers.
-  if (workload_.history.redis_transcript()) redis_limits.connections_max += 2 * clients_.size();
+  if (workload_.history.redis_transcript()) redis_limits.connections_max += 2 * clients.size();
   if (workload_.workload.uses_port(kRedisPort))
     o.fronts.push_back(gateway::redis::open_redis({host, kRedisPort}, redis_limits));
   if (workload_.workload.uses_port(kHttpPort))
     o.fronts.push_back(gateway::http::open_http({host, kHttpPort}, gateway::http::make_root, limits));
   if (const auto& etcd = workload_.workload.etcd)
-    o.fronts.push_back(gateway::etcd::open_etcd({.listen = {slots_[node].address.host, kEtcdPort},
+    o.fronts.push_back(gateway::etcd::open_etcd({.listen = {nodes[node].address.host, kEtcdPort},
                                              .history_seconds = etcd->history_seconds,
                                              .progress_interval = etcd->progress_interval}));
   // One client learns when the ports open, since polling would seldom hit the node's short start.
   if (workload_.workload.clients > 0 && (workload_.history.redis_transcript() || workload_.workload.etcd))
-    o.fronts.back() = [this, host, client = slots_[node].starts % workload_.workload.clients,
+    o.fronts.back() = [this, host, client = nodes[node].starts % workload_.workload.clients,
                        open = o.fronts.back()](Host& its, Fibers& fibers, node::Service& service) {
       if (service.loop() != 0) return open(its, fibers, service);
-      world_.call_soon([this, host, client] {
-        ClientSlot& slot = clients_[client];
-        if (slot.driver) world_.in_turn(slot.handle, [&] { slot.driver->on_node_start(host); });
-      });
+      world_.call_soon([this, host, client] { clients.on_node_start(client, host); });
       return open(its, fibers, service);
     };
-  if (workload_.authority) o.security = workload_.authority->of_node(slots_[node].name, slots_[node].address.host);
+  if (workload_.authority) o.security = workload_.authority->of_node(nodes[node].name, nodes[node].address.host);
   for (size_t i = 0; i < o.fronts.size(); ++i)
     o.fronts[i] = node::with_tls(o.fronts[i], std::array{"front1", "front2", "front3"}.at(i), o.security.tls);
-  o.name = slots_[node].name;
-  o.listen = slots_[node].address;
-  o.joins = slots_[node].joins && slots_[node].coming != Coming::kAsFounder;
+  o.name = nodes[node].name;
+  o.listen = nodes[node].address;
+  o.joins = members[node].joins && members[node].coming != Coming::kAsFounder;
   o.uses_relays = options_.relays;
-  for (size_t i = 0; i < slots_.size(); ++i) {
-    if (!o.joins && i < founders())
-      o.founders.push_back({slots_[i].name, {slots_[i].name, kPort}});
-    else if (o.joins && i != node && slots_[node].coming == Coming::kAsks)
-      o.join.push_back(slots_[i].address);
+  for (const size_t i : nodes.all()) {
+    if (!o.joins && i < members.founders())
+      o.founders.push_back({nodes[i].name, {nodes[i].name, Nodes::kPort}});
+    else if (o.joins && i != node && members[node].coming == Coming::kAsks)
+      o.join.push_back(nodes[i].address);
   }
-  o.founder_entry_outdated = o.listen != Address{slots_[node].name, kPort};
+  o.founder_entry_outdated = o.listen != Address{nodes[node].name, Nodes::kPort};
   if (!restored_.empty()) {
     o.founders = restored_;
     o.joins = o.founder_entry_outdated = false;
@@ -344,8 +341,8 @@ node::Options Cluster::node_options(size_t node) {
   o.limits.operation_records_max = options_.operation_records_max;
   o.limits.heads_max = options_.heads_max;
   o.limits.index_step = options_.index_step;
-  if (slots_[node].is_older) o.limits.level_max = kFirstSemanticLevel;
-  o.holds_level = options_.holds_level && !slots_[node].is_older;
+  if (upgrades.is_older(node)) o.limits.level_max = kFirstSemanticLevel;
+  o.holds_level = options_.holds_level && !upgrades.is_older(node);
   o.journal.pending_bytes_max = options_.journal_pending_bytes;
   o.journal.recovery_bytes_max = options_.recovery_bytes;
   o.loop_frame_bytes_max = options_.loop_frame_bytes;
@@ -382,10 +379,7 @@ node::Options Cluster::node_options(size_t node) {
   // A scrub of all journals must end within the time that the check for leaks allows its fiber.
   o.scrub_bytes_per_second =
       std::max(options_.scrub_bytes_per_second, options_.segment_bytes * options_.loops / 32);
-  o.on_damage = [this, node](std::string_view text) {
-    judge_scrub(node, text);
-    slots_[node].damage_told.emplace_back(text);
-  };
+  o.on_damage = [this, node](std::string_view text) { disks.on_damage_report(node, text); };
   o.take_backup = [this, node](Suspend s, Host& host, node::Service&,
                                const node::BackupSchedule& schedule) -> Result<node::TakenBackup> {
     ScheduledBackups& backups = workload_.scheduled_backups;
@@ -398,14 +392,14 @@ node::Options Cluster::node_options(size_t node) {
     return node::TakenBackup{.id = std::to_string(++backups.finished), .warning = schedule.target == "/locked" ? "no deletion" : ""};
   };
   if (options_.sessions_spare > 0)
-    o.sessions_max = 2 * slots_.size() + clients_.size() + options_.sessions_spare;
-  o.open_engine = engine_on(slots_[node].files.get(), flush_pace(node));
-  if (!calm_ && world_.random("salvages", uint64_t{node} << 32 | slots_[node].starts).chance(1, 2))
-    o.open_engine = fill_disk_of_a_salvage(node, std::move(o.open_engine));
+    o.sessions_max = 2 * nodes.size() + clients.size() + options_.sessions_spare;
+  o.open_engine = engine_on(nodes[node].files.get(), flush_pace(node));
+  if (!run.is_calm() && nodes.dice("salvages", node).chance(1, 2))
+    o.open_engine = disks.fill_disk_of_a_salvage(node, std::move(o.open_engine));
   o.open_engine = [this, node, open = std::move(o.open_engine)](
                       Suspend s, Host& host, Fibers& fibers, const std::string& dir) {
     auto opened = open(s, host, fibers, dir);
-    if (opened && dir == "engine") slots_[node].engine = opened->get();
+    if (opened && dir == "engine") nodes.set_engine(node, opened->get());
     return opened;
   };
   return o;
@@ -432,18 +426,17 @@ node::OpenEngine Cluster::engine_on(SimSyncFileSystem* files, engine::Pace pace)
 
 engine::Pace Cluster::flush_pace(size_t node) const {
   if (options_.flush_takes == Duration()) return {};
-  auto dice = std::make_shared<RandomStream>(
-      world_.random("flushes", uint64_t{node} << 32 | slots_[node].starts));
+  auto dice = std::make_shared<RandomStream>(nodes.dice("flushes", node));
   return [this, dice] {
     const Duration taken = draw(*dice, Duration(), options_.flush_takes);
-    return calm_ ? Duration() : taken;
+    return run.is_calm() ? Duration() : taken;
   };
 }
 
 Duration Cluster::draw_election_timeout(size_t node) const {
   const Duration longest = options_.raft.election_timeout_min;
   if (!options_.timeouts_vary) return longest;
-  RandomStream random = world_.random("timeouts", uint64_t{node} << 32 | slots_[node].starts);
+  RandomStream random = nodes.dice("timeouts", node);
   return draw(random, std::min(options_.raft.heartbeat_interval * 2, longest), longest);
 }
 

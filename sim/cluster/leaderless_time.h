@@ -14,9 +14,9 @@ class LeaderlessTime final : private ClusterListener {
   // Adds to `sum`. All three outlive this object.
   LeaderlessTime(World& world, Cluster& cluster, Duration& sum)
       : world_(world), cluster_(cluster), sum_(sum) {
-    cluster.listen(this);
+    cluster.observers.listen(this);
   }
-  ~LeaderlessTime() override { cluster_.unlisten(this); }
+  ~LeaderlessTime() override { cluster_.observers.unlisten(this); }
   LeaderlessTime(const LeaderlessTime&) = delete;
   LeaderlessTime& operator=(const LeaderlessTime&) = delete;
 
@@ -37,9 +37,10 @@ class LeaderlessTime final : private ClusterListener {
   void update() {
     if (is_leaderless_) sum_ = sum_ + (world_.now() - updated_);
     updated_ = world_.now();
-    is_leaderless_ = std::ranges::any_of(cluster_.lineage().lives(), [this](const auto& each) {
-      return !each.second.absorbed && (each.second.frozen() || leaders_[each.first] == 0);
-    });
+    is_leaderless_ =
+        std::ranges::any_of(cluster_.observers.lineage().lives(), [this](const auto& each) {
+          return !each.second.absorbed && (each.second.frozen() || leaders_[each.first] == 0);
+        });
   }
 
   World& world_;

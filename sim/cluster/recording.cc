@@ -3,9 +3,9 @@
 namespace kahuna::sim {
 
 Recorder::Recorder(World& world, Cluster& cluster) : world_(world), cluster_(cluster) {
-  for (size_t node = 0; node < cluster.nodes(); ++node)
-    recording_.nodes.push_back(world.name(cluster.handle(node)));
-  cluster_.listen(this);
+  for (size_t node = 0; node < cluster.nodes.size(); ++node)
+    recording_.nodes.push_back(world.name(cluster.nodes.handle(node)));
+  cluster_.observers.listen(this);
 }
 
 void Recorder::step(size_t node, const raft::Replica& replica) {

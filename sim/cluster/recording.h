@@ -62,7 +62,7 @@ class Recorder final : public ClusterListener {
  public:
   // Both outlive the recorder.
   Recorder(World& world, Cluster& cluster);
-  ~Recorder() override { cluster_.unlisten(this); }
+  ~Recorder() override { cluster_.observers.unlisten(this); }
 
   void step(size_t node, const raft::Replica& replica) override;
   void message(size_t node, const raft::Message& message) override;

@@ -142,7 +142,7 @@ class Restore::Operator {
   }
 
   std::unique_ptr<client::Client> connect(bool ephemeral) {
-    client::Options options{.endpoints = cluster_.addresses(),
+    client::Options options{.endpoints = cluster_.nodes.addresses(),
                             .timeout = Duration::seconds(30),
                             .attempt_timeout = Duration::seconds(3),
                             .entity = ++clients_,
@@ -357,7 +357,7 @@ Result<> Restore::perform(std::function<Result<>(Suspend)> task) {
   world_.in_turn(machine_, [&] {
     operator_->fibers.spawn("operator", [result, task](Suspend s) { result->emplace(task(s)); });
   });
-  world_.run_until([&] { return cluster_.stuck() || result->has_value(); },
+  world_.run_until([&] { return cluster_.run.stuck() || result->has_value(); },
                    world_.now() + kRestoreTimeout);
   return result->value_or(
       fail(ErrorCode::kTimeout,
@@ -386,7 +386,7 @@ Result<> Restore::restore_and_check(const std::vector<size_t>& founders) {
 }
 
 bool Restore::has_right_clock(size_t node) {
-  const MachineClock& clock = world_.clock(cluster_.handle(node));
+  const MachineClock& clock = world_.clock(cluster_.nodes.handle(node));
   const auto wall_ms = static_cast<uint64_t>(clock.wall(world_.now()).nanos() / 1'000'000);
   return std::abs(clock.wall_error(world_.now()).millis()) < 60'000 &&
          client::millis_of(operator_->backup->at) < wall_ms;
@@ -395,20 +395,21 @@ bool Restore::has_right_clock(size_t node) {
 std::optional<Violation> Restore::run(std::vector<size_t> core) {
   constexpr size_t kFoundersMax = 3;
   if (!operator_) return std::nullopt;
-  std::erase_if(core, [&](size_t node) { return !cluster_.is_ready(node); });
+  std::erase_if(core, [&](size_t node) { return !cluster_.nodes.is_ready(node); });
   core.resize(std::min(core.size(), kFoundersMax));
   Result<> result = perform([this](Suspend s) {
     while (!operator_->backup) s.sleep_until(s.fibers().clock().now() + kRestoreRetry);
     return operator_->kept_backups ? operator_->take_numbers(s) : operator_->kept_backups;
   });
   if (result && world_.random("restore-clock").chance(1, 5)) {
-    MachineClock& clock = world_.clock(cluster_.handle(core[0]));
+    MachineClock& clock = world_.clock(cluster_.nodes.handle(core[0]));
     // To an hour before 1970.
     clock.step_wall(Duration::nanos(-clock.wall(world_.now()).nanos()) - Duration::seconds(3600));
   } else if (result && world_.random("clock-reset").chance(1, 2) &&
              std::ranges::all_of(core, std::bind_front(&Restore::has_right_clock, this))) {
     SOMETIMES(sim_restore_resets_the_clock);
-    for (const size_t node : core) world_.clock(cluster_.handle(node)).step_wall(kResetLead * -1);
+    for (const size_t node : core)
+      world_.clock(cluster_.nodes.handle(node)).step_wall(kResetLead * -1);
     operator_->backup->resets_clock = true;
   }
   if (result) result = restore_and_check(core);
@@ -417,7 +418,7 @@ std::optional<Violation> Restore::run(std::vector<size_t> core) {
       (operator_->backup->resets_clock || has_right_clock(core[0])))
     result = restore_and_check(core);
   if (result || world_.stopped()) return std::nullopt;
-  return Violation{"restore", result.error().text + "\n" + cluster_.describe()};
+  return Violation{"restore", result.error().text + "\n" + cluster_.inspector.describe()};
 }
 
 }  // namespace kahuna::sim

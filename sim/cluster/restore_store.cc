@@ -15,7 +15,7 @@ class RestoreProcess {
  public:
   RestoreProcess(World& world, Cluster& cluster, size_t node)
       : world_(world),
-        handle_(cluster.handle(node)),
+        handle_(cluster.nodes.handle(node)),
         host_(world.start(handle_)),
         open_engine_(cluster.engine_of(node)),
         parts_(std::make_unique<Parts>(host_)) {}
@@ -120,7 +120,7 @@ Result<> write_restored_stores(World& world, Cluster& cluster, const std::vector
     processes.push_back(std::make_unique<RestoreProcess>(world, cluster, node));
   const size_t partitions = world.random("restored-partitions").between(1, 5);
   std::optional<backup::RestoredState> state;
-  world.in_turn(cluster.handle(founders[0]), [&] {
+  world.in_turn(cluster.nodes.handle(founders[0]), [&] {
     state.emplace(backup::Target{.directory = {},
                                  .partitions = partitions,
                                  .skipped_numbers = backup.skipped_numbers,
@@ -144,9 +144,9 @@ Result<> write_restored_stores(World& world, Cluster& cluster, const std::vector
   state->finish(backup.at, rows);
   node::Founding founding = state->founding();
   for (size_t i = 0; i < founders.size(); ++i) {
-    const std::string& name = cluster.name(founders[i]);
+    const std::string& name = cluster.nodes[founders[i]].name;
     ASSIGN_OR_RETURN(const NodeId id, processes[i]->format(name));
-    founding.members.push_back({id, name, cluster.address(founders[i])});
+    founding.members.push_back({id, name, cluster.nodes[founders[i]].address});
   }
   for (const auto& process : processes) RETURN_IF_ERROR(process->write(rows, founding));
   return {};

@@ -13,7 +13,7 @@
 //      index that was damaged is so in all terms;
 //   M2 an intact copy may still be out of reach, or of an entry that a node never had. Whether a
 //   wait is
-//      excused by that is not the atlas's to say (Cluster::beyond_repair).
+//      excused by that is not the atlas's to say (Inspector::beyond_repair).
 #pragma once
 
 #include <cstdint>

@@ -16,19 +16,19 @@ BadDisk::BadDisk(World& world, Cluster& cluster, size_t node, bool may_hang_stor
 }
 
 BadDisk::~BadDisk() {
-  world_.in_turn(cluster_.judge_handle(), [this] {
+  world_.in_turn(cluster_.clients.checker_handle(), [this] {
     watch_.reset();
     client_.reset();
   });
   set(false);
   // The hung operations would never end.
-  if (kind_ < Kind::kHung || world_.stopped() || !cluster_.up(node_)) return;
-  cluster_.crash(node_, CrashKind::kProcess);
-  cluster_.restart(node_);
+  if (kind_ < Kind::kHung || world_.stopped() || !cluster_.nodes.up(node_)) return;
+  cluster_.nodes.crash(node_, CrashKind::kProcess);
+  cluster_.nodes.restart(node_);
 }
 
 void BadDisk::set(bool is_bad) {
-  SimDisk& disk = world_.disk(cluster_.handle(node_));
+  SimDisk& disk = world_.disk(cluster_.nodes.handle(node_));
   const TrueTime until = is_bad ? world_.now() + Duration::seconds(86'400) : TrueTime();
   switch (kind_) {
     case Kind::kFilledOnce: return disk.fill(is_bad);
@@ -40,24 +40,24 @@ void BadDisk::set(bool is_bad) {
 
 std::string BadDisk::describe() const {
   constexpr std::array kTexts{" is full", " stays full", " hangs", " hangs beneath the store"};
-  return "the disk of " + cluster_.name(node_) + kTexts[static_cast<size_t>(kind_)];
+  return "the disk of " + cluster_.nodes[node_].name + kTexts[static_cast<size_t>(kind_)];
 }
 
 bool BadDisk::has_given_way() const {
   return kind_ >= Kind::kHung ||
-         std::ranges::none_of(cluster_.lineage().living(), [this](PartitionId id) {
-           const raft::Replica* replica = cluster_.replica(node_, id);
+         std::ranges::none_of(cluster_.observers.lineage().living(), [this](PartitionId id) {
+           const raft::Replica* replica = cluster_.nodes.replica(node_, id);
            return replica && replica->role() == raft::Role::kLeader;
          });
 }
 
 void BadDisk::watch(const WorkloadState& workload, const std::string& key) {
-  client::Options options{.endpoints = {cluster_.address(node_)},
+  client::Options options{.endpoints = {cluster_.nodes[node_].address},
                           .timeout = Duration::seconds(60),
                           .entity = world_.random("bad-disk-client").next()};
   if (workload.authority) options.tls = workload.authority->context({.name = "root"});
-  world_.in_turn(cluster_.judge_handle(), [&] {
-    client_ = client::Client::create(world_.host(cluster_.judge_handle()), options);
+  world_.in_turn(cluster_.clients.checker_handle(), [&] {
+    client_ = client::Client::create(world_.host(cluster_.clients.checker_handle()), options);
     watch_ = std::make_unique<client::Watch>(
         *client_, key, client::WatchOptions(),
         [this](const std::vector<client::Event>& events, const std::string&) {

@@ -253,8 +253,8 @@ class Run {
     clock_watch_ = std::make_unique<ClockWatch>(*world_, *cluster_);
     leaderless_.emplace(*world_, *cluster_, state_.leaderless);
     if (options_.record) recorder_ = std::make_unique<Recorder>(*world_, *cluster_);
-    plan_ = std::make_unique<FaultPlan>(*world_, spec_, faults_, *cluster_);
-    cluster_->hold_points_by(
+    plan_ = std::make_unique<FaultPlan>(*world_, spec_, faults_, cluster_->target);
+    cluster_->crashes.hold_points_by(
         [this](std::string_view point, size_t node, bool on) { plan_->hold(point, node, on); });
     if (faults_.has(FaultKind::kRestore)) {
       restore_ = std::make_unique<Restore>(*world_, *cluster_, state_);
@@ -276,7 +276,7 @@ class Run {
     world_.reset();
   }
 
-  bool going() const { return !cluster_->violation() && !world_->stopped(); }
+  bool going() const { return !cluster_->run.violation() && !world_->stopped(); }
 
   void safety_phase() {
     cluster_->start();
@@ -285,9 +285,9 @@ class Run {
     else
       begin_in_peace();
     if (!going()) return;
-    std::vector<size_t> all(cluster_->nodes());
+    std::vector<size_t> all(cluster_->nodes.size());
     std::iota(all.begin(), all.end(), 0);
-    was_founded_ = cluster_->all_booted(all);
+    was_founded_ = cluster_->inspector.all_booted(all);
     plan_->begin();
     report_.faults_from = world_->now();
     if (scenario_) {
@@ -295,7 +295,7 @@ class Run {
       scenario_->play(stage);
       missed_ = stage.missed();
       report_.measured = stage.measured();
-      if (!missed_.empty()) missed_state_ = cluster_->describe();
+      if (!missed_.empty()) missed_state_ = cluster_->inspector.describe();
       stage.finish();
       report_.recording.steps = stage.steps();
       if (!going()) return;
@@ -311,7 +311,7 @@ class Run {
       if (work.workload == "models") written_ = work.successes;
     if (going() && state_.workload.rate > 0 && written_ == 0)
       world_->run_until(
-          [&] { return cluster_->stuck() || state_.history.counts().writes_done > 0; },
+          [&] { return cluster_->run.stuck() || state_.history.counts().writes_done > 0; },
           end + kPeaceMax * 6);
     written_ += state_.history.counts().writes_done;
   }
@@ -319,20 +319,20 @@ class Run {
   void upgrade(Duration after) {
     run_until(world_->now() + after);
     if (!going()) return;
-    cluster_->upgrade();
+    cluster_->upgrades.upgrade();
     plan_->restart_all(world_->random("upgrade"));
     // The rolling restart leaves out a node that is paused.
-    run_until(world_->now() + Duration::seconds(1) * static_cast<int64_t>(cluster_->nodes()));
-    if (going()) cluster_->finish_upgrade();
+    run_until(world_->now() + Duration::seconds(1) * static_cast<int64_t>(cluster_->nodes.size()));
+    if (going()) cluster_->upgrades.finish_upgrade();
   }
 
   void go_back_and_release() {
     run_until(world_->now() + Duration::seconds(2));
-    if (going() && cluster_->downgrade()) {
+    if (going() && cluster_->upgrades.downgrade()) {
       plan_->restart_all(world_->random("downgrade"));
-      upgrade(Duration::seconds(2) * static_cast<int64_t>(cluster_->nodes()));
+      upgrade(Duration::seconds(2) * static_cast<int64_t>(cluster_->nodes.size()));
     }
-    if (going()) cluster_->release_level();
+    if (going()) cluster_->upgrades.release_level();
   }
 
   // A scenario proves its own steps.
@@ -367,7 +367,7 @@ class Run {
   }
 
   void run_until(TrueTime end) {
-    world_->run_until([&] { return cluster_->stuck(); }, end);
+    world_->run_until([&] { return cluster_->run.stuck(); }, end);
     if (going()) world_->run_until(end);
   }
 
@@ -375,10 +375,11 @@ class Run {
   // have written a little. What goes wrong all the time (lost frames, slow disks) does so then,
   // too.
   void begin_in_peace() {
-    std::vector<size_t> all(cluster_->nodes());
+    std::vector<size_t> all(cluster_->nodes.size());
     for (size_t i = 0; i < all.size(); ++i) all[i] = i;
     TrueTime end = world_->now() + kPeaceMax;
-    world_->run_until([&] { return cluster_->stuck() || cluster_->all_booted(all); }, end);
+    world_->run_until([&] { return cluster_->run.stuck() || cluster_->inspector.all_booted(all); },
+                      end);
     if (!going()) return;
     cluster_->run_clients();
     if (may_lose_a_partition() && !cluster_options_.upgrades) work_in_peace();
@@ -386,7 +387,9 @@ class Run {
     const bool awaits_upgrade = cluster_options_.upgrades && state_.workload.mix.set == 0;
     if (peace_ || state_.workload.rate == 0 || awaits_upgrade) return;
     world_->run_until(
-        [&] { return cluster_->stuck() || state_.history.counts().writes_done >= kPeaceWrites; },
+        [&] {
+          return cluster_->run.stuck() || state_.history.counts().writes_done >= kPeaceWrites;
+        },
         end);
   }
 
@@ -407,13 +410,13 @@ class Run {
     report_.healed_from = world_->now();
     // One cut link is survived only by relays, among nodes that are all members and all serve.
     const bool keeps_cut = plan_->has_cut_link() && cluster_options_.relays &&
-                           cluster_options_.older_programs == 0 && !cluster_->members_changed() &&
-                           !cluster_->is_harmed() && was_founded_;
+                           cluster_options_.older_programs == 0 && !cluster_->members.changed() &&
+                           !cluster_->inspector.is_harmed() && was_founded_;
     if (keeps_cut) SOMETIMES(sim_link_stays_cut);
     whole_core_ = whole_core_ || keeps_cut || lacking_work() != 0;
     std::vector<size_t> core = draw_core();
-    for (size_t i = 0; i < cluster_->nodes(); ++i)
-      if (!std::binary_search(core.begin(), core.end(), i)) cluster_->freeze(i);
+    for (size_t i = 0; i < cluster_->nodes.size(); ++i)
+      if (!std::binary_search(core.begin(), core.end(), i)) cluster_->nodes.freeze(i);
     plan_->begin_liveness(core, keeps_cut);
     if (keeps_cut) spread_leaders();
     await_work(kHealedOvertime);
@@ -430,12 +433,13 @@ class Run {
     const bool stalled = violation->kind == "liveness" || violation->kind == "repair" ||
                          violation->kind == "placement";
     // A lost partition holds up its neighbours, its children and the planner, too.
-    if (stalled && cluster_->reshapes() && cluster_->waits_for_what_is_lost()) return;
-    if (stalled && cluster_options_.atlas == FaultAtlas::Mode::kOff && cluster_->is_hurt()) {
+    if (stalled && cluster_->reshapes() && cluster_->inspector.waits_for_lost_data()) return;
+    if (stalled && cluster_options_.atlas == FaultAtlas::Mode::kOff &&
+        cluster_->inspector.reports_damage()) {
       SOMETIMES(sim_stopped_for_damage_without_an_atlas);
       return;
     }
-    cluster_->report(violation->kind, violation->text);
+    cluster_->run.report(violation->kind, violation->text);
   }
 
   BadDisks bad_disks() const {
@@ -447,27 +451,28 @@ class Run {
   // Elections favour the nodes that reach all others, and then no request would cross the cut.
   void spread_leaders() {
     run_until(world_->now() + Duration::seconds(15));
-    size_t node = world_->random("leaders").below(cluster_->nodes());
-    for (const PartitionId id : cluster_->lineage().living())
-      if (going()) cluster_->move_leader(id, node++ % cluster_->nodes());
+    size_t node = world_->random("leaders").below(cluster_->nodes.size());
+    for (const PartitionId id : cluster_->observers.lineage().living())
+      if (going()) cluster_->nodes.move_leader(id, node++ % cluster_->nodes.size());
   }
 
   std::vector<size_t> draw_core() {
     RandomStream random = world_->random("core");
     std::vector<size_t> nodes;
-    for (size_t i = 0; i < cluster_->nodes(); ++i)
-      if (!cluster_->vacant(i)) nodes.push_back(i);
+    for (size_t i = 0; i < cluster_->nodes.size(); ++i)
+      if (!cluster_->members[i].vacant) nodes.push_back(i);
     for (size_t i = nodes.size(); i-- > 1;) std::swap(nodes[i], nodes[random.below(i + 1)]);
     // Those that forgot make no quorum.
     std::stable_partition(nodes.begin(), nodes.end(),
-                          [&](size_t node) { return !cluster_->forgot(node); });
+                          [&](size_t node) { return !cluster_->disks[node].forgot; });
     size_t quorum = nodes.size() / 2 + 1;
     // Those left out may be the members of a group; one whose disk is damaged may yet refuse to
     // start.
-    bool all = whole_core_ || cluster_->members_changed() || cluster_->applied_entries() == 0 ||
-               cluster_->is_damaged() || cluster_->has_garbled_log();
+    bool all = whole_core_ || cluster_->members.changed() ||
+               cluster_->observers.applied_entries() == 0 || cluster_->disks.is_damaged() ||
+               cluster_->inspector.has_garbled_log();
     if (cluster_->reshapes()) {  // each group must keep a quorum
-      all |= !cluster_->can_spare_a_node() || cluster_->is_harmed();
+      all |= !cluster_->inspector.can_spare_a_node() || cluster_->inspector.is_harmed();
       quorum = std::max(quorum, nodes.size() - 1);
     }
     nodes.resize(all ? nodes.size() : random.between(quorum, nodes.size()));
@@ -490,15 +495,15 @@ class Run {
     if (!pinned_overtime_ && !overtime_.empty())
       report_.spec += fmt::format(" overtime={}", fmt::join(overtime_, "+"));
     report_.work = count_work(state_.workload, state_.history);
-    report_.reshapes = cluster_->lineage().counts();
+    report_.reshapes = cluster_->observers.lineage().counts();
     if (recorder_) {
       auto steps = std::move(report_.recording.steps);
       report_.recording = recorder_->take();
       report_.recording.steps = std::move(steps);
     }
-    report_.stopped = world_->stopped() && !cluster_->violation();
+    report_.stopped = world_->stopped() && !cluster_->run.violation();
     if (report_.stopped)
-      report_.details = cluster_->describe();
+      report_.details = cluster_->inspector.describe();
     else
       judge();
     tear_down();
@@ -515,7 +520,7 @@ class Run {
     }
     for (const auto& [name, fired] : counts)
       if (name.starts_with("point:")) report_.faults.push_back({name, true, fired});
-    report_.faults.push_back({"rot-journal", cluster_options_.rots > 0, cluster_->rotten()});
+    report_.faults.push_back({"rot-journal", cluster_options_.rots > 0, cluster_->disks.rotten()});
     report_.plan = plan_->describe();
     report_.fault_log = plan_->log();
     report_.fault_log_whole = report_.fault_log.size() < FaultPlan::kLogMax;
@@ -523,14 +528,14 @@ class Run {
 
   void judge() {
     if (world_->clocks_have_leapt()) state_.history.distrust_clocks();
-    if (cluster_->violation()) {
-      verdict(Verdict::kFail, cluster_->violation()->kind, cluster_->violation()->text);
+    if (cluster_->run.violation()) {
+      verdict(Verdict::kFail, cluster_->run.violation()->kind, cluster_->run.violation()->text);
       return;
     }
     if (std::optional<std::string> song = sings()) return verdict(Verdict::kFail, "canary", *song);
     CheckerOptions checker;
     // Below level 6 a page of a split bucket is only a snapshot.
-    for (const auto& [id, life] : cluster_->lineage().lives())
+    for (const auto& [id, life] : cluster_->observers.lineage().lives())
       if (state_.workload.has_older_members) checker.boundaries.push_back(life.range().start);
     Judgement registers = state_.workload.door == Door::kRedis
                               ? check_values(state_.history)

@@ -32,42 +32,46 @@ class Liveness {
         patience_(kMinute + give_up_max) {}
 
   std::optional<Violation> run(BadDisks bad_disks, bool freezes_a_leader) {
-    cluster_.stop_clients();
+    cluster_.clients.stop();
     // Scripts have a timeout of their own, and a client's clock may be slow.
     const Duration longest = std::max(workload_.workload.timeout, client::Script().timeout);
     TrueTime end = world_.now() + longest * 3 / 2 + Duration::seconds(10);
-    bool quiet =
-        world_.run_until([&] { return cluster_.stuck() || cluster_.open_operations() == 0; }, end);
+    bool quiet = world_.run_until(
+        [&] { return cluster_.run.stuck() || cluster_.clients.open_operations() == 0; }, end);
     if (world_.stopped()) return std::nullopt;
     if (!quiet) return Violation{"client", "an operation outlived its deadline:\n" + oldest_open()};
-    bool settled = !cluster_.members_changed() ||
-                   world_.run_until([&] { return cluster_.stuck() || members_settled(); },
+    bool settled = !cluster_.members.changed() ||
+                   world_.run_until([&] { return cluster_.run.stuck() || members_settled(); },
                                     world_.now() + patience_ * 3);
     if (world_.stopped()) return std::nullopt;
-    if (!settled && cluster_.waits_for_what_is_lost()) return std::nullopt;
+    if (!settled && cluster_.inspector.waits_for_lost_data()) return std::nullopt;
     if (auto wrong = settled ? std::nullopt : misplaced()) return wrong;
     if (!settled)
       return Violation{"members",
                        fmt::format("members did not converge within {} in a healed cluster\n{}",
-                                   to_string(patience_ * 3), cluster_.describe())};
-    std::erase_if(core_, [&](size_t node) { return cluster_.vacant(node); });  // by now
-    bool booted = world_.run_until([&] { return cluster_.stuck() || cluster_.all_booted(core_); },
-                                   world_.now() + patience_);
+                                   to_string(patience_ * 3), cluster_.inspector.describe())};
+    std::erase_if(core_, [&](size_t node) { return cluster_.members[node].vacant; });  // by now
+    bool booted = world_.run_until(
+        [&] { return cluster_.run.stuck() || cluster_.inspector.all_booted(core_); },
+        world_.now() + patience_);
     if (world_.stopped()) return std::nullopt;
     if (!booted)
-      return Violation{"liveness", fmt::format("a healed node did not boot within {}\n{}",
-                                               to_string(patience_), cluster_.describe())};
+      return Violation{"liveness",
+                       fmt::format("a healed node did not boot within {}\n{}", to_string(patience_),
+                                   cluster_.inspector.describe())};
     // One that finds its store damaged meanwhile begins anew.
     bool repaired = world_.run_until(
-        [&] { return cluster_.stuck() || (repaired_now() && cluster_.all_booted(core_)); },
+        [&] {
+          return cluster_.run.stuck() || (repaired_now() && cluster_.inspector.all_booted(core_));
+        },
         world_.now() + patience_);
     if (world_.stopped()) return std::nullopt;
     if (!repaired)
       return Violation{"repair", fmt::format("a damaged log was not repaired within {}\n{}",
-                                             to_string(patience_), cluster_.describe())};
-    partitions_ = cluster_.hosted_by(core_);
+                                             to_string(patience_), cluster_.inspector.describe())};
+    partitions_ = cluster_.inspector.hosted_by(core_);
     if (world_.stopped()) return std::nullopt;
-    if (!perform(cluster_.keys_in(partitions_), true)) return stalled("write");
+    if (!perform(cluster_.inspector.keys_in(partitions_), true)) return stalled("write");
     if (serves_all(cluster_, core_) && !transact()) return stalled("transaction");
     if (!perform(all_keys(), false)) return stalled("read");
     for (const Family* family : families()) {
@@ -82,7 +86,7 @@ class Liveness {
       if (auto wrong = serve_with_a_silent_leader()) return wrong;
     if (bad_disks != BadDisks::kNone && !world_.stopped() && can_lose_a_node()) {
       if (auto wrong = serve_with_a_bad_disk(bad_disks)) return wrong;
-      if (!await([&] { return cluster_.all_booted(core_); })) return stalled("start");
+      if (!await([&] { return cluster_.inspector.all_booted(core_); })) return stalled("start");
       if (auto wrong = converge()) return wrong;
     }
     return !world_.stopped() && serves_all(cluster_, core_) ? drain() : std::nullopt;
@@ -90,19 +94,19 @@ class Liveness {
 
  private:
   bool await(const std::function<bool()>& is_reached) {
-    return world_.run_until([&] { return cluster_.stuck() || is_reached(); },
+    return world_.run_until([&] { return cluster_.run.stuck() || is_reached(); },
                             world_.now() + patience_) ||
            world_.stopped();
   }
 
   bool can_lose_a_node() {
-    const auto votes = [&](size_t node) { return !cluster_.learns(node); };
+    const auto votes = [&](size_t node) { return !cluster_.members[node].learns; };
     return std::ranges::count_if(core_, votes) >= 3 && serves_all(cluster_, core_) &&
-           cluster_.can_spare_a_node() && !cluster_.is_harmed();
+           cluster_.inspector.can_spare_a_node() && !cluster_.inspector.is_harmed();
   }
 
   std::optional<Violation> serve_with_a_silent_leader() {
-    const std::vector<std::string> keys = cluster_.keys_in(partitions_);
+    const std::vector<std::string> keys = cluster_.inspector.keys_in(partitions_);
     if (keys.empty()) return std::nullopt;
     if (auto wrong = check_silent_leader(world_, cluster_, workload_, core_, keys.back()))
       return wrong;
@@ -114,11 +118,12 @@ class Liveness {
     BadDisk disk(world_, cluster_, core_[world_.random("bad-disk").below(core_.size())],
                  kinds == BadDisks::kAll);
     const auto failure = [&](std::string_view what) {
-      return Violation{"disk", fmt::format("no {} completed within {} while {} (last error: {})\n{}",
-                                           what, to_string(patience_), disk.describe(), last_error_,
-                                           cluster_.describe())};
+      return Violation{"disk",
+                       fmt::format("no {} completed within {} while {} (last error: {})\n{}", what,
+                                   to_string(patience_), disk.describe(), last_error_,
+                                   cluster_.inspector.describe())};
     };
-    const std::vector<std::string> keys = cluster_.keys_in(partitions_);
+    const std::vector<std::string> keys = cluster_.inspector.keys_in(partitions_);
     if (keys.empty()) return std::nullopt;
     disk.watch(workload_, keys.front());
     if (!await([&] { return disk.has_watch_begun(); })) return failure("start of a watch");
@@ -130,13 +135,14 @@ class Liveness {
   }
 
   bool is_served(const std::string& key) const {
-    return cluster_.reshapes() || std::ranges::binary_search(partitions_, cluster_.partition_of(key));
+    return cluster_.reshapes() ||
+           std::ranges::binary_search(partitions_, cluster_.inspector.partition_of(key));
   }
 
   std::optional<Violation> misplaced() const {
-    const auto wrong = cluster_.reshapes() ? cluster_.misplaced() : std::nullopt;
+    const auto wrong = cluster_.reshapes() ? cluster_.inspector.misplaced() : std::nullopt;
     if (!wrong) return std::nullopt;
-    return Violation{"placement", *wrong + "\n" + cluster_.describe()};
+    return Violation{"placement", *wrong + "\n" + cluster_.inspector.describe()};
   }
 
   std::vector<std::string> all_keys() const {
@@ -172,13 +178,14 @@ class Liveness {
     writes_ = writes;
     unfinished_ = waiting_.size();
     progress_ = world_.now();
-    world_.in_turn(cluster_.judge_handle(), [&] {
+    world_.in_turn(cluster_.clients.checker_handle(), [&] {
       for (size_t i = 0; i < kParallel && !waiting_.empty(); ++i) next();
     });
     while (unfinished_ > 0) {
       TrueTime end = progress_ + patience_;
       size_t before = unfinished_;
-      bool moved = world_.run_until([&] { return cluster_.stuck() || unfinished_ < before; }, end);
+      bool moved =
+          world_.run_until([&] { return cluster_.run.stuck() || unfinished_ < before; }, end);
       if (world_.stopped()) return true;
       if (!moved) return false;
     }
@@ -202,18 +209,18 @@ class Liveness {
       }
       last_error_ = std::string(name_of(operation.error));
       world_.call_at(world_.now() + kRetry, [this, key] {
-        world_.in_turn(cluster_.judge_handle(), [this, key] { attempt(key); });
+        world_.in_turn(cluster_.clients.checker_handle(), [this, key] { attempt(key); });
       });
     };
     if (writes_)
-      cluster_.judge().set(key, std::move(done));
+      cluster_.clients.checker().set(key, std::move(done));
     else
-      cluster_.judge().read(family_, key, std::move(done));
+      cluster_.clients.checker().read(family_, key, std::move(done));
   }
 
   bool is_upgraded() const {
     return !workload_.workload.has_older_members || std::ranges::any_of(core_, [&](size_t node) {
-      const auto* meta = cluster_.state(node, PartitionId(0));
+      const auto* meta = cluster_.nodes.state(node, PartitionId(0));
       return meta && meta->level() == kCurrentSemanticLevel;
     });
   }
@@ -222,19 +229,20 @@ class Liveness {
   bool transact() {
     constexpr size_t kPartitionsMax = 8;
     client::Plan plan;
-    for (const std::string& key : cluster_.keys_in(partitions_))
+    for (const std::string& key : cluster_.inspector.keys_in(partitions_))
       if (plan.then.size() < kPartitionsMax)
         plan.then.push_back({.what = client::Step::What::kPut, .key = key + "-txn"});
     if (plan.then.size() < 2 || !is_upgraded()) return true;
     for (const TrueTime end = world_.now() + patience_; world_.now() < end;) {
       const auto error = std::make_shared<std::optional<ErrorCode>>();
-      world_.in_turn(cluster_.judge_handle(), [&] {
-        client::carry_out(world_.host(cluster_.judge_handle()), cluster_.judge().client(), plan,
-                          kMinute / 2, [error](const Result<client::PlanReply>& reply) {
+      world_.in_turn(cluster_.clients.checker_handle(), [&] {
+        client::carry_out(world_.host(cluster_.clients.checker_handle()),
+                          cluster_.clients.checker().client(), plan, kMinute / 2,
+                          [error](const Result<client::PlanReply>& reply) {
                             *error = reply ? ErrorCode::kOk : reply.error().code;
                           });
       });
-      world_.run_until([&] { return cluster_.stuck() || error->has_value(); }, end);
+      world_.run_until([&] { return cluster_.run.stuck() || error->has_value(); }, end);
       if (world_.stopped() || *error == ErrorCode::kOk) return true;
       if (!*error) break;
       last_error_ = name_of(**error);
@@ -247,24 +255,25 @@ class Liveness {
   // tables, so each needs to be empty only once.
   std::optional<Violation> drain() {
     constexpr Duration kDrainTimeout = Duration::seconds(400);  // above every request's timeout
-    cluster_.close_clients();
+    cluster_.clients.close();
     std::set<std::pair<size_t, std::string_view>> emptied;
     Duration pause = Duration::millis(1);
     for (const TrueTime end = world_.now() + kDrainTimeout; !world_.stopped();) {
       std::string left;
       for (const size_t node : core_) {
-        if (!cluster_.is_ready(node)) continue;
-        for (const auto& [table, size] : cluster_.open_work(node)) {
+        if (!cluster_.nodes.is_ready(node)) continue;
+        for (const auto& [table, size] : cluster_.inspector.open_work(node)) {
           if (size == 0) emptied.emplace(node, table);
           if (!emptied.contains({node, table}))
-            left += fmt::format("{}{} has {} {}", left.empty() ? "" : "; ", cluster_.name(node), size,
-                                table);
+            left += fmt::format("{}{} has {} {}", left.empty() ? "" : "; ",
+                                cluster_.nodes[node].name, size, table);
         }
       }
       if (left.empty()) break;
       if (world_.now() >= end)
-        return Violation{"leak", fmt::format("{} after the last client has gone, {}\n{}",
-                                             to_string(kDrainTimeout), left, cluster_.describe())};
+        return Violation{
+            "leak", fmt::format("{} after the last client has gone, {}\n{}",
+                                to_string(kDrainTimeout), left, cluster_.inspector.describe())};
       world_.run_until(world_.now() + pause);
       pause = std::min(pause * 2, Duration::millis(331));  // no multiple of a node's periods
     }
@@ -272,24 +281,24 @@ class Liveness {
   }
 
   std::optional<Violation> stalled(const char* what) {
-    return Violation{
-        "liveness",
-        fmt::format("no {} completed within {} of virtual time in a healed cluster of "
-                    "{} nodes (last error: {})\n{}",
-                    what, to_string(patience_), core_.size(), last_error_, cluster_.describe())};
+    return Violation{"liveness",
+                     fmt::format("no {} completed within {} of virtual time in a healed cluster of "
+                                 "{} nodes (last error: {})\n{}",
+                                 what, to_string(patience_), core_.size(), last_error_,
+                                 cluster_.inspector.describe())};
   }
 
   std::optional<Violation> converge() {
-    bool settled = world_.run_until([&] { return cluster_.stuck() || settled_now(); },
+    bool settled = world_.run_until([&] { return cluster_.run.stuck() || settled_now(); },
                                     world_.now() + patience_);
     if (world_.stopped()) return std::nullopt;
     if (auto wrong = settled ? std::nullopt : misplaced()) return wrong;
     if (!settled)
       return Violation{"liveness",
                        fmt::format("the replicas did not converge within {} of virtual time\n{}",
-                                   to_string(patience_), cluster_.describe())};
-    if (auto text = cluster_.differences(core_, partitions_))
-      return Violation{"convergence", *text + "\n" + cluster_.describe()};
+                                   to_string(patience_), cluster_.inspector.describe())};
+    if (auto text = cluster_.inspector.differences(core_, partitions_))
+      return Violation{"convergence", *text + "\n" + cluster_.inspector.describe()};
     return std::nullopt;
   }
 
@@ -297,27 +306,27 @@ class Liveness {
   bool settled_now() {
     if (world_.now() < look_again_) return false;
     look_again_ = world_.now() + Duration::millis(1);
-    if (!cluster_.reshapes()) return cluster_.settled(core_, partitions_);
-    partitions_ = cluster_.hosted_by(core_);  // they go on splitting and merging
-    return cluster_.settled(core_, partitions_) && !cluster_.misplaced();
+    if (!cluster_.reshapes()) return cluster_.inspector.settled(core_, partitions_);
+    partitions_ = cluster_.inspector.hosted_by(core_);  // they go on splitting and merging
+    return cluster_.inspector.settled(core_, partitions_) && !cluster_.inspector.misplaced();
   }
 
   bool members_settled() {
     if (world_.now() < look_again_) return false;
     look_again_ = world_.now() + Duration::millis(1);
-    return cluster_.members_settled();
+    return cluster_.inspector.members_settled();
   }
 
   bool repaired_now() {
     if (world_.now() < look_again_) return false;
     look_again_ = world_.now() + Duration::millis(1);
-    return cluster_.repaired(core_);
+    return cluster_.inspector.repaired(core_);
   }
 
   std::string oldest_open() const {
     const auto& operations = workload_.history.operations();
     for (OperationNumber i = 0; i < operations.size(); ++i)
-      if (cluster_.is_open(i)) return "  " + workload_.history.describe(i);
+      if (cluster_.clients.is_open(i)) return "  " + workload_.history.describe(i);
     return "";
   }
 
@@ -339,9 +348,10 @@ class Liveness {
 
 bool serves_all(Cluster& cluster, const std::vector<size_t>& core) {
   std::vector<size_t> members = core;
-  std::erase_if(members, [&](size_t node) { return cluster.vacant(node); });
-  return cluster.all_booted(members) && !cluster.waits_for_what_is_lost() &&
-         cluster.hosted_by(members).size() + 1 == cluster.lineage().living().size();
+  std::erase_if(members, [&](size_t node) { return cluster.members[node].vacant; });
+  return cluster.inspector.all_booted(members) && !cluster.inspector.waits_for_lost_data() &&
+         cluster.inspector.hosted_by(members).size() + 1 ==
+             cluster.observers.lineage().living().size();
 }
 
 std::optional<Violation> run_liveness(World& world, Cluster& cluster, WorkloadState& workload,

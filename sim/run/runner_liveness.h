@@ -23,7 +23,7 @@ namespace kahuna::sim {
 enum class BadDisks : uint8_t { kNone, kAllButHungStores, kAll };
 
 // `core`: the healed nodes. The violation, if there is one; none as well when the world was stopped
-// on the way (see Cluster::violation and World::stopped).
+// on the way (see RunState::violation and World::stopped).
 std::optional<Violation> run_liveness(World& world, Cluster& cluster, WorkloadState& workload,
                                       const std::vector<size_t>& core, Duration give_up_max,
                                       BadDisks bad_disks = BadDisks::kNone,

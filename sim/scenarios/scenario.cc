@@ -16,26 +16,26 @@ Stage::Stage(World& world, Cluster& cluster, WorkloadState& workload, FaultPlan&
       workload_(workload),
       plan_(plan),
       random_(world.random("stage")) {
-  cluster_.listen(this);
+  cluster_.observers.listen(this);
 }
 
 Stage::~Stage() {
-  cluster_.unlisten(this);
+  cluster_.observers.unlisten(this);
 }
 
 // --- looking ---
 
 bool Stage::hosts(size_t node, uint64_t group) const {
-  return cluster_.replica(node, PartitionId(group)) != nullptr;
+  return cluster_.nodes.replica(node, PartitionId(group)) != nullptr;
 }
 
 bool Stage::whole(size_t node, uint64_t group) const {
-  const raft::Replica* replica = cluster_.replica(node, PartitionId(group));
+  const raft::Replica* replica = cluster_.nodes.replica(node, PartitionId(group));
   return replica && replica->is_whole();
 }
 
 raft::Status Stage::status(size_t node, uint64_t group) const {
-  const raft::Replica* replica = cluster_.replica(node, PartitionId(group));
+  const raft::Replica* replica = cluster_.nodes.replica(node, PartitionId(group));
   return replica ? replica->status() : raft::Status{};
 }
 
@@ -50,7 +50,7 @@ std::optional<size_t> Stage::leader(uint64_t group) const {
 std::optional<size_t> Stage::leader_but(size_t old, uint64_t group) const {
   std::optional<size_t> found;
   for (size_t node = 0; node < nodes(); ++node) {
-    if (node == old || !leads(node, group) || world_.paused(cluster_.handle(node))) continue;
+    if (node == old || !leads(node, group) || world_.paused(cluster_.nodes.handle(node))) continue;
     if (!found || term(node, group) > term(*found, group)) found = node;
   }
   return found;
@@ -70,7 +70,7 @@ uint64_t Stage::probe(std::string_view name) const {
 }
 
 bool Stage::said(size_t node, std::string_view words) const {
-  const auto& told = cluster_.damage_told(node);
+  const auto& told = cluster_.disks[node].damage_reports;
   return std::any_of(told.begin(), told.end(),
                      [&](const std::string& text) { return text.find(words) != text.npos; });
 }
@@ -78,12 +78,12 @@ bool Stage::said(size_t node, std::string_view words) const {
 // --- waiting ---
 
 bool Stage::going() const {
-  return missed_.empty() && !cluster_.violation() && !world_.stopped();
+  return missed_.empty() && !cluster_.run.violation() && !world_.stopped();
 }
 
 bool Stage::until(std::string what, const std::function<bool()>& reached, Duration limit) {
   if (!going()) return false;
-  if (world_.run_until([&] { return cluster_.stuck() || reached(); }, world_.now() + limit)) {
+  if (world_.run_until([&] { return cluster_.run.stuck() || reached(); }, world_.now() + limit)) {
     tell(what);
     return going();
   }
@@ -97,14 +97,16 @@ bool Stage::must(std::string what, const std::function<bool()>& reached, Duratio
     return true;
   }
   if (going())
-    cluster_.report("scenario", fmt::format("did not happen within {}: {}\n{}", to_string(limit),
-                                            what, cluster_.describe()));
+    cluster_.run.report("scenario",
+                        fmt::format("did not happen within {}: {}\n{}", to_string(limit), what,
+                                    cluster_.inspector.describe()));
   return false;
 }
 
 void Stage::must(std::string what, bool so) {
   if (going() && !so)
-    cluster_.report("scenario", fmt::format("does not hold: {}\n{}", what, cluster_.describe()));
+    cluster_.run.report("scenario",
+                        fmt::format("does not hold: {}\n{}", what, cluster_.inspector.describe()));
 }
 
 bool Stage::writes_go_on(std::string what, uint64_t more, Duration limit) {
@@ -142,14 +144,14 @@ void Stage::settle_members() {
 
 bool Stage::happens(const std::function<bool()>& what, Duration limit) {
   return going() &&
-         world_.run_until([&] { return cluster_.stuck() || what(); }, world_.now() + limit) &&
+         world_.run_until([&] { return cluster_.run.stuck() || what(); }, world_.now() + limit) &&
          going();
 }
 
 void Stage::run(Duration length) {
   if (!going()) return;
   TrueTime end = world_.now() + length;
-  world_.run_until([&] { return cluster_.stuck(); }, end);
+  world_.run_until([&] { return cluster_.run.stuck(); }, end);
   if (going()) world_.run_until(end);
 }
 
@@ -214,22 +216,22 @@ void Stage::tell(std::string text) {
 
 void Stage::crash(size_t node, CrashKind kind) {
   if (!going()) return;
-  tell("crash " + world_.name(cluster_.handle(node)));
+  tell("crash " + world_.name(cluster_.nodes.handle(node)));
   down_.insert(node);
-  cluster_.crash(node, kind);
+  cluster_.nodes.crash(node, kind);
 }
 
 bool Stage::crash_while_writing(size_t node) {
-  if (!going() || !cluster_.up(node)) return false;
+  if (!going() || !cluster_.nodes.up(node)) return false;
   auto lost = std::make_shared<bool>(false);
-  NodeHandle handle = cluster_.handle(node);
+  NodeHandle handle = cluster_.nodes.handle(node);
   uint64_t incarnation = world_.incarnation(handle);
   auto share = static_cast<int64_t>(random_.below(1000));
   world_.on_next_write(handle, [=, this](Duration taken) {
     world_.call_at(world_.now() + taken * share / 1000, [=, this] {
-      if (!cluster_.up(node) || world_.incarnation(handle) != incarnation) return;
+      if (!cluster_.nodes.up(node) || world_.incarnation(handle) != incarnation) return;
       down_.insert(node);
-      cluster_.crash(node, CrashKind::kPower);
+      cluster_.nodes.crash(node, CrashKind::kPower);
       *lost = true;
     });
   });
@@ -237,27 +239,27 @@ bool Stage::crash_while_writing(size_t node) {
 }
 
 void Stage::crash_between_batches(size_t node) {
-  if (!going() || !cluster_.up(node)) return;
-  const uint64_t incarnation = world_.incarnation(cluster_.handle(node));
+  if (!going() || !cluster_.nodes.up(node)) return;
+  const uint64_t incarnation = world_.incarnation(cluster_.nodes.handle(node));
   plan_.on_pass(kBetweenBatches, node, [=, this] {
     soon([=, this] {
-      if (cluster_.up(node) && world_.incarnation(cluster_.handle(node)) == incarnation)
+      if (cluster_.nodes.up(node) && world_.incarnation(cluster_.nodes.handle(node)) == incarnation)
         crash(node);
     });
   });
 }
 
 void Stage::start(size_t node) {
-  tell("start " + world_.name(cluster_.handle(node)));
+  tell("start " + world_.name(cluster_.nodes.handle(node)));
   down_.erase(node);
-  cluster_.restart(node);
+  cluster_.nodes.restart(node);
 }
 
 void Stage::stop(size_t node) {
-  if (!going() || !cluster_.up(node)) return;
-  tell("stop " + world_.name(cluster_.handle(node)));
+  if (!going() || !cluster_.nodes.up(node)) return;
+  tell("stop " + world_.name(cluster_.nodes.handle(node)));
   down_.insert(node);
-  cluster_.stop(node, [this, node] { cluster_.crash(node, CrashKind::kProcess); });
+  cluster_.nodes.stop(node, [this, node] { cluster_.nodes.crash(node, CrashKind::kProcess); });
 }
 
 void Stage::lead_among_replicas(size_t node, uint64_t group) {
@@ -270,21 +272,21 @@ void Stage::lead_among_replicas(size_t node, uint64_t group) {
 }
 
 void Stage::pause(size_t node) {
-  if (!going() || !cluster_.up(node)) return;
-  tell("pause " + world_.name(cluster_.handle(node)));
-  world_.pause(cluster_.handle(node));
+  if (!going() || !cluster_.nodes.up(node)) return;
+  tell("pause " + world_.name(cluster_.nodes.handle(node)));
+  world_.pause(cluster_.nodes.handle(node));
 }
 
 void Stage::pause_loop(size_t node, size_t loop) {
-  if (!going() || !cluster_.up(node)) return;
-  tell("a thread hangs on " + world_.name(cluster_.handle(node)));
-  world_.pause_loop(cluster_.handle(node), loop);
+  if (!going() || !cluster_.nodes.up(node)) return;
+  tell("a thread hangs on " + world_.name(cluster_.nodes.handle(node)));
+  world_.pause_loop(cluster_.nodes.handle(node), loop);
 }
 
 void Stage::resume(size_t node) {
-  if (!cluster_.up(node) || !world_.paused(cluster_.handle(node))) return;
-  tell("resume " + world_.name(cluster_.handle(node)));
-  world_.resume(cluster_.handle(node));
+  if (!cluster_.nodes.up(node) || !world_.paused(cluster_.nodes.handle(node))) return;
+  tell("resume " + world_.name(cluster_.nodes.handle(node)));
+  world_.resume(cluster_.nodes.handle(node));
 }
 
 void Stage::block(NodeHandle from, NodeHandle to) {
@@ -294,17 +296,17 @@ void Stage::block(NodeHandle from, NodeHandle to) {
 }
 
 void Stage::cut(size_t from, size_t to) {
-  block(cluster_.handle(from), cluster_.handle(to));
+  block(cluster_.nodes.handle(from), cluster_.nodes.handle(to));
 }
 
 void Stage::set_latency(Duration one_way, size_t beside_client) {
   SimNetwork& network = world_.network();
   network.profile().jitter_percent = 0;
-  const uint32_t client = cluster_.judge_handle().index;
+  const uint32_t client = cluster_.clients.checker_handle().index;
   for (size_t node = 0; node < nodes(); ++node) {
-    const uint32_t from = cluster_.handle(node).index;
+    const uint32_t from = cluster_.nodes.handle(node).index;
     for (size_t other : others(node))
-      network.set_latency(from, cluster_.handle(other).index, one_way);
+      network.set_latency(from, cluster_.nodes.handle(other).index, one_way);
     const Duration to_client = node == beside_client ? Duration::micros(10) : one_way;
     network.set_latency(from, client, to_client);
     network.set_latency(client, from, to_client);
@@ -312,7 +314,7 @@ void Stage::set_latency(Duration one_way, size_t beside_client) {
 }
 
 void Stage::isolate(size_t node, bool from_clients) {
-  tell("isolate " + world_.name(cluster_.handle(node)));
+  tell("isolate " + world_.name(cluster_.nodes.handle(node)));
   for (size_t other : others(node)) {
     cut(node, other);
     cut(other, node);
@@ -321,7 +323,7 @@ void Stage::isolate(size_t node, bool from_clients) {
 }
 
 void Stage::cut_clients(size_t node, size_t spared) {
-  NodeHandle server = cluster_.handle(node);
+  NodeHandle server = cluster_.nodes.handle(node);
   for (uint32_t machine = 0; machine < world_.nodes(); ++machine) {
     if (!world_.is_client({machine})) continue;
     if (spared > 0) {
@@ -340,13 +342,13 @@ void Stage::heal() {
 
 void Stage::deafen(size_t node, bool on) {
   if (!going() || on == deaf_.contains(node)) return;
-  tell((on ? "deafen " : "undeafen ") + world_.name(cluster_.handle(node)));
+  tell((on ? "deafen " : "undeafen ") + world_.name(cluster_.nodes.handle(node)));
   on ? (void)deaf_.insert(node) : (void)deaf_.erase(node);
   plan_.hold(kHearsNothing, node, on);
 }
 
 void Stage::mend(size_t one, size_t other) {
-  NodeHandle a = cluster_.handle(one), b = cluster_.handle(other);
+  NodeHandle a = cluster_.nodes.handle(one), b = cluster_.nodes.handle(other);
   std::erase_if(blocked_, [&](const auto& link) {
     if (link != std::pair(a, b) && link != std::pair(b, a)) return false;
     world_.unblock(link.first, link.second);
@@ -355,7 +357,7 @@ void Stage::mend(size_t one, size_t other) {
 }
 
 void Stage::reset_connection(size_t node, bool half_open) {
-  if (going()) world_.network().reset_one(cluster_.handle(node).index, half_open);
+  if (going()) world_.network().reset_one(cluster_.nodes.handle(node).index, half_open);
 }
 
 void Stage::message(size_t node, const raft::Message& message) {
@@ -381,35 +383,35 @@ void Stage::lead(size_t node, uint64_t group) {
 
 void Stage::move(size_t node) {
   if (!going()) return;
-  tell("another address for " + world_.name(cluster_.handle(node)));
-  cluster_.move(node);
+  tell("another address for " + world_.name(cluster_.nodes.handle(node)));
+  cluster_.members.move(node);
 }
 
 void Stage::swap_addresses(size_t one, size_t other) {
   if (!going()) return;
-  tell("the addresses of " + world_.name(cluster_.handle(one)) + " and " +
-       world_.name(cluster_.handle(other)) + " change places");
-  cluster_.swap_addresses(one, other);
+  tell("the addresses of " + world_.name(cluster_.nodes.handle(one)) + " and " +
+       world_.name(cluster_.nodes.handle(other)) + " change places");
+  cluster_.members.swap_addresses(one, other);
 }
 
 void Stage::remove(size_t node, bool dead, Coming next) {
   if (!going()) return;
-  tell((dead ? "remove dead " : "remove ") + world_.name(cluster_.handle(node)));
-  cluster_.comes_next(node, next);
-  cluster_.remove_member(node, dead);
+  tell((dead ? "remove dead " : "remove ") + world_.name(cluster_.nodes.handle(node)));
+  cluster_.members.comes_next(node, next);
+  cluster_.members.remove_member(node, dead);
 }
 
 void Stage::add(size_t node, Coming how) {
   if (!going()) return;
-  tell("add " + world_.name(cluster_.handle(node)));
-  cluster_.comes_next(node, how);
-  cluster_.add_member(node);
+  tell("add " + world_.name(cluster_.nodes.handle(node)));
+  cluster_.members.comes_next(node, how);
+  cluster_.members.add_member(node);
 }
 
 void Stage::promote(size_t node) {
   if (!going()) return;
-  tell("promote " + world_.name(cluster_.handle(node)));
-  cluster_.promote_member(node);
+  tell("promote " + world_.name(cluster_.nodes.handle(node)));
+  cluster_.members.promote_member(node);
 }
 
 bool Stage::votes(NodeId member, uint64_t group) const {
@@ -419,19 +421,20 @@ bool Stage::votes(NodeId member, uint64_t group) const {
 
 bool Stage::has_state(size_t node, uint64_t group) const {
   auto lead = leader(group);
-  auto follower = lead ? cluster_.replica(*lead, PartitionId(group))->follower({member(node), 1})
-                       : std::nullopt;
+  auto follower =
+      lead ? cluster_.nodes.replica(*lead, PartitionId(group))->follower({member(node), 1})
+           : std::nullopt;
   return follower && follower->has_state;
 }
 
 bool Stage::idle_client_is_answered(Duration limit) {
   const TrueTime end = world_.now() + limit;
-  const std::string key = cluster_.keys_in({PartitionId(1)}).front();
+  const std::string key = cluster_.inspector.keys_in({PartitionId(1)}).front();
   while (going() && world_.now() < end) {
     auto answer = std::make_shared<std::optional<bool>>();
-    world_.in_turn(cluster_.judge_handle(), [&] {
-      cluster_.judge().get(key,
-                           [answer](const Operation& operation) { *answer = operation.is_ok(); });
+    world_.in_turn(cluster_.clients.checker_handle(), [&] {
+      cluster_.clients.checker().get(
+          key, [answer](const Operation& operation) { *answer = operation.is_ok(); });
     });
     if (!happens([&] { return answer->has_value(); }, limit)) return false;
     if (**answer) return true;
@@ -442,17 +445,17 @@ bool Stage::idle_client_is_answered(Duration limit) {
 void Stage::set_rate(size_t node, int64_t ppb) {
   if (!going()) return;
   rates_.emplace(node, clock(node).rate_ppb());
-  world_.set_clock_rate(cluster_.handle(node), ppb);
+  world_.set_clock_rate(cluster_.nodes.handle(node), ppb);
 }
 
 void Stage::finish() {
   hook_ = {};
   heal();
-  if (cluster_.violation() || world_.stopped()) return;
+  if (cluster_.run.violation() || world_.stopped()) return;
   for (auto [node, ppb] : std::exchange(rates_, {}))
-    world_.set_clock_rate(cluster_.handle(node), ppb);
+    world_.set_clock_rate(cluster_.nodes.handle(node), ppb);
   for (size_t node = 0; node < nodes(); ++node) resume(node);
-  for (size_t node : std::exchange(down_, {})) cluster_.restart(node);
+  for (size_t node : std::exchange(down_, {})) cluster_.nodes.restart(node);
   for (const auto& [point, node] : std::exchange(held_, {})) plan_.hold(point, node, false);
   for (size_t node : std::exchange(deaf_, {})) plan_.hold(kHearsNothing, node, false);
 }

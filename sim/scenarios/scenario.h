@@ -48,7 +48,7 @@ class Stage final : private ClusterListener {
   ~Stage() override;
 
   // --- looking ---
-  size_t nodes() const { return cluster_.nodes(); }
+  size_t nodes() const { return cluster_.nodes.size(); }
   // The node runs and hosts a replica of the partition.
   bool hosts(size_t node, uint64_t group = 1) const;
   // Its log has no damage that was not repaired.
@@ -67,7 +67,7 @@ class Stage final : private ClusterListener {
   }
   // Applied there, in milliseconds; 0 when it is down or has no state.
   uint64_t log_time(size_t node, uint64_t group = 1) const {
-    return cluster_.log_time(node, PartitionId(group)).value_or(LogTime()).value();
+    return cluster_.nodes.log_time(node, PartitionId(group)).value_or(LogTime()).value();
   }
   // Of those that run and are not paused, the one that leads in the highest term.
   std::optional<size_t> leader(uint64_t group = 1) const;
@@ -130,7 +130,7 @@ class Stage final : private ClusterListener {
   void restart(size_t node);
   // The member there is removed, its machine lost when asked, and another one comes.
   void replace(size_t node, bool lost);
-  bool up(size_t node) const { return cluster_.up(node); }
+  bool up(size_t node) const { return cluster_.nodes.up(node); }
   void pause(size_t node);
   void resume(size_t node);
   // What is sent from one node to another is held back, until heal().
@@ -153,7 +153,7 @@ class Stage final : private ClusterListener {
   void pause_loop(size_t node, size_t loop);
   // Asks the leader of the partition to let another node lead.
   void hand_over(uint64_t group, size_t to) {
-    if (going()) cluster_.move_leader(PartitionId(group), to);
+    if (going()) cluster_.nodes.move_leader(PartitionId(group), to);
   }
   // ... until it leads; meta and partition 1.
   void lead(size_t node, uint64_t group);
@@ -163,23 +163,23 @@ class Stage final : private ClusterListener {
     lead(node, 0);
     lead(node, 1);
   }
-  // Addresses of nodes that are down: see Cluster.
+  // Addresses of nodes that are down: see Members.
   void move(size_t node);
   void swap_addresses(size_t one, size_t other);
-  // Members: see Cluster. A dead one is lost at once, with its disk. Who takes its place comes so.
+  // Members: see Members. A dead one is lost at once, with its disk. Who takes its place comes so.
   void remove(size_t node, bool dead = false, Coming next = Coming::kAsks);
   // The learner there is to vote.
   void promote(size_t node);
   // A member, where there is none.
   void add(size_t node, Coming how = Coming::kAsks);
-  bool vacant(size_t node) const { return cluster_.vacant(node); }
+  bool vacant(size_t node) const { return cluster_.members[node].vacant; }
   // Every machine has a member, and all partitions have exactly these as voters, and learners.
   void settle_members();
-  bool members_settled() const { return cluster_.members_settled(); }
+  bool members_settled() const { return cluster_.inspector.members_settled(); }
   // Of the member there; none while it is not known.
-  NodeId member(size_t node) const { return cluster_.member(node); }
+  NodeId member(size_t node) const { return cluster_.nodes[node].id; }
   // It was let in to learn, and nothing else is recorded.
-  bool learns(size_t node) const { return cluster_.learns(node); }
+  bool learns(size_t node) const { return cluster_.members[node].learns; }
   // By the word that the partition's leader has of it.
   bool has_state(size_t node, uint64_t group = 1) const;
   // In the configuration of the partition's leader, as far as it is committed.
@@ -191,59 +191,60 @@ class Stage final : private ClusterListener {
   void set_rate(size_t node, int64_t ppb);
   // Its monotonic clock leaps ahead.
   void leap(size_t node, Duration by) {
-    if (going()) world_.leap_clock(cluster_.handle(node), by);
+    if (going()) world_.leap_clock(cluster_.nodes.handle(node), by);
   }
-  SimDisk& disk(size_t node) { return world_.disk(cluster_.handle(node)); }
-  MachineClock& clock(size_t node) { return world_.clock(cluster_.handle(node)); }
+  SimDisk& disk(size_t node) { return world_.disk(cluster_.nodes.handle(node)); }
+  MachineClock& clock(size_t node) { return world_.clock(cluster_.nodes.handle(node)); }
   // From now on every batch is synced with its header.
   void await_headers() {
     for (size_t node = 0; node < nodes(); ++node) hold("journal_awaits_a_header", node);
   }
-  // To the disk of a node that is down: see Cluster.
+  // To the disk of a node that is down: see DiskFaults.
   void damage_newest(size_t node) {
-    if (going()) cluster_.damage(node, true);
+    if (going()) cluster_.disks.damage(node, true);
   }
   // ... both copies of its newest batch; of its engine, some bits.
   void lose_newest(size_t node, uint64_t batches = 1) {
-    if (going()) cluster_.lose_newest(node, batches);
+    if (going()) cluster_.disks.lose_newest(node, batches);
   }
   // ... all of its journals.
   void lose_journals(size_t node) {
-    if (going()) cluster_.lose_journals(node);
+    if (going()) cluster_.disks.lose_journals(node);
   }
   // ... while it runs, too.
-  bool rot(size_t node) { return going() && cluster_.rot(node); }
+  bool rot(size_t node) { return going() && cluster_.disks.rot(node); }
   // ... the body of a batch that holds this entry.
   bool lose_entry(size_t node, uint64_t group, raft::LogPosition entry) {
-    return going() && cluster_.lose_entry(node, PartitionId(group), entry);
+    return going() && cluster_.disks.lose_entry(node, PartitionId(group), entry);
   }
   bool damage_engine(size_t node, size_t bits) {
-    return going() && cluster_.damage_engine_of(node, bits);
+    return going() && cluster_.disks.damage_engine_of(node, bits);
   }
   void wipe(size_t node) {
-    if (going()) cluster_.wipe(node);
+    if (going()) cluster_.disks.wipe(node);
   }
   DiskImage image(size_t node) { return disk(node).image(); }
   void roll_back(size_t node, const DiskImage& image) {
-    if (going()) cluster_.roll_back(node, image);
+    if (going()) cluster_.disks.roll_back(node, image);
   }
   void clone(size_t node, const DiskImage& image, const std::vector<size_t>& unreachable,
              bool keeps_address = false) {
-    if (going()) cluster_.add_clone(node, image, unreachable, keeps_address);
+    if (going()) cluster_.clones.add_clone(node, image, unreachable, keeps_address);
   }
-  // The programs of later starts, and the held level: see Cluster.
-  void upgrade() { cluster_.upgrade(); }
-  bool downgrade() { return cluster_.downgrade(); }
+  // The programs of later starts, and the held level: see Upgrades.
+  void upgrade() { cluster_.upgrades.upgrade(); }
+  bool downgrade() { return cluster_.upgrades.downgrade(); }
   void release_level() {
-    if (going()) cluster_.release_level();
+    if (going()) cluster_.upgrades.release_level();
   }
   // For clients of the scenario's own: `task` runs at once, on the judge's machine.
   void as_client(const std::function<void(Host&)>& task) {
-    world_.in_turn(cluster_.judge_handle(), [&] { task(world_.host(cluster_.judge_handle())); });
+    world_.in_turn(cluster_.clients.checker_handle(),
+                   [&] { task(world_.host(cluster_.clients.checker_handle())); });
   }
-  const Address& address(size_t node) const { return cluster_.address(node); }
+  const Address& address(size_t node) const { return cluster_.nodes[node].address; }
   Authority& authority() { return *workload_.authority; }  // with secure=on
-  void stop_clients() { cluster_.stop_clients(); }
+  void stop_clients() { cluster_.clients.stop(); }
   // Called for every message that a replica is about to send, in its node's turn; to act, soon().
   void on_message(std::function<void(size_t node, const raft::Message&)> hook) {
     hook_ = std::move(hook);
@@ -253,17 +254,21 @@ class Stage final : private ClusterListener {
 
   // --- splits, merges and moves (scenario_split_merge.cc); they need repartitions=on ---
   const Lineage::Life& life(uint64_t group) const {
-    return cluster_.lineage().life(PartitionId(group));
+    return cluster_.observers.lineage().life(PartitionId(group));
   }
-  const ReshapeCounts& reshape_counts() const { return cluster_.lineage().counts(); }
-  uint64_t owner(std::string_view key) const { return cluster_.partition_of(key).value(); }
+  const ReshapeCounts& reshape_counts() const { return cluster_.observers.lineage().counts(); }
+  uint64_t owner(std::string_view key) const {
+    return cluster_.inspector.partition_of(key).value();
+  }
   // Null when the node has none.
   const partition::StateMachine* state(size_t node, uint64_t group) const {
-    return cluster_.state(node, PartitionId(group));
+    return cluster_.nodes.state(node, PartitionId(group));
   }
-  uint64_t moments(Moment moment, size_t node) const { return cluster_.moments(node, moment); }
-  uint64_t record_bytes(size_t node) const { return cluster_.record_bytes(node); }
-  std::string busy_key() { return cluster_.draw_busy_key(random_); }
+  uint64_t moments(Moment moment, size_t node) const {
+    return cluster_.observers.moments(node, moment);
+  }
+  uint64_t record_bytes(size_t node) const { return cluster_.nodes.record_bytes(node); }
+  std::string busy_key() { return cluster_.clients.draw_busy_key(random_); }
   void send_command(const std::string& text);
   // Repeats the wish, and proves that it took effect.
   void wish_until(const std::string& text, const std::function<bool()>& reached);
@@ -271,7 +276,7 @@ class Stage final : private ClusterListener {
   uint64_t split(const std::string& key);
   // Returns as soon as exactly these nodes vote.
   void place(uint64_t group, const std::vector<size_t>& nodes);
-  // The run fails unless all comes to rest (Cluster::misplaced).
+  // The run fails unless all comes to rest (Inspector::misplaced).
   void settle_partitions();
   // Clients reach the nodes, and hear nothing from them until heal().
   void withhold_answers();

@@ -12,11 +12,12 @@ namespace kahuna::sim {
 void Stage::withhold_answers() {
   for (uint32_t machine = 0; machine < world_.nodes(); ++machine)
     for (size_t node = 0; node < nodes() && world_.is_client({machine}); ++node)
-      block(cluster_.handle(node), {machine});
+      block(cluster_.nodes.handle(node), {machine});
 }
 
 void Stage::send_command(const std::string& text) {
-  if (going() && cluster_.send_command(leader(kMeta).value_or(0), text)) tell("command: " + text);
+  if (going() && cluster_.nodes.send_command(leader(kMeta).value_or(0), text))
+    tell("command: " + text);
 }
 
 void Stage::wish_until(const std::string& text, const std::function<bool()>& reached) {
@@ -47,20 +48,21 @@ void Stage::place(uint64_t group, const std::vector<size_t>& nodes) {
 
 void Stage::settle_partitions() {
   const TrueTime end = now() + Duration::seconds(120);
-  while (going() && now() < end && cluster_.misplaced()) run(Duration::millis(50));
+  while (going() && now() < end && cluster_.inspector.misplaced()) run(Duration::millis(50));
   if (!going()) return;
-  if (const auto wrong = cluster_.misplaced())
-    cluster_.report("placement", *wrong + "\n" + cluster_.describe());
+  if (const auto wrong = cluster_.inspector.misplaced())
+    cluster_.run.report("placement", *wrong + "\n" + cluster_.inspector.describe());
 }
 
 void Stage::fill(const std::string& prefix, size_t keys, size_t value_bytes) {
   if (!going()) return;
   const auto open = std::make_shared<size_t>(keys);
   const std::string value(value_bytes, 'v');
-  world_.in_turn(cluster_.judge_handle(), [&] {
+  world_.in_turn(cluster_.clients.checker_handle(), [&] {
     for (size_t i = 0; i < keys; ++i)
-      cluster_.judge().client().set(prefix + std::to_string(i), value, {},
-                                    [open](const auto& reply) { *open -= reply.has_value(); });
+      cluster_.clients.checker().client().set(
+          prefix + std::to_string(i), value, {},
+          [open](const auto& reply) { *open -= reply.has_value(); });
   });
   prove("the keys are written", happens([&] { return *open == 0; }, Duration::seconds(60)));
 }
@@ -68,9 +70,10 @@ void Stage::fill(const std::string& prefix, size_t keys, size_t value_bytes) {
 void Stage::write(const std::vector<std::string>& keys) {
   if (!going()) return;
   const auto open = std::make_shared<size_t>(keys.size());
-  world_.in_turn(cluster_.judge_handle(), [&] {
+  world_.in_turn(cluster_.clients.checker_handle(), [&] {
     for (const std::string& key : keys)
-      cluster_.judge().set(key, [open](const Operation& write) { *open -= write.is_ok(); });
+      cluster_.clients.checker().set(key,
+                                     [open](const Operation& write) { *open -= write.is_ok(); });
   });
   prove("the keys are written", happens([&] { return *open == 0; }, Duration::seconds(60)));
 }

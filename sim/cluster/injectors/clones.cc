@@ -1,12 +1,8 @@
-// Copies of a running node's disk: clones on other machines, and reverts of the node itself.
-//
-// A fault of the plan uses a snapshot only when every other member has stored a later counter of
-// that node (kahuna/node/cluster/progress.h). The guarantee then holds under all other faults.
+#include "sim/cluster/injectors/clones.h"
+
 #include <fmt/core.h>
 
-#include "kahuna/node/cluster/progress_file.h"
 #include "runtime/probe.h"
-#include "sim/cluster/cluster.h"
 
 namespace kahuna::sim {
 namespace {
@@ -16,93 +12,73 @@ constexpr size_t kClonesMax = 3;
 // Reports a clone that has learned of a leader, or leads.
 class CloneChecker final : public node::Observer {
  public:
-  CloneChecker(Cluster& cluster, std::string name) : cluster_(cluster), name_(std::move(name)) {}
+  CloneChecker(RunState& run, std::string name) : run_(run), name_(std::move(name)) {}
 
   void on_step(const raft::Replica& replica) override {
     // The only voter of a partition elects itself.
     const bool is_alone =
         replica.role() == raft::Role::kLeader && replica.configuration().voters.size() == 1;
     if (replica.leader() && !is_alone)
-      cluster_.report("clone", fmt::format("a clone of {} takes part in partition {}", name_,
-                                           replica.group().value()));
+      run_.report("clone", fmt::format("a clone of {} takes part in partition {}", name_,
+                                       replica.group().value()));
   }
   void on_apply(NodeId /*node*/, PartitionId /*group*/, const raft::Entry& /*entry*/,
                 const partition::Reply& /*reply*/,
                 const partition::StateMachine& /*state*/) override {}
 
  private:
-  Cluster& cluster_;
+  RunState& run_;
   const std::string name_;
 };
 
-node::BootCounters counters_in(const DiskImage& image) {
-  const auto file = image.entries.find(node::ProgressFile::kName);
-  if (file == image.entries.end()) return {};
-  return node::ProgressFile::parse(file->second.second).counters;
-}
-
 }  // namespace
 
-bool Cluster::has_outdated_snapshot(size_t node) {
-  Slot& slot = slots_[node];
-  if (!is_ready(node) || slot.forgot || slots_.size() < 2) return false;
-  if (!slot.snapshot) {
-    slot.snapshot = world_.disk(slot.handle).image();
+bool Clones::clone(RandomStream& dice, std::string& text) {
+  const size_t node = dice.below(nodes_.size());
+  if (clones_.size() == kClonesMax || disks_.has_rolled_back() ||
+      !disks_.has_outdated_snapshot(node))
     return false;
-  }
-  const node::BootCounters claimed = counters_in(*slot.snapshot);
-  for (const Slot& other : slots_)
-    if (&other != &slot && !other.vacant &&
-        !counters_in(world_.disk(other.handle).image()).disproves(claimed, slot.node->id()))
-      return false;
-  return true;
-}
-
-bool Cluster::clone(RandomStream& dice, std::string& text) {
-  const size_t node = dice.below(slots_.size());
-  if (clones_.size() == kClonesMax || rolled_back_ || !has_outdated_snapshot(node)) return false;
   std::vector<size_t> unreachable;
-  for (size_t other = 0; other < slots_.size(); ++other)
+  for (const size_t other : nodes_.all())
     if (dice.chance(1, other == node ? 2 : 4)) unreachable.push_back(other);
-  text = fmt::format("{}, out of reach of {} nodes", slots_[node].name, unreachable.size());
-  add_clone(node, *slots_[node].snapshot, unreachable, /*keeps_address=*/dice.chance(1, 3));
+  text = fmt::format("{}, out of reach of {} nodes", nodes_[node].name, unreachable.size());
+  add_clone(node, *disks_[node].snapshot, unreachable, /*keeps_address=*/dice.chance(1, 3));
   return true;
 }
 
-void Cluster::add_clone(size_t node, const DiskImage& image, const std::vector<size_t>& unreachable,
-                        bool keeps_address) {
+void Clones::add_clone(size_t node, const DiskImage& image, const std::vector<size_t>& unreachable,
+                       bool keeps_address) {
   SOMETIMES(sim_node_was_cloned);
   const NodeHandle machine =
       world_.add_node(fmt::format("clone{}", clones_.size() + 1), {.client = true, .spared = true});
   world_.disk(machine).restore(image);
   for (const size_t other : unreachable) {
-    world_.block(machine, handle(other));
-    world_.block(handle(other), machine);
+    world_.block(machine, nodes_.handle(other));
+    world_.block(nodes_.handle(other), machine);
   }
   clones_.push_back({.original = node,
                      .handle = machine,
                      .keeps_address = keeps_address,
-                     .checker = std::make_unique<CloneChecker>(*this, name(node))});
+                     .checker = std::make_unique<CloneChecker>(run_, nodes_[node].name)});
   start_clone(clones_.size() - 1);
 }
 
-void Cluster::start_clone(size_t number) {
+void Clones::start_clone(size_t number) {
   Clone& clone = clones_[number];
   Host& host = world_.start(clone.handle);
   clone.files = std::make_unique<SimSyncFileSystem>(world_, clone.handle);
-  node::Options options = node_options(clone.original);
+  node::Options options = options_of_(clone.original, clone.files.get());
   if (clone.keeps_address) options.advertise = options.listen;
-  options.listen = {world_.name(clone.handle), kPort};
+  options.listen = {world_.name(clone.handle), Nodes::kPort};
   options.founder_entry_outdated = true;
   options.fronts.clear();
   options.on_damage = nullptr;
   options.take_backup = nullptr;
-  options.open_engine = engine_on(clone.files.get(), {});
   const auto restart = [this, number, start = world_.incarnation(clone.handle)] {
     const NodeHandle machine = clones_[number].handle;
     if (!world_.running(machine) || world_.incarnation(machine) != start) return;
     end_clone(number);
-    if (!calm_ && !violation_) start_clone(number);
+    if (!run_.is_calm() && !run_.violation()) start_clone(number);
   };
   const auto on_fatal = [this, number, restart](const Error& error) {
     if (error.code == ErrorCode::kRolledBack) SOMETIMES(sim_clone_gives_up);
@@ -116,7 +92,7 @@ void Cluster::start_clone(size_t number) {
   world_.call_at(world_.now() + draw(dice, Duration::millis(100), Duration::seconds(20)), restart);
 }
 
-void Cluster::end_clone(size_t number) {
+void Clones::end_clone(size_t number) {
   Clone& clone = clones_[number];
   if (!world_.running(clone.handle)) return;
   world_.crash(clone.handle, CrashKind::kProcess, [&] { clone.node.reset(); });

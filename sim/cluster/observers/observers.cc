@@ -1,0 +1,183 @@
+#include "sim/cluster/observers/observers.h"
+
+#include <fmt/core.h>
+
+#include "kahuna/node/api/meta.h"
+#include "kahuna/partition/indexes/transactions.h"
+#include "runtime/probe.h"
+#include "sim/cluster/observers/carried_state.h"
+#include "sim/cluster/observers/retry_checker.h"
+
+namespace kahuna::sim {
+
+// Sees the replicas of one process; lives as long as its node.
+class Observers::Watcher final : public node::Observer {
+ public:
+  Watcher(Observers& all, size_t node) : all_(all), node_(node) {}
+
+  // Promises are checked against what is durable at this moment.
+  void on_send(const raft::Replica& replica, const raft::Message& message) override {
+    for (ClusterListener* listener : all_.listeners_) listener->message(node_, message);
+    if (auto wrong = all_.members_.learners().on_send(message)) all_.run_.report("members", *wrong);
+    bool promises = message.kind == raft::MessageKind::kVote ||
+                    message.kind == raft::MessageKind::kTimeoutNow ||
+                    raft::uncertain_vote_in(message) ||
+                    (!message.rejected && (message.kind == raft::MessageKind::kVoteReply ||
+                                           message.kind == raft::MessageKind::kAppendReply));
+    if (!promises) return;
+    if (message.kind == raft::MessageKind::kAppendReply) all_.crashes_.on_acknowledgement(node_);
+    on_step(replica);
+    if (auto violation = all_.invariants_.sent(message)) all_.run_.report("raft", *violation);
+  }
+
+  void on_step(const raft::Replica& replica) override {
+    for (ClusterListener* listener : all_.listeners_) listener->step(node_, replica);
+    if (all_.options_.reshapes.on && replica.status().stateless)
+      all_.lineage_.lost_state(node_, replica.group());
+    // It begins anew with less than it promised: what it may not do then shows in what it sends.
+    if (all_.disks_[node_].forgot) return;
+    size_t group = replica.group().value();
+    if (group >= seen_.size()) seen_.resize(group + 1);
+    if (!machine_.id) all_.nodes_.set_id(node_, replica.status().self.node);
+    bool first = !seen_[group];
+    seen_[group] = true;
+    if (first && !all_.lineage_.life(node::kMetaPartition).members.known())
+      all_.lineage_.found(replica.configuration());
+    auto violation = first && machine_.directory_starts > 1 ? all_.invariants_.restarted(replica)
+                                                            : all_.invariants_.observe(replica);
+    if (violation) all_.run_.report("raft", *violation);
+    if (auto wrong = all_.log_times_.on_step(node_, replica))
+      all_.run_.report("log-time", *wrong);
+    else
+      check_deadlines(replica);
+    if (auto wrong = all_.members_.learners().on_step(machine_.id, replica))
+      all_.run_.report("members", *wrong);
+    if (replica.status().stateless) all_.crashes_.on_installing(node_);
+    if (replica.role() == raft::Role::kLeader) all_.crashes_.on_leader(replica);
+  }
+
+  void on_apply(NodeId, PartitionId group, const raft::Entry& entry, const partition::Reply& reply,
+                const partition::StateMachine& state) override {
+    if (auto violation = all_.applies_.on_apply(node_, group, entry, reply))
+      all_.run_.report("apply", *violation);
+    if (auto violation = all_.log_times_.applied(node_, group, entry, state.log_time()))
+      all_.run_.report("log-time", *violation);
+    all_.deadlines_.applied(group, entry.index, state);
+    if (group == node::kMetaPartition) all_.upgrades_.check_level(entry);
+    follow_lineage(group, entry, state);
+    if (auto wrong = retries_.on_apply(entry, state)) all_.run_.report("lineage", *wrong);
+    report_carried(group, carried_.on_apply(entry, const_cast<partition::StateMachine&>(state)));
+    if (auto wrong = all_.indexes_.on_apply(const_cast<partition::StateMachine&>(state),
+                                            machine_.engine->kept().horizon))
+      all_.run_.report("index", machine_.name + ": " + *wrong);
+  }
+
+  void on_state(NodeId, PartitionId group, const partition::StateMachine& state) override {
+    check_lineage(
+        all_.lineage_.holds(node_, {state.applied().index, state.descriptor(), state.is_frozen()}));
+    if (!state.applied().index || all_.run_.violation()) return;
+    report_carried(group, carried_.on_load(const_cast<partition::StateMachine&>(state)));
+    if (state.applied().index == all_.lineage_.life(group).base()) {
+      if (const auto digest = const_cast<partition::StateMachine&>(state).digest())
+        check_lineage(all_.lineage_.begins_with(node_, group, digest->low()));
+      on_moment(Moment::kBirth);
+    }
+    all_.applies_.goes_on(node_, group, state.applied().index);
+    if (auto violation =
+            all_.log_times_.holds(node_, group, state.applied().index, state.log_time()))
+      all_.run_.report("log-time", *violation);
+  }
+
+  void on_state_lost(NodeId, PartitionId group) override {
+    SOMETIMES(sim_engine_has_lost_a_state);
+    if (all_.disks_[node_].engine_damaged) return;
+    all_.run_.report("state-lost",
+                     fmt::format("{} starts without the state of partition {}, though its engine "
+                                 "was never damaged",
+                                 machine_.name, group.value()));
+  }
+
+  void on_vacated(NodeId member, PartitionId group) override {
+    check_lineage(all_.lineage_.vacated(node_, member, group));
+    on_moment(Moment::kVacate);
+  }
+
+ private:
+  void on_moment(Moment moment) {
+    ++all_.moments_[{node_, moment}];
+    all_.crashes_.on_repartitioning(node_);
+  }
+
+  void check_lineage(const Lineage::Wrong& wrong) {
+    if (wrong) all_.run_.report("lineage", *wrong);
+  }
+
+  void report_carried(PartitionId group, const CarriedState::Violation& violation) {
+    if (violation)
+      all_.run_.report("lineage", fmt::format("partition {}: {}", group.value(), *violation));
+  }
+
+  void check_deadlines(const raft::Replica& replica) {
+    const PartitionId id = replica.group();
+    if (replica.role() != raft::Role::kLeader || !all_.deadlines_.has_deadlines(id)) return;
+    const partition::StateMachine* state = all_.nodes_.state(node_, id);
+    if (!state) return;
+    const Index applied = state->applied().index;
+    const Deadlines::Leader leader{
+        .term = replica.term(),
+        .applied = applied,
+        .time = all_.log_times_.reading(node_, id),
+        .is_handing_over = replica.transferring(),
+        .can_expire = applied == replica.status().last.index && state->has_all_deadlines() &&
+                      !state->is_frozen() && state->transactions().intents().empty()};
+    if (auto wrong = all_.deadlines_.on_step(node_, id, leader))
+      all_.run_.report("deadline", *wrong);
+  }
+
+  void follow_lineage(PartitionId group, const raft::Entry& entry,
+                      const partition::StateMachine& state) {
+    if (all_.run_.violation()) return;
+    Lineage& lineage = all_.lineage_;
+    const Lineage::Life& life = lineage.life(group);
+    const partition::Reshaped* reshaped = state.reshaped();
+    if (entry.kind == raft::EntryKind::kConfiguration)
+      lineage.configured(group, entry.index, *raft::decode_configuration(entry.payload.view()));
+    if (reshaped && reshaped->is_split && entry.index > life.applied) {
+      all_.invariants_.born(reshaped->right.id, entry.index, life.members);
+      all_.log_times_.born(reshaped->right.id, group, entry.index);
+    }
+    const bool is_active = !state.changed().empty() || !state.transactions().empty();
+    check_lineage(lineage.applied(
+        node_, {entry.index, state.descriptor(), state.is_frozen(), reshaped, is_active}));
+    if (reshaped)
+      on_moment(reshaped->is_split ? Moment::kSplit : Moment::kAbsorb);
+    else if (state.is_frozen() && life.shapes.contains(entry.index))
+      on_moment(Moment::kFreeze);
+  }
+
+  Observers& all_;
+  const size_t node_;
+  const Nodes::Slot& machine_ = all_.nodes_[node_];
+  std::vector<bool> seen_;  // by partition
+  CarriedState carried_;
+  RetryChecker retries_{all_.options_.operation_records_max, 2 * all_.options_.value_bytes_max};
+};
+
+void Observers::before_start(size_t node) {
+  for (ClusterListener* listener : listeners_) listener->process(node, true);
+  applies_.restarted(node);
+  lineage_.restarted(node);
+  watchers_[node] = std::make_unique<Watcher>(*this, node);
+}
+
+void Observers::after_crash(size_t node) {
+  for (ClusterListener* listener : listeners_) listener->process(node, false);
+  watchers_[node].reset();
+}
+
+uint64_t Observers::moments(size_t node, Moment moment) const {
+  const auto found = moments_.find({node, moment});
+  return found == moments_.end() ? 0 : found->second;
+}
+
+}  // namespace kahuna::sim
