@@ -63,7 +63,7 @@ void Cluster::after_crash(size_t node, uint64_t boot) {
 
 void Cluster::on_fatal(size_t node, const Error& error) {
   nodes.halt(node, error);
-  world_.call_soon([this, node, start = nodes[node].starts, error = error] {
+  world_.call_soon([this, node, start = nodes[node].starts, error] {
     if (!nodes.still_runs(node, start)) return;
     disks.check_fatal(node, error);
     if (error.code == ErrorCode::kRemoved) members.on_removed(node);

@@ -64,9 +64,10 @@ void AimedCrashes::rot_newest_batch(size_t node) {
   nodes_.restart_later(node);
 }
 
-// Runs after every step of a replica without a state, so the crash is drawn for soon.
-void AimedCrashes::on_installing(size_t node) {
-  if (crashes_installing_ == 0 || run_.is_calm() || !crashing_.chance(1, 5)) return;
+// Runs after every step of a replica, so the crash is drawn for soon.
+void AimedCrashes::crash_if_installing(size_t node, const raft::Replica& replica) {
+  if (crashes_installing_ == 0 || !replica.status().stateless) return;
+  if (run_.is_calm() || !crashing_.chance(1, 5)) return;
   --crashes_installing_;
   const CrashKind kind = crashing_.chance(1, 2) ? CrashKind::kPower : CrashKind::kProcess;
   const Duration wait = draw(crashing_, Duration::micros(1), Duration::millis(20));

@@ -18,7 +18,7 @@ class AimedCrashes {
   void disturb_founding();
   void crash_while_flushing(size_t node);
   void on_acknowledgement(size_t node);
-  void on_installing(size_t node);
+  void crash_if_installing(size_t node, const raft::Replica& replica);
   void on_leader(const raft::Replica& leader);  // after each of its steps
   void on_repartitioning(size_t node);          // a step of a split, a merge or a move
 

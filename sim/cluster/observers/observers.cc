@@ -52,7 +52,7 @@ class Observers::Watcher final : public node::Observer {
       check_deadlines(replica);
     if (auto wrong = all_.members_.learners().on_step(machine_.id, replica))
       all_.run_.report("members", *wrong);
-    if (replica.status().stateless) all_.crashes_.on_installing(node_);
+    all_.crashes_.crash_if_installing(node_, replica);
     if (replica.role() == raft::Role::kLeader) all_.crashes_.on_leader(replica);
   }
 
