@@ -143,7 +143,7 @@ class MemoryCharge {
   const CountedPtr<MemoryAccount>& account() const { return account_; }
 
   // For the charge of a request: whether its client has gone. The node then reads no further page
-  // for it (kahuna/node/routing/router.h). A move leaves the check behind.
+  // for it (kahuna/node/client/router.h). A move leaves the check behind.
   void set_abandoned_check(std::function<bool()> check) { is_abandoned_ = std::move(check); }
   bool is_abandoned() const { return is_abandoned_ && is_abandoned_(); }
 

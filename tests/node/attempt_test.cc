@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
 
-#include "kahuna/node/routing/router_sender.h"
+#include "kahuna/node/client/router_sender.h"
 #include "runtime/probe.h"
 #include "schemas/keys_generated.h"
 #include "tests/node/txn_node.h"

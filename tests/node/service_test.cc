@@ -4,7 +4,7 @@
 
 #include <functional>
 
-#include "kahuna/node/routing/router.h"
+#include "kahuna/node/client/router.h"
 #include "kahuna/node/transport/wire_requests.h"
 #include "kahuna/partition/format/map.h"
 #include "kahuna/partition/format/position.h"

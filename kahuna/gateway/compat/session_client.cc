@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/node/routing/router_sender.h"
+#include "kahuna/node/client/router_sender.h"
 #include "kahuna/partition/state/kinds.h"
 
 namespace kahuna::gateway::compat {

@@ -4,7 +4,7 @@
 #include <span>
 
 #include "kahuna/gateway/etcd/hub.h"
-#include "kahuna/node/services/keyspaces.h"
+#include "kahuna/node/client/keyspaces.h"
 
 namespace kahuna::gateway::etcd {
 

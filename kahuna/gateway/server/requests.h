@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "kahuna/node/api/operation_ids.h"
-#include "kahuna/node/routing/router.h"
+#include "kahuna/node/client/router.h"
 #include "runtime/fiber.h"
 
 namespace kahuna::gateway {

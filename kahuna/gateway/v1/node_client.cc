@@ -6,7 +6,7 @@
 
 #include "kahuna/client/request.h"
 #include "kahuna/node/auth/rights.h"
-#include "kahuna/node/routing/router_sender.h"
+#include "kahuna/node/client/router_sender.h"
 #include "kahuna/node/services/lock_queues.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"

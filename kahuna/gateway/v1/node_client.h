@@ -12,7 +12,7 @@
 #include "kahuna/client/client.h"
 #include "kahuna/gateway/v1/message.h"
 #include "kahuna/node/api/operation_ids.h"
-#include "kahuna/node/routing/router.h"
+#include "kahuna/node/client/router.h"
 #include "runtime/fiber.h"
 
 namespace kahuna::gateway::v1 {

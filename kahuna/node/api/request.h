@@ -26,7 +26,7 @@ inline constexpr partition::CommandKind
     kWatchRequest = partition::kind_of(partition::RequestKind::Watch),
     kScriptRequest = partition::kind_of(partition::RequestKind::Script),
     kFrontendRequest = partition::kind_of(partition::RequestKind::Frontend);
-// Between Redis frontends (routing/frontend_channel.h).
+// Between Redis frontends (api/frontend_channel.h).
 inline constexpr partition::CommandKind kRedisRunRequest =
                                             partition::kind_of(partition::RequestKind::RedisRun),
                                         kRedisReadRequest =

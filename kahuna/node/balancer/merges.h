@@ -6,7 +6,7 @@
 #include <set>
 
 #include "kahuna/node/clock/timestamps.h"
-#include "kahuna/node/routing/router.h"
+#include "kahuna/node/client/router.h"
 #include "kahuna/partition/format/map.h"
 #include "runtime/fiber.h"
 

@@ -11,7 +11,7 @@
 
 #include "kahuna/node/balancer/options.h"
 #include "kahuna/node/peers/peers.h"
-#include "kahuna/node/routing/router.h"
+#include "kahuna/node/client/router.h"
 
 namespace kahuna::node {
 

@@ -6,7 +6,7 @@
 
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/api/operation_ids.h"
-#include "kahuna/node/routing/router.h"
+#include "kahuna/node/client/router.h"
 
 namespace kahuna::node {
 

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "kahuna/keyspace/messages.h"
-#include "kahuna/node/routing/router.h"
+#include "kahuna/node/client/router.h"
 #include "kahuna/partition/state/usage.h"
 
 namespace kahuna::node {

@@ -35,7 +35,7 @@
 #include "kahuna/node/api/quotas.h"
 #include "kahuna/node/api/request.h"
 #include "kahuna/node/api/waiting.h"
-#include "kahuna/node/routing/frontend_channel.h"
+#include "kahuna/node/api/frontend_channel.h"
 #include "kahuna/node/routing/leader_hints.h"
 #include "kahuna/node/routing/options.h"
 #include "kahuna/partition/format/map.h"

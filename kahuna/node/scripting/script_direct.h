@@ -1,7 +1,7 @@
 // Runs a script of one command as a plain request, without a transaction.
 #pragma once
 
-#include "kahuna/node/routing/router_sender.h"
+#include "kahuna/node/client/router_sender.h"
 #include "kahuna/script/workspace.h"
 #include "runtime/fiber.h"
 

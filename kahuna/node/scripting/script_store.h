@@ -4,7 +4,7 @@
 #include <functional>
 #include <optional>
 
-#include "kahuna/node/routing/router_sender.h"
+#include "kahuna/node/client/router_sender.h"
 #include "kahuna/script/workspace.h"
 #include "kahuna/txn/attempt.h"
 #include "runtime/fiber.h"

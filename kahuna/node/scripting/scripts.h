@@ -18,7 +18,7 @@
 #include "kahuna/node/api/partitions.h"
 #include "kahuna/node/clock/timestamps.h"
 #include "kahuna/node/memory/script_answer.h"
-#include "kahuna/node/routing/router.h"
+#include "kahuna/node/client/router.h"
 #include "kahuna/node/scripting/program_cache.h"
 #include "kahuna/node/scripting/script_run.h"
 #include "kahuna/node/transactions/txn_locks.h"

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "kahuna/node/api/operation_ids.h"
-#include "kahuna/node/routing/router.h"
+#include "kahuna/node/client/router.h"
 #include "runtime/timer.h"
 
 namespace kahuna::node {

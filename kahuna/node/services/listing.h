@@ -5,7 +5,7 @@
 #include <functional>
 
 #include "kahuna/node/clock/timestamps.h"
-#include "kahuna/node/routing/router.h"
+#include "kahuna/node/client/router.h"
 #include "kahuna/partition/format/map.h"
 #include "runtime/timer.h"
 

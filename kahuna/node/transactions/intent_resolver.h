@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/node/routing/router.h"
+#include "kahuna/node/client/router.h"
 #include "kahuna/node/transactions/txn_messages.h"
 #include "kahuna/partition/format/map.h"
 #include "runtime/timer.h"

@@ -21,7 +21,7 @@
 #include <vector>
 
 #include "kahuna/node/api/operation_ids.h"
-#include "kahuna/node/routing/router_sender.h"
+#include "kahuna/node/client/router_sender.h"
 #include "kahuna/node/transactions/contended_keys.h"
 #include "kahuna/txn/attempt.h"
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/node/routing/router.h"
+#include "kahuna/node/client/router.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/txn/asks.h"
 #include "runtime/backoff.h"

@@ -7,7 +7,7 @@
 #include "kahuna/gateway/redis/execution/context.h"
 #include "kahuna/gateway/redis/execution/receipt_notes.h"
 #include "kahuna/gateway/redis/execution/scope.h"
-#include "kahuna/node/routing/router_sender.h"
+#include "kahuna/node/client/router_sender.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {

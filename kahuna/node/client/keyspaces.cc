@@ -1,4 +1,4 @@
-#include "kahuna/node/services/keyspaces.h"
+#include "kahuna/node/client/keyspaces.h"
 
 namespace kahuna::node {
 

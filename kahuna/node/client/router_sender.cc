@@ -1,4 +1,4 @@
-#include "kahuna/node/routing/router_sender.h"
+#include "kahuna/node/client/router_sender.h"
 
 #include <utility>
 

@@ -1,4 +1,4 @@
-#include "kahuna/node/routing/router.h"
+#include "kahuna/node/client/router.h"
 
 #include <algorithm>
 

@@ -8,7 +8,7 @@
 
 #include "kahuna/keyspace/pages.h"
 #include "kahuna/node/api/operation_ids.h"
-#include "kahuna/node/routing/router.h"
+#include "kahuna/node/client/router.h"
 #include "runtime/timer.h"
 
 namespace kahuna::node {

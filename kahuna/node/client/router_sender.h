@@ -5,7 +5,7 @@
 #include <functional>
 #include <utility>
 
-#include "kahuna/node/routing/router.h"
+#include "kahuna/node/client/router.h"
 #include "kahuna/txn/asks.h"
 
 namespace kahuna::node {
