@@ -94,7 +94,7 @@ gateway::http::AccessPolicy Protection::policy_of(const Port& port) const {
 
 gateway::http::MakeSite Protection::around(gateway::http::MakeSite make_site) const {
   return [make_site = std::move(make_site), policy = policy_of(http_)](Host& host, Fibers& fibers,
-                                                                       node::Service& service) {
+                                                                       node::FrontendApi& service) {
     return gateway::http::with_policy(make_site(host, fibers, service), policy, service.gate());
   };
 }

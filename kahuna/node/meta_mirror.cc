@@ -56,7 +56,7 @@ Response MetaMirror::serve(const Request& request) const {
 void MetaMirror::request() {
   if (!is_active_) return;
   const NodeId leader = service_.leader_of(kMetaPartition);
-  if (!leader || service_.leads(kMetaPartition)) return alarm_.within(kMirrorInterval);
+  if (!leader || service_.view().leads(kMetaPartition)) return alarm_.within(kMirrorInterval);
   service_.send_via(leader,
                     {.command = {.kind = kMetaCopyRequest, .key = digest_},
                      .timeout = kMirrorTimeout,

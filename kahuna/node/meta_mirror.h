@@ -9,6 +9,7 @@
 
 #include "kahuna/node/auth/directory.h"
 #include "kahuna/node/cluster/partition_map.h"
+#include "kahuna/node/routing/service.h"
 
 namespace kahuna::node {
 

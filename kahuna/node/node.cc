@@ -156,7 +156,7 @@ NodeStatus NodeImpl::status() {
     status.roster = peers_.roster();
     for (RosterMember& m : status.roster.members) m.address = peers_.address_of(m);
   }
-  status.watermark = service_.watermark();
+  status.watermark = service_.view().watermark();
   status.level = peers_.level();
   status.peers = peers_.status();
   for (const auto& [port, secured] : gate_.secured_ports())

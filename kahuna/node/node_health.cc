@@ -44,7 +44,7 @@ Health NodeImpl::assess_health(const NodeStatus& status) {
   const int64_t agreed_ms = peers_.update_wall().nanos() / 1'000'000;
   health.clock_error_ms = (host_.clock->wall().nanos() / 1'000'000) - agreed_ms;
   health.cluster_lead_ms =
-      static_cast<int64_t>(txn::millis_of(service_.heard().version)) - agreed_ms;
+      static_cast<int64_t>(txn::millis_of(service_.view().marks().version)) - agreed_ms;
   return health;
 }
 

@@ -301,8 +301,8 @@ node::Options Cluster::node_options(size_t node) {
   // One client learns when the ports open, since polling would seldom hit the node's short start.
   if (workload_.workload.clients > 0 && (workload_.history.redis_transcript() || workload_.workload.etcd))
     o.fronts.back() = [this, host, client = nodes[node].starts % workload_.workload.clients,
-                       open = o.fronts.back()](Host& its, Fibers& fibers, node::Service& service) {
-      if (service.loop() != 0) return open(its, fibers, service);
+                       open = o.fronts.back()](Host& its, Fibers& fibers, node::FrontendApi& service) {
+      if (service.view().loop() != 0) return open(its, fibers, service);
       world_.call_soon([this, host, client] { clients.on_node_start(client, host); });
       return open(its, fibers, service);
     };
@@ -380,7 +380,7 @@ node::Options Cluster::node_options(size_t node) {
   o.scrub_bytes_per_second =
       std::max(options_.scrub_bytes_per_second, options_.segment_bytes * options_.loops / 32);
   o.on_damage = [this, node](std::string_view text) { disks.on_damage_report(node, text); };
-  o.take_backup = [this, node](Suspend s, Host& host, node::Service&,
+  o.take_backup = [this, node](Suspend s, Host& host, node::FrontendApi&,
                                const node::BackupSchedule& schedule) -> Result<node::TakenBackup> {
     ScheduledBackups& backups = workload_.scheduled_backups;
     backups.overlaps += backups.runners.empty() ? 0 : 1;

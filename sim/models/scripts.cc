@@ -3,7 +3,7 @@
 
 #include "kahuna/client/locks.h"
 #include "kahuna/client/sequences.h"
-#include "kahuna/node/transactions/txn_locks.h"
+#include "kahuna/node/transactions/write_locks.h"
 #include "kahuna/partition/format/position.h"
 #include "schemas/body.h"
 #include "schemas/kinds_generated.h"
@@ -257,7 +257,7 @@ void write_without_waiting(ModelTest& test) {
   };
   const bool locks_ephemeral = test.random().chance(1, 2);
   std::string position = partition::position_of(key);
-  if (locks_ephemeral) position = node::TxnLocks::ephemeral_position(position);
+  if (locks_ephemeral) position = node::lock_position(position, /*ephemeral=*/true);
   const auto lock = [&, age = test.timestamp()](auto& builder) {
     return txn::CreateLock(builder, 1, age.value(), bytes_in(builder, position), 0, true);
   };

@@ -55,7 +55,8 @@ class SessionsModel {
  public:
   SessionsModel(bool ephemeral, bool uncertain) : ephemeral_(ephemeral) {
     node_.reads_are_uncertain = uncertain;
-    if (!ephemeral) keys_[3] = node_.key_in(node_.service().partition_of("b/0").value() % 4 + 1);
+    if (!ephemeral)
+      keys_[3] = node_.key_in(node_.service().view().partition_of("b/0").value() % 4 + 1);
   }
   ~SessionsModel() { node_.fibers().cancel_all(); }
   SessionsModel(const SessionsModel&) = delete;

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include <iomanip>
 #include <map>
 #include <regex>
 #include <set>
@@ -147,6 +148,20 @@ TEST(Layering, NoFolderHasMoreThan45Files) {
     for (const auto& item : fs::recursive_directory_iterator(kRoot / top))
       if (!item.is_directory()) ++files[item.path().parent_path()];
   for (const auto& [folder, count] : files) EXPECT_LE(count, 45u) << folder;
+}
+
+TEST(Layering, NoFrontendReachesRoutingOrReplicas) {
+  std::set<std::string> reached;
+  const auto visit = [&](const auto& self, const std::string& file, const std::string& way) -> void {
+    if (!reached.insert(file).second) return;
+    EXPECT_FALSE(file.contains("node/routing/") || file.contains("node/replica/group")) << way;
+    std::ifstream in(kRoot / file);
+    for (std::string word, header; in >> word;)
+      if (word == "#include" && in >> std::quoted(header)) self(self, header, way + " > " + header);
+  };
+  for (const auto& item : fs::recursive_directory_iterator(kRoot / "kahuna/gateway"))
+    if (item.path().extension() == ".cc") visit(visit, item.path(), item.path());
+  EXPECT_TRUE(reached.contains("kahuna/node/api/node_view.h"));
 }
 
 TEST(Layering, RocksDbStaysInItsFiles) {

@@ -22,7 +22,7 @@ using partition::CommandKind;
 
 class ServiceTest : public testing::Test, protected Partitions, protected Forwarder, protected TimeSource, protected WriteBarrier {
  protected:
-  class Client final : public Service::Asker {
+  class Client final : public Responder {
    public:
     explicit Client(ServiceTest& test) : test_(test) {}
     void answer(uint64_t, Response&& response) override { test_.error_ = response.error.code; }
@@ -120,7 +120,7 @@ TEST_F(ServiceTest, ABirthFromNowhereMovesNothing) {
     EXPECT_EQ(error_, ErrorCode::kInvalid) << far;
   }
   EXPECT_TRUE(proposed_.empty());
-  EXPECT_EQ(service_.watermark(), Watermark(1000));
+  EXPECT_EQ(service_.view().watermark(), Watermark(1000));
 }
 
 // A version from nowhere would hide all that is written until the clocks get there.
@@ -148,7 +148,7 @@ TEST_F(ServiceTest, AClientsVersionCountsOnceTheClusterHasConfirmedIt) {
 
 // A door reads all its requests into one object.
 TEST_F(ServiceTest, EveryRequestOfADoorWaitsForTheLeaderOfANewPartition) {
-  partition::Descriptor reshaped = *map_.find(service_.partition_of("k"));
+  partition::Descriptor reshaped = *map_.find(service_.view().partition_of("k"));
   ++reshaped.generation;
   ASSERT_TRUE(map_.learn(reshaped));
   service_.on_map();
@@ -203,7 +203,7 @@ TEST_F(ServiceTest, AClientMayKnowMoreThanThisNode) {
   set(5000, 6000);
   ASSERT_EQ(proposed_.size(), 1u);
   EXPECT_EQ(proposed_[0].operation.birth, Watermark(5000));
-  EXPECT_EQ(service_.watermark(), Watermark(6000));
+  EXPECT_EQ(service_.view().watermark(), Watermark(6000));
   set(6000 + Service::kLeadMax, 0);
   EXPECT_EQ(proposed_.size(), 2u);
 }

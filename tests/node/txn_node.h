@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 
+#include "kahuna/node/auth/gate.h"
 #include "kahuna/node/loops/status.h"
 #include "kahuna/node/memory/ephemeral.h"
 #include "kahuna/node/memory/script_turn.h"
@@ -256,6 +257,7 @@ class TxnNode final : private node::Partitions {
   Fibers fibers_{host_, host_};
   const node::ServingOptions options_;
   node::Service service_{host_.host(), *this, high_water_, options_};
+  node::Gate gate_{host_.host(), options_.security, nullptr, service_, {}};
   node::Router router_{host_.host(), service_};
   node::Timestamps timestamps_{host_.host(), service_, [] { return std::vector<NodeId>(); },
                                [] { return false; },  // writes wait for no timestamp

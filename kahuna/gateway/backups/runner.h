@@ -53,7 +53,7 @@ backup::Call call_by(Requests& requests);
 
 class Runner {
  public:
-  Runner(Host& host, Fibers& fibers, node::Service& service, Settings settings)
+  Runner(Host& host, Fibers& fibers, node::FrontendApi& service, Settings settings)
       : requests_(host, fibers, service, "backups", kBackupTimeout),
         settings_(std::move(settings)) {}
 

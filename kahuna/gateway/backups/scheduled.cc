@@ -30,7 +30,7 @@ node::TakeBackup take_scheduled(std::string passphrase) {
   const auto requests = std::make_shared<std::optional<Requests>>();
   return
       [requests, known = std::make_shared<backup::Catalog>(), passphrase = std::move(passphrase)](
-          Suspend s, Host& host, node::Service& service,
+          Suspend s, Host& host, node::FrontendApi& service,
           const node::BackupSchedule& schedule) -> Result<node::TakenBackup> {
         if (schedule.is_encrypted && passphrase.empty())
           return fail(ErrorCode::kInvalid,

@@ -151,7 +151,7 @@ class BackupSite final : public http::Site {
 
 http::MakeSite with_backups(http::MakeSite others, Settings settings) {
   return [others = std::move(others), settings = std::move(settings)](Host& host, Fibers& fibers,
-                                                                      node::Service& service) {
+                                                                      node::FrontendApi& service) {
     return std::make_unique<BackupSite>(fibers, service.gate(),
                                         std::make_shared<Runner>(host, fibers, service, settings),
                                         others(host, fibers, service));

@@ -29,7 +29,7 @@ Result<Timestamp> Cluster::snapshot_at(Suspend s, const Moment& at) {
   const auto millis = static_cast<uint64_t>(std::clamp<int64_t>(at.ms, 0, kMillisMax));
   const Timestamp wanted(txn::timestamp_of(millis).value() |
                          std::min<uint32_t>(at.counter, 0xfffe));
-  if (wanted <= service.heard().version) return wanted;
+  if (wanted <= service.view().marks().version) return wanted;
   ASSIGN_OR_RETURN(const Timestamp newest, now(s));
   return std::min(wanted, newest);
 }

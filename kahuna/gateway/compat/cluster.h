@@ -16,7 +16,7 @@ class Cluster : public Requests {
   // Requests wait out leader changes for so long. Clients of Kahuna for .NET set no deadline.
   static constexpr Duration kRequestTimeout = Duration::seconds(15);
 
-  Cluster(Host& its_host, Fibers& its_fibers, node::Service& its_service)
+  Cluster(Host& its_host, Fibers& its_fibers, node::FrontendApi& its_service)
       : Requests(its_host, its_fibers, its_service, "original", kRequestTimeout) {}
 
   // The snapshot with all writes up to that moment; kLatest for none. A future moment means now.

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "kahuna/gateway/compat/parts.h"
+#include "kahuna/node/api/meta.h"
 #include "kahuna/partition/state/kinds.h"
 #include "runtime/hash.h"
 #include "runtime/probe.h"

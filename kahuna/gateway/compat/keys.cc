@@ -106,7 +106,7 @@ Result<Request> request_of(Cluster& cluster, Suspend s, const Read& read) {
     ASSIGN_OR_RETURN(request.at, cluster.snapshot_at(s, read.at));
   }
   if (MUTANT(door_reads_what_it_has_heard_of) && read.revision < 0)
-    request.at = cluster.service.heard().version;
+    request.at = cluster.service.view().marks().version;
   return request;
 }
 

@@ -16,7 +16,8 @@
 namespace kahuna::gateway::compat {
 
 struct Backend {
-  Backend(Host& host, Fibers& fibers, node::Service& service) : cluster(host, fibers, service) {}
+  Backend(Host& host, Fibers& fibers, node::FrontendApi& service)
+      : cluster(host, fibers, service) {}
   Cluster cluster;
   Relay sessions{cluster};
 };
@@ -409,7 +410,7 @@ class OperationTable final : public Operations,
 
 }  // namespace
 
-std::shared_ptr<Backend> make_backend(Host& host, Fibers& fibers, node::Service& service) {
+std::shared_ptr<Backend> make_backend(Host& host, Fibers& fibers, node::FrontendApi& service) {
   return std::make_shared<Backend>(host, fibers, service);
 }
 

@@ -19,7 +19,7 @@
 
 namespace kahuna::node {
 class Caller;
-class Service;
+class FrontendApi;
 struct NodeStatus;
 }  // namespace kahuna::node
 
@@ -306,7 +306,7 @@ class Operations {
 
 // The cluster client and the sessions of a node. All protocols share one.
 struct Backend;
-std::shared_ptr<Backend> make_backend(Host& host, Fibers& fibers, node::Service& service);
+std::shared_ptr<Backend> make_backend(Host& host, Fibers& fibers, node::FrontendApi& service);
 // The metrics count its operations under the name `protocol`.
 std::shared_ptr<Operations> make_operations(std::shared_ptr<Backend> backend, std::string protocol);
 

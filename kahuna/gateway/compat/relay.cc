@@ -150,7 +150,7 @@ template <class Call>
 typename Call::Reply Relay::execute(Suspend s, const Call& call) {
   using Reply = typename Call::Reply;
   const int32_t number = node_of(call.within().session);
-  if (number == sessions_.own_number(s) && cluster_.service.loop() == 0)
+  if (number == sessions_.own_number(s) && cluster_.service.view().loop() == 0)
     return call.run(sessions_, s);
   // A session cannot continue without its node. The outcome of a commit is unknown.
   return send_call(s, number, call)
@@ -170,7 +170,7 @@ std::optional<typename Call::Reply> Relay::send_call(Suspend s, int32_t number, 
 }
 
 End Relay::begin(Suspend s, const Begin& begin, Moment& session) {
-  if (cluster_.service.loop() == 0) return sessions_.begin(s, begin, session);
+  if (cluster_.service.view().loop() == 0) return sessions_.begin(s, begin, session);
   End end =
       send_call(s, sessions_.own_number(s), BeginCall{begin}).value_or(End{.type = Type::kRetry});
   session = std::exchange(end.committed, {});

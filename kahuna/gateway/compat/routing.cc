@@ -3,7 +3,8 @@
 #include <limits>
 
 #include "kahuna/gateway/compat/parts.h"
-#include "kahuna/node/routing/service.h"
+#include "kahuna/node/api/frontend_api.h"
+#include "kahuna/node/api/meta.h"
 #include "kahuna/partition/format/map.h"
 #include "kahuna/partition/format/position.h"
 #include "runtime/hash.h"
@@ -21,7 +22,7 @@ std::string key_at(const std::string& position) {
 
 Routing route_space(Cluster& cluster, const std::string& space) {
   Routing routing;
-  const partition::Map* map = cluster.service.map();
+  const partition::Map* map = cluster.service.view().map();
   if (!map) return routing;
   const partition::PositionRange keys = partition::positions_of_space(bucket_of(space));
   Hash128 hash;

@@ -42,9 +42,9 @@ Session::Session(Cluster& cluster, FailedReaders& failed_readers, const Moment& 
                         until),
       durable_(std::in_place, durable_client_, kOneAttempt) {
   durable_client_.charge = ephemeral_client_.charge = charge_;
-  node::Gate* gate = cluster.service.links().gate;
-  if (!gate || !gate->has_users()) return;
-  caller_ = node::Caller::of_user(*gate, "session", user());
+  node::Gate& gate = cluster.service.gate();
+  if (!gate.has_users()) return;
+  caller_ = node::Caller::of_user(gate, "session", user());
   monitor_ = caller_->monitor([this] { end_if_denied(); });
 }
 

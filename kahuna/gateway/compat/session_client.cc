@@ -17,7 +17,7 @@ void SessionClient::ask(txn::Request request, Callback<void(Result<txn::Reply>)>
     deadline = std::min(deadline, until_);
   node::RouterSender client(
       cluster_.router, random_, operation_, [this] { return cluster_.next_operation(); },
-      cluster_.service.heard().version, deadline, ephemeral_);
+      cluster_.service.view().marks().version, deadline, ephemeral_);
   // The steps that end a transaction return no data, and a full budget must not hold them up.
   if (kind != partition::kCommit && kind != partition::kTxnUnlock && kind != partition::kTxnConfirm)
     client.charge = charge;

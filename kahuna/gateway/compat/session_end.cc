@@ -4,7 +4,7 @@
 #include "kahuna/gateway/compat/orphans.h"
 #include "kahuna/gateway/compat/session.h"
 #include "kahuna/gateway/compat/session_id.h"
-#include "kahuna/node/transactions/txn_locks.h"
+#include "kahuna/node/transactions/write_locks.h"
 #include "kahuna/partition/format/position.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
@@ -23,7 +23,7 @@ bool Session::may_write(Suspend s, const Name& name) {
   const auto& [is_ephemeral, key] = name;
   if (options_.is_optimistic) return true;
   std::string position = partition::position_of(key);
-  if (is_ephemeral) position = node::TxnLocks::ephemeral_position(std::move(position));
+  if (is_ephemeral) position = node::lock_position(std::move(position), /*ephemeral=*/true);
   if (locked_.contains(position)) return true;
   const int64_t left_ms = (locks_until_ - cluster_.host.clock->now()).millis();
   return lock_positions(s, key, std::move(position), {}, /*exclusive=*/true, left_ms).type ==
@@ -41,8 +41,8 @@ std::optional<Session::Area> Session::area_of(const LockKeys& lock) {
     area.to = partition::position_in(bucket, span.to.empty() ? bucket + "0" : span.to);
   }
   if (lock.ephemeral) {
-    area.from = node::TxnLocks::ephemeral_position(std::move(area.from));
-    if (!area.to.empty()) area.to = node::TxnLocks::ephemeral_position(std::move(area.to));
+    area.from = node::lock_position(std::move(area.from), /*ephemeral=*/true);
+    if (!area.to.empty()) area.to = node::lock_position(std::move(area.to), /*ephemeral=*/true);
   }
   return area;
 }

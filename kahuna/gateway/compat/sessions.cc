@@ -77,7 +77,7 @@ Moment Sessions::next_id() {
   last_.counter = ms == last_.ms ? last_.counter + 1 : 1;
   last_.ms = ms;
   if (last_.counter > kSessionsAtOnceMax) last_ = {.ms = ms + 1, .counter = 1};
-  return make_session_id(own_number_, last_.ms, last_.counter, cluster_.service.watermark());
+  return make_session_id(own_number_, last_.ms, last_.counter, cluster_.service.view().watermark());
 }
 
 void Sessions::note_end(const Moment& id, Session& session) {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "kahuna/gateway/compat/parts.h"
-#include "kahuna/node/routing/service.h"
+#include "kahuna/node/api/frontend_api.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
@@ -48,7 +48,7 @@ Type refusal_of(const Watch& watch) {
 
 class Run {
  public:
-  Run(Suspend s, node::Service& service, const Watch& watch, Watcher& watcher)
+  Run(Suspend s, node::FrontendApi& service, const Watch& watch, Watcher& watcher)
       : s_(s),
         service_(service),
         watch_(watch),
@@ -167,7 +167,7 @@ class Run {
   }
 
   Suspend s_;
-  node::Service& service_;
+  node::FrontendApi& service_;
   const Watch& watch_;
   Watcher& watcher_;
   const std::string bucket_;
@@ -179,7 +179,7 @@ class Run {
 
 }  // namespace
 
-void run_watch(Suspend s, node::Service& service, const Watch& watch, Watcher& watcher) {
+void run_watch(Suspend s, node::FrontendApi& service, const Watch& watch, Watcher& watcher) {
   if (const Type refusal = refusal_of(watch); refusal != Type::kGot)
     return watcher.take({.what = Frame::What::kRefused, .type = refusal});
   Run(s, service, watch, watcher).run();

@@ -63,6 +63,6 @@ class Watcher {
 };
 
 // Runs until the watch has ended, or its client is gone.
-void run_watch(Suspend s, node::Service& service, const Watch& watch, Watcher& watcher);
+void run_watch(Suspend s, node::FrontendApi& service, const Watch& watch, Watcher& watcher);
 
 }  // namespace kahuna::gateway::compat

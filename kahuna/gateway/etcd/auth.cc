@@ -199,7 +199,7 @@ void manage_accounts(Call& call) {
     return call.fail(
         {Code::kInvalidArgument, "kahuna: a name or a password has at most 512 bytes"});
   // Older members would let everybody in.
-  if (call.context.service.level() < kAccountsLevel)
+  if (call.context.service.view().level() < kAccountsLevel)
     return call.fail({Code::kFailedPrecondition,
                       "kahuna: users of a keyspace need this version on all members"});
   if (!has_password) return edit_accounts(call.shared_from_this(), "");

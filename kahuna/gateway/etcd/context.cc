@@ -4,7 +4,7 @@
 
 namespace kahuna::gateway::etcd {
 
-ServerContext::ServerContext(Host& its_host, node::Service& its_service, Options its_options)
+ServerContext::ServerContext(Host& its_host, node::FrontendApi& its_service, Options its_options)
     : host(its_host),
       service(its_service),
       options(std::move(its_options)),
@@ -12,7 +12,8 @@ ServerContext::ServerContext(Host& its_host, node::Service& its_service, Options
       alarm_(*host.clock, [this] { run_due_tasks(); }) {}
 
 void ServerContext::start(std::function<void()> on_directory) {
-  if (!service.is_open()) return later(kRetryPause, [this, on_directory] { start(on_directory); });
+  if (!service.view().is_open())
+    return later(kRetryPause, [this, on_directory] { start(on_directory); });
   service.collect_status([this, on_directory](const node::NodeStatus& status) {
     self = status.node;
     cluster = status.cluster;

@@ -21,7 +21,7 @@ inline constexpr Duration kRetryPause = Duration::millis(50);
 
 class ServerContext {
  public:
-  ServerContext(Host& its_host, node::Service& its_service, Options its_options);
+  ServerContext(Host& its_host, node::FrontendApi& its_service, Options its_options);
   // No request is sent before this call. `on_directory` is that of Directory::follow().
   void start(std::function<void()> on_directory);
 
@@ -34,7 +34,7 @@ class ServerContext {
   void defer(Callback<void()> task) { host.scheduler->defer(alarm_.guard(std::move(task))); }
 
   Host& host;
-  node::Service& service;
+  node::FrontendApi& service;
   const Options options;
   node::Keyspaces keyspaces;
   Directory directory{*this};

@@ -22,7 +22,7 @@ http::Limits fitted_for_etcd(http::Limits limits) {
 
 class EtcdFrontend final : public node::Frontend {
  public:
-  EtcdFrontend(Host& host, node::Service& service, const Options& options)
+  EtcdFrontend(Host& host, node::FrontendApi& service, const Options& options)
       : context_(host, service, options),
         ports_(http::make_ports(host, fitted_for_etcd(http::charged_to(service, options.limits)))) {
   }
@@ -76,13 +76,13 @@ class EtcdFrontend final : public node::Frontend {
 
 node::OpenFrontend open_etcd(Options options) {
   options.limits = http::for_all_loops(std::move(options.limits));
-  return
-      [options = std::move(options)](
-          Host& host, Fibers&, node::Service& service) -> Result<std::unique_ptr<node::Frontend>> {
-        auto made = std::make_unique<EtcdFrontend>(host, service, options);
-        RETURN_IF_ERROR(made->open());
-        return http::on_every_loop(std::move(made));
-      };
+  return [options = std::move(options)](
+             Host& host, Fibers&,
+             node::FrontendApi& service) -> Result<std::unique_ptr<node::Frontend>> {
+    auto made = std::make_unique<EtcdFrontend>(host, service, options);
+    RETURN_IF_ERROR(made->open());
+    return http::on_every_loop(std::move(made));
+  };
 }
 
 }  // namespace kahuna::gateway::etcd

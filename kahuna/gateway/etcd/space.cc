@@ -49,7 +49,7 @@ void Space::read_serializable(Request range, Done done, std::shared_ptr<MemoryCh
 }
 
 uint64_t Space::quota() const {
-  const node::SharedQuotas& quotas = context_.service.quotas();
+  const node::SharedQuotas& quotas = context_.service.view().quotas();
   return quotas.has_any() ? quotas.get()->of_keyspace(name) : 0;
 }
 
@@ -171,7 +171,7 @@ void Space::send_renewals(Renewals renewals, Time deadline) {
 }
 
 PartitionId Space::partition() const {
-  return context_.service.partition_of(std::string(keyspace::kNamePrefix) + name);
+  return context_.service.view().partition_of(std::string(keyspace::kNamePrefix) + name);
 }
 
 uint64_t Space::cluster_id() const {

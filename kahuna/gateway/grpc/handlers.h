@@ -16,7 +16,7 @@ struct Context {
   Fibers& fibers;
   // Fibers of calls hold it, too: they may outlive the site.
   std::shared_ptr<compat::Operations> operations;
-  node::Service& service;
+  node::FrontendApi& service;
   std::shared_ptr<http::Admission> admission;  // of the call; null: the node has no users
 };
 

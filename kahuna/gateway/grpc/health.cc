@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "kahuna/gateway/operators/probes.h"
-#include "kahuna/node/routing/service.h"
+#include "kahuna/node/api/frontend_api.h"
 #include "net/codec/grpc/message.h"
 
 namespace kahuna::gateway::grpc {
@@ -16,8 +16,8 @@ enum Status : uint8_t { kServing = 1, kNotServing = 2, kServiceUnknown = 3 };
 
 class Health final : public Handler, public std::enable_shared_from_this<Health> {
  public:
-  Health(Clock& clock, node::Service& service, std::shared_ptr<Responder> responder, bool watches,
-         std::function<bool(std::string_view)> has_service)
+  Health(Clock& clock, node::FrontendApi& service, std::shared_ptr<Responder> responder,
+         bool watches, std::function<bool(std::string_view)> has_service)
       : service_(service),
         responder_(std::move(responder)),
         watches_(watches),
@@ -64,7 +64,7 @@ class Health final : public Handler, public std::enable_shared_from_this<Health>
     watches_ ? responder_->response().set_open_ended() : responder_->finish(Code::kOk);
   }
 
-  node::Service& service_;
+  node::FrontendApi& service_;
   const std::shared_ptr<Responder> responder_;
   const bool watches_;
   const std::function<bool(std::string_view)> has_service_;
@@ -79,7 +79,7 @@ bool is_health_call(std::string_view path) {
   return path == kHealthCheck || path == kHealthWatch;
 }
 
-std::shared_ptr<Handler> handle_health(Clock& clock, node::Service& service,
+std::shared_ptr<Handler> handle_health(Clock& clock, node::FrontendApi& service,
                                        std::shared_ptr<Responder> responder, std::string_view path,
                                        std::function<bool(std::string_view)> has_service) {
   return std::make_shared<Health>(clock, service, std::move(responder), path == kHealthWatch,

@@ -9,7 +9,7 @@
 #include "net/codec/grpc/call.h"
 
 namespace kahuna::node {
-class Service;
+class FrontendApi;
 }
 
 namespace kahuna::gateway::grpc {
@@ -18,7 +18,7 @@ namespace kahuna::gateway::grpc {
 bool is_health_call(std::string_view path);
 
 // `has_service`: whether the port has a service of that name.
-std::shared_ptr<Handler> handle_health(Clock& clock, node::Service& service,
+std::shared_ptr<Handler> handle_health(Clock& clock, node::FrontendApi& service,
                                        std::shared_ptr<Responder> responder, std::string_view path,
                                        std::function<bool(std::string_view)> has_service);
 

@@ -97,7 +97,7 @@ class GrpcSite final : public http::Site {
 
 std::unique_ptr<http::Site> make_site(Host& host, Fibers& fibers,
                                       std::shared_ptr<compat::Operations> operations,
-                                      node::Service& service) {
+                                      node::FrontendApi& service) {
   return std::make_unique<GrpcSite>(Context{.clock = *host.clock,
                                             .scheduler = *host.scheduler,
                                             .fibers = fibers,

@@ -15,6 +15,6 @@ namespace kahuna::gateway::grpc {
 // All that is referred to outlives the site.
 std::unique_ptr<http::Site> make_site(Host& host, Fibers& fibers,
                                       std::shared_ptr<compat::Operations> operations,
-                                      node::Service& service);
+                                      node::FrontendApi& service);
 
 }  // namespace kahuna::gateway::grpc

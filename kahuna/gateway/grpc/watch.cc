@@ -104,7 +104,7 @@ class Watches final : public Handler, public std::enable_shared_from_this<Watche
 
  private:
   Fibers& fibers_;
-  node::Service& service_;
+  node::FrontendApi& service_;
   const std::shared_ptr<http::Admission> admission_;
   const std::shared_ptr<Responder> responder_;
   std::map<int64_t, std::shared_ptr<Named>> open_;  // by the client's number

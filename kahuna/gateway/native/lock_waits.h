@@ -6,7 +6,7 @@
 #include <map>
 #include <utility>
 
-#include "kahuna/node/services/lock_queues.h"
+#include "kahuna/node/api/withdrawal.h"
 #include "kahuna/partition/state/kinds.h"
 
 namespace kahuna::gateway {
@@ -24,7 +24,7 @@ class LockWaits {
   bool empty() const { return withdrawals_.empty(); }
 
   // A withdrawal that fails is not repeated: a change of leaders empties the queue anyway.
-  void withdraw_all(node::Service& service) {
+  void withdraw_all(node::FrontendApi& service) {
     for (auto& [id, withdrawal] : std::exchange(withdrawals_, {}))
       service.ask(std::move(withdrawal), [](node::Response&&) {});
   }

@@ -1,10 +1,10 @@
 #include "kahuna/gateway/native/native.h"
 
 #include "kahuna/gateway/native/lock_waits.h"
+#include "kahuna/node/api/frontend_api.h"
 #include "kahuna/node/auth/boundaries.h"
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/node/auth/rights.h"
-#include "kahuna/node/routing/service.h"
 #include "kahuna/node/transport/wire_requests.h"
 #include "runtime/actor.h"
 #include "runtime/check.h"
@@ -23,7 +23,7 @@ struct QueuedRequest {
 // The state that all connections of the frontend share.
 struct Shared {
   Host& host;
-  node::Service& service;
+  node::FrontendApi& service;
   flatbuffers::FlatBufferBuilder builder{1024};
   std::vector<std::unique_ptr<node::Request>> spare;  // so that their strings keep their memory
   Lifetime lifetime;
@@ -31,7 +31,7 @@ struct Shared {
 constexpr size_t kSpareMax = 64, kSpareBytesMax = 4096;
 
 // Sends the responses of one client. They may arrive after its connection is gone.
-class Responder final : public node::Service::Asker {
+class Responder final : public node::Responder {
  public:
   Responder(Shared& shared, codec::FrameConnection& connection, bool forwards,
             Callback<void()> close)
@@ -70,13 +70,14 @@ class Responder final : public node::Service::Asker {
   }
   void send(uint64_t id, const node::Response& response) {
     if (!connection_) return;
-    const ByteView bytes = encode(response, id, shared_.service.watermark(), shared_.builder);
+    const ByteView bytes =
+        encode(response, id, shared_.service.view().watermark(), shared_.builder);
     // A client that does not even read the responses to its writes must not fill our memory.
     if (!connection_->send(codec::FrameKind::kResponse, bytes)) close_();
   }
   Result<> admit_answer(size_t bytes) const override {
     if (!connection_) return {};
-    if (connection_->unsent_bytes() >= shared_.service.answer_bytes_max())
+    if (connection_->unsent_bytes() >= shared_.service.frontend_options().answer_bytes_max)
       return fail(ErrorCode::kOverloaded,
                   "this connection has too many unread responses; read less at a time");
     // The request's own charge covers a small response.
@@ -152,7 +153,7 @@ class Client final : public Actor<QueuedRequest> {
   Result<> receive(Suspend s, QueuedRequest queued) override {
     const node::Gate& gate = shared_.service.gate();
     // The service itself refuses requests before it opens.
-    if (caller_ && (shared_.service.is_open() ? gate.may_have_users() : gate.has_users())) {
+    if (caller_ && (shared_.service.view().is_open() ? gate.may_have_users() : gate.has_users())) {
       if (!responder_->caller) responder_->caller = caller_;
       caller_->prepare(s);
       node::send_as(caller_, shared_.service, std::move(*queued.request), responder_, queued.id);
@@ -179,7 +180,7 @@ class Session final : public node::NativeFrontend::Session {
         forwards_(forwards),
         account_(connection.account()),
         responder_(make_counted<Responder>(shared, connection, forwards, std::move(close))) {
-    const ActorOptions options{.mailbox_capacity = shared.service.requests_max(),
+    const ActorOptions options{.mailbox_capacity = shared.service.frontend_options().requests_max,
                                .max_restarts = 0};
     std::shared_ptr<node::Caller> caller;
     if (!forwards)
@@ -243,7 +244,7 @@ class Session final : public node::NativeFrontend::Session {
 
 class NativeFrontend final : public node::NativeFrontend {
  public:
-  NativeFrontend(Host& host, Fibers& fibers, node::Service& service)
+  NativeFrontend(Host& host, Fibers& fibers, node::FrontendApi& service)
       : shared_{host, service}, actors_(fibers, [](const std::string&, const Error&) {
           UNREACHABLE("a bad request gets an error response, and never fails the actor");
         }) {}
@@ -263,7 +264,7 @@ class NativeFrontend final : public node::NativeFrontend {
 }  // namespace
 
 std::unique_ptr<node::NativeFrontend> open_native(Host& host, Fibers& fibers,
-                                                  node::Service& service) {
+                                                  node::FrontendApi& service) {
   return std::make_unique<NativeFrontend>(host, fibers, service);
 }
 

@@ -14,6 +14,6 @@ namespace kahuna::gateway {
 
 // For node::Options::open_door.
 std::unique_ptr<node::NativeFrontend> open_native(Host& host, Fibers& fibers,
-                                                  node::Service& service);
+                                                  node::FrontendApi& service);
 
 }  // namespace kahuna::gateway

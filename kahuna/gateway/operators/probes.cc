@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/node/api/frontend_api.h"
 #include "kahuna/node/loops/status.h"
-#include "kahuna/node/routing/service.h"
 
 namespace kahuna::gateway::operators {
 namespace {
@@ -61,7 +61,7 @@ bool is_probe(std::string_view path) {
   return is_at_or_below(path, kLivePath) || is_at_or_below(path, kReadyPath);
 }
 
-void serve_probe(node::Service& service, const http::Head& head,
+void serve_probe(node::FrontendApi& service, const http::Head& head,
                  const std::shared_ptr<http::Response>& response) {
   const bool is_liveness = is_at_or_below(head.path, kLivePath);
   Checks checks = is_liveness ? Checks{kAlive} : Checks(kAllChecks.begin(), kAllChecks.end());

@@ -10,7 +10,7 @@
 #include "net/codec/http/exchange.h"
 
 namespace kahuna::node {
-class Service;
+class FrontendApi;
 struct NodeStatus;
 }  // namespace kahuna::node
 
@@ -20,7 +20,7 @@ bool is_ready(const node::NodeStatus& status);
 
 // /livez, /readyz, or a single check below one of them.
 bool is_probe(std::string_view path);
-void serve_probe(node::Service& service, const http::Head& head,
+void serve_probe(node::FrontendApi& service, const http::Head& head,
                  const std::shared_ptr<http::Response>& response);
 
 }  // namespace kahuna::gateway::operators

@@ -28,12 +28,12 @@ node::Request report_request(std::string_view name, std::string body, Duration t
 }
 
 // One array of samples for each member that answers.
-void collect_history(node::Service& service, const std::shared_ptr<http::Response>& response) {
+void collect_history(node::FrontendApi& service, const std::shared_ptr<http::Response>& response) {
   struct Collection {
     size_t left = 0;
     std::vector<std::string> nodes;
   };
-  const std::vector<NodeId> members = service.members();
+  const std::vector<NodeId> members = service.view().members();
   const auto all = std::make_shared<Collection>(members.size());
   if (members.empty()) return send_json(*response, 200, "{}");
   for (const NodeId member : members) {
@@ -47,8 +47,8 @@ void collect_history(node::Service& service, const std::shared_ptr<http::Respons
         send_json(*response, 200, text::Object().list("nodes", std::move(all->nodes)).take());
     };
     node::Request request = report_request("history", {}, kHistoryTimeout);
-    member == service.self() ? service.ask(std::move(request), add)
-                             : service.send_via(member, std::move(request), add);
+    member == service.view().self() ? service.ask(std::move(request), add)
+                                    : service.send_via(member, std::move(request), add);
   }
 }
 
@@ -70,7 +70,7 @@ Result<std::string> parameters_of(std::string_view name, std::string_view typed)
 
 }  // namespace
 
-bool serve_report(node::Service& service, const http::Head& head,
+bool serve_report(node::FrontendApi& service, const http::Head& head,
                   const std::shared_ptr<http::Response>& response) {
   const std::string_view name = std::string_view(head.path).substr(head.path.rfind('/') + 1);
   if (head.path != std::string("/dashboard/").append(name)) return false;

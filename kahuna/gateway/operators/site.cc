@@ -10,8 +10,8 @@
 #include "kahuna/gateway/operators/reports.h"
 #include "kahuna/gateway/operators/summary.h"
 #include "kahuna/gateway/server/admission.h"
+#include "kahuna/node/api/frontend_api.h"
 #include "kahuna/node/loops/status.h"
-#include "kahuna/node/routing/service.h"
 
 namespace kahuna::gateway::operators {
 namespace {
@@ -28,7 +28,8 @@ void respond(const Sent& response, int status, std::string_view type, std::strin
 
 class Operators final : public http::Site {
  public:
-  Operators(node::Service& service, MoreMetrics more) : service_(service), more_(std::move(more)) {}
+  Operators(node::FrontendApi& service, MoreMetrics more)
+      : service_(service), more_(std::move(more)) {}
 
   std::unique_ptr<http::Exchange> open(http::Head head, Sent response) override {
     return http::collect(
@@ -77,8 +78,9 @@ class Operators final : public http::Site {
         [&service = service_, more = more_, response](const node::NodeStatus& status) {
           Exposition out;
           add_backups(out, status);
-          add_quotas(out, *service.quotas().get());
-          if (const auto& measure = service.options().measure_process) add_process(out, measure());
+          add_quotas(out, *service.view().quotas().get());
+          if (const auto& measure = service.frontend_options().measure_process)
+            add_process(out, measure());
           const auto send = [response, text = metrics_of(status, *service.budget()) +
                                               out.text()](const std::string& rest) {
             respond(response, 200, "text/plain; version=0.0.4; charset=utf-8", text + rest);
@@ -87,7 +89,7 @@ class Operators final : public http::Site {
         });
   }
 
-  node::Service& service_;
+  node::FrontendApi& service_;
   const MoreMetrics more_;
 };
 
@@ -97,7 +99,7 @@ bool is_for_operators(std::string_view path) {
   return path == "/" || path.starts_with("/dashboard/") || is_probe(path) || path == "/metrics";
 }
 
-std::unique_ptr<http::Site> make_site(node::Service& service, MoreMetrics more) {
+std::unique_ptr<http::Site> make_site(node::FrontendApi& service, MoreMetrics more) {
   return std::make_unique<Operators>(service, std::move(more));
 }
 

@@ -8,7 +8,7 @@
 #include "net/codec/http/exchange.h"
 
 namespace kahuna::node {
-class Service;
+class FrontendApi;
 struct NodeStatus;
 }  // namespace kahuna::node
 
@@ -18,6 +18,6 @@ bool is_for_operators(std::string_view path);
 // `more` adds the metrics of a port, and may be empty. It calls `done` with their text.
 using MoreMetrics = std::function<void(const node::NodeStatus& status,
                                        std::function<void(const std::string&)> done)>;
-std::unique_ptr<http::Site> make_site(node::Service& service, MoreMetrics more = {});
+std::unique_ptr<http::Site> make_site(node::FrontendApi& service, MoreMetrics more = {});
 
 }  // namespace kahuna::gateway::operators

@@ -4,8 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include "kahuna/node/api/frontend_api.h"
 #include "kahuna/node/loops/status.h"
-#include "kahuna/node/routing/service.h"
 #include "kahuna/text/json.h"
 #include "kahuna/text/writer.h"
 
@@ -45,7 +45,7 @@ std::string with_status(const std::string& name, const std::string& status) {
 
 }  // namespace
 
-void collect_summary(node::Service& service, Callback<void(std::string)> done) {
+void collect_summary(node::FrontendApi& service, Callback<void(std::string)> done) {
   service.collect_status([&service, done = std::move(done)](const node::NodeStatus& own) mutable {
     auto all = std::make_shared<Collection>();
     all->own_name = own.name;

@@ -6,12 +6,12 @@
 #include "runtime/callback.h"
 
 namespace kahuna::node {
-class Service;
+class FrontendApi;
 }
 
 namespace kahuna::gateway::operators {
 
 // JSON. A member that does not answer within a second is listed with the error.
-void collect_summary(node::Service& service, Callback<void(std::string)> done);
+void collect_summary(node::FrontendApi& service, Callback<void(std::string)> done);
 
 }  // namespace kahuna::gateway::operators

@@ -274,7 +274,8 @@ void Connection::start(const CountedPtr<Entry>& entry) {
 
 // The service would refuse these commands, too. But clients of Redis know LOADING, and wait it out.
 bool Connection::refuses_while_starting(Entry& entry) {
-  if (context_.cluster.service.is_open() || MUTANT(redis_serves_while_starting)) return false;
+  if (context_.cluster.service.view().is_open() || MUTANT(redis_serves_while_starting))
+    return false;
   const Command& command = *entry.command;
   const bool uses_keys = queued_ ? command.control == Control::kExec
                                  : command.run || command.control == Control::kWatch ||
@@ -367,7 +368,7 @@ void Connection::start_writes(const CountedPtr<Entry>& first) {
 
 void Connection::send_request(const CountedPtr<Entry>& entry) {
   node::Request request{.hides_versions = true};
-  if (!make_request(entry->job(), context_.cluster.service.level(), request.command))
+  if (!make_request(entry->job(), context_.cluster.service.view().level(), request.command))
     return run_transaction(context_, entry);
   if (entry->command->writes) {
     entry->operation = context_.cluster.next_operation();
@@ -382,7 +383,7 @@ void Connection::send_request(const CountedPtr<Entry>& entry) {
 void Connection::retry(Entry& entry) {
   entry.is_retried = true;
   node::Request request{.hides_versions = true};
-  CHECK(make_request(entry.job(), context_.cluster.service.level(), request.command));
+  CHECK(make_request(entry.job(), context_.cluster.service.view().level(), request.command));
   if (MUTANT(redis_asks_again_as_new)) entry.operation = context_.cluster.next_operation();
   request.command.operation = entry.operation;
   request.again = entry.is_doubtful;

@@ -155,7 +155,7 @@ void needs_to_list_clients(Args, const NeedRight& need) {
 Result<Reply> client_list(Args args, Scope& scope) {
   if (args.size() > 2) return syntax_error();
   const std::vector<node::Response> own = scope.context.notices.ask(
-      scope.s, {scope.context.cluster.service.self()}, make_notice(Notice::kClients).bytes);
+      scope.s, {scope.context.cluster.service.view().self()}, make_notice(Notice::kClients).bytes);
   if (!own[0].ok()) return fail(own[0].error);
   return Reply{.kind = Reply::Kind::kVerbatim, .text = "txt:" + own[0].value};
 }
@@ -211,7 +211,7 @@ Reply command(Args args, Client& client) {
 
 Reply time(Args, Client& client) {
   constexpr int64_t kMicros = 1'000'000;
-  const int64_t now = client.context.cluster.service.agreed_clock().wall().nanos() / 1000;
+  const int64_t now = client.context.cluster.service.view().agreed_clock().wall().nanos() / 1000;
   return Reply::list({text(std::to_string(now / kMicros)), text(std::to_string(now % kMicros))});
 }
 

@@ -76,7 +76,7 @@ node::Latencies all_endings(const node::Meter::Operation& command) {
 }
 
 void add_server(InfoText& out, const ServerContext& context) {
-  const Clock& clock = context.cluster.service.agreed_clock();
+  const Clock& clock = context.cluster.service.view().agreed_clock();
   const auto up = static_cast<uint64_t>((clock.now() - context.began).millis() / 1000);
   out.section("Server");
   out.line("redis_version", kRedisVersion);
@@ -102,7 +102,7 @@ void add_figures(InfoText& out, const ServerContext& context) {
   out.line("maxmemory_policy", "noeviction");
   out.line("number_of_cached_scripts", context.port->scripts.size());
   out.section("Persistence");
-  out.line("loading", context.cluster.service.is_open() ? 0 : 1);
+  out.line("loading", context.cluster.service.view().is_open() ? 0 : 1);
   out.line("rdb_bgsave_in_progress", 0);
   out.line("aof_enabled", 1);
   out.line("aof_rewrite_in_progress", 0);
@@ -224,7 +224,7 @@ void needs_to_configure(Args args, const NeedRight& need) {
 Result<Reply> info(Args args, Scope& scope) {
   ServerContext& context = scope.context;
   const Clock& clock = *context.cluster.host.clock;
-  const bool is_open = context.cluster.service.is_open();
+  const bool is_open = context.cluster.service.view().is_open();
   InfoText out(args.subspan(1));
   if (is_open && (out.shows("memory") || out.shows("stats") || out.shows("commandstats", false)) &&
       (args.size() > 1 || clock.now() >= context.figures_until))

@@ -54,9 +54,9 @@ std::shared_ptr<node::Caller> Connection::make_caller(access::Credentials creden
 }
 
 bool Connection::awaits_caller(const CountedPtr<Entry>& next) {
-  node::Service& service = context_.cluster.service;
+  node::FrontendApi& service = context_.cluster.service;
   // Before the service opens, commands on keys get LOADING.
-  if (!(service.is_open() ? service.gate().may_have_users() : service.gate().has_users())) {
+  if (!(service.view().is_open() ? service.gate().may_have_users() : service.gate().has_users())) {
     caller_.reset();
     return false;
   }

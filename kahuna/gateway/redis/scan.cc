@@ -89,8 +89,8 @@ uint64_t make_cursor(ServerContext& context, const std::string& key) {
   const uint64_t cursor = (hash64(as_bytes(key)) >> kDroppedBits) | 1;
   context.port->cursors.add(cursor, key);
   const std::string notice = make_notice(Notice::kCursor).number(cursor).text(key).bytes;
-  for (const NodeId node : context.cluster.service.members())
-    if (node != context.cluster.service.self())
+  for (const NodeId node : context.cluster.service.view().members())
+    if (node != context.cluster.service.view().self())
       context.notices.send(node, notice, kRequestTimeout, [](auto&&) {});
   return cursor;
 }

@@ -29,15 +29,15 @@ void serve_other_nodes(const std::shared_ptr<ServerContext>& shared) {
 
 }  // namespace
 
-ServerContext::ServerContext(Host& host, Fibers& fibers, node::Service& service,
+ServerContext::ServerContext(Host& host, Fibers& fibers, node::FrontendApi& service,
                              const http::Limits& its_limits, std::shared_ptr<PortState> its_port)
     : cluster(host, fibers, service),
       port(std::move(its_port)),
-      commands(service.agreed_clock()),
+      commands(service.view().agreed_clock()),
       seen(host.random("redis reads").next()),
       limits(its_limits),
       began(host.clock->now()) {
-  port->loops |= uint64_t{1} << service.loop();
+  port->loops |= uint64_t{1} << service.view().loop();
   notices.on(Notice::kCursor, [this](Unpacker& in, Packer&) {
     const uint64_t cursor = in.number();
     port->cursors.add(cursor, std::string(in.text()));
@@ -63,21 +63,21 @@ node::Meter::Begun ServerContext::begin(const Command* command) {
 }
 
 node::OpenFrontend open_redis(Address listen, http::Limits limits) {
-  return
-      [listen = std::move(listen), limits = http::for_all_loops(std::move(limits)),
-       port = std::make_shared<PortState>()](Host& host, Fibers& fibers, node::Service& service) {
-        const auto factory = [&](const http::Limits& its) -> http::MakeProtocol {
-          const auto context = std::make_shared<ServerContext>(host, fibers, service, its, port);
-          context->cluster.owner = context;
-          serve_other_nodes(context);
-          return [context](http::Transport& transport, std::string_view, bool is_refused) {
-            return std::make_unique<Connection>(transport, *context, is_refused);
-          };
-        };
-        auto opened = http::serve(host, listen, factory, http::charged_to(service, limits));
-        if (opened && service.loop() == 0) port->number = (*opened)->address().port;
-        return http::on_every_loop(std::move(opened));
+  return [listen = std::move(listen), limits = http::for_all_loops(std::move(limits)),
+          port = std::make_shared<PortState>()](Host& host, Fibers& fibers,
+                                                node::FrontendApi& service) {
+    const auto factory = [&](const http::Limits& its) -> http::MakeProtocol {
+      const auto context = std::make_shared<ServerContext>(host, fibers, service, its, port);
+      context->cluster.owner = context;
+      serve_other_nodes(context);
+      return [context](http::Transport& transport, std::string_view, bool is_refused) {
+        return std::make_unique<Connection>(transport, *context, is_refused);
       };
+    };
+    auto opened = http::serve(host, listen, factory, http::charged_to(service, limits));
+    if (opened && service.view().loop() == 0) port->number = (*opened)->address().port;
+    return http::on_every_loop(std::move(opened));
+  };
 }
 
 }  // namespace kahuna::gateway::redis

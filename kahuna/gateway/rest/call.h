@@ -49,7 +49,7 @@ std::span<const Route> cluster_routes();  // cluster.cc
 
 // POST /v1/kv/watch: a server-sent event for each frame, until the watch has ended (frames.cc).
 inline constexpr std::string_view kFramesPath = "/v1/kv/watch";
-void serve_frames(Suspend s, node::Service& service, const text::Reader& in,
+void serve_frames(Suspend s, node::FrontendApi& service, const text::Reader& in,
                   http::Response& response, std::shared_ptr<http::Admission> admission);
 
 // A name and its durability. With a durability that does not exist the name is empty, which every

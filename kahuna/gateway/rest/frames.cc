@@ -74,7 +74,7 @@ class Events final : public compat::Watcher {
 
 }  // namespace
 
-void serve_frames(Suspend s, node::Service& service, const text::Reader& in,
+void serve_frames(Suspend s, node::FrontendApi& service, const text::Reader& in,
                   http::Response& response, std::shared_ptr<http::Admission> admission) {
   compat::Watch watch = read_watch(in);
   watch.admission = std::move(admission);

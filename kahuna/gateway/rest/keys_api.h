@@ -28,7 +28,7 @@ void serve_keys(Suspend s, compat::Operations& operations, const KeysRequest& re
 // The keys with a prefix (listing.cc). The fiber has a charge.
 void serve_listing(Suspend s, compat::Operations& operations, const KeysRequest& request);
 // Sends events until the client is gone (watch.cc).
-void serve_watch(Suspend s, node::Service& service, const KeysRequest& request);
+void serve_watch(Suspend s, node::FrontendApi& service, const KeysRequest& request);
 
 // Sends the status and text for a failed operation.
 void refuse_type(http::Response& response, compat::Type type);

@@ -34,7 +34,7 @@ std::optional<std::string> body_of(std::string_view query) {
 
 class Rest final : public http::Site {
  public:
-  Rest(Fibers& fibers, std::shared_ptr<compat::Operations> operations, node::Service& service)
+  Rest(Fibers& fibers, std::shared_ptr<compat::Operations> operations, node::FrontendApi& service)
       : fibers_(fibers), operations_(std::move(operations)), service_(service) {
     for (const auto routes :
          {key_routes(), list_routes(), session_routes(), lock_routes(), cluster_routes()})
@@ -113,7 +113,7 @@ class Rest final : public http::Site {
 
   Fibers& fibers_;
   const std::shared_ptr<compat::Operations> operations_;
-  node::Service& service_;
+  node::FrontendApi& service_;
   std::map<std::string_view, const Route*> routes_;  // by path
 };
 
@@ -121,7 +121,7 @@ class Rest final : public http::Site {
 
 std::unique_ptr<http::Site> make_site(Fibers& fibers,
                                       std::shared_ptr<compat::Operations> operations,
-                                      node::Service& service) {
+                                      node::FrontendApi& service) {
   return std::make_unique<Rest>(fibers, std::move(operations), service);
 }
 

@@ -15,6 +15,6 @@ std::string openapi(std::string_view more_paths, std::string_view more_schemas);
 // All outlive the site. It answers for every path that begins with "/v1/".
 std::unique_ptr<http::Site> make_site(Fibers& fibers,
                                       std::shared_ptr<compat::Operations> operations,
-                                      node::Service& service);
+                                      node::FrontendApi& service);
 
 }  // namespace kahuna::gateway::rest

@@ -9,7 +9,7 @@
 
 #include "kahuna/gateway/rest/keys_api.h"
 #include "kahuna/gateway/server/admission.h"
-#include "kahuna/node/routing/service.h"
+#include "kahuna/node/api/frontend_api.h"
 #include "kahuna/text/writer.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
@@ -61,7 +61,7 @@ struct Place {
   }
 };
 
-node::Response poll_events(Suspend s, node::Service& service, const std::string& key,
+node::Response poll_events(Suspend s, node::FrontendApi& service, const std::string& key,
                            bool is_prefix, const Place& place, Duration wait) {
   node::Request request;
   request.command.kind = node::kWatchRequest;
@@ -127,7 +127,7 @@ void end_watch(http::Response& response, bool has_begun, int status, const std::
 
 }  // namespace
 
-void serve_watch(Suspend s, node::Service& service, const KeysRequest& request) {
+void serve_watch(Suspend s, node::FrontendApi& service, const KeysRequest& request) {
   http::Response& response = *request.response;
   Place place;
   if (const std::string_view last = request.head["last-event-id"];

@@ -10,8 +10,8 @@
 #include "kahuna/gateway/server/json_response.h"
 #include "kahuna/gateway/v1/openapi.h"
 #include "kahuna/gateway/v1/site.h"
+#include "kahuna/node/api/frontend_api.h"
 #include "kahuna/node/auth/gate.h"
-#include "kahuna/node/routing/service.h"
 #include "net/codec/grpc/responder.h"
 
 namespace kahuna::gateway::http {
@@ -26,7 +26,7 @@ void serve_openapi(const Head& head, const std::string&, const std::shared_ptr<R
 
 class Root final : public Site {
  public:
-  Root(Host& host, Fibers& fibers, node::Service& service)
+  Root(Host& host, Fibers& fibers, node::FrontendApi& service)
       : gate_(service.gate()),
         backend_(compat::make_backend(host, fibers, service)),
         rest_(rest::make_site(fibers, compat::make_operations(backend_, "rest"), service)),
@@ -61,7 +61,7 @@ class Root final : public Site {
 
 }  // namespace
 
-std::unique_ptr<Site> make_root(Host& host, Fibers& fibers, node::Service& service) {
+std::unique_ptr<Site> make_root(Host& host, Fibers& fibers, node::FrontendApi& service) {
   return std::make_unique<Root>(host, fibers, service);
 }
 

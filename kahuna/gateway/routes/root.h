@@ -7,12 +7,12 @@
 #include "runtime/fiber.h"
 
 namespace kahuna::node {
-class Service;
+class FrontendApi;
 }
 
 namespace kahuna::gateway::http {
 
 // For open_http().
-std::unique_ptr<Site> make_root(Host& host, Fibers& fibers, node::Service& service);
+std::unique_ptr<Site> make_root(Host& host, Fibers& fibers, node::FrontendApi& service);
 
 }  // namespace kahuna::gateway::http

@@ -16,8 +16,8 @@ class Requests {
  public:
   // `name` selects the random stream of the operation ids. Requests wait out leader changes for
   // `timeout`.
-  Requests(Host& its_host, Fibers& its_fibers, node::Service& its_service, std::string_view name,
-           Duration timeout)
+  Requests(Host& its_host, Fibers& its_fibers, node::FrontendApi& its_service,
+           std::string_view name, Duration timeout)
       : host(its_host),
         fibers(its_fibers),
         service(its_service),
@@ -39,13 +39,13 @@ class Requests {
                            drops_values);
   }
 
-  OperationId next_operation() { return ids_.next(service.watermark()); }
+  OperationId next_operation() { return ids_.next(service.view().watermark()); }
   Time deadline() const { return host.clock->now() + timeout_; }
-  int64_t wall_ms() const { return service.agreed_clock().wall().nanos() / 1'000'000; }
+  int64_t wall_ms() const { return service.view().agreed_clock().wall().nanos() / 1'000'000; }
 
   Host& host;
   Fibers& fibers;
-  node::Service& service;
+  node::FrontendApi& service;
   node::Router router;
 
  private:

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "kahuna/gateway/server/json_response.h"
+#include "kahuna/node/api/frontend_api.h"
 #include "kahuna/node/auth/gate.h"
-#include "kahuna/node/routing/service.h"
 #include "net/codec/grpc/responder.h"
 #include "net/codec/http/connection.h"
 #include "net/codec/http/h1_protocol.h"
@@ -176,10 +176,10 @@ std::unique_ptr<Ports> make_ports(Host& host, Limits limits) {
   return std::make_unique<Server>(host, limits);
 }
 
-Limits charged_to(node::Service& service, Limits limits) {
+Limits charged_to(node::FrontendApi& service, Limits limits) {
   limits.open_account = [&service] {
     using Kind = MemoryAccount::Kind;
-    const bool has_users = service.links().gate && service.gate().has_users();
+    const bool has_users = service.gate().has_users();
     return make_counted<MemoryAccount>(service.budget(),
                                        has_users ? Kind::kBeforeSignIn : Kind::kSignedIn);
   };
@@ -200,7 +200,7 @@ Limits for_all_loops(Limits limits) {
 node::OpenFrontend open_http(Address listen, MakeSite make_site, Limits limits) {
   return [listen = std::move(listen), make_site = std::move(make_site),
           limits = for_all_loops(std::move(limits))](Host& host, Fibers& fibers,
-                                                     node::Service& service) {
+                                                     node::FrontendApi& service) {
     return on_every_loop(
         serve_http(host, listen, make_site(host, fibers, service), charged_to(service, limits)));
   };

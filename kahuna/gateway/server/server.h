@@ -18,10 +18,10 @@
 namespace kahuna::gateway::http {
 
 using MakeSite =
-    std::function<std::unique_ptr<Site>(Host& host, Fibers& fibers, node::Service& service)>;
+    std::function<std::unique_ptr<Site>(Host& host, Fibers& fibers, node::FrontendApi& service)>;
 
 // `limits`, with connections that are charged to the memory budget of that node.
-Limits charged_to(node::Service& service, Limits limits);
+Limits charged_to(node::FrontendApi& service, Limits limits);
 
 // Marks a frontend whose state is that of a loop, or is safe to share. It takes its limits from for_all_loops().
 Result<std::unique_ptr<node::Frontend>> on_every_loop(

@@ -5,19 +5,19 @@
 #include <utility>
 
 #include "kahuna/client/request.h"
+#include "kahuna/node/api/withdrawal.h"
 #include "kahuna/node/auth/rights.h"
 #include "kahuna/node/client/router_sender.h"
-#include "kahuna/node/services/lock_queues.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::v1 {
 namespace {
 
-void submit(node::Service& service, node::Request&& request, CountedPtr<node::Responder> responder,
-            uint64_t id) {
+void submit(node::FrontendApi& service, node::Request&& request,
+            CountedPtr<node::Responder> responder, uint64_t id) {
   // NC3. The router does not retry after this code.
-  if (responder->is_abandoned() || service.is_closed())
+  if (responder->is_abandoned() || service.view().is_closed())
     return responder->answer(
         id, {.error = {ErrorCode::kRemoved, "this node is stopping, or the call was cancelled"}});
   const std::shared_ptr<node::Caller> caller = std::exchange(request.caller, nullptr);
@@ -29,7 +29,7 @@ void submit(node::Service& service, node::Request&& request, CountedPtr<node::Re
 
 }  // namespace
 
-Backend::Backend(Host& its_host, node::Service& its_service)
+Backend::Backend(Host& its_host, node::FrontendApi& its_service)
     : host(its_host),
       service(its_service),
       router(host, service, std::bind_front(submit, std::ref(service))),
@@ -37,8 +37,8 @@ Backend::Backend(Host& its_host, node::Service& its_service)
       random(host.random("v1")) {}
 
 Result<> Backend::check_serving() const {
-  if (service.is_open() && !service.is_closed()) return {};
-  return fail(ErrorCode::kUnavailable, service.is_open()
+  if (service.view().is_open() && !service.view().is_closed()) return {};
+  return fail(ErrorCode::kUnavailable, service.view().is_open()
                                            ? "this node is stopping; try another one"
                                            : "this node is still starting; try again in a moment");
 }
@@ -79,7 +79,7 @@ void NodeClient::ask(client::Request request, Done<client::Reply> done) {
   node::Request asked = node::request_of(std::move(request));
   asked.ephemeral = settings.ephemeral;
   asked.caller = settings.caller;
-  asked.command.heard = std::max(heard_, backend_.service.heard().version);
+  asked.command.heard = std::max(heard_, backend_.service.view().marks().version);
   if (writes && settings.operation && !MUTANT(request_id_is_ignored)) {
     asked.command.operation = *settings.operation;
     asked.command.watermark = settings.operation->birth;

@@ -20,13 +20,13 @@ namespace kahuna::gateway::v1 {
 // The state that the calls of one loop share.
 struct Backend {
   // Both outlive it.
-  Backend(Host& its_host, node::Service& its_service);
+  Backend(Host& its_host, node::FrontendApi& its_service);
 
   // kUnavailable while the node starts or stops.
   Result<> check_serving() const;
 
   Host& host;
-  node::Service& service;
+  node::FrontendApi& service;
   node::Router router;
   node::OperationIds ids;
   RandomStream random;
@@ -54,7 +54,7 @@ class NodeClient final : public client::Client {
   void ask(client::Request request, Callback<void(Result<client::Reply>)> done) override;
   // With a request id, each retry draws the same numbers.
   uint64_t draw() override;
-  Watermark watermark() const override { return backend_.service.watermark(); }
+  Watermark watermark() const override { return backend_.service.view().watermark(); }
   // Later writes are ordered after that timestamp.
   void hear(Timestamp time) { heard_ = std::max(heard_, time); }
   // Takes the latest request for a lock out of the lock's queue, and sends nothing more.

@@ -91,19 +91,18 @@ Outcome run(Suspend s, Backend& backend, Arrival& arrival) {
 }
 
 void start(Fibers& fibers, std::shared_ptr<Backend> backend, Arrival arrival) {
-  fibers.spawn("v1",
-               [backend = std::move(backend), arrival = std::move(arrival)](Suspend s) mutable {
-                 node::Meter& meter = backend->service.meter();
-                 Route& route = *arrival.route;
-                 if (route.metric == nullptr)
-                   route.metric = &meter.operation("v1", route.method.name);
-                 route.metric->may_last = route.method.may_wait;
-                 const node::Meter::Begun begun = meter.begin(*route.metric);
-                 const Outcome outcome = run(s, *backend, arrival);
-                 begun.end(ending_of(outcome));
-                 outcome ? arrival.channel->finish()
-                         : arrival.channel->fail(outcome.error(), backend->service.watermark());
-               });
+  fibers.spawn(
+      "v1", [backend = std::move(backend), arrival = std::move(arrival)](Suspend s) mutable {
+        node::Meter& meter = backend->service.meter();
+        Route& route = *arrival.route;
+        if (route.metric == nullptr) route.metric = &meter.operation("v1", route.method.name);
+        route.metric->may_last = route.method.may_wait;
+        const node::Meter::Begun begun = meter.begin(*route.metric);
+        const Outcome outcome = run(s, *backend, arrival);
+        begun.end(ending_of(outcome));
+        outcome ? arrival.channel->finish()
+                : arrival.channel->fail(outcome.error(), backend->service.view().watermark());
+      });
 }
 
 // Collects the request of a call in either protocol, and cancels the call when it is destroyed.
@@ -126,7 +125,7 @@ class Receiver {
   }
   void reject(Code code, std::string text) {
     if (!std::exchange(arrival_, {}).channel) return;
-    channel_->fail({code, std::move(text)}, backend_->service.watermark());
+    channel_->fail({code, std::move(text)}, backend_->service.view().watermark());
   }
   void cancel() { channel_->cancel(); }
 
@@ -190,7 +189,7 @@ std::optional<Duration> parse_connect_timeout(std::string_view text) {
 
 class ApiSite final : public http::Site {
  public:
-  ApiSite(Host& host, Fibers& fibers, node::Service& service)
+  ApiSite(Host& host, Fibers& fibers, node::FrontendApi& service)
       : fibers_(fibers), shared_(std::make_shared<Shared>(host, service)) {
     const Schema& schema = Schema::get();
     for (const auto methods :
@@ -228,7 +227,7 @@ class ApiSite final : public http::Site {
     const auto timeout = grpc::parse_timeout(head["grpc-timeout"]);
     if (const Outcome read = read_head(head, "grpc-encoding", "grpc-timeout", timeout, arrival);
         !read) {
-      arrival.channel->fail(read.error(), shared_->service.watermark());
+      arrival.channel->fail(read.error(), shared_->service.view().watermark());
       return nullptr;
     }
     if (timeout) responder->finish_at(clock.now() + *timeout);
@@ -294,7 +293,7 @@ class ApiSite final : public http::Site {
 
 }  // namespace
 
-std::unique_ptr<http::Site> make_site(Host& host, Fibers& fibers, node::Service& service) {
+std::unique_ptr<http::Site> make_site(Host& host, Fibers& fibers, node::FrontendApi& service) {
   return std::make_unique<ApiSite>(host, fibers, service);
 }
 

@@ -9,7 +9,7 @@
 #include "runtime/fiber.h"
 
 namespace kahuna::node {
-class Service;
+class FrontendApi;
 }
 
 namespace kahuna::gateway::v1 {
@@ -17,6 +17,6 @@ namespace kahuna::gateway::v1 {
 inline constexpr std::string_view kPathPrefix = "/kahuna.v1.";
 
 // All outlive the site.
-std::unique_ptr<http::Site> make_site(Host& host, Fibers& fibers, node::Service& service);
+std::unique_ptr<http::Site> make_site(Host& host, Fibers& fibers, node::FrontendApi& service);
 
 }  // namespace kahuna::gateway::v1

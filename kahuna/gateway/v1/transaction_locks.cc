@@ -33,7 +33,7 @@ txn::Restart restart_after(Call& call, txn::ReadSet reads) {
 
 TransactionState claim_for_retry(Call& call, TransactionState aborted) {
   TransactionState next{.age = aborted.age, .conflicts = aborted.conflicts + 1};
-  if (call.backend.service.level() < kQueueLevel) return next;
+  if (call.backend.service.view().level() < kQueueLevel) return next;
   if (!call.in.flag("queue") && next.conflicts < kConflictsBeforeClaim) return next;
   txn::Attempt attempt(call.client, claim_options(), next.age,
                        restart_after(call, std::move(aborted.reads)));

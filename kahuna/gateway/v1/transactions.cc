@@ -188,7 +188,7 @@ Outcome read_in_transaction(Call& call) {
   if (call.in.all("keys").empty() && !call.in.has("range"))
     return refuse(Code::kInvalidArgument, "the read names no keys and no range");
   ASSIGN_OR_RETURN(TransactionState state, state_in(call));
-  const bool queues = call.in.flag("queue") && call.backend.service.level() >= kQueueLevel;
+  const bool queues = call.in.flag("queue") && call.backend.service.view().level() >= kQueueLevel;
   state.restarts |= queues;
   RETURN_IF_ERROR(read_entries(call, state, queues && state.conflict.empty()));
   state.may_hold_locks |=
@@ -209,7 +209,7 @@ Result<> require_fences(Call& call, txn::Attempt& attempt) {
     if (lock.empty() || !fence.has("token"))
       return fail(ErrorCode::kInvalid, "a fence needs the lock's name and the token of the hold");
     std::optional<Revision> newest;
-    if (call.backend.service.level() < kFenceLevel) {
+    if (call.backend.service.view().level() < kFenceLevel) {
       ASSIGN_OR_RETURN(newest, txn::find_hold(call.s, call.client, lock, token));
     }
     attempt.require(lock, token, newest);

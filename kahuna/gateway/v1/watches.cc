@@ -21,7 +21,7 @@ Result<std::string> watch_start(Call& call) {
     return fail(ErrorCode::kInvalid, "the token is not from a watch");
   // A client that resumes may repeat its first request with the token added.
   if (!token.empty() || !version) return token;
-  if (Timestamp(*version) > call.backend.service.heard().version) {
+  if (Timestamp(*version) > call.backend.service.view().marks().version) {
     ASSIGN_OR_RETURN(const Timestamp now, call.ask<Timestamp>(client::now, std::nullopt));
     if (Timestamp(*version - 1) > now)
       return fail(ErrorCode::kInvalid,

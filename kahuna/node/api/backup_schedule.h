@@ -10,7 +10,7 @@
 
 namespace kahuna::node {
 
-class Service;
+class FrontendApi;
 
 inline constexpr std::string_view kBackupScheduleSetting = "backup-schedule",
                                   kBackupStateSetting = "backup-state";
@@ -62,7 +62,7 @@ struct TakenBackup {
   std::string warning = {};  // why expired backups remain; empty: none do
 };
 // Takes one backup, and removes those that the schedule no longer keeps. Its fiber may be cancelled.
-using TakeBackup = std::function<Result<TakenBackup>(Suspend s, Host& host, Service& service,
+using TakeBackup = std::function<Result<TakenBackup>(Suspend s, Host& host, FrontendApi& service,
                                                      const BackupSchedule& schedule)>;
 
 }  // namespace kahuna::node

@@ -12,7 +12,7 @@
 
 namespace kahuna::node {
 
-class Service;
+class FrontendApi;
 
 class NativeFrontend {
  public:
@@ -45,12 +45,12 @@ class Frontend {
   // The node then opens it on each of its other loops too, and shares the connections among them.
   bool runs_on_every_loop = false;
 };
-using OpenFrontend =
-    std::function<Result<std::unique_ptr<Frontend>>(Host& host, Fibers& fibers, Service& service)>;
+using OpenFrontend = std::function<Result<std::unique_ptr<Frontend>>(Host& host, Fibers& fibers,
+                                                                     FrontendApi& service)>;
 
 // `host`, `fibers` and `service` outlive the frontend. Each loop opens one.
-using OpenNativeFrontend =
-    std::function<std::unique_ptr<NativeFrontend>(Host& host, Fibers& fibers, Service& service)>;
+using OpenNativeFrontend = std::function<std::unique_ptr<NativeFrontend>(Host& host, Fibers& fibers,
+                                                                         FrontendApi& service)>;
 
 // The former names, for programs that embed a node.
 using Door = NativeFrontend;

@@ -107,7 +107,7 @@ void Directory::confirm() {
     confirming_since_.reset();
     release();
   };
-  if (!service_.is_open()) return on_answer({.error = not_current()});
+  if (!service_.view().is_open()) return on_answer({.error = not_current()});
   update();
   service_.ask(comparison(kUsersRecordRequest, revision_, kRefresh), on_answer);
 }

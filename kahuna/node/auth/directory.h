@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "kahuna/access/admin_command.h"
+#include "kahuna/node/api/frontend_api.h"
 #include "kahuna/node/api/meta.h"
-#include "kahuna/node/routing/service.h"
 #include "runtime/timer.h"
 
 namespace kahuna::node {
@@ -31,7 +31,7 @@ class Directory {
   };
 
   // All outlive it. `meta` is null on the other loops.
-  Directory(Host& host, Meta* meta, Service& service, Connected connected)
+  Directory(Host& host, Meta* meta, FrontendApi& service, Connected connected)
       : clock_(*host.clock),
         meta_(meta),
         service_(service),
@@ -84,7 +84,7 @@ class Directory {
 
   Clock& clock_;
   Meta* const meta_;
-  Service& service_;
+  FrontendApi& service_;
   const Connected connected_;
   access::Users users_;
   Revision revision_;

@@ -1,6 +1,7 @@
 #include "kahuna/node/auth/gate.h"
 
 #include "kahuna/node/auth/caller.h"
+#include "kahuna/node/routing/service.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -106,7 +107,7 @@ void Gate::serve(Request&& request, Directory::Answered done) {
 OpenFrontend with_tls(OpenFrontend open, std::string_view frontend,
                       std::shared_ptr<const tls::Context> context, std::string plain_refusal) {
   if (!context) return open;
-  return [=](Host& host, Fibers& fibers, Service& service) {
+  return [=](Host& host, Fibers& fibers, FrontendApi& service) {
     return open(service.gate().secured_host(host, frontend, context, plain_refusal), fibers,
                 service);
   };

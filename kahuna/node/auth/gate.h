@@ -1,10 +1,11 @@
 // The gate authenticates clients and nodes, and owns a node's TLS ports, users and audit log. Frontends reach it by
-// Service::gate(). Each loop has one.
+// FrontendApi::gate(). Each loop has one.
 //
 //   GAT1 with TLS or users, a connection speaks for a node only with the certificate of that node;
 //   GAT2 a frontend authorizes each client request on entry (caller.h). Nodes trust each other's requests.
 #pragma once
 
+#include "kahuna/node/api/activity.h"
 #include "kahuna/node/api/frontend.h"
 #include "kahuna/node/auth/audit.h"
 #include "kahuna/node/auth/directory.h"
@@ -13,6 +14,8 @@
 #include "net/codec/tls.h"
 
 namespace kahuna::node {
+
+class Service;
 
 class Gate {
  public:
@@ -54,8 +57,6 @@ class Gate {
   Audit audit;
   Passwords passwords;
   Directory directory;
-  // Texts that frontends publish for the frontends of other nodes. A kFrontendRequest with a key reads one.
-  std::map<std::string, std::string> notices;
 
  private:
   Host& host_;

@@ -3,16 +3,16 @@
 
 #include <span>
 
+#include "kahuna/node/api/frontend_api.h"
 #include "kahuna/node/auth/caller.h"
-#include "kahuna/node/routing/service.h"
 #include "kahuna/script/program.h"
 #include "kahuna/script/settings.h"
 
 namespace kahuna::node {
 
 // Passes a client's request to the service, or responds with the refusal. The caller is prepared.
-void send_as(const std::shared_ptr<Caller>& caller, Service& service, Request&& request,
-             CountedPtr<Service::Asker> asker, uint64_t id);
+void send_as(const std::shared_ptr<Caller>& caller, FrontendApi& service, Request&& request,
+             CountedPtr<Responder> asker, uint64_t id);
 
 // Checks the keys that the request itself names. send_as() also checks the keys of a lease, and Scripts those
 // of a script.

@@ -13,19 +13,28 @@
 namespace kahuna::node {
 namespace {
 
+// Responds with the refusal, and counts the request.
+void deny(FrontendApi& service, const Request& request, Responder& responder, uint64_t id,
+          Error error) {
+  Meter& meter = service.meter();
+  meter.begin(meter.operation("native", service.handlers().name_of(request.kind())))
+      .end(ending_of(error.code));
+  responder.answer(id, {.error = std::move(error)});
+}
+
 struct Admitted {
   std::shared_ptr<Caller> caller;
-  Service& service;
+  FrontendApi& service;
   Request request;
-  CountedPtr<Service::Asker> asker;
+  CountedPtr<Responder> asker;
   uint64_t id;
 
-  void refuse(Error error) const { service.turn_away(request, asker, id, std::move(error)); }
+  void refuse(Error error) const { deny(service, request, *asker, id, std::move(error)); }
   void proceed() { service.ask(std::move(request), asker, id); }
 };
 
 // A watch waits long. Its caller may have lost the right by the time that events come.
-class AuthorizedWatch final : public Service::Asker {
+class AuthorizedWatch final : public Responder {
  public:
   explicit AuthorizedWatch(Admitted admitted) : its_(std::move(admitted)) {}
 
@@ -48,7 +57,7 @@ class AuthorizedWatch final : public Service::Asker {
 
 // A request that waits for a lock leaves the queue when its caller loses the right. A grant that
 // was decided before stands, because its owner may rely on an earlier hold.
-class AuthorizedLockWait final : public Service::Asker {
+class AuthorizedLockWait final : public Responder {
  public:
   explicit AuthorizedLockWait(Admitted admitted)
       : its_(std::move(admitted)), monitor_(its_.caller->monitor([this] { review(); })) {}
@@ -84,7 +93,7 @@ void authorize_lease(Admitted its, access::Right right, std::string_view from = 
   show.command.body = make_body(
       [&](auto& builder) { return leases::CreateShow(builder, bytes_in(builder, from), true); });
   show.timeout = its.request.timeout;
-  Service& service = its.service;
+  FrontendApi& service = its.service;
   service.ask(std::move(show), [its = std::move(its), right](Response&& response) mutable {
     if (!response.ok()) return its.refuse(std::move(response.error));
     if (response.answer == Answer::kNotFound) return its.proceed();
@@ -109,10 +118,10 @@ void authorize_lease(Admitted its, access::Right right, std::string_view from = 
 
 }  // namespace
 
-void send_as(const std::shared_ptr<Caller>& caller, Service& service, Request&& request,
-             CountedPtr<Service::Asker> asker, uint64_t id) {
+void send_as(const std::shared_ptr<Caller>& caller, FrontendApi& service, Request&& request,
+             CountedPtr<Responder> asker, uint64_t id) {
   if (auto allowed = authorize(*caller, service.handlers(), request); !allowed)
-    return service.turn_away(request, asker, id, std::move(allowed.error()));
+    return deny(service, request, *asker, id, std::move(allowed.error()));
   using partition::Permission;
   const Permission permission = service.handlers().permission_of(request.kind());
   if ((permission == Permission::kLeaseKeys || permission == Permission::kAttach) &&

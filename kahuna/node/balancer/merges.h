@@ -5,8 +5,8 @@
 
 #include <set>
 
-#include "kahuna/node/clock/timestamps.h"
 #include "kahuna/node/client/router.h"
+#include "kahuna/node/clock/timestamps.h"
 #include "kahuna/partition/format/map.h"
 #include "runtime/fiber.h"
 

@@ -93,7 +93,7 @@ class PlacingImpl final : public Placing {
       response.route = parts_.service.route_of(id);
       (*respond)(std::move(response));
     };
-    if (to == parts_.identity->node() && parts_.service.leads(id)) return done({});
+    if (to == parts_.identity->node() && parts_.service.view().leads(id)) return done({});
     if (auto begun = parts_.shards.transfer(id, to, done); !begun) done(std::move(begun));
   }
 

@@ -10,8 +10,8 @@
 #include <memory>
 
 #include "kahuna/node/balancer/options.h"
-#include "kahuna/node/peers/peers.h"
 #include "kahuna/node/client/router.h"
+#include "kahuna/node/peers/peers.h"
 
 namespace kahuna::node {
 

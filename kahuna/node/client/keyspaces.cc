@@ -2,7 +2,7 @@
 
 namespace kahuna::node {
 
-Keyspaces::Keyspaces(Host& host, Service& service)
+Keyspaces::Keyspaces(Host& host, FrontendApi& service)
     : clock_(*host.clock),
       service_(service),
       router_(host, service),
@@ -28,7 +28,7 @@ void Keyspaces::read_page(std::unique_ptr<Pending> pending) {
                               .key = pending->key,
                               .body = keyspace::encode(operation)}};
   if (partition::properties_of(request.kind()).writes())
-    request.command.operation = ids_.next(service_.watermark());
+    request.command.operation = ids_.next(service_.view().watermark());
   request.is_local = pending->reading.is_local;
   const Time deadline = clock_.now() + pending->timeout;
   std::shared_ptr<MemoryCharge> charge = pending->charge;

@@ -24,7 +24,7 @@ class Keyspaces {
   };
 
   // A node has one at most. Both outlive it.
-  Keyspaces(Host& host, Service& service);
+  Keyspaces(Host& host, FrontendApi& service);
   // `done` runs once, perhaps inside this call. `timeout` applies to each page. After kUnknown a write may have
   // happened; after any other error it has not. A grant of the lease 0 gets an id that is drawn here. The pages
   // are added to `charge`.
@@ -45,7 +45,7 @@ class Keyspaces {
   void on_page(std::unique_ptr<Pending> pending, Response& response);
 
   Clock& clock_;
-  Service& service_;
+  FrontendApi& service_;
   Router router_;
   RandomStream random_;
   OperationIds ids_;

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "kahuna/node/routing/pieces.h"
 #include "runtime/probe.h"
 #include "runtime/retry_pause.h"
 
@@ -17,7 +16,7 @@ bool reads_a_page(partition::CommandKind kind) {
 
 }  // namespace
 
-class Router::Attempt final : public Service::Asker {
+class Router::Attempt final : public Responder {
  public:
   Attempt(Router& router, std::shared_ptr<const MemoryCharge> charge)
       : router_(router), charge_(std::move(charge)) {}
@@ -112,14 +111,14 @@ void Router::on_response(uint64_t number, Response&& response) {
   const ErrorCode code = response.error.code;
   const bool is_misplaced = code == ErrorCode::kWrongPartition;
   if (!response.ok() && !(is_misplaced && pending.request.regroups)) {
-    const bool is_gone = is_misplaced && !service_.map()->find(pending.request.partition);
+    const bool is_gone = is_misplaced && !service_.view().map()->find(pending.request.partition);
     pending.in_doubt |= may_have_run(code);
     const Time again = host_.clock->now() + retry_pause(pending.pauses++, code, random_);
     // An operation that is too old and has never run may take a new start watermark.
     // The id of an `own` request belongs to a client or a transaction, and others may have sent it.
     const bool is_reborn = code == ErrorCode::kTooOld && !pending.in_doubt &&
                            !pending.request.again && !pending.request.own;
-    if (is_reborn) pending.request.command.operation.birth = service_.watermark();
+    if (is_reborn) pending.request.command.operation.birth = service_.view().watermark();
     // A leader with room takes over within these pauses. Afterwards only an operator can help.
     constexpr uint32_t kFullDiskPausesMax = 14;
     const bool stays_full = code == ErrorCode::kNoSpace && pending.pauses > kFullDiskPausesMax &&

@@ -7,15 +7,16 @@
 //   RTR3 a listing, a scan or a keyspace's read whose charge is abandoned fails with kTimeout, and is not sent. So every
 //        loop over pages ends within one page after its client has gone. Other requests are sent all the same.
 //
-// Lives on the loop of its Service.
+// Lives on the loop of its FrontendApi.
 #pragma once
 
 #include <functional>
 #include <map>
 
-#include "kahuna/node/routing/service.h"
+#include "kahuna/node/api/frontend_api.h"
 #include "runtime/backoff.h"
 #include "runtime/fiber.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -28,11 +29,11 @@ class Router {
  public:
   static constexpr Duration kPauseMin = Duration::millis(5), kPauseMax = Duration::millis(200);
 
-  // Takes each attempt in place of Service::ask(), such as to authorize it first.
+  // Takes each attempt in place of FrontendApi::ask(), such as to authorize it first.
   using Submit = std::function<void(Request&&, CountedPtr<Responder>, uint64_t id)>;
 
   // `host` and `service` outlive it.
-  Router(Host& host, Service& service, Submit submit = {})
+  Router(Host& host, FrontendApi& service, Submit submit = {})
       : host_(host),
         service_(service),
         submit_(std::move(submit)),
@@ -65,7 +66,7 @@ class Router {
   void on_response(uint64_t number, Response&& response);
 
   Host& host_;
-  Service& service_;
+  FrontendApi& service_;
   const Submit submit_;
   RandomStream random_;
   std::map<uint64_t, Pending> pending_;

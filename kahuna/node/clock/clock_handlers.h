@@ -20,9 +20,9 @@ inline void add_clock_handlers(Service& service, Oracle& oracle, Horizon& horizo
                                   "members run a version that knows of it"}});
     // An older member does not mark its requests.
     const bool after_election =
-        call.request.limit == kAfterElection || service.level() < kQueueLevel;
+        call.request.limit == kAfterElection || service.view().level() < kQueueLevel;
     oracle.issue(
-        service.heard().version, call.request.confirmation,
+        service.view().marks().version, call.request.confirmation,
         [&oracle, &horizon, after_election,
          done = std::move(call.done)](Result<Timestamp> issued) mutable {
           if (!issued) return done({.error = std::move(issued.error())});

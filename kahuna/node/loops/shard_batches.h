@@ -11,9 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "kahuna/journal/journal.h"
-#include "kahuna/node/api/activity.h"
-#include "kahuna/node/api/meter.h"
+#include "kahuna/node/loops/status.h"
 #include "kahuna/node/replica/groups.h"
 #include "runtime/callback.h"
 
@@ -47,20 +45,6 @@ class PeerFrames {
  private:
   std::vector<PeerFrame> frames_;
   size_t bytes_ = 0;
-};
-
-// What one loop knows of its partitions, for people.
-struct LoopStatus {
-  size_t loop = 0;
-  std::vector<ReplicaStatus> replicas;
-  std::vector<Damage> damaged;
-  journal::Statistics journal;
-  LoopCounters counters;
-  // Of its clients.
-  size_t in_flight = 0, sessions = 0;
-  std::vector<Meter::Operation> operations;
-  FineLatencies writes_sent;  // Stage::kSent
-  Contention contention;
 };
 
 struct ToShard {

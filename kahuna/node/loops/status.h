@@ -7,13 +7,29 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/journal/journal.h"
+#include "kahuna/node/api/activity.h"
 #include "kahuna/node/api/backup_schedule.h"
 #include "kahuna/node/api/conditions.h"
 #include "kahuna/node/api/meter.h"
 #include "kahuna/node/cluster/roster.h"
-#include "kahuna/node/loops/shard_batches.h"
+#include "kahuna/node/memory/stages.h"
+#include "kahuna/node/replica/replica_status.h"
 
 namespace kahuna::node {
+
+struct LoopStatus {
+  size_t loop = 0;
+  std::vector<ReplicaStatus> replicas;
+  std::vector<Damage> damaged;
+  journal::Statistics journal;
+  LoopCounters counters;
+  // Of its clients.
+  size_t in_flight = 0, sessions = 0;
+  std::vector<Meter::Operation> operations;
+  FineLatencies writes_sent;  // Stage::kSent
+  Contention contention;
+};
 
 struct NodeStatus {
   struct Peer {

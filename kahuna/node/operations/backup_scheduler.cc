@@ -62,8 +62,10 @@ void BackupScheduler::watch(Suspend s) {
   while (!schedule_.target.empty()) {
     const Time now = host_.clock->now();
     // A node that has met no other member cannot know whether its clock is right.
-    const bool knows_time = service_.agreed_clock().is_set() || service_.leads(kMetaPartition);
-    const bool may_run = service_.is_open() && !service_.is_closed() && knows_time && is_due();
+    const bool knows_time =
+        service_.agreed_clock().is_set() || service_.view().leads(kMetaPartition);
+    const bool may_run =
+        service_.view().is_open() && !service_.view().is_closed() && knows_time && is_due();
     due_since = may_run ? std::min(due_since, now) : Time::max();
     if (may_run && now - due_since >= delay()) {
       run(s);

@@ -10,6 +10,7 @@
 #include "kahuna/node/api/backup_schedule.h"
 #include "kahuna/node/operations/options.h"
 #include "kahuna/node/operations/settings.h"
+#include "kahuna/node/routing/service.h"
 
 namespace kahuna::node {
 

@@ -13,7 +13,7 @@ History::History(Host& host, Service& service, Duration interval)
 void History::sample() {
   static constexpr Duration kKept = Duration::seconds(3600);
   timer_.start_after(interval_, [this] { sample(); });
-  if (!service_.is_open()) return;
+  if (!service_.view().is_open()) return;
   service_.collect_status([this](const NodeStatus& status) {
     if (interval_ * std::ssize(samples_) > kKept) samples_.pop_front();
     samples_.push_back(figures_json(status));

@@ -35,8 +35,8 @@ void QuotaMonitor::update() {
   if (fibers_.live() > 0 || !has_work()) return;
   fibers_.spawn("quotas", [this](Suspend s) {
     while (has_work()) {
-      const bool is_open = service_.is_open();
-      const auto partitions = static_cast<int64_t>(is_open ? service_.map()->size() : 0);
+      const bool is_open = service_.view().is_open();
+      const auto partitions = static_cast<int64_t>(is_open ? service_.view().map()->size() : 0);
       const Duration pause = is_open && !measure(s)
                                  ? kCountingPause
                                  : std::max(kMeasureInterval, kIntervalPerPartition * partitions);

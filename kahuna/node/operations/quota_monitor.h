@@ -10,6 +10,7 @@
 
 #include "kahuna/node/api/quotas.h"
 #include "kahuna/node/operations/settings.h"
+#include "kahuna/node/routing/service.h"
 
 namespace kahuna::node {
 

@@ -73,7 +73,7 @@ Result<std::string> sizes(Suspend s, const UsageWalk& walk, const text::Reader& 
 Result<std::string> leases(Suspend s, const UsageWalk& walk, const text::Reader& parameters) {
   using What = partition::UsageQuery::What;
   partition::UsageQuery query{
-      .what = walk.service.level() >= kDetachLevel ? What::kLeasedKeys : What::kLeases,
+      .what = walk.service.view().level() >= kDetachLevel ? What::kLeasedKeys : What::kLeases,
       .after = parameters.text("after")};
   std::vector<UsageRow> rows;
   bool has_more = true;
@@ -167,7 +167,7 @@ Result<std::string> Reports::top(Suspend s, const text::Reader& parameters, bool
     WaitGroup pending;
   };
   const auto all = std::make_shared<Collection>();
-  for (const NodeId member : service_.members()) {
+  for (const NodeId member : service_.view().members()) {
     Request request{
         .command = {.kind = kActivityRequest, .body = parameters.bytes("prefix").value_or("")},
         .timeout = kActivityTimeout,
@@ -178,7 +178,7 @@ Result<std::string> Reports::top(Suspend s, const text::Reader& parameters, bool
       all->pending.done();
     };
     all->pending.add(1);
-    request.forwarded = member != service_.self();
+    request.forwarded = member != service_.view().self();
     request.forwarded ? service_.send_via(member, std::move(request), add)
                       : service_.ask(std::move(request), add);
   }
@@ -222,7 +222,7 @@ Result<std::string> Reports::quotas(Suspend s, const UsageWalk& walk) {
   Result<std::vector<UsageRow>> sizes;
   for (;; s.sleep_until(clock_.now() + kCountingRetry)) {
     // The monitor must not count other prefixes meanwhile.
-    quotas = service_.quotas().get();
+    quotas = service_.view().quotas().get();
     sizes = walk.try_prefixes(s, QuotaMonitor::prefixes_of(*quotas));
     if (sizes) break;
     if (sizes.error().code != ErrorCode::kUnavailable || clock_.now() >= walk.deadline)

@@ -52,7 +52,7 @@ void Settings::serve(Call&& call) {
   const partition::Command& command = call.request.command;
   if (Result<> valid = validate_setting(command.key, command.body); !valid)
     return call.done({.error = std::move(valid.error())});
-  if (service_.level() < kUsageLevel)
+  if (service_.view().level() < kUsageLevel)
     return call.done(
         {.error = {ErrorCode::kVersion, "quotas and schedules need this version on all members"}});
   if (!command.body.empty())
@@ -70,7 +70,7 @@ Result<Revision> Settings::replace(Suspend s, std::string_view name, Revision re
                                    std::string value, Time deadline) {
   Response response = router_.call(s,
                                    {.command = {.kind = kSettingRequest,
-                                                .operation = ids_.next(service_.watermark()),
+                                                .operation = ids_.next(service_.view().watermark()),
                                                 .key = std::string(name),
                                                 .body = std::move(value),
                                                 .conditions = {.if_revision = revision}}},

@@ -7,6 +7,7 @@
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/api/operation_ids.h"
 #include "kahuna/node/client/router.h"
+#include "kahuna/node/routing/service.h"
 
 namespace kahuna::node {
 

@@ -17,14 +17,14 @@ constexpr size_t kWalkersMax = 4, kMeasuredAtOnce = 64;
 
 std::vector<partition::PositionRange> user_ranges(const Service& service) {
   std::vector<partition::PositionRange> ranges;
-  for (const partition::Descriptor& each : *service.map())
+  for (const partition::Descriptor& each : *service.view().map())
     if (each.id != kMetaPartition) ranges.push_back({each.start, each.end});
   return ranges;
 }
 
 Result<std::vector<UsagePage>> read_pages(Suspend s, const UsageWalk& walk, UsageQuery query,
                                           std::span<const partition::PositionRange> ranges) {
-  if (walk.service.level() < kUsageLevel)
+  if (walk.service.view().level() < kUsageLevel)
     return fail(ErrorCode::kVersion, "this needs the current version on all members");
   std::vector<Request> requests;
   for (const auto& [start, end] : ranges) {

@@ -5,6 +5,7 @@
 
 #include "kahuna/keyspace/messages.h"
 #include "kahuna/node/client/router.h"
+#include "kahuna/node/routing/service.h"
 #include "kahuna/partition/state/usage.h"
 
 namespace kahuna::node {

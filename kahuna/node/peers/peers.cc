@@ -48,7 +48,7 @@ Dialer* Peers::dialer_of(NodeId node) const {
 
 void Peers::flush(Dialer& dialer) {
   (void)dialer.send(codec::FrameKind::kPeer,
-                    dialer.outbox.finish(identity_->node(), dialer.node, service_.heard()));
+                    dialer.outbox.finish(identity_->node(), dialer.node, service_.view().marks()));
   dialer.outbox.clear();
 }
 
@@ -67,7 +67,7 @@ Result<> Peers::forward(NodeId node, Token token, const Request& request) {
                 "the partition's leader is a node that this one is not connected to");
   Dialer& used = MUTANT(requests_among_replicas) ? *dialer : *dialer->requests;
   return used.send(codec::FrameKind::kRequest,
-                   encode(request, token, service_.watermark(), builder_));
+                   encode(request, token, service_.view().watermark(), builder_));
 }
 
 void Peers::on_response(Dialer&, ByteView payload) {

@@ -155,7 +155,7 @@ class Peers final : public Forwarder,
   void on_roster() override;
   void ask_whether_gone() override;
   void on_departed() override { hooks_.on_departed(); }
-  Watermark watermark() const override { return service_.watermark(); }
+  Watermark watermark() const override { return service_.view().watermark(); }
   void hear(Watermark watermark) override { service_.hear(watermark); }
   void on_join_refused(Error error) override { hooks_.stop(std::move(error)); }
   void on_members_told(const std::vector<HelloMember>& members) override;

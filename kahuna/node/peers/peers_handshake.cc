@@ -14,7 +14,7 @@ Hello Peers::own_hello() const {
   if (identity_) h.boots = identity_->boots();
   h.name = options_.name;
   h.level = options_.limits.level_max;
-  h.watermark = service_.watermark();
+  h.watermark = service_.view().watermark();
   h.wall = host_.clock->wall();
   h.address = to_string(advertised());
   h.roster_revision = roster().revision;

@@ -31,7 +31,7 @@ WallTime Peers::update_wall() {
   if (!identity_ || MUTANT(own_clock_is_trusted)) return own;
   const Time now = host_.clock->now();
   clocks_.observe(identity_->node(), own, now);
-  const auto version_ms = static_cast<int64_t>(txn::millis_of(service_.heard().version));
+  const auto version_ms = static_cast<int64_t>(txn::millis_of(service_.view().marks().version));
   const WallTime passed =
       WallTime() + Duration::millis(version_ms) - Duration::millis(txn::Timeline::kWindowMillis);
   const std::optional<WallTime> agreed = clocks_.estimate(present(), passed, now);

@@ -132,7 +132,7 @@ void Peers::send_gone(NodeId node, const partition::Descriptor& partition) {
     Dialer* dialer = dialer_of(node);
     if (found.empty() || !dialer || !dialer->up()) return;
     for (const partition::Descriptor& gone : found.mapped())
-      if (const auto next = generation_behind(*service_.map(), gone))
+      if (const auto next = generation_behind(*service_.view().map(), gone))
         dialer->outbox.add_gone(gone, *next);
     flush(*dialer);
   });

@@ -2,17 +2,11 @@
 #pragma once
 
 #include "kahuna/node/api/options.h"
+#include "kahuna/node/replica/replica_status.h"
 #include "kahuna/node/replica/state/group_table.h"
 #include "kahuna/node/replica/state/placements.h"
 
 namespace kahuna::node {
-
-// A damaged log, or a lost state that no leader can send.
-struct Damage {
-  PartitionId partition;
-  std::string text;
-  bool stopped = false;  // no replica can lead until one with the lost data is back
-};
 
 class DamageReports {
  public:

@@ -50,13 +50,6 @@
 
 namespace kahuna::node {
 
-// What a node tells people of a replica.
-struct ReplicaStatus {
-  raft::Status raft;
-  LogTime log_time;     // applied; 0 while there is no state
-  bool shared = false;  // somebody else votes on it, who therefore has a state
-};
-
 class Groups final : SnapshotStreams::Hooks,
                      Proposer::Listener,
                      Applier::Listener,

@@ -12,7 +12,7 @@ std::function<void(Call&&)> with_member_relay(Service& service, std::function<vo
     const std::string address = std::exchange(call.request.command.value, {});
     if (address.empty()) return serve(std::move(call));
     const std::vector<NodeId> members =
-        service.is_open() ? service.members() : std::vector<NodeId>();
+        service.view().is_open() ? service.view().members() : std::vector<NodeId>();
     const auto member = std::ranges::find_if(
         members, [&](NodeId node) { return service.links().peers->address_of(node) == address; });
     if (member == members.end())
@@ -26,7 +26,7 @@ std::function<void(Call&&)> with_member_relay(Service& service, std::function<vo
       }
       done(std::move(response));
     };
-    if (*member == service.self()) return serve(std::move(call));
+    if (*member == service.view().self()) return serve(std::move(call));
     call.request.forwarded = true;
     service.send_via(*member, std::move(call.request), std::move(call.done));
   };

@@ -76,7 +76,7 @@ struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
   bool is_full() const { return page.items.size() >= limit || bytes > partition::kScanBytesMax; }
 
   PositionRange cut_piece() {
-    const partition::Map& map = *service.map();
+    const partition::Map& map = *service.view().map();
     PositionRange piece = left;
     if (descending) {
       const auto behind =
@@ -203,7 +203,7 @@ void lock_in_pieces(Service& service, Request request, PositionRange left,
   });
   const bool takes_firmly = lock.firm() && request.kind() == partition::kTxnLock;
   PositionRange taken{text_of(lock.from()), left.start};
-  const partition::Descriptor& owner = service.map()->owner_of(left.start);
+  const partition::Descriptor& owner = service.view().map()->owner_of(left.start);
   left.start = owner.covers(left) ? left.end : owner.end;
   service.ask(std::move(piece), [&service, request = std::move(request), left = std::move(left),
                                  taken = std::move(taken), takes_firmly,

@@ -49,7 +49,7 @@ struct Proposed {
 };
 
 // Tells a part of this node.
-class Once final : public Service::Asker {
+class Once final : public Responder {
  public:
   explicit Once(Callback<void(Response&&)> done) : done_(std::move(done)) {}
   void answer(uint64_t, Response&& response) override { done_(std::move(response)); }
@@ -67,11 +67,6 @@ Service::Service(Host& host, Partitions& partitions, HighWater& high_water,
       high_water_(high_water),
       options_(options),
       meter_(*host.clock, options.slow_request, options.on_slow_request) {}
-
-void Service::open(const partition::Map& map, NodeId self) {
-  map_ = &map;
-  self_ = self;
-}
 
 Meter::Operation& Service::operation_of(CommandKind kind) {
   Meter::Operation*& its = native_[static_cast<uint8_t>(kind)];
@@ -93,8 +88,8 @@ void Service::ask(Request& request, Origin origin) {
   if (request.at != kLatest) request.at = Timestamp(request.at.value() + request.at.value() % 2);
   const Handler* handler = handlers_.find(request.kind());
   // S8. Everything below may rely on the map, the replicas and the members.
-  if (!is_open() && !(handler && handler->serves_while_starting)) return refuse(origin, starting());
-  if (is_open()) {
+  if (!view_.is_open() && !(handler && handler->serves_while_starting)) return refuse(origin, starting());
+  if (view_.is_open()) {
     // Another node's watermark is true. The client supplies the start watermark, so that one is
     // validated in forwarded requests too.
     if (request.forwarded) hear(command.watermark);
@@ -112,8 +107,8 @@ void Service::ask(Request& request, Origin origin) {
   // A request that ends a transaction must not wait behind other requests.
   if (in_flight() >= options_.requests_max && !request.own && !kind->is_of_nodes)
     return refuse(origin, overloaded());
-  if (quotas().has_full_prefix() && !request.forwarded)
-    if (auto admitted = admit_by_quotas(*quotas().get(), request); !admitted)
+  if (view_.quotas().has_full_prefix() && !request.forwarded)
+    if (auto admitted = admit_by_quotas(*view_.quotas().get(), request); !admitted)
       return refuse(origin, std::move(admitted.error()));
   if (!request.forwarded && has_unseen_timestamp(request))
     return check_time(request, std::move(origin));
@@ -123,13 +118,13 @@ void Service::ask(Request& request, Origin origin) {
 void Service::route(Request& request, Origin origin) {
   const partition::Descriptor* owner = nullptr;
   if (partition::find_kind(request.kind())->names_a_partition) {
-    owner = map_->find(request.partition);
+    owner = view_.map()->find(request.partition);
     if (!owner) return refuse(origin, {ErrorCode::kWrongPartition, "there is no such partition"});
   } else {
     const partition::PositionRange reach = reach_of(request);
-    owner = &map_->owner_of(reach.start);
+    owner = &view_.map()->owner_of(reach.start);
     if (goes_in_pieces(request, reach, *owner)) {
-      if (closed_ && !request.own) return refuse(origin, stopping());
+      if (view_.is_closed() && !request.own) return refuse(origin, stopping());
       const Token token = add(request, owner->id, std::move(origin));
       const auto is_abandoned = [this, token] {
         const Pending* pending = pending_.find(token);
@@ -143,7 +138,7 @@ void Service::route(Request& request, Origin origin) {
     }
   }
   const PartitionId id = owner->id;
-  if (owner->generation > 1 && host_.clock->now() < holds_until_ && !request.was_held && !closed_ &&
+  if (owner->generation > 1 && host_.clock->now() < holds_until_ && !request.was_held && !view_.is_closed() &&
       !leader_of(id))
     return hold(request, id, std::move(origin));
   if (is_served_here(request, id, partitions_.loop_of(id), origin)) serve(request, id, std::move(origin));
@@ -183,13 +178,13 @@ Error Service::overloaded() const {
 }
 
 bool Service::is_served_here(Request& request, PartitionId id, size_t loop, Origin& origin) {
-  if (closed_ && !request.own) {
+  if (view_.is_closed() && !request.own) {
     refuse(origin, stopping(), id);
     return false;
   }
-  const NodeId leader = request.forwarded || request.is_local ? self_ : leader_of(id);
-  if (leader == self_ && loop == loop_) return true;
-  if (leader == self_)
+  const NodeId leader = request.forwarded || request.is_local ? view_.self() : leader_of(id);
+  if (leader == view_.self() && loop == view_.loop()) return true;
+  if (leader == view_.self())
     cross(request, loop, std::move(origin));
   else if (!leader)
     refuse(origin, leaderless(id), id);
@@ -199,7 +194,7 @@ bool Service::is_served_here(Request& request, PartitionId id, size_t loop, Orig
 }
 
 NodeId Service::leader_of(PartitionId partition) {
-  if (!is_open()) return {};
+  if (!view_.is_open()) return {};
   const NodeId leader = partitions_.leader_of(partition);
   if (leader) {
     hints_.forget(partition);
@@ -213,7 +208,7 @@ NodeId Service::leader_of(PartitionId partition) {
 
 void Service::note_answer(PartitionId partition, NodeId asked, const Response& response) {
   const std::optional<Route>& route = response.route;
-  const bool names_one = route && route->partition.id == partition && route->leader != self_;
+  const bool names_one = route && route->partition.id == partition && route->leader != view_.self();
   // Any node runs a script, and then names the leader.
   if (response.ok() && (!names_one || route->leader == asked)) return hints_.hit(partition, asked);
   if (!response.ok() && may_retry(response.error.code) == Retry::kNever) return;
@@ -228,7 +223,7 @@ bool Service::has_unseen_timestamp(const Request& request) const {
   const Timestamp heard = request.command.heard;
   const bool writes_above =
       heard > known && handlers_.writes(request.kind()) &&
-      (heard > txn::last_version_after(known) || level() < kSpacingLevel);
+      (heard > txn::last_version_after(known) || view_.level() < kSpacingLevel);
   return writes_above || (request.at < kFresh && request.at > known);
 }
 
@@ -254,7 +249,7 @@ void Service::send_via(NodeId node, Request&& request, Callback<void(Response&&)
 }
 
 void Service::send_via(NodeId node, const Request& request, Origin origin) {
-  if (!is_open()) return refuse(origin, starting());
+  if (!view_.is_open()) return refuse(origin, starting());
   const Token token = add(request, kMetaPartition, std::move(origin));
   pending_.find(token)->forwarded_to = node;
   if (waits_in_vain(*pending_.find(token))) return stop_waiting(token);
@@ -276,10 +271,10 @@ void Service::send_to_loop(size_t loop, Request&& request, Callback<void(Respons
 
 void Service::dispatch(const Handler& handler, Request& request, Origin origin) {
   // A request for the leader of meta may go straight to another node.
-  if (loop_ != 0 && !handler.on_every_loop && handler.runs_on != Place::kKeyLeader &&
+  if (view_.loop() != 0 && !handler.on_every_loop && handler.runs_on != Place::kKeyLeader &&
       handler.runs_on != Place::kMetaLeader)
     return cross(request, 0, std::move(origin));
-  if (handler.is_limited && closed_) return refuse(origin, stopping());
+  if (handler.is_limited && view_.is_closed()) return refuse(origin, stopping());
   if (handler.is_limited && in_flight() >= options_.requests_max)
     return refuse(origin, overloaded());
   if (handler.is_limited && handler.effect == Effect::kWrites && !request.forwarded &&
@@ -288,7 +283,7 @@ void Service::dispatch(const Handler& handler, Request& request, Origin origin) 
   PartitionId id = kMetaPartition;
   if (handler.runs_on == Place::kPartitionLeader) id = request.partition;
   if (handler.runs_on == Place::kKeyLeader)
-    id = partition_of(request.command.key, request.ephemeral);
+    id = view_.partition_of(request.command.key, request.ephemeral);
   if (handler.check)
     if (auto response = handler.check(request, id)) return origin.answer(*std::move(response));
   if (!handler.has_deadline)
@@ -319,7 +314,7 @@ void Service::dispatch(const Handler& handler, Request& request, Origin origin) 
 void Service::call_at_leader(const Handler& handler, Request& request, PartitionId id,
                              Origin origin) {
   // A node without a replica guesses the leader. Locks that were granted here would bind nobody.
-  if (!leads(id)) {
+  if (!view_.leads(id)) {
     partitions_.wake(id);
     return refuse(origin, {ErrorCode::kNotLeader, "this node does not lead the partition"}, id);
   }
@@ -346,7 +341,7 @@ void Service::write_meta(Call& call, Result<std::optional<partition::Command>> c
   if (!*change) return call.done({.answer = Answer::kDone});
   partition::Command& command = **change;
   command.operation = call.request.command.operation;
-  command.watermark = watermark();
+  command.watermark = view_.watermark();
   auto done =
       [respond = std::make_shared<Respond>(std::move(call.done))](Result<partition::Reply> reply) {
         (*respond)(reply ? response_of(*std::move(reply)) : Response{.error = reply.error()});
@@ -356,7 +351,7 @@ void Service::write_meta(Call& call, Result<std::optional<partition::Command>> c
 }
 
 void Service::close(Callback<void()> idle) {
-  closed_ = true;
+  view_.close();
   for (Token token : pending_.tokens())
     if (const Pending* pending = pending_.find(token);
         pending && pending->handler && pending->handler->is_long_poll)
@@ -366,7 +361,7 @@ void Service::close(Callback<void()> idle) {
 }
 
 void Service::consider_idle() {
-  if (in_flight() == 0 && closed_ && idle_) host_.scheduler->post(std::exchange(idle_, {}));
+  if (in_flight() == 0 && view_.is_closed() && idle_) host_.scheduler->post(std::exchange(idle_, {}));
 }
 
 Error Service::stopping() const {
@@ -446,7 +441,7 @@ void Service::read_at_new_time(Request& request, PartitionId id, Origin origin) 
 
 template <class Done>
 void Service::propose(PartitionId id, partition::Command& command, Done done) {
-  command.watermark = watermark();
+  command.watermark = view_.watermark();
   command.heard = std::max(command.heard, high_water_.version());
   const Proposed proposed(handlers_.find(command.kind), command);
   auto accepted = partitions_.propose(id, std::move(command), done);
@@ -457,7 +452,7 @@ void Service::propose(PartitionId id, partition::Command& command, Done done) {
 // Served like a read, and changes nothing but the leader's memory.
 template <class Done>
 void Service::apply_ephemeral(PartitionId id, partition::Command& command, Done done) {
-  command.watermark = watermark();
+  command.watermark = view_.watermark();
   command.heard = std::max(command.heard, high_water_.version());
   const Proposed proposed(handlers_.find(command.kind), command);
   ReadRequest request{.partition = id, .ephemeral = true, .command = std::move(command)};
@@ -621,16 +616,10 @@ void Service::on_read(Token token, Result<ReadAnswer> found) {
   finish_read(token, std::move(response));
 }
 
-PartitionId Service::partition_of(std::string_view key, bool ephemeral) const {
-  if (!is_open() && !MUTANT(redis_serves_while_starting)) return kMetaPartition;
-  const std::string position = partition::position_of(key);
-  return map_->owner_of(ephemeral ? partition::space_start(position) : position).id;
-}
-
 std::optional<Route> Service::route_of(PartitionId partition) const {
-  if (!is_open() || partition == kMetaPartition) return std::nullopt;
+  if (!view_.is_open() || partition == kMetaPartition) return std::nullopt;
   // In the map a parent stands for its unknown children. With that range its generation would hide them from a client.
-  const partition::Descriptor* owner = map_->learned(partition);
+  const partition::Descriptor* owner = view_.map()->learned(partition);
   if (!owner) return std::nullopt;
   NodeId leader = partitions_.leader_of(partition);
   if (!leader) leader = hints_.confirmed(partition);

@@ -26,16 +26,10 @@
 #include <vector>
 
 #include "kahuna/node/api/activity.h"
-#include "kahuna/node/api/agreed_clock.h"
-#include "kahuna/node/api/handlers.h"
-#include "kahuna/node/api/high_water.h"
+#include "kahuna/node/api/frontend_api.h"
 #include "kahuna/node/api/interfaces.h"
 #include "kahuna/node/api/meta.h"
-#include "kahuna/node/api/meter.h"
-#include "kahuna/node/api/quotas.h"
-#include "kahuna/node/api/request.h"
 #include "kahuna/node/api/waiting.h"
-#include "kahuna/node/api/frontend_channel.h"
 #include "kahuna/node/routing/leader_hints.h"
 #include "kahuna/node/routing/options.h"
 #include "kahuna/partition/format/map.h"
@@ -47,13 +41,8 @@
 
 namespace kahuna::node {
 
-struct NodeStatus;  // status.h
-class Runner;       // transactions/runner.h
-class Gate;         // auth/gate.h
-
-class Service {
+class Service final : public FrontendApi {
  public:
-  using Asker = Responder;
   // The parts above this folder that a request needs. They are set before open(), and outlive all requests.
   struct Links {
     Forwarder* peers = nullptr;
@@ -78,42 +67,44 @@ class Service {
   Handlers& handlers() { return handlers_; }
 
   // The cluster is founded and recovered: from now on requests are served. `map` outlives this.
-  void open(const partition::Map& map, NodeId self);
-  bool is_open() const { return map_ != nullptr; }
-  const partition::Map* map() const { return map_; }  // null until then
+  void open(const partition::Map& map, NodeId self) { view_.open(map, self); }
 
-  void ask(Request&& request, CountedPtr<Asker> asker, uint64_t id) {
+  // --- FrontendApi ---
+  void ask(Request&& request, CountedPtr<Responder> asker, uint64_t id) override {
     Meter::Begun begun;
     if (asker->is_counted()) begun = meter_.begin(operation_of(request.kind()));
     request.crossings = 0;
     ask(request, Origin{std::move(asker), id, begun});
   }
-  void ask(Request&& request, Callback<void(Response&&)> done);
-  // Has another node ask, as if a client had come to it.
-  void send_via(NodeId node, Request&& request, Callback<void(Response&&)> done);
+  void ask(Request&& request, Respond done) override;
+  void send_via(NodeId node, Request&& request, Respond done) override;
+  void send_to_loop(size_t loop, Request&& request, Respond done) override;
+  const NodeView& view() const override { return view_; }
+  NodeId leader_of(PartitionId partition) override;
+  std::optional<Route> route_of(PartitionId partition) const override;
+  void collect_status(Callback<void(const NodeStatus&)> done) override {
+    links_.collect_status(std::move(done));
+  }
+  const FrontendOptions& frontend_options() const override { return frontend_options_; }
+  const Handlers& handlers() const override { return handlers_; }
+  Gate& gate() override { return *links_.gate; }
+  Runner& runner() override { return *links_.runner; }
+  Meter& meter() override { return meter_; }
+  const CountedPtr<MemoryBudget>& budget() const override { return budget_; }
+  FrontendChannel& frontends() override { return frontends_; }
+
+  // --- for the node's own parts ---
   // Forwards the request to the node that leader_of() has named.
   void send_to_leader(PartitionId partition, NodeId leader, Request&& request,
                       Callback<void(Response&&)> done);
   // The node has left a ping unanswered, and has sent no response since.
   bool is_silent(NodeId node) const;
-  // Has another loop of this node ask.
-  void send_to_loop(size_t loop, Request&& request, Callback<void(Response&&)> done);
   // The two ends of LoopSender::send().
-  void on_loop_request(NodeId via, Request& request, CountedPtr<Asker> asker, Token token);
+  void on_loop_request(NodeId via, Request& request, CountedPtr<Responder> asker, Token token);
   void on_loop_response(Token token, Response&& response);
-  size_t loop() const { return loop_; }
-  NodeId self() const { return self_; }  // none until open()
-  // Those that are not removed, this node included.
-  std::vector<NodeId> members() const { return links_.members ? links_.members() : std::vector{self_}; }
-  SemanticLevel level() const { return partitions_.level(); }
-  // Partitions::cached_page().
-  std::optional<std::string_view> cached_page(std::string_view name, Revision of_key) {
-    return partitions_.cached_page(partition_of(name), name, of_key);
-  }
   // For a handler on the leader of meta: proposes the change as the call's operation, and responds. Without a
   // change, the call is done already.
   void write_meta(Call& call, Result<std::optional<partition::Command>> change);
-  FrontendChannel& frontends() { return frontends_; }
   // New requests are sent elsewhere from now on; `idle` runs when none is left.
   void close(Callback<void()> idle);
   // Another node's answer to a forwarded request.
@@ -126,7 +117,6 @@ class Service {
   // The map has changed, or that partition has another leader (S7).
   void on_map() { holds_until_ = host_.clock->now() + kHoldMax; }
   void on_leader(PartitionId partition);
-  bool is_closed() const { return closed_; }
 
   // How far a client's knowledge may be ahead of this node's (S5). Every write is one step.
   static constexpr uint64_t kLeadMax = uint64_t{1} << 40;
@@ -142,46 +132,18 @@ class Service {
   void hear(Watermark watermark) { high_water_.observe({.stamp = watermark}); }
   void hear(HighWaterMarks heard) { high_water_.observe(heard); }
   void observe_span(ElectionFreeSpan span) { high_water_.observe_span(span); }
-  PartitionId partition_of(std::string_view key, bool ephemeral = false) const;
-  // The node to ask: the leader as the replica here knows it, or else a guess. None: there is no leader at the moment.
-  NodeId leader_of(PartitionId partition);
-  // This node leads it, on this loop.
-  bool leads(PartitionId partition) const {
-    return is_open() && partitions_.leader_of(partition) == self_ &&
-           (partitions_.loop_of(partition) == loop_ || MUTANT(every_loop_leads));
-  }
   // Hints learn from the answers to requests that others have sent to leader_of().
   void note_answer(PartitionId partition, NodeId asked, const Response& response);
-  // Null for meta, which clients do not address.
-  std::optional<Route> route_of(PartitionId partition) const;
-  Watermark watermark() const { return high_water_.watermark(); }
-  HighWaterMarks heard() const { return high_water_.marks(); }
   size_t in_flight() const { return pending_.size(); }
-  // What a front door goes by: Options says what they mean.
-  size_t requests_max() const { return options_.requests_max; }
-  size_t answer_bytes_max() const { return options_.answer_bytes_max; }
-  const CountedPtr<MemoryBudget>& budget() const { return budget_; }
   size_t deadlines() const { return dated_; }
   AgreedClock& agreed_clock() { return agreed_clock_; }
-  Meter& meter() { return meter_; }
   Activity& activity() { return activity_; }
-  const SharedQuotas& quotas() const { return *links_.quotas; }
   const RoutingOptions& options() const { return options_; }
-  Runner& runner() { return *links_.runner; }
-  Gate& gate() { return *links_.gate; }
-  // Answers and counts a request that the gate has refused.
-  void turn_away(const Request& request, const CountedPtr<Asker>& asker, uint64_t id, Error error) {
-    meter_.begin(operation_of(request.kind())).end(ending_of(error.code));
-    asker->answer(id, {.error = std::move(error)});
-  }
-  void collect_status(Callback<void(const NodeStatus&)> done) {
-    links_.collect_status(std::move(done));
-  }
 
  private:
   // Where an answer goes.
   struct Origin {
-    CountedPtr<Asker> asker;
+    CountedPtr<Responder> asker;
     uint64_t id = 0;
     Meter::Begun begun = {};
     void answer(Response&& response) const {
@@ -270,26 +232,26 @@ class Service {
   void stop_waiting(Token token);
 
   Host& host_;
-  const size_t loop_ = host_.loops ? host_.loops->self() : 0;
   Partitions& partitions_;
   HighWater& high_water_;
   AgreedClock agreed_clock_{*host_.clock};
   Links links_;
+  NodeView view_{host_.loops ? host_.loops->self() : 0,
+                 {partitions_, high_water_, agreed_clock_, links_.quotas, links_.members}};
   Handlers handlers_;
   FrontendChannel frontends_{handlers_};
   const RoutingOptions options_;
+  const FrontendOptions frontend_options_{options_.requests_max, options_.answer_bytes_max,
+                                          options_.measure_process};
   const CountedPtr<MemoryBudget> budget_ =
       make_counted<MemoryBudget>(options_.request_memory_bytes);
   LeaderHints hints_{std::bind_front(&Service::possible_leaders, this)};
   std::map<NodeId, codec::Silence> silences_;
   Time next_wake_;  // on_silent() wakes no partitions before
-  NodeId self_;
-  const partition::Map* map_ = nullptr;  // none until open()
 
   Waiting<Pending> pending_;
   std::map<PartitionId, Held> held_;
   Time holds_until_;
-  bool closed_ = false;
   Callback<void()> idle_;  // to be told when closed
   std::map<Time, std::vector<Token>>
       deadlines_;     // rounded up to the grain; of some that have ended, too

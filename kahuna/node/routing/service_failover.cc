@@ -44,7 +44,7 @@ void Service::on_silent(NodeId node) {
   constexpr Duration kPausePerPartition = Duration::millis(2);  // bounds the cost of false alarms
   if (host_.clock->now() >= next_wake_) {
     next_wake_ = host_.clock->now();
-    for (const partition::Descriptor& each : *map_) {
+    for (const partition::Descriptor& each : *view_.map()) {
       if (partitions_.leader_of(each.id) != node) continue;
       partitions_.wake(each.id);
       next_wake_ = next_wake_ + kPausePerPartition;

@@ -26,7 +26,8 @@ void Service::cross(Request& request, size_t loop, Origin origin) {
     finish(token, {.error = std::move(sent.error())});
 }
 
-void Service::on_loop_request(NodeId via, Request& request, CountedPtr<Asker> asker, Token token) {
+void Service::on_loop_request(NodeId via, Request& request, CountedPtr<Responder> asker,
+                              Token token) {
   Origin origin{std::move(asker), token};
   via ? send_via(via, request, std::move(origin)) : ask(request, std::move(origin));
 }

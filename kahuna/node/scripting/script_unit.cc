@@ -169,7 +169,7 @@ bool Scripts::is_unit(const Job& job) const {
   const script::Program& program = *job.program;
   return program.may_write && !program.is_single && !program.has_prefix && !job.settings.locks &&
          job.settings.snapshot_ms == 0 && job.request.command.operation.client != 0 &&
-         world_.service.level() >= kQueueLevel;
+         world_.service.view().level() >= kQueueLevel;
 }
 
 // Its keys can be read before it runs, and it waits for nothing else.

@@ -182,7 +182,7 @@ void Scripts::begin(Request&& request, const std::string& hash, Program program,
   if (leader && leader != world_.self() && !job->request.forwarded)
     return world_.service.send_to_leader(*target, leader, std::move(job->request),
                                          std::move(job->done));
-  if (target && leader == world_.self() && !world_.service.leads(*target) &&
+  if (target && leader == world_.self() && !world_.service.view().leads(*target) &&
       job->request.crossings == 0) {
     job->request.forwarded = true;
     return world_.service.send_to_loop(world_.partitions.loop_of(*target), std::move(job->request),
@@ -193,7 +193,7 @@ void Scripts::begin(Request&& request, const std::string& hash, Program program,
       response.route = world_.service.route_of(*target);
       done(std::move(response));
     };
-  if (target && world_.service.leads(*target) && fits_one_turn(*job) &&
+  if (target && world_.service.view().leads(*target) && fits_one_turn(*job) &&
       (!job->is_unit || world_.service.runner().most_contended(job->written).empty()))
     return job->durable.empty() ? queue_for_turn(job, *target) : plan_in_one_turn(job, *target);
   run_in_fiber(job);
@@ -227,7 +227,7 @@ Result<> Scripts::locate_keys(Job& job) const {
         !valid)
       return fail(ErrorCode::kInvalid,
                   valid.error().text + " at line " + std::to_string(command.line));
-    add(partitions, world_.service.partition_of(key, command.ephemeral));
+    add(partitions, world_.service.view().partition_of(key, command.ephemeral));
     if (!command.ephemeral && std::ranges::count(job.keys, key) == 0 &&
         job.keys.size() <= kSharedKeysMax)
       job.keys.push_back(key);
@@ -245,7 +245,7 @@ std::optional<PartitionId> Scripts::sole_partition_of(const Job& job) const {
   if (job.program->sleeps && job.request.caller) return std::nullopt;
   if (job.durable.size() == 1) return job.durable[0];
   if (job.durable.empty() && job.ephemeral.size() == 1) return job.ephemeral[0];
-  if (job.is_unit && may_share(job)) return world_.service.partition_of(job.anchor);
+  if (job.is_unit && may_share(job)) return world_.service.view().partition_of(job.anchor);
   return std::nullopt;
 }
 
@@ -434,13 +434,13 @@ Scripts::Context::Context(Scripts& scripts, const Job& job)
              .durable = durable,
              .ephemeral = ephemeral,
              .memory = memory,
-             .heard = [&scripts] { return scripts.world_.service.heard().version; },
+             .heard = [&scripts] { return scripts.world_.service.view().marks().version; },
              .request_time =
                  [&scripts, &job](Callback<void(Timestamp)> done) {
                    scripts.world_.timestamps.request(std::move(done), job.deadline);
                  },
              .deadline = job.deadline,
-             .level = scripts.world_.service.level()},
+             .level = scripts.world_.service.view().level()},
       call{.program = *job.program,
            .parameters = job.parameters,
            .settings = job.settings,

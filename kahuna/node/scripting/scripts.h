@@ -16,9 +16,9 @@
 #include <vector>
 
 #include "kahuna/node/api/partitions.h"
+#include "kahuna/node/client/router.h"
 #include "kahuna/node/clock/timestamps.h"
 #include "kahuna/node/memory/script_answer.h"
-#include "kahuna/node/client/router.h"
 #include "kahuna/node/scripting/program_cache.h"
 #include "kahuna/node/scripting/script_run.h"
 #include "kahuna/node/transactions/txn_locks.h"
@@ -107,7 +107,7 @@ class Scripts {
   void commit(const Shared& job, partition::Answer plan, Timestamp now);
   void run_in_fiber(const Shared& job);
   Response carry_out(Suspend s, const Job& job);
-  OperationId new_id() { return {client_, ++sequence_, world_.service.watermark()}; }
+  OperationId new_id() { return {client_, ++sequence_, world_.service.view().watermark()}; }
   RouterSender new_sender(const Job& job, bool ephemeral);
 
   const World world_;

@@ -140,7 +140,7 @@ void serve_activity(Host& host, Service& service, const LockQueues& locks) {
     const size_t loops =
         host.loops && call.request.command.key != kOneLoop ? host.loops->count() : 0;
     for (size_t loop = 0; loop < loops; ++loop) {
-      if (loop == service.loop()) continue;
+      if (loop == service.view().loop()) continue;
       ++all->left;
       service.send_to_loop(
           loop,

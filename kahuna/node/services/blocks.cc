@@ -108,7 +108,7 @@ void Blocks::reserve(const std::string& name, Block& block, uint64_t count) {
   Request request;
   request.command.kind = partition::kSequenceNext;
   request.command.key = name;
-  request.command.operation = ids_.next(service_.watermark());
+  request.command.operation = ids_.next(service_.view().watermark());
   request.command.body =
       partition::write_next({.count = std::max(block.size, count), .as_many = true});
   request.own = request.forwarded = true;

@@ -122,7 +122,7 @@ Result<Response> LeaseKeys::show(Suspend s, const Request& request) {
 // --- sweeps ---
 
 void LeaseKeys::begin_sweep(const std::string& lease, std::shared_ptr<Call> waiter) {
-  if (!waiter && service_.level() < kDetachLevel) return;
+  if (!waiter && service_.view().level() < kDetachLevel) return;
   const auto [found, is_new] = sweeps_.try_emplace(lease);
   if (waiter) found->second.late.push_back(std::move(waiter));
   if (!is_new) return;
@@ -149,7 +149,7 @@ Result<> LeaseKeys::run_pass(Suspend s, const std::string& lease, Sweep& sweep) 
   do {
     const Time deadline = fibers_.clock().now() + kSweepStepTimeout;
     ASSIGN_OR_RETURN(page, read_page(s, lease, page.next, deadline));
-    const uint64_t now_ms = txn::millis_of(service_.heard().version);
+    const uint64_t now_ms = txn::millis_of(service_.view().marks().version);
     if (sweep.early.empty())
       std::erase_if(page.keys, [&](const Attachment& each) {
         return txn::millis_of(each.version) + kAttachmentAgeMsMin > now_ms;
@@ -176,7 +176,7 @@ Result<> LeaseKeys::detach(Suspend s, const std::string& lease, Attachments keys
     return router_.call(
         s,
         {.command = {.kind = partition::kind_of(partition::RequestKind::LeaseDetach),
-                     .operation = ids_.next(service_.watermark()),
+                     .operation = ids_.next(service_.view().watermark()),
                      .key = lease,
                      .body = body}},
         deadline);
@@ -188,7 +188,7 @@ Result<> LeaseKeys::detach(Suspend s, const std::string& lease, Attachments keys
   const uint64_t id = partition::lease_id(lease).value_or(0);
   const std::string body =
       make_body([id](auto& builder) { return leases::CreateDrop(builder, id); });
-  const Watermark start = std::max(service_.watermark(), retired.stamp);  // J3
+  const Watermark start = std::max(service_.view().watermark(), retired.stamp);  // J3
   std::vector<Request> requests;
   for (const Attachment& each : keys)
     requests.push_back({.command = {.kind = partition::kind_of(partition::RequestKind::LeaseClose),

@@ -68,7 +68,7 @@ void Leases::delete_next_key(const std::shared_ptr<Page>& page) {
   Request request;
   request.command.kind = partition::kLeaseDrop;
   request.command.key = key;
-  request.command.operation = {id, place, service_.watermark()};
+  request.command.operation = {id, place, service_.view().watermark()};
   request.command.body = make_body([id](auto& builder) { return leases::CreateDrop(builder, id); });
   send(std::move(request), [this, page](Response&& deleted) {
     page->failed = page->failed || !deleted.ok();
@@ -86,7 +86,7 @@ void Leases::detach_page(const std::shared_ptr<Page>& page) {
   Request request;
   request.command.kind = partition::kLeaseForget;
   request.command.key = page->lease;
-  request.command.operation = ids_.next(service_.watermark());
+  request.command.operation = ids_.next(service_.view().watermark());
   request.command.body = make_body([&](auto& builder) {
     std::vector<flatbuffers::Offset<leases::Key>> keys;
     for (const auto& [key, place] : page->keys) {

@@ -11,6 +11,7 @@
 
 #include "kahuna/node/api/operation_ids.h"
 #include "kahuna/node/client/router.h"
+#include "kahuna/node/routing/service.h"
 #include "runtime/timer.h"
 
 namespace kahuna::node {

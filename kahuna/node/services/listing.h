@@ -4,8 +4,8 @@
 
 #include <functional>
 
-#include "kahuna/node/clock/timestamps.h"
 #include "kahuna/node/client/router.h"
+#include "kahuna/node/clock/timestamps.h"
 #include "kahuna/partition/format/map.h"
 #include "runtime/timer.h"
 

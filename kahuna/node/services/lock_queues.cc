@@ -97,7 +97,7 @@ void LockQueues::withdraw(const std::string& lock, const partition::Command& com
     answer(lock, found->second, static_cast<size_t>(gone - waiters.begin()), connection_closed());
 }
 
-void LockQueues::add(Request&& request, CountedPtr<Service::Asker> asker, Done done) {
+void LockQueues::add(Request&& request, CountedPtr<Responder> asker, Done done) {
   const std::string lock = id_of(request.command.key, request.ephemeral);
   if (!asker->is_there()) return done(connection_closed());
   Queue& queue = queues_[lock];
@@ -314,8 +314,8 @@ void LockQueues::leader_changed() {
   std::vector<std::string> lost;
   for (const auto& [lock, queue] : queues_) {
     const bool ephemeral = lock.starts_with(kEphemeralMark);
-    if (!service_.leads(
-            service_.partition_of(std::string_view(lock).substr(ephemeral ? 1 : 0), ephemeral)))
+    if (!service_.view().leads(service_.view().partition_of(
+            std::string_view(lock).substr(ephemeral ? 1 : 0), ephemeral)))
       lost.push_back(lock);
   }
   for (const std::string& lock : lost) {

@@ -249,8 +249,9 @@ Result<bool> Watches::is_foreign(const WatchQuery& query) {
   if (!restored) return false;
   // A restore that resets the clock leaves the old cluster's versions in the future.
   constexpr int64_t kLeadMsMax = 60'000;
-  const int64_t now_ms = std::max(static_cast<int64_t>(txn::millis_of(service_.heard().version)),
-                                  service_.agreed_clock().wall().nanos() / 1'000'000);
+  const int64_t now_ms =
+      std::max(static_cast<int64_t>(txn::millis_of(service_.view().marks().version)),
+               service_.agreed_clock().wall().nanos() / 1'000'000);
   return query.from < read_timestamp(restored->value) ||
          static_cast<int64_t>(txn::millis_of(query.from)) > now_ms + kLeadMsMax;
 }
@@ -304,7 +305,7 @@ void Watches::begin(const Shared& poll, const Response& settled, Timestamp at) {
 }
 
 Watches::Parts Watches::parts_of(const WatchQuery& query) const {
-  if (!query.prefix) return {{service_.partition_of(query.key), Index()}};
+  if (!query.prefix) return {{service_.view().partition_of(query.key), Index()}};
   Parts parts;
   for (const partition::Descriptor& each : map_)
     if (each.id != kMetaPartition) parts[each.id];
@@ -459,7 +460,7 @@ void Watches::hurry(const Shared& poll) {
 void Watches::end_round(const Shared& poll) {
   host_.clock->cancel(std::exchange(poll->timer, 0));
   rounds_.erase(poll->round);
-  if (poll->is_leg || service_.is_closed() || poll->rounds == kWatchRoundsMax)
+  if (poll->is_leg || service_.view().is_closed() || poll->rounds == kWatchRoundsMax)
     return poll->answer();
   Parts next;
   for (const Poll::Leg& leg : poll->legs)

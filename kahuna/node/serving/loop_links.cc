@@ -34,7 +34,7 @@ std::vector<NodeId> LoopLinks::connected() const {
 
 Hello LoopLinks::own_hello() const {
   Hello hello = table_->hello;
-  hello.watermark = service_.watermark();
+  hello.watermark = service_.view().watermark();
   return hello;
 }
 
@@ -58,7 +58,7 @@ Result<> LoopLinks::forward(NodeId to, Token token, const Request& request) {
   if (!link) return service_.links().loops->send(0, to, token, Request(request), nullptr);
   SOMETIMES(loop_forwards_by_its_own_link);
   return link->send(codec::FrameKind::kRequest,
-                    encode(request, token, service_.watermark(), builder_));
+                    encode(request, token, service_.view().watermark(), builder_));
 }
 
 void LoopLinks::send_frame(NodeId to, ByteView frame) {
@@ -75,7 +75,7 @@ std::string LoopLinks::address_of(NodeId node) const {
 
 Hello LoopLinks::greeting(const Dialer& dialer) const {
   Hello hello = own_hello();
-  hello.loop = static_cast<uint32_t>(service_.loop());
+  hello.loop = static_cast<uint32_t>(service_.view().loop());
   if (dialer.for_requests()) hello.role = wire::Role::Forwarder;
   return hello;
 }

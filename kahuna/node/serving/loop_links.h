@@ -12,6 +12,7 @@
 
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/node/loops/main_loop.h"
+#include "kahuna/node/routing/service.h"
 #include "kahuna/node/transport/dialer.h"
 #include "kahuna/node/transport/peer_table.h"
 

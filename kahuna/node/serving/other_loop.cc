@@ -38,11 +38,11 @@ OtherLoop::OtherLoop(Host& host, const ServingOptions& options,
   };
   pass_reports_on();
   if (options.open_door) arrivals_.set_frontend(options.open_door(host, fibers_, service));
-  shared.entries[service.loop()]->adopt = std::bind_front(&Arrivals::adopt, &arrivals_);
+  shared.entries[service.view().loop()]->adopt = std::bind_front(&Arrivals::adopt, &arrivals_);
 }
 
 OtherLoop::~OtherLoop() {
-  serving_.world.shared.entries[serving_.service.loop()]->adopt = nullptr;
+  serving_.world.shared.entries[serving_.service.view().loop()]->adopt = nullptr;
   serving_.end_frontends();
   fibers_.cancel_all();
 }
@@ -80,8 +80,8 @@ std::vector<NodeId> OtherLoop::possible_leaders(PartitionId partition, bool wide
     return listed == routes_->replicas.end() || std::ranges::count(listed->second, node) > 0;
   };
   const bool is_stalled = shard_.groups() && shard_.groups()->disk_policy().health().is_stalled;
-  if (!descriptor ||
-      (!is_stalled && is_wanted(serving_.service.self()) && main_.range_owners.has(*descriptor)))
+  if (!descriptor || (!is_stalled && is_wanted(serving_.service.view().self()) &&
+                      main_.range_owners.has(*descriptor)))
     return {};
   std::vector<NodeId> connected = links_.connected();
   if (!widely && std::ranges::any_of(connected, is_wanted))
@@ -90,12 +90,13 @@ std::vector<NodeId> OtherLoop::possible_leaders(PartitionId partition, bool wide
 }
 
 bool OtherLoop::on_batch(NodeId from, const wire::PeerBatch& batch, ByteView bytes) {
-  if (NodeId(batch.from()) != from || NodeId(batch.to()) != serving_.service.self()) return true;
+  if (NodeId(batch.from()) != from || NodeId(batch.to()) != serving_.service.view().self())
+    return true;
   serving_.service.hear(HighWaterMarks{Watermark(batch.watermark()), Timestamp(batch.heard())});
   serving_.siblings.deliver(from, batch, bytes);
   const Time now = serving_.world.host.clock->now();
-  if (now >= next_report_ && reported_ != serving_.service.watermark()) {
-    reported_ = serving_.service.watermark();
+  if (now >= next_report_ && reported_ != serving_.service.view().watermark()) {
+    reported_ = serving_.service.view().watermark();
     next_report_ = now + ProgressKeeper::kPauseMin;
     shard_.answer([report = main_.on_traffic] { report(); });
   }

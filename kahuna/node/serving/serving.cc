@@ -29,7 +29,7 @@ Serving::Serving(World its_world)
                 .timestamps = timestamps,
                 .txn_locks = transactions_.locks(),
                 .map = world.map,
-                .self = [this] { return service.self(); },
+                .self = [this] { return service.view().self(); },
                 .peers = world.connected,
                 .programs = world.shared.programs}),
       frontends_(world.options.fronts.size()) {
@@ -39,8 +39,8 @@ Serving::Serving(World its_world)
   service.budget()->share(world.shared.memory);
   timestamps.share(world.shared.freshness);
   service.agreed_clock().share(world.shared.clock_offset);
-  world.shared.entries[service.loop()]->accept = [this](size_t place, uint16_t port, auto stream,
-                                                        size_t full) {
+  world.shared.entries[service.view().loop()]->accept = [this](size_t place, uint16_t port,
+                                                               auto stream, size_t full) {
     if (frontends_[place].ports) frontends_[place].ports->accept(port, std::move(stream), full);
   };
   subscribe();
@@ -130,7 +130,7 @@ void Serving::drain(Callback<void()> done) {
 
 void Serving::end_frontends() {
   lifetime_.end();
-  world.shared.entries[service.loop()]->accept = nullptr;
+  world.shared.entries[service.view().loop()]->accept = nullptr;
   for (Opened& opened : frontends_) opened.frontend.reset();
 }
 

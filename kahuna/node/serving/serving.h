@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "kahuna/node/auth/gate.h"
-#include "kahuna/node/clock/timestamps.h"
 #include "kahuna/node/client/router.h"
+#include "kahuna/node/clock/timestamps.h"
 #include "kahuna/node/scripting/scripts.h"
 #include "kahuna/node/services/blocks.h"
 #include "kahuna/node/services/lease_keys.h"

@@ -86,13 +86,13 @@ Siblings::Siblings(Host& host, const SharedOptions& options, SharedParts& shared
       transit_max_(service.budget()->capacity() / 4 / shared.entries.size()),
       shard_(shard),
       service_(service),
-      entry_(*shared.entries[service.loop()]),
+      entry_(*shared.entries[service.view().loop()]),
       siblings_(shared.entries.size()) {
   service.links().loops = this;
   entry_.receive = [this](SiblingBatch& batch) { receive(batch); };
   const auto transit = std::make_shared<MemoryBudget::Totals>();
   for (size_t loop = 0; loop < siblings_.size(); ++loop)
-    if (loop != service.loop())
+    if (loop != service.view().loop())
       siblings_[loop] = make_counted<Sibling>(host, loop, shared, transit);
 }
 

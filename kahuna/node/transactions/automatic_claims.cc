@@ -71,7 +71,7 @@ class AutomaticLocks::Claiming {
       if (claim->exclusive()) exclusive.insert(view_of(claim->from()));
     for (const txn::Claim* claim : all(claims.claims()))
       for (txn::LockRange left = range_to_lock(*claim, exclusive);;) {
-        const partition::Descriptor& its = owner.service_.map()->owner_of(
+        const partition::Descriptor& its = owner.service_.view().map()->owner_of(
             ephemeral ? partition::space_start(left.from) : left.from);
         Part& part = parts[its.start];
         part.partition = its.id;
@@ -164,7 +164,7 @@ class AutomaticLocks::Claiming {
 
 Result<Response> AutomaticLocks::claim(Suspend s, Call& call, Time deadline) {
   const Request& request = call.request;
-  if (service_.level() < kQueueLevel)
+  if (service_.view().level() < kQueueLevel)
     return fail(ErrorCode::kVersion,
                 "this cluster takes no automatic locks until all members are upgraded");
   ASSIGN_OR_RETURN(const auto claims, claims_in(request));
@@ -202,7 +202,7 @@ Result<Response> AutomaticLocks::acquire(Suspend s, Call& call, Time deadline) {
     locks_.release(request.partition, owner, /*is_unused=*/claims->releases());
     return Response{.answer = Answer::kDone};
   }
-  const uint64_t now_ms = txn::millis_of(service_.heard().version);
+  const uint64_t now_ms = txn::millis_of(service_.view().marks().version);
   const uint64_t taken_ms = now_ms - std::min(now_ms, txn::millis_of(age));
   const auto lasts_ms = std::min<uint64_t>(txn::kShortLock.millis() + taken_ms, kClaimMax.millis());
   txn::LockRequest wanted{.terms = {.kind = txn::LockKind::kClaim,

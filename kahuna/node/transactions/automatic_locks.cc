@@ -40,7 +40,7 @@ Time AutomaticLocks::end_of_wait(Time deadline) const {
 }
 
 TxnLocks::Outcome AutomaticLocks::lock(Suspend s, PartitionId partition, txn::LockRequest request) {
-  if (!service_.leads(partition)) return {TxnLocks::End::kNotLeader};
+  if (!service_.view().leads(partition)) return {TxnLocks::End::kNotLeader};
   return await<TxnLocks::Outcome>(s, [&](auto done) {
     locks_.acquire(partition, std::move(request),
                    [done = std::move(done)](const TxnLocks::Outcome& outcome) mutable {
@@ -52,7 +52,7 @@ TxnLocks::Outcome AutomaticLocks::lock(Suspend s, PartitionId partition, txn::Lo
 Result<Timestamp> AutomaticLocks::newest_version(Suspend s, PartitionId partition,
                                                  const std::vector<CheckedRead>& reads,
                                                  Timestamp age, Time deadline) {
-  const ReadCheck check{messages_, *service_.map(), {}, age, kLatest, deadline};
+  const ReadCheck check{messages_, *service_.view().map(), {}, age, kLatest, deadline};
   Response response = messages_.cluster().call(s, check_request(check, partition, reads), deadline);
   if (!response.ok()) return fail(std::move(response.error));
   const auto checked = Body<txn::Checked>::read(response.body);

@@ -31,13 +31,13 @@ bool AutomaticLocks::is_starving(const Request& request) const {
   if (request.age <= kNoWait || request.at == kLatest || request.own ||
       txn::millis_of(request.at) <= txn::millis_of(request.age))
     return false;
-  const txn::LockTable* table = locks_.table(service_.partition_of(request.command.key));
+  const txn::LockTable* table = locks_.table(service_.view().partition_of(request.command.key));
   return (table == nullptr || table->explicit_locks() == 0) &&
          locks_.has_queue(partition::position_of(request.command.key));
 }
 
 bool AutomaticLocks::queues(const Request& request) const {
-  if (!locks_.has_contended_keys() || service_.level() < kQueueLevel) return false;
+  if (!locks_.has_contended_keys() || service_.view().level() < kQueueLevel) return false;
   if (request.command.value.empty()) return is_starving(request);
   return locks_.is_contended(
       lock_position(partition::position_of(request.command.key), request.ephemeral));
@@ -53,7 +53,8 @@ Response AutomaticLocks::restart(std::string key) {
 Result<Response> AutomaticLocks::read(Suspend s, Call& call, Time deadline) {
   Request& request = call.request;
   const std::string value = std::exchange(request.command.value, {});
-  const PartitionId partition = service_.partition_of(request.command.key, request.ephemeral);
+  const PartitionId partition =
+      service_.view().partition_of(request.command.key, request.ephemeral);
   Timestamp age = std::exchange(request.age, {});
   request.own = true;
   request.forwarded = false;
@@ -103,7 +104,7 @@ Result<Response> AutomaticLocks::read_locked(Suspend s, Request& request, Partit
     ASSIGN_OR_RETURN(request.at, snapshot_with(s, newest, before, deadline));
   }
   std::string changed = request.command.key;
-  const ReadCheck check{messages_, *service_.map(), {}, {}, request.at, deadline, &changed};
+  const ReadCheck check{messages_, *service_.view().map(), {}, {}, request.at, deadline, &changed};
   // It outlives a fiber that is cancelled.
   const auto read = std::make_shared<std::pair<Response, WaitGroup>>();
   read->second.add(1);

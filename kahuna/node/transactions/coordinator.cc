@@ -133,7 +133,7 @@ Result<> Coordinator::read(const Request& request, Work& work) {
   auto body = Body<txn::Transaction>::read(command.body);
   if (!body) return fail(ErrorCode::kInvalid, "the transaction is malformed");
   work.of = command.operation;
-  work.id = ids_.next(service_.watermark());
+  work.id = ids_.next(service_.view().watermark());
   work.anchor = command.key;
   work.age = Timestamp((*body)->age());
   work.heard = command.heard;
@@ -197,10 +197,10 @@ Response Coordinator::run(Suspend s, Request& request) {
                    "committed is not known"});
   if (outcome->verdict != Verdict::kCommitted) {
     if (!valid) return refuse(std::move(valid.error()));
-    return {.answer = Answer::kNotSet, .stamp = service_.watermark(), .body = work.refusal};
+    return {.answer = Answer::kNotSet, .stamp = service_.view().watermark(), .body = work.refusal};
   }
   return {.answer = Answer::kDone,
-          .stamp = service_.watermark(),
+          .stamp = service_.view().watermark(),
           .version = outcome->commit,
           .replayed = !its,
           .body = its ? work.note : outcome->note};
@@ -279,7 +279,7 @@ Result<bool> Coordinator::prepare(Suspend s, Work& work) {
   for (Regrouping regrouping(work.deadline);;) {
     std::map<PartitionId, std::vector<const Work::Write*>> parts;
     for (const Work::Write* write : std::exchange(left, {})) {
-      auto& part = parts[service_.partition_of(write ? write->key : work.anchor)];
+      auto& part = parts[service_.view().partition_of(write ? write->key : work.anchor)];
       part.insert(write ? part.end() : part.begin(), write);
     }
     std::vector<Request> requests;

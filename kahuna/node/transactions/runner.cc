@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/access/users.h"
+#include "kahuna/node/routing/service.h"
 #include "kahuna/node/transactions/txn_locks.h"
 #include "kahuna/node/transactions/txn_messages.h"
 #include "runtime/probe.h"
@@ -115,7 +116,7 @@ Time Batch::now() const {
 
 // Before that level a unit commits under its own id, and so only once.
 bool Batch::has_receipts() const {
-  return runner_.service_.level() >= kDatabasesLevel;
+  return runner_.service_.view().level() >= kDatabasesLevel;
 }
 
 void Batch::run() {
@@ -172,7 +173,7 @@ void Batch::on_conflict() {
   }
   // Locks do not help against a condition that never holds.
   constexpr size_t kImmediateRetriesMax = 8;
-  if (conflicts_ > kImmediateRetriesMax || runner_.service_.level() < kQueueLevel) pause();
+  if (conflicts_ > kImmediateRetriesMax || runner_.service_.view().level() < kQueueLevel) pause();
 }
 
 void Batch::pause() {
@@ -249,11 +250,11 @@ Result<txn::Attempt*> Batch::begin(txn::TransactionOptions options) {
   Service& service = runner_.service_;
   txn::Restart restart = attempt_ ? attempt_->restart() : txn::Restart();
   restart.conflict.clear();
-  Timestamp age = attempt_ ? attempt_->age() : Timestamp(), heard = service.heard().version;
+  Timestamp age = attempt_ ? attempt_->age() : Timestamp(), heard = service.view().marks().version;
   if (conflicts_ == 0)
     std::erase_if(restart.claims, [](const auto& each) { return !each.second.held; });
   Time first_deadline = deadline_;
-  options.restarts = service.level() >= kQueueLevel;
+  options.restarts = service.view().level() >= kQueueLevel;
   for (const auto& unit : units_) {
     heard = std::max(heard, unit->heard);
     first_deadline = std::min(first_deadline, unit->deadline);
@@ -264,7 +265,9 @@ Result<txn::Attempt*> Batch::begin(txn::TransactionOptions options) {
   }
   if (!age && (conflicts_ > 0 || !restart.claims.empty())) age = began_;
 
-  const auto new_id = [&runner = runner_] { return runner.ids_.next(runner.service_.watermark()); };
+  const auto new_id = [&runner = runner_] {
+    return runner.ids_.next(runner.service_.view().watermark());
+  };
   const OperationId id = new_id();
   has_own_id_ = !has_receipts() && units_.front()->receipt.client != 0;
   attempt_.reset();
@@ -298,7 +301,8 @@ Result<std::optional<txn::Committed>> Batch::commit(txn::CommitAs how) {
   // Without receipts any written key will do, and one that this node leads saves a round trip.
   Service& service = runner_.service_;
   for (const std::string& key : units_.front()->written)
-    if (how.anchor.empty() && service.leader_of(service.partition_of(key)) == service.self() &&
+    if (how.anchor.empty() &&
+        service.leader_of(service.view().partition_of(key)) == service.view().self() &&
         attempt_->writes(key))
       how.anchor = key;
   how.records_outcome = !how.receipts.empty();

@@ -29,6 +29,7 @@ namespace kahuna::node {
 
 class Batch;
 class Runner;
+class Service;
 class TxnLocks;
 
 enum class AttemptEnd : uint8_t {

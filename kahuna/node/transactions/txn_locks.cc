@@ -44,10 +44,6 @@ Error TxnLocks::Outcome::error() const {
           "an older transaction holds the lock on the key " + access::shown(key)};
 }
 
-std::string TxnLocks::ephemeral_position(std::string position) {
-  return lock_position(std::move(position), /*ephemeral=*/true);
-}
-
 // The random part tells the ages of different loops apart.
 Timestamp TxnLocks::new_age() {
   const Timestamp drawn(txn::timestamp_of(txn::millis_of(leaders_.now())).value() +

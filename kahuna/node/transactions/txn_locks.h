@@ -68,7 +68,6 @@ class TxnLocks {
   const txn::LockTable* table(PartitionId partition) const;
   // Whether an explicit or firm lock blocks the write.
   bool is_locked(PartitionId partition, txn::LockRequest write);
-  static std::string ephemeral_position(std::string position);
 
   bool has_contended_keys() const { return !contended_.empty(now()); }
   bool is_contended(std::string_view position) const {

@@ -19,8 +19,8 @@ TxnService::TxnService(Host& host, Fibers& fibers, Service& service, Router& rou
       intents_(host, fibers, messages_),
       locks_(host, service.activity(),
              {.owner_of = [&map](std::string_view position) { return map.owner_of(position).id; },
-              .leads = [&service](PartitionId id) { return service.leads(id); },
-              .now = [&service] { return service.heard().version; }}),
+              .leads = [&service](PartitionId id) { return service.view().leads(id); },
+              .now = [&service] { return service.view().marks().version; }}),
       coordinator_(host, fibers, service, router, timestamps, messages_, locks_, map, bytes_max),
       automatic_(fibers, service, timestamps, messages_, locks_),
       runner_(host, fibers, service, router, locks_) {
@@ -39,7 +39,7 @@ TxnService::TxnService(Host& host, Fibers& fibers, Service& service, Router& rou
   };
   const auto show_orphan = [this, &service](const Request& request,
                                             PartitionId id) -> std::optional<Response> {
-    if (request.limit != kShowOrphan || !service.leads(id)) return std::nullopt;
+    if (request.limit != kShowOrphan || !service.view().leads(id)) return std::nullopt;
     const bool is_own = request.command.operation.client == coordinator_.client();
     return Response{.answer = Answer::kFound, .value = std::string(is_own ? "" : kOrphaned)};
   };
@@ -61,7 +61,7 @@ TxnService::TxnService(Host& host, Fibers& fibers, Service& service, Router& rou
                 .serve =
                     [this, &service, &host](Call&& call) {
                       if (!is_plan(call.request)) return coordinator_.commit(std::move(call));
-                      run_plan(runner_, service.level(), host.clock->now(), std::move(call));
+                      run_plan(runner_, service.view().level(), host.clock->now(), std::move(call));
                     }});
   handlers.add(partition::kTxnRead,
                {.check = check,

@@ -7,7 +7,7 @@
 namespace kahuna::gateway::redis {
 
 Result<> Cluster::is_upgraded() const {
-  if (service.level() >= kDatabasesLevel) return {};
+  if (service.view().level() >= kDatabasesLevel) return {};
   return fail(ErrorCode::kVersion,
               "this cluster does not know this command yet: it will once all of its members run a "
               "version that does");

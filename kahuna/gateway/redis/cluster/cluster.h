@@ -19,7 +19,7 @@ node::Ending ending_of(const Reply& reply);
 
 class Cluster : public Requests {
  public:
-  Cluster(Host& its_host, Fibers& its_fibers, node::Service& its_service)
+  Cluster(Host& its_host, Fibers& its_fibers, node::FrontendApi& its_service)
       : Requests(its_host, its_fibers, its_service, "redis", kRequestTimeout) {}
 
   // kVersion: a member lacks databases, collections and messages.

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "kahuna/gateway/redis/cluster/unit.h"
-#include "kahuna/node/routing/service.h"
+#include "kahuna/node/api/frontend_api.h"
 
 namespace kahuna::gateway::redis {
 
@@ -29,7 +29,7 @@ class Sender {
   virtual void end_at(Entry& entry) = 0;
 };
 
-class Entry final : public node::Service::Asker {
+class Entry final : public node::Responder {
  public:
   // `sender`: null if no client waits for its reply.
   void begin(Sender* sender, Args args) {

@@ -34,7 +34,7 @@ void Notices::serve(node::Call&& call) {
       FAULT_POINT(redis_messages_are_lost))
     return call.done({.error = {ErrorCode::kUnavailable, "fault point"}});
   const Handler& handler = handlers_.at(kind);
-  const uint64_t own = uint64_t{1} << cluster_.service.loop();
+  const uint64_t own = uint64_t{1} << cluster_.service.view().loop();
   const uint64_t loops =
       handler.loops && call.request.limit != kForOneLoop ? handler.loops->load() : own;
   Packer out;
@@ -62,7 +62,7 @@ void Notices::serve(node::Call&& call) {
 }
 
 void Notices::send(NodeId node, const std::string& notice, Duration timeout, node::Respond done) {
-  const bool is_here = node == cluster_.service.self();
+  const bool is_here = node == cluster_.service.view().self();
   node::Request request{.command = {.kind = node::kRedisNoticeRequest, .value = notice},
                         .timeout = timeout,
                         .forwarded = !is_here,
@@ -95,7 +95,7 @@ std::vector<node::Response> Notices::ask(Suspend s, const std::vector<NodeId>& n
 
 std::string Notices::ask_all(Suspend s, const std::string& notice) {
   std::string answers;
-  for (const node::Response& response : ask(s, cluster_.service.members(), notice))
+  for (const node::Response& response : ask(s, cluster_.service.view().members(), notice))
     answers += response.value;
   return answers;
 }

@@ -37,7 +37,7 @@ uint64_t fingerprint_of(const Command& command, uint64_t key_hash, const node::R
   return hash64(std::as_bytes(std::span(state)), key_hash);
 }
 
-class ReadRound final : public node::Service::Asker {
+class ReadRound final : public node::Responder {
  public:
   ReadRound(Cluster& cluster, SeenStates& seen, std::span<const CountedPtr<Entry>> entries,
             Callback<void(Outcomes)> done)

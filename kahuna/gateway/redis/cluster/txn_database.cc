@@ -195,8 +195,8 @@ void TxnDatabase::remove(std::string_view key) {
 
 // Below full prefixes a transaction may remove elements and move them, so that queues can drain.
 Result<> TxnDatabase::admit_by_quotas() const {
-  if (!cluster_.service.quotas().has_full_prefix()) return {};
-  const std::shared_ptr<const node::Quotas> quotas = cluster_.service.quotas().get();
+  if (!cluster_.service.view().quotas().has_full_prefix()) return {};
+  const std::shared_ptr<const node::Quotas> quotas = cluster_.service.view().quotas().get();
   Result<> refusal;
   uint64_t added = 0, removed = 0;
   for (const auto& [key, slot] : slots_) {
@@ -215,7 +215,7 @@ Result<> TxnDatabase::admit_by_quotas() const {
 void TxnDatabase::write_value(std::string_view key, const Slot& slot) {
   const bool sets_ttl = slot.sets_expiry || MUTANT(redis_update_drops_the_expiry);
   const bool leaves_lease =
-      cluster_.service.level() >= kKeptFieldsLevel ? slot.leaves_lease : sets_ttl;
+      cluster_.service.view().level() >= kKeptFieldsLevel ? slot.leaves_lease : sets_ttl;
   if (sets_ttl && leaves_lease) return attempt_.put(key, *slot.value, duration_of(slot.ttl_ms));
   if (sets_ttl) return attempt_.put_keeping_lease(key, *slot.value, duration_of(slot.ttl_ms));
   if (leaves_lease) return attempt_.put_keeping_ttl(key, *slot.value);

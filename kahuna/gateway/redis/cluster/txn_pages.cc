@@ -62,7 +62,7 @@ std::vector<collections::PageId> TxnDatabase::pages_to_fetch(
   const Slot& slot = slot_of(key);
   // The leader's own loop saves no round trip, and would read its disk in vain.
   if (!siblings || slot.pages_unused >= kUnusedPagesMax || MUTANT(pages_come_one_by_one) ||
-      cluster_.service.leads(cluster_.service.partition_of(key)))
+      cluster_.service.view().leads(cluster_.service.view().partition_of(key)))
     return ids;
   size_t ahead = slot.pages_used;
   for (const uint64_t number : siblings()) {
@@ -138,8 +138,8 @@ Result<std::string_view> TxnDatabase::read_child(std::string_view key, collectio
     return fail(ErrorCode::kTooLarge,
                 "the command reads too much of a collection to end in time; request a part of it");
   if (!FAULT_POINT(redis_page_is_not_cached))
-    if (const auto page = cluster_.service.cached_page(partition::page_key(key, id.tree, id.page),
-                                                       slot.found->state.revision))
+    if (const auto page = cluster_.service.view().cached_page(
+            partition::page_key(key, id.tree, id.page), slot.found->state.revision))
       return keep_page(slot, id, std::string(*page));
   return fetch_pages(key, pages_to_fetch(key, id, siblings));
 }

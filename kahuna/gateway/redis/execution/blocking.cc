@@ -23,7 +23,7 @@ class BlockedCommand {
   BlockedCommand(Suspend s, ServerContext& context, Entry& entry, node::Caller* caller)
       : s_(s), context_(context), cluster_(context.cluster), entry_(entry), caller_(caller) {
     const OperationId id = cluster_.next_operation();
-    ticket_ = {static_cast<uint64_t>(cluster_.service.agreed_clock().wall().nanos()),
+    ticket_ = {static_cast<uint64_t>(cluster_.service.view().agreed_clock().wall().nanos()),
                id.client ^ id.sequence};
     const Command& command = *entry.command;
     const Args args = entry.args();

@@ -50,8 +50,8 @@ struct NodeFigures {
 // Each loop has one. It outlives all connections. The fibers of commands share it, since they
 // unwind after the port has closed; `limits` is gone by then.
 struct ServerContext : std::enable_shared_from_this<ServerContext> {
-  ServerContext(Host& host, Fibers& fibers, node::Service& service, const http::Limits& its_limits,
-                std::shared_ptr<PortState> its_port);
+  ServerContext(Host& host, Fibers& fibers, node::FrontendApi& service,
+                const http::Limits& its_limits, std::shared_ptr<PortState> its_port);
 
   // Counts a command for the node's operators. Null: it is refused.
   node::Meter::Begun begin(const Command* command);

@@ -6,6 +6,7 @@
 #include "kahuna/gateway/redis/execution/context.h"
 #include "kahuna/gateway/redis/execution/receipt_notes.h"
 #include "kahuna/gateway/redis/protocol/packing.h"
+#include "kahuna/node/api/meta.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
@@ -82,9 +83,9 @@ Result<Outcome> run_unit_at_leader(Suspend s, ServerContext& context, const Unit
 
 Result<Replies> submit(Suspend s, ServerContext& context, const Unit& unit, std::string_view key) {
   // EXPIREAT needs the members' time of day, which a node knows once another one has answered.
-  node::Service& service = context.cluster.service;
-  if (!service.agreed_clock().is_set() &&
-      service.leader_of(node::kMetaPartition) != service.self()) {
+  node::FrontendApi& service = context.cluster.service;
+  if (!service.view().agreed_clock().is_set() &&
+      service.leader_of(node::kMetaPartition) != service.view().self()) {
     node::Response now = context.cluster.call(s, {.command = {.kind = node::kTimestampRequest}});
     if (!now.ok()) return fail(std::move(now.error));
   }
@@ -170,8 +171,11 @@ void Executor::finish(Pending& pending, Result<Outcome> result) {
     const OperationId operation = context_.cluster.next_operation();
     const uint64_t id = operation.client ^ operation.sequence;
     const size_t size = response.value.size();
-    response.body =
-        Packer().number(context_.cluster.service.self().value()).number(id).number(size).bytes;
+    response.body = Packer()
+                        .number(context_.cluster.service.view().self().value())
+                        .number(id)
+                        .number(size)
+                        .bytes;
     std::string first = response.value.substr(0, sent);
     context_.port->parts.add(id, std::exchange(response.value, std::move(first)));
     pending.charge.set(size);

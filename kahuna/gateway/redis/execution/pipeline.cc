@@ -52,7 +52,7 @@ std::optional<PartitionId> partition_of(const ServerContext& context, const Entr
   bool is_one = true;
   each_key(*entry.command, entry.args(), [&](std::string_view key) {
     const PartitionId partition =
-        context.cluster.service.partition_of(partition::database_key(entry.database, key));
+        context.cluster.service.view().partition_of(partition::database_key(entry.database, key));
     is_one = is_one && first.value_or(partition) == partition;
     first = partition;
   });
@@ -178,7 +178,7 @@ class Run {
   void send_request(const Step& step) {
     Entry& entry = *entries_[step.begin];
     node::Request request{.hides_versions = true};
-    if (!make_request(entry.job(), context_.cluster.service.level(), request.command))
+    if (!make_request(entry.job(), context_.cluster.service.view().level(), request.command))
       return execute_step(step.begin, step.end);
     node::Response response = context_.cluster.call(s_, std::move(request));
     const std::optional<Reply> reply = reply_to(entry, response);

@@ -27,7 +27,7 @@ std::string make_note(ServerContext& context, const Outcome& outcome) {
   const uint64_t id = operation.client ^ operation.sequence;
   context.port->outcomes.add(id, std::move(packed));
   return std::string(kKeptElsewhere) +
-         Packer().number(context.cluster.service.self().value()).number(id).bytes;
+         Packer().number(context.cluster.service.view().self().value()).number(id).bytes;
 }
 
 Result<Outcome> outcome_of_note(Suspend s, ServerContext& context, std::string_view note) {

@@ -77,7 +77,7 @@ class SharedRun {
   bool lies_in_one_partition() const {
     std::optional<PartitionId> first;
     const auto is_elsewhere = [&](std::string_view key) {
-      const PartitionId partition = cluster_.service.partition_of(key);
+      const PartitionId partition = cluster_.service.view().partition_of(key);
       return *(first ? first : first = partition) != partition;
     };
     if (to_read_.size() > kSinglePartitionKeysMax || std::ranges::any_of(to_read_, is_elsewhere))

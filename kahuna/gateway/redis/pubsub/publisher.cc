@@ -31,12 +31,12 @@ Result<std::vector<int64_t>> Publisher::publish(Suspend s, std::vector<Message> 
 }
 
 void Publisher::drain(Suspend s) {
-  const node::Service& service = cluster_.service;
+  const node::FrontendApi& service = cluster_.service;
   while (!waiting_.empty()) {
     if (last_.client == 0) last_ = cluster_.next_operation();
     ++last_.sequence;
     Packer notice = begin_notice();
-    notice.number(service.self().value()).number(service.loop());
+    notice.number(service.view().self().value()).number(service.view().loop());
     notice.number(last_.client).number(last_.sequence);
     // The messages of a script may need several batches.
     Batch owners;
@@ -63,11 +63,12 @@ void Publisher::drain(Suspend s) {
 
 // PUB3.
 Packer Publisher::begin_notice() const {
-  const node::Service& service = cluster_.service;
+  const node::FrontendApi& service = cluster_.service;
   std::vector<NodeId> lagging;
   for (const auto& [node, member] : members_)
     if (member.unacknowledged != 0) lagging.push_back(node);
-  if (lagging.empty() || service.level() < kGapNoticeLevel || MUTANT(redis_message_passes_a_gap))
+  if (lagging.empty() || service.view().level() < kGapNoticeLevel ||
+      MUTANT(redis_message_passes_a_gap))
     return make_notice(Notice::kMessages);
   Packer notice = make_notice(Notice::kMessagesAfterGap);
   notice.number(lagging.size());
@@ -78,7 +79,7 @@ Packer Publisher::begin_notice() const {
 Result<> Publisher::send(Suspend s, const std::string& notice, std::vector<int64_t>& receivers) {
   std::vector<NodeId> awaited, missed;
   const uint64_t batch = last_.sequence;
-  for (const NodeId node : cluster_.service.members()) {
+  for (const NodeId node : cluster_.service.view().members()) {
     Member& member = members_[node];
     member.unacknowledged = batch;
     (member.is_failing ? missed : awaited).push_back(node);

@@ -54,13 +54,13 @@ Result<> Subscriptions::prepare(Suspend s, bool wants_events) {
 }
 
 void Subscriptions::monitor(Suspend s) {
-  const uint64_t loop = uint64_t{1} << cluster_.service.loop();
+  const uint64_t loop = uint64_t{1} << cluster_.service.view().loop();
   loops_ |= loop;
   while (is_wanted()) {
     const node::Response response = cluster_.call(
         s,
         {.command = {.kind = partition::kind_of(partition::RequestKind::Read),
-                     .key = gap_key(cluster_.service.self()),
+                     .key = gap_key(cluster_.service.view().self()),
                      .body = make_body([](auto& builder) { return keys::CreateRead(builder); })}});
     const bool is_absent = response.ok() && response.answer == node::Answer::kNotFound;
     // A partition forgets a deleted key after a day.
@@ -135,7 +135,7 @@ int64_t Subscriptions::deliver(std::string_view channel, std::string_view text) 
 void Subscriptions::on_messages(bool names_nodes, Unpacker& in, Packer& out) {
   bool is_named = false;
   for (size_t left = names_nodes ? in.count() : 0; left > 0; --left)
-    is_named |= in.number() == cluster_.service.self().value();
+    is_named |= in.number() == cluster_.service.view().self().value();
   const std::pair sender{in.number(), in.number()};
   const OperationId batch{.client = in.number(), .sequence = in.number()};
   OperationId& last = last_batches_[sender];
