@@ -14,6 +14,7 @@
 #include "kahuna/node/loops/main_loop.h"
 #include "kahuna/node/routing/service.h"
 #include "kahuna/node/transport/dialer.h"
+#include "kahuna/node/transport/options.h"
 #include "kahuna/node/transport/peer_table.h"
 
 namespace kahuna::node {
