@@ -1,5 +1,7 @@
 #include "kahuna/gateway/redis/types/rdb.h"
 
+#include <liblzf/lzf.h>
+
 #include <bit>
 #include <boost/crc.hpp>
 #include <cmath>
@@ -85,20 +87,13 @@ class RdbBytes {
 };
 
 // LZF. Empty: the bytes are damaged.
-std::string decompress(RdbBytes in, size_t size) {
-  std::string out;
-  while (in.has_more() && out.size() < size) {
-    const uint64_t control = in.byte();
-    if (control < 32) {
-      out += in.take(control + 1);
-      continue;
-    }
-    uint64_t length = (control >> 5) + (control >> 5 == 7 ? in.byte() : 0) + 2;
-    const uint64_t distance = ((control & 31) << 8) + in.byte() + 1;
-    in.require(distance <= out.size());
-    for (; in.is_good() && length > 0; --length) out += out[out.size() - distance];
-  }
-  return in.is_good() && !in.has_more() ? out : "";
+std::string decompress(std::string_view bytes, size_t size) {
+  constexpr size_t kRatioMax = 88;  // a back reference of 3 bytes yields at most 264
+  // liblzf reads the first byte even of an empty input.
+  if (bytes.empty() || size > kRatioMax * bytes.size()) return "";
+  std::string out(size, '\0');
+  out.resize(lzf_decompress(bytes.data(), bytes.size(), out.data(), out.size()));
+  return out;
 }
 
 // None: the end.
@@ -214,7 +209,7 @@ class RdbReader {
     const std::string_view bytes = in_.take(stored);
     if (in_.is_good()) charge(size);
     if (!in_.is_good()) return "";
-    std::string whole = first == 0xc3 ? decompress(RdbBytes(bytes), size) : std::string(bytes);
+    std::string whole = first == 0xc3 ? decompress(bytes, size) : std::string(bytes);
     in_.require(whole.size() == size);
     return whole;
   }
