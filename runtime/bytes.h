@@ -25,6 +25,19 @@ inline std::string_view as_text(ByteView b) {
   return {reinterpret_cast<const char*>(b.data()), b.size()};
 }
 
+// Appends the lowest `digits` hexadecimal digits of `number`, at most 16. `ten` is 'a' or 'A'.
+inline void append_hex(std::string& text, uint64_t number, size_t digits, char ten = 'a') {
+  while (digits-- > 0) {
+    const auto digit = static_cast<int>(number >> (4 * digits) & 15);
+    text += static_cast<char>(digit < 10 ? '0' + digit : ten + digit - 10);
+  }
+}
+inline std::string hex_digits(uint64_t number, size_t digits, char ten = 'a') {
+  std::string text;
+  append_hex(text, number, digits, ten);
+  return text;
+}
+
 // Zeros to write from: page-aligned, shared by all, never changed.
 inline constexpr size_t kZeroBytesMax = size_t{1} << 20;
 ByteView zero_bytes();

@@ -6,6 +6,7 @@
 
 #include <memory>
 
+#include "runtime/bytes.h"
 #include "runtime/check.h"
 #include "runtime/digest.h"
 
@@ -74,10 +75,8 @@ bool matches(std::string_view hash, std::string_view password) {
 }
 
 std::string make_token() {
-  constexpr std::string_view kDigits = "0123456789abcdef";
   std::string token(kTokenPrefix);
-  for (const unsigned char byte : random_bytes(kDigestBytes))
-    token += {kDigits[byte >> 4], kDigits[byte & 15]};
+  for (const unsigned char byte : random_bytes(kDigestBytes)) append_hex(token, byte, 2);
   return token;
 }
 

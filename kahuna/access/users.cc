@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "runtime/bytes.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
@@ -102,13 +103,12 @@ std::optional<Users> decode_users(std::string_view bytes) {
 
 std::string shown(std::string_view text) {
   constexpr size_t kShownBytesMax = 128;
-  constexpr std::string_view kDigits = "0123456789abcdef";
   std::string out = "'";
   for (const unsigned char byte : text.substr(0, kShownBytesMax)) {
     if (byte >= ' ' && byte <= '~')
       out += static_cast<char>(byte);
     else
-      out += {'\\', 'x', kDigits[byte >> 4], kDigits[byte & 15]};
+      out += "\\x" + hex_digits(byte, 2);
   }
   return out + (text.size() > kShownBytesMax ? "...'" : "'");
 }

@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "kahuna/client/request.h"
+#include "runtime/bytes.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "schemas/kinds_generated.h"
@@ -38,10 +39,7 @@ std::string grant_body(uint64_t ttl_ms) {
 }  // namespace
 
 std::string lease_name(uint64_t id) {
-  static constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string name(16, '0');
-  for (size_t i = name.size(); i > 0; --i, id >>= 4) name[i - 1] = kDigits[id & 15];
-  return name;
+  return hex_digits(id, 16);
 }
 
 std::optional<uint64_t> lease_id(std::string_view name) {

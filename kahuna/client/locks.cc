@@ -7,6 +7,7 @@
 #include "kahuna/client/keys.h"
 #include "kahuna/client/request.h"
 #include "kahuna/partition/format/position.h"
+#include "runtime/bytes.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/kinds_generated.h"
@@ -179,12 +180,11 @@ struct Lock::State {
 namespace {
 
 std::string draw_owner(Host& host) {
-  static constexpr std::string_view kDigits = "0123456789abcdef";
   static std::atomic<uint64_t> drawn{0};  // time stands still within a turn
   RandomStream random =
       host.random("lock-owner", static_cast<uint64_t>(host.clock->now().nanos()) + ++drawn);
   std::string owner(32, '0');
-  for (char& digit : owner) digit = kDigits[random.below(16)];
+  for (char& digit : owner) digit = hex_digits(random.below(16), 1)[0];
   return owner;
 }
 

@@ -7,6 +7,7 @@
 #include "kahuna/script/functions.h"
 #include "kahuna/script/text.h"
 #include "kahuna/script/value.h"
+#include "runtime/bytes.h"
 
 namespace kahuna::script {
 namespace {
@@ -16,7 +17,6 @@ std::unexpected<Error> wrong(std::string text) {
 }
 
 Result<> put_text(std::string_view text, std::string& out, size_t bytes_max) {
-  constexpr char kHex[] = "0123456789abcdef";
   constexpr std::string_view kFrom = "\"\\\n\t\r\b\f", kTo = "\"\\ntrbf";
   out += '"';
   while (!text.empty()) {
@@ -28,8 +28,7 @@ Result<> put_text(std::string_view text, std::string& out, size_t bytes_max) {
       out += kTo[at];
     } else if (static_cast<unsigned char>(c) < 0x20) {
       out += "\\u00";
-      out += kHex[c >> 4];
-      out += kHex[c & 15];
+      append_hex(out, static_cast<uint8_t>(c), 2);
     } else {
       out += text.substr(0, size);
     }

@@ -7,6 +7,8 @@
 #include <optional>
 #include <utility>
 
+#include "runtime/bytes.h"
+
 namespace kahuna::script {
 namespace {
 
@@ -306,10 +308,8 @@ class Lexer {
     const std::string_view rest = text_.substr(at_);
     const size_t size = character_size(rest);
     if (size == 0 || is_control(rest[0])) {
-      constexpr char kHex[] = "0123456789abcdef";
       const auto first = static_cast<unsigned char>(rest[0]);
-      return wrong(std::string("unexpected byte 0x") + kHex[first >> 4] + kHex[first & 15] +
-                   "; a script is text in UTF-8");
+      return wrong("unexpected byte 0x" + hex_digits(first, 2) + "; a script is text in UTF-8");
     }
     const std::string character(rest.substr(0, size));
     constexpr std::string_view kQuotes = "‘’‚“”„«»";

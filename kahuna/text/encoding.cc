@@ -6,6 +6,8 @@
 #include <cstdint>
 #include <utility>
 
+#include "runtime/bytes.h"
+
 namespace kahuna::text {
 namespace {
 
@@ -191,9 +193,8 @@ std::string to_base64(std::string_view bytes) {
 }
 
 std::string to_hex(std::string_view bytes) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
   std::string text;
-  for (const char c : bytes) text += {kDigits[c >> 4 & 15], kDigits[c & 15]};
+  for (const char c : bytes) append_hex(text, static_cast<uint8_t>(c), 2);
   return text;
 }
 

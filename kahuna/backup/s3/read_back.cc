@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "kahuna/access/sha256.h"
 #include "kahuna/backup/s3/download.h"
 #include "kahuna/backup/s3/listing.h"
+#include "runtime/digest.h"
 
 namespace kahuna::backup::s3 {
 namespace {
@@ -18,7 +18,7 @@ Result<bool> has_same_tail(const Client& client, const Uploaded& uploaded) {
 
 Result<bool> has_same_bytes(const Client& client, const Uploaded& uploaded) {
   Download download(client, uploaded.object);
-  access::Sha256 hash;
+  Sha256 hash;
   for (std::string piece(size_t{1} << 20, '\0');;) {
     ASSIGN_OR_RETURN(const size_t got, download.read(piece.data(), piece.size()));
     if (got == 0) return hash.finish() == uploaded.sha256;

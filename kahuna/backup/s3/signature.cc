@@ -3,21 +3,21 @@
 #include <fmt/format.h>
 #include <openssl/hmac.h>
 
-#include "kahuna/access/sha256.h"
 #include "kahuna/backup/s3/dates.h"
 #include "kahuna/text/encoding.h"
 #include "kahuna/text/typed.h"
 #include "runtime/check.h"
+#include "runtime/digest.h"
 
 namespace kahuna::backup::s3 {
 namespace {
 
 std::string sha256_hex(std::string_view bytes) {
-  return text::to_hex(access::Sha256().add(bytes).finish());
+  return text::to_hex(sha256(bytes));
 }
 
 std::string hmac(std::string_view key, std::string_view message) {
-  std::string digest(access::Sha256::kBytes, '\0');
+  std::string digest(Sha256::kBytes, '\0');
   const unsigned char* written =
       HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()),
            reinterpret_cast<const unsigned char*>(message.data()), message.size(),

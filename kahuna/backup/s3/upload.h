@@ -2,9 +2,9 @@
 // finish() succeeds only after read_back(). For write-only credentials the ETags decide.
 #pragma once
 
-#include "kahuna/access/sha256.h"
 #include "kahuna/backup/s3/read_back.h"
 #include "kahuna/backup/storage.h"
+#include "runtime/digest.h"
 
 namespace kahuna::backup::s3 {
 
@@ -26,7 +26,7 @@ class Upload final : public Output {
 
   const Client client_;
   Uploaded uploaded_;
-  access::Sha256 hash_;
+  Sha256 hash_;
   std::string unsent_, upload_id_, parts_xml_;
   size_t parts_ = 0;
 };

@@ -3,8 +3,8 @@
 #include <functional>
 #include <protozero/pbf_reader.hpp>
 
-#include "kahuna/access/sha256.h"
 #include "kahuna/keyspace/bolt.h"
+#include "runtime/digest.h"
 
 namespace kahuna::cli {
 namespace {
@@ -156,12 +156,11 @@ bool is_etcd_snapshot(std::string_view bytes) {
 
 Result<EtcdSnapshot> read_etcd_snapshot(std::string_view bytes) {
   constexpr size_t kSectorBytes = 512;
-  const bool has_checksum = bytes.size() % kSectorBytes == access::Sha256::kBytes;
+  const bool has_checksum = bytes.size() % kSectorBytes == Sha256::kBytes;
   if (has_checksum) {
-    const std::string_view digest = bytes.substr(bytes.size() - access::Sha256::kBytes);
+    const std::string_view digest = bytes.substr(bytes.size() - Sha256::kBytes);
     bytes.remove_suffix(digest.size());
-    if (access::Sha256().add(bytes).finish() != digest)
-      return damaged_snapshot("its SHA-256 is wrong");
+    if (sha256(bytes) != digest) return damaged_snapshot("its SHA-256 is wrong");
   } else if (bytes.size() % kSectorBytes != 0) {
     return damaged_snapshot("its end is missing");
   }

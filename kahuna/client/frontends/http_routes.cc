@@ -6,6 +6,7 @@
 #include "kahuna/client/frontends/compat_answer.h"
 #include "kahuna/text/encoding.h"
 #include "kahuna/text/writer.h"
+#include "runtime/bytes.h"
 
 namespace kahuna::client {
 namespace {
@@ -98,7 +99,7 @@ class CompatRoutes final : public HttpRoutes {
 };
 
 void add_encoded(std::string_view key, std::string& out) {
-  constexpr std::string_view kDigits = "0123456789ABCDEF", kPlain = "-._~/";
+  constexpr std::string_view kPlain = "-._~/";
   for (const char c : key) {
     const auto byte = static_cast<uint8_t>(c);
     const bool is_plain = (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') ||
@@ -106,7 +107,7 @@ void add_encoded(std::string_view key, std::string& out) {
     if (is_plain)
       out += c;
     else
-      out += {'%', kDigits[byte / 16], kDigits[byte % 16]};
+      out += '%' + hex_digits(byte, 2, 'A');
   }
 }
 

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <set>
 
-#include "kahuna/access/sha256.h"
 #include "kahuna/gateway/etcd/codec/bolt_writer.h"
 #include "kahuna/gateway/etcd/methods.h"
+#include "runtime/digest.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::etcd {
@@ -180,7 +180,7 @@ class Snapshot : public std::enable_shared_from_this<Snapshot> {
   std::string unsent_;
   size_t sent_ = 0;
   uint64_t left_bytes_ = 0;
-  access::Sha256 digest_;
+  Sha256 digest_;
 };
 
 }  // namespace

@@ -4,16 +4,9 @@
 #include <cstring>
 
 #include "kahuna/partition/format/position.h"
+#include "runtime/bytes.h"
 
 namespace kahuna::partition {
-namespace {
-
-void append_hex(std::string& text, uint64_t number, int digits) {
-  for (int shift = 4 * (digits - 1); shift >= 0; shift -= 4)
-    text.push_back("0123456789abcdef"[(number >> shift) & 0xf]);
-}
-
-}  // namespace
 
 bool is_hidden_name(std::string_view name) {
   if (const std::string_view owner = owner_of_page(name); !owner.empty())

@@ -2,6 +2,8 @@
 
 #include <charconv>
 
+#include "runtime/bytes.h"
+
 namespace kahuna::partition {
 namespace {
 
@@ -20,10 +22,7 @@ std::string base_of(std::string_view name) {
 }  // namespace
 
 std::string lease_name(uint64_t id) {
-  static constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string name(kNameBytes, '0');
-  for (size_t i = kNameBytes; i > 0; --i, id >>= 4) name[i - 1] = kDigits[id & 15];
-  return name;
+  return hex_digits(id, kNameBytes);
 }
 
 std::optional<uint64_t> lease_id(std::string_view name) {

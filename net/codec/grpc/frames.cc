@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <charconv>
 
+#include "runtime/bytes.h"
+
 namespace kahuna::gateway::grpc {
 namespace {
 
@@ -105,7 +107,6 @@ std::optional<Duration> parse_timeout(std::string_view text) {
 }
 
 std::string percent_encoded(std::string_view text) {
-  constexpr char kHex[] = "0123456789ABCDEF";
   // Clients drop trailers of more than 8 KiB, and the status with them.
   constexpr size_t kEncodedBytesMax = 4096;
   std::string encoded;
@@ -116,7 +117,7 @@ std::string percent_encoded(std::string_view text) {
     if (byte >= 0x20 && byte < 0x7f && c != '%') {
       encoded += c;
     } else {
-      encoded += {'%', kHex[byte >> 4], kHex[byte & 15]};
+      encoded += '%' + hex_digits(byte, 2, 'A');
     }
   }
   // The value of a header must not end with a blank (RFC 9113, 8.2.1).

@@ -9,6 +9,7 @@
 #include "kahuna/gateway/redis/protocol/limits.h"
 #include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/partition/state/kinds.h"
+#include "runtime/bytes.h"
 #include "runtime/hash.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
@@ -20,10 +21,7 @@ namespace {
 constexpr size_t kDigestDigits = 16;
 
 std::string digest_of(std::string_view value) {
-  std::string digits(kDigestDigits, '0');
-  uint64_t hash = hash64(as_bytes(value));
-  for (size_t i = kDigestDigits; i-- > 0; hash >>= 4) digits[i] = "0123456789abcdef"[hash & 0xf];
-  return digits;
+  return hex_digits(hash64(as_bytes(value)), kDigestDigits);
 }
 
 // IFEQ, IFNE, IFDEQ or IFDNE, with its argument.

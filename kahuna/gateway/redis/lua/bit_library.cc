@@ -5,6 +5,7 @@
 #include <functional>
 
 #include "kahuna/gateway/redis/lua/library.h"
+#include "runtime/bytes.h"
 
 namespace kahuna::gateway::redis::lua {
 namespace {
@@ -63,11 +64,7 @@ int bit_bswap(lua_State* vm) {
 int bit_tohex(lua_State* vm) {
   uint32_t bits = check_bits(vm, 1);
   const int64_t wanted = lua_isnone(vm, 2) ? 8 : static_cast<int32_t>(check_bits(vm, 2));
-  const char* const digits = wanted < 0 ? "0123456789ABCDEF" : "0123456789abcdef";
-  char text[8];
-  const size_t size = std::min<size_t>(std::abs(wanted), sizeof text);
-  for (size_t at = size; at > 0; bits >>= 4) text[--at] = digits[bits % 16];
-  push_text(vm, {text, size});
+  push_text(vm, hex_digits(bits, std::min<size_t>(std::abs(wanted), 8), wanted < 0 ? 'A' : 'a'));
   return 1;
 }
 

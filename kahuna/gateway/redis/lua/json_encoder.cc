@@ -6,6 +6,7 @@
 #include "kahuna/gateway/redis/lua/json.h"
 #include "kahuna/gateway/redis/lua/library.h"
 #include "kahuna/gateway/redis/lua/run.h"
+#include "runtime/bytes.h"
 
 namespace kahuna::gateway::redis::lua {
 namespace {
@@ -37,13 +38,11 @@ class JsonEncoder {
 
   void encode_escape(uint8_t c) {
     constexpr std::string_view kNamed = "\"\\/\b\f\n\r\t", kNames = "\"\\/bfnrt";
-    constexpr std::string_view kDigits = "0123456789abcdef";
     if (const size_t at = kNamed.find(static_cast<char>(c)); at != std::string_view::npos) {
       const char escape[] = {'\\', kNames[at]};
       out_.append({escape, sizeof escape});
     } else {
-      const char escape[] = {'\\', 'u', '0', '0', kDigits[c / 16], kDigits[c % 16]};
-      out_.append({escape, sizeof escape});
+      out_.append("\\u" + hex_digits(c, 4));
     }
   }
 
