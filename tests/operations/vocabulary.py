@@ -7,16 +7,14 @@ import base64
 import json
 import pathlib
 import re
-import struct
-import sys
 from typing import Any
 
+from harness import http2
 from harness.resp import encode
+from kahuna import _protocol, _schema
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 GATEWAY = ROOT / "kahuna/gateway"
-sys.path.append(str(ROOT / "clients/python/src"))
-from kahuna import _protocol, _schema  # noqa: E402
 
 
 def recorded(pattern: str) -> list[dict[str, Any]]:
@@ -93,17 +91,11 @@ def backups() -> list[bytes]:
 
 
 def grpc_call(path: str, message: bytes) -> bytes:
-    def frame(kind: int, flags: int, stream: int, payload: bytes) -> bytes:
-        return struct.pack(">I", len(payload))[1:] + struct.pack(">BBI", kind, flags, stream) + payload
-
-    fields = {":method": "POST", ":scheme": "http", ":path": path, ":authority": "x", "content-type": "application/grpc"}
-    headers = "".join(f"\0{chr(len(name))}{name}{chr(len(value))}{value}" for name, value in fields.items())
-    data, head, settings, end_stream, end_headers = 0, 1, 4, 1, 4
     return (
-        b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-        + frame(settings, 0, 0, b"")
-        + frame(head, end_headers, 1, headers.encode())
-        + frame(data, end_stream, 1, struct.pack(">BI", 0, len(message)) + message)
+        http2.MAGIC
+        + http2.frame(http2.SETTINGS, 0, 0)
+        + http2.head(1, "POST", path, content_type="application/grpc")
+        + http2.frame(http2.DATA, http2.END_STREAM, 1, http2.message(message))
     )
 
 
@@ -119,7 +111,7 @@ def grpc() -> list[bytes]:
     for package, service, methods in services:
         for method, request in re.findall(r"rpc (\w+) *\((?:stream )?(\w+)", methods):
             texts = [int(number) for number in re.findall(r"(?:string|bytes) \w+ = (\d+)", messages.get(request, ""))]
-            filled = b"".join(bytes([number << 3 | 2, 1]) + b"a" for number in texts if number < 16)
+            filled = b"".join(http2.field(number, b"a") for number in texts)
             path = f"/{package}{'.' * bool(package)}{service}/{method}"
             calls += [grpc_call(path, b""), grpc_call(path, filled)]
     return calls
