@@ -3,13 +3,14 @@
 // Used by etcd_load from one thread. Any protocol error ends the program: it is a load generator.
 #pragma once
 
-#include <nghttp2/nghttp2.h>
-
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
+
+#include "net/codec/grpc/frames.h"
+#include "net/codec/http/h2_client.h"
 
 namespace kahuna::bench {
 
@@ -31,12 +32,11 @@ bool has_event(std::string_view watch_response);
 int64_t lease_id(std::string_view response);
 std::string locked_key(std::string_view response);
 
-class EtcdConnection {
+class EtcdConnection final : private gateway::http::H2Client {
  public:
   // Connects (blocking) to 127.0.0.1:port.
   explicit EtcdConnection(uint16_t port);
-  ~EtcdConnection();
-  EtcdConnection(const EtcdConnection&) = delete;
+  ~EtcdConnection() override;
 
   int socket() const { return socket_; }
   // Starts a call; `path` is "/etcdserverpb.KV/Put" and the like, a literal.
@@ -46,16 +46,14 @@ class EtcdConnection {
   int grpc_status() const { return grpc_status_; }  // -1: none was sent
   std::string_view response() const { return response_; }
   // The next whole message that on_readable() has read from a stream.
-  std::optional<std::string> take_message();
+  std::optional<std::string> take_message() { return gateway::grpc::take_message(received_); }
 
  private:
-  struct Callbacks;  // nghttp2's, which come back here
+  void on_body(gateway::http::H2Reply& reply) override;
+  void on_stream_close(gateway::http::H2Reply& reply) override;
   void flush();
 
   int socket_ = -1;
-  nghttp2_session* session_ = nullptr;
-  std::string request_;  // frame of the present call, from sent_ on not yet taken by nghttp2
-  size_t sent_ = 0;
   std::string received_;  // gRPC frame
   std::string_view response_;
   int grpc_status_ = -1;

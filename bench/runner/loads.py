@@ -84,7 +84,7 @@ def kahuna_bench(options: Namespace, system: System, workload: str, *flags: obje
 
 def etcd_load_program(options: Namespace) -> Path:
     path: Path = options.load or options.program.resolve().parents[1] / "bench/compare/etcd_load"
-    require(path, "install libnghttp2-dev and libprotozero-dev and run ./dev build, or name it with --load")
+    require(path, "run ./dev build, or name it with --load")
     return path
 
 

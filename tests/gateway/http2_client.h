@@ -1,4 +1,4 @@
-// A client of HTTP/2 over memory, by nghttp2.
+// A client of HTTP/2 over memory.
 #pragma once
 
 #include <nghttp2/nghttp2.h>
@@ -7,11 +7,12 @@
 #include <string>
 #include <vector>
 
+#include "net/codec/http/h2_client.h"
 #include "tests/gateway/http_world.h"
 
 namespace kahuna::gateway::http {
 
-class Http2Client final : public Caller {
+class Http2Client final : public Caller, public H2Client {
  public:
   struct Reply {
     Headers headers;  // with :status, and trailers behind
@@ -22,15 +23,10 @@ class Http2Client final : public Caller {
   };
   // `window`: of each stream. `takes`: gives the room for a reply back as it reads it.
   explicit Http2Client(World& world, uint32_t window = 65'535, bool takes = true);
-  ~Http2Client() override;
 
   // Sends a request, with that body; `ends`: and nothing else. Returns the stream's number.
   int32_t ask(const std::string& method, const std::string& path, const std::string& body = "",
               const Headers& more = {}, bool ends = true);
-  // More of a body.
-  void add(int32_t id, std::string_view body, bool ends);
-  void reset(int32_t id);
-  void ping();
   // Makes room for the rest of the replies.
   void take_all();
   // Sends what is ready, and lets the port answer.
@@ -45,14 +41,13 @@ class Http2Client final : public Caller {
   size_t writes = 0;  // of the port: pieces that arrived
 
  private:
-  struct Body {
-    std::string text;
-    bool ends = false;
-  };
-  static nghttp2_session_callbacks* callbacks();
+  void on_header(H2Reply& reply, std::string_view name, std::string_view value) override;
+  void on_body(H2Reply& reply) override { replies[reply.id].body += std::exchange(reply.body, {}); }
+  void on_stream_close(H2Reply& reply) override;
+  void on_pong() override { ++pongs; }
+  void on_goaway(int32_t last_id, uint32_t code) override;
+
   World& world_;
-  nghttp2_session* session_ = nullptr;
-  std::map<int32_t, Body> bodies_;
 };
 
 }  // namespace kahuna::gateway::http

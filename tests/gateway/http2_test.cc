@@ -45,12 +45,12 @@ TEST(Http2, StreamsBothWaysWithTrailers) {
   client.settle();
   EXPECT_EQ(client.replies[id].body, "abc");
   const std::string large(3'000'000, 'x');
-  client.add(id, large, false);
+  client.extend(id, large, false);
   client.settle();
   EXPECT_EQ(client.replies[id].body, "abc" + large);
   EXPECT_FALSE(client.replies[id].closed);
   EXPECT_GE(world.state.taken, 2u);
-  client.add(id, "", true);
+  client.extend(id, "", true);
   client.settle();
   EXPECT_TRUE(client.replies[id].closed);
   EXPECT_EQ(client.replies[id].code, 0u);
@@ -90,7 +90,7 @@ TEST(Http2, AClientThatTakesNothingIsSentNoMoreThanItsWindow) {
   client.take_all();
   client.settle();
   EXPECT_EQ(response->unsent_bytes(), 3'000u);
-  client.reset(id);
+  client.cancel(id);
   client.settle();
   EXPECT_FALSE(response->is_open());
   EXPECT_EQ(response->unsent_bytes(), 0u);
@@ -102,7 +102,7 @@ TEST(Http2, ASiteThatPausesABodyIsSentNoMoreThanAWindow) {
   const int32_t id = client.ask("POST", "/stream", "", {}, false);
   client.settle();
   world.state.answers.back()->pause_body();
-  client.add(id, std::string(3 << 20, 'x'), true);
+  client.extend(id, std::string(3 << 20, 'x'), true);
   client.settle();
   EXPECT_EQ(client.replies[id].body.size(), size_t{1} << 20);
   world.state.answers.back()->resume_body();
@@ -150,7 +150,7 @@ TEST(Http2, ClientsMayCancelMuchButNotEndlessly) {
     for (int i = 0; i < times; ++i) {
       const int32_t id = client.ask("GET", "/late");
       client.settle();
-      client.reset(id);
+      client.cancel(id);
       client.settle();
     }
   };
@@ -285,7 +285,7 @@ TEST(Http2, RequestsUnderWayAreAnsweredBeforeThePortCloses) {
   EXPECT_EQ(client.replies[stream]["grpc-status"], "14");
   EXPECT_FALSE(client.closed || closed);
   world.state.late[0]->respond(200, {}, "last");
-  client.reset(stream);
+  client.cancel(stream);
   client.settle();
   world.host.settle();
   EXPECT_EQ(client.replies[late].body, "last");

@@ -48,7 +48,7 @@ TEST_F(HttpAbandoned, ByTheResetOfItsOwnStream) {
   const int32_t first = client.ask("GET", "/late");
   client.ask("GET", "/late");
   client.settle();
-  client.reset(first);
+  client.cancel(first);
   client.settle();
   EXPECT_TRUE(is_abandoned(0));
   EXPECT_FALSE(is_abandoned(1));

@@ -74,7 +74,7 @@ TEST_F(HttpMemory, UploadsThatAreOpenedFirstAndFilledLaterStayWithinIt) {
   for (int32_t& id : ids) id = client.ask("POST", "/hello", "", {}, false);
   client.settle();
   for (const int32_t id : ids) {
-    client.add(id, std::string(90'000, 'x'), false);
+    client.extend(id, std::string(90'000, 'x'), false);
     client.settle();
     ASSERT_LE(budget->used(), budget->capacity());
   }

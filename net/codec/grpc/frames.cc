@@ -13,6 +13,12 @@ namespace {
 constexpr size_t kHeadBytes = 5;
 constexpr size_t kKeptBytes = 1024;  // of an idle stream
 
+size_t length_in_head(std::string_view head) {
+  size_t size = 0;
+  for (size_t i = 1; i < kHeadBytes; ++i) size = size << 8 | static_cast<unsigned char>(head[i]);
+  return size;
+}
+
 }  // namespace
 
 Result<Message> gunzip(Message packed) {
@@ -60,8 +66,7 @@ Result<std::optional<Message>> FrameReader::next() {
   const bool is_packed = waiting[0] == 1;
   if (waiting[0] != 0 && !is_packed)
     return fail(ErrorCode::kInvalid, "a message has an unknown flag");
-  size_t size = 0;
-  for (size_t i = 1; i < kHeadBytes; ++i) size = size << 8 | static_cast<unsigned char>(waiting[i]);
+  const size_t size = length_in_head(waiting);
   Message message{.is_cut = size > kMessageBytesMax};
   const size_t wanted = message.is_cut ? kCutBytes : size;
   if (waiting.size() - kHeadBytes < wanted) return std::nullopt;
@@ -84,6 +89,13 @@ std::string frame_head(size_t bytes) {
   for (size_t i = kHeadBytes - 1; i > 0; --i, bytes >>= 8)
     head[i] = static_cast<char>(bytes & 0xff);
   return head;
+}
+
+std::optional<std::string> take_message(std::string& body) {
+  if (body.size() < kHeadBytes || body.size() - kHeadBytes < length_in_head(body)) return {};
+  std::string message = body.substr(kHeadBytes, length_in_head(body));
+  body.erase(0, kHeadBytes + message.size());
+  return message;
 }
 
 std::optional<Duration> parse_timeout(std::string_view text) {

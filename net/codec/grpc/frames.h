@@ -43,6 +43,8 @@ class FrameReader {
 
 // Before a message: not compressed, and its length.
 std::string frame_head(size_t bytes);
+// Removes the first message from a trusted server's uncompressed response. Nothing: it is not whole yet.
+std::optional<std::string> take_message(std::string& body);
 
 // "5S": 5 seconds. Nothing: the text is malformed.
 std::optional<Duration> parse_timeout(std::string_view text);

@@ -39,7 +39,7 @@ std::string_view batch_of(const Method& method) {
 
 // Ends the exchanges of the requests that `stream` has answered. Their bodies are their envelopes.
 void take_batch_replies(BatchStream& batch, Exchange& stream, const std::string& type) {
-  while (const auto bytes = take_framed(stream.body)) {
+  while (const auto bytes = take_message(stream.body)) {
     const Message message = from_protobuf(type, *bytes).value_or(Message());
     for (const Message& reply :
          message.type() == kBatchFrame ? message["Frame"].all("Items") : Fields{message}) {
@@ -100,7 +100,7 @@ std::optional<Message> read_keys_reply(const Method& method, const Exchange& exc
 std::optional<Message> read_grpc_reply(const Call& call) {
   const std::string& type = signature_of(call.method->rpc).reply;
   std::optional<Message> joined;
-  for (std::string body = call.exchange->body; const auto bytes = take_framed(body);) {
+  for (std::string body = call.exchange->body; const auto bytes = take_message(body);) {
     if (call.route.uses_batches) {
       const std::string& envelope = signature_of(batch_of(*call.method)).reply;
       return from_protobuf(envelope, *bytes).value_or(Message())[field_with_type(envelope, type)];

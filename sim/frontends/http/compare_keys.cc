@@ -218,7 +218,7 @@ class BucketWithPast {
          .headers = grpc_headers(),
          .output = framed(to_protobuf("WatchRequest", joined(scope, {{"token", token_}})))});
     for (int writes = 2; lacks_events();) {
-      if (const auto bytes = take_framed(stream->body))
+      if (const auto bytes = take_message(stream->body))
         take_events(from_protobuf("WatchResponse", *bytes).value_or(Message()));
       else if (!test_.await_more(*stream))
         test_.abandon();

@@ -116,7 +116,7 @@ Message Comparison::v1(std::string_view method, const Fields& request) {
     if (response.grpc_status == status ||
         response.body.starts_with(fmt::format(R"({{"code":"{}")", code)))
       reply = Message("", Fields{{"error", code}});
-  const auto body = is_grpc ? take_framed(response.body) : response.body;
+  const auto body = is_grpc ? take_message(response.body) : response.body;
   if (body && response.status == 200 && response.grpc_status <= 0)
     reply = from_protobuf(signature.reply, *body);
   if (!reply) return abandon(), Message();

@@ -1,7 +1,6 @@
 #include "sim/frontends/http/connection.h"
 
 #include <fmt/core.h>
-#include <nghttp2/nghttp2.h>
 
 #include <algorithm>
 #include <cctype>
@@ -9,12 +8,14 @@
 #include <deque>
 #include <map>
 
+#include "net/codec/http/h2_client.h"
 #include "runtime/bytes.h"
 #include "sim/world/sim_network.h"
 
 namespace kahuna::sim::http {
 namespace {
 
+using gateway::http::H2Reply;
 using End = Exchange::End;
 
 int leading_number(std::string_view text, int base = 10) {
@@ -97,116 +98,63 @@ class Http1 final : public Connection {
   std::string input_, head_;  // the latest head, in lower case
 };
 
-class Http2 final : public Connection {
+class Http2 final : public Connection, private gateway::http::H2Client {
  public:
-  Http2() {
-    nghttp2_session_callbacks* callbacks = nullptr;
-    nghttp2_session_callbacks_new(&callbacks);
-    nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
-    nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_chunk);
-    nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
-    nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_close);
-    nghttp2_session_client_new(&session_, callbacks, this);
-    nghttp2_session_callbacks_del(callbacks);
-    nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, nullptr, 0);
-  }
-  ~Http2() override { nghttp2_session_del(session_); }
-
-  void resume(const Exchange& exchange) override {
+  void resume(Exchange& exchange) override {
     for (const auto& [id, each] : exchanges_)
-      if (each.get() == &exchange) nghttp2_session_resume_data(session_, id);
+      if (each.get() == &exchange) extend(id, std::exchange(exchange.output, {}), /*ends=*/false);
     flush();
   }
 
  private:
   void submit(const std::shared_ptr<Exchange>& exchange) override {
-    std::vector<std::pair<std::string, std::string>> headers{{":method", exchange->method},
-                                                             {":scheme", "http"},
-                                                             {":path", exchange->path},
-                                                             {":authority", host_name()}};
-    headers.insert(headers.end(), exchange->headers.begin(), exchange->headers.end());
-    std::vector<nghttp2_nv> fields;
-    for (auto& [name, value] : headers)
-      fields.push_back({reinterpret_cast<uint8_t*>(name.data()),
-                        reinterpret_cast<uint8_t*>(value.data()), name.size(), value.size(),
-                        NGHTTP2_NV_FLAG_NONE});
-    const nghttp2_data_provider body{{}, read_output};
-    const int32_t id =
-        nghttp2_submit_request(session_, nullptr, fields.data(), fields.size(), &body, nullptr);
+    const std::vector<gateway::http::H2Request::Field> headers(exchange->headers.begin(),
+                                                               exchange->headers.end());
+    const int32_t id = start({.method = exchange->method,
+                              .path = exchange->path,
+                              .authority = host_name(),
+                              .headers = headers,
+                              .body = std::exchange(exchange->output, {}),
+                              .ends = !exchange->keeps_sending});
     if (id < 0) return exchange->finish(End::kNotSent);
     exchanges_[id] = exchange;
     flush();
   }
 
   bool receive(std::string_view bytes) override {
-    const auto* data = reinterpret_cast<const uint8_t*>(bytes.data());
-    if (nghttp2_session_mem_recv(session_, data, bytes.size()) < 0) return false;
+    if (!feed(bytes)) return false;
     flush();
-    return nghttp2_session_want_read(session_) != 0;
+    return expects_input();
   }
 
   void end_all(End how) override {
-    for (const auto& [id, exchange] : std::exchange(exchanges_, {})) exchange->finish(how);
+    while (!exchanges_.empty()) finish(exchanges_.begin()->first, how);
   }
 
   void flush() {
-    const uint8_t* data = nullptr;
-    for (ssize_t size = 0; (size = nghttp2_session_mem_send(session_, &data)) > 0;)
-      write({reinterpret_cast<const char*>(data), static_cast<size_t>(size)});
+    for (auto frame = next_output(); !frame.empty(); frame = next_output()) write(frame);
+  }
+  void finish(int32_t id, End how) {
+    drop(id);
+    exchanges_.extract(id).mapped()->finish(how);
   }
 
-  // --- callbacks of nghttp2 ---
-
-  // Null: it has ended.
-  static Exchange* find(void* self, int32_t id) {
-    const auto& all = static_cast<Http2*>(self)->exchanges_;
-    const auto found = all.find(id);
-    return found == all.end() ? nullptr : found->second.get();
+  void on_header(H2Reply& reply, std::string_view name, std::string_view value) override {
+    Exchange& exchange = *exchanges_.at(reply.id);
+    exchange.status = reply.status;
+    exchange.grpc_status = reply.grpc_status;
+    if (name == "etag") exchange.etag = value;
   }
-  static void finish(void* self, int32_t id, End how) {
-    if (auto ended = static_cast<Http2*>(self)->exchanges_.extract(id)) ended.mapped()->finish(how);
+  void on_body(H2Reply& reply) override {
+    Exchange& exchange = *exchanges_.at(reply.id);
+    exchange.body += std::exchange(reply.body, {});
+    exchange.notify();
   }
-  static ssize_t read_output(nghttp2_session*, int32_t id, uint8_t* to, size_t room,
-                             uint32_t* flags, nghttp2_data_source*, void* self) {
-    Exchange* exchange = find(self, id);
-    if (!exchange) return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
-    if (exchange->keeps_sending && exchange->output.empty()) return NGHTTP2_ERR_DEFERRED;
-    const size_t size = exchange->output.copy(reinterpret_cast<char*>(to), room);
-    exchange->output.erase(0, size);
-    if (!exchange->keeps_sending && exchange->output.empty()) *flags |= NGHTTP2_DATA_FLAG_EOF;
-    return static_cast<ssize_t>(size);
-  }
-  static int on_header(nghttp2_session*, const nghttp2_frame* frame, const uint8_t* name_data,
-                       size_t name_size, const uint8_t* value_data, size_t value_size, uint8_t,
-                       void* self) {
-    const std::string_view name(reinterpret_cast<const char*>(name_data), name_size),
-        value(reinterpret_cast<const char*>(value_data), value_size);
-    Exchange* exchange = find(self, frame->hd.stream_id);
-    if (exchange && name == ":status") exchange->status = leading_number(value);
-    if (exchange && name == "grpc-status") exchange->grpc_status = leading_number(value);
-    if (exchange && name == "etag") exchange->etag = value;
-    return 0;
-  }
-  static int on_chunk(nghttp2_session*, uint8_t, int32_t id, const uint8_t* data, size_t size,
-                      void* self) {
-    if (Exchange* exchange = find(self, id)) {
-      exchange->body.append(reinterpret_cast<const char*>(data), size);
-      exchange->notify();
-    }
-    return 0;
-  }
-  static int on_frame(nghttp2_session*, const nghttp2_frame* frame, void* self) {
-    const bool is_response = frame->hd.type == NGHTTP2_DATA || frame->hd.type == NGHTTP2_HEADERS;
-    if (is_response && (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0)
-      finish(self, frame->hd.stream_id, End::kComplete);
-    return 0;
-  }
-  static int on_close(nghttp2_session*, int32_t id, uint32_t code, void* self) {
-    finish(self, id, code == NGHTTP2_REFUSED_STREAM ? End::kNotSent : End::kBroken);
-    return 0;
+  void on_complete(H2Reply& reply) override { finish(reply.id, End::kComplete); }
+  void on_stream_close(H2Reply& reply) override {
+    finish(reply.id, reply.is_refused() ? End::kNotSent : End::kBroken);
   }
 
-  nghttp2_session* session_ = nullptr;
   std::map<int32_t, std::shared_ptr<Exchange>> exchanges_;  // by stream
 };
 

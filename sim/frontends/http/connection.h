@@ -51,7 +51,7 @@ class Connection : private StreamHandler {
                                           std::shared_ptr<const tls::Context> tls, bool is_http2);
 
   void send(const std::shared_ptr<Exchange>& exchange);
-  virtual void resume(const Exchange& /*exchange*/) {}
+  virtual void resume(Exchange& /*exchange*/) {}
   // Whether the exchange waits behind an earlier one of a pipeline.
   virtual bool is_queued(const Exchange& /*exchange*/) const { return false; }
   bool is_closed() const { return is_closed_; }

@@ -220,15 +220,4 @@ std::string framed(const std::string& message) {
   return gateway::grpc::frame_head(message.size()) + message;
 }
 
-std::optional<std::string> take_framed(std::string& bytes) {
-  constexpr size_t kHeadBytes = 5;
-  if (bytes.size() < kHeadBytes) return std::nullopt;
-  size_t size = 0;
-  for (size_t i = 1; i < kHeadBytes; ++i) size = size << 8 | uint8_t(bytes[i]);
-  if (bytes.size() < kHeadBytes + size) return std::nullopt;
-  std::string message = bytes.substr(kHeadBytes, size);
-  bytes.erase(0, kHeadBytes + size);
-  return message;
-}
-
 }  // namespace kahuna::sim::http

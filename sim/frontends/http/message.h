@@ -9,6 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "net/codec/grpc/frames.h"
+
 namespace kahuna::sim::http {
 
 // A named number, text or list of fields. A repeated field occurs several times.
@@ -48,7 +50,6 @@ std::optional<Message> from_json(std::string_view type, std::string_view text);
 
 // A gRPC message behind its length.
 std::string framed(const std::string& message);
-// Removes the first message from `bytes`. Nothing: it is not whole yet.
-std::optional<std::string> take_framed(std::string& bytes);
+using gateway::grpc::take_message;
 
 }  // namespace kahuna::sim::http

@@ -39,7 +39,7 @@ Result<Message> read_v1_reply(Caller& caller, const Method& method, Exchange& ex
         exchange.body.starts_with(fmt::format(R"({{"code":"{}")", status.connect_code)))
       return fail(status.error, std::string(status.connect_code));
   if (exchange.status == 500) return fail(ErrorCode::kUnknown, "no reply has come");
-  const auto body = caller.is_grpc() ? take_framed(exchange.body) : exchange.body;
+  const auto body = caller.is_grpc() ? take_message(exchange.body) : exchange.body;
   if (body && exchange.status == 200 && exchange.grpc_status <= 0)
     if (auto reply = from_protobuf(signature_of(method.rpc).reply, *body)) return *std::move(reply);
   caller.report_violation(fmt::format("{} is answered with status {} and grpc-status {}",

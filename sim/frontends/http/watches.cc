@@ -113,7 +113,7 @@ class WatchClient {
   void take_events(std::string& body) {
     while (events_left_ > 0 && !caller_.is_stopped()) {
       if (caller_.is_grpc()) {
-        const auto bytes = take_framed(body);
+        const auto bytes = take_message(body);
         if (!bytes) return;
         const Message reply = from_protobuf("GrpcWatchResponse", *bytes).value_or(Message());
         for (const Message& frame : reply.all("Frames")) take_frame(frame.type(), frame);
