@@ -13,6 +13,8 @@ if(NOT KAHUNA_CLIENT_ONLY)
   find_package(fmt REQUIRED)
   find_package(ZLIB REQUIRED)
   find_package(EXPAT REQUIRED)
+  find_program(PROTOC protoc REQUIRED)
+  find_program(KAHUNA_PYTHON python3 REQUIRED)
   pkg_check_modules(curl REQUIRED libcurl>=7.85)
   pkg_check_modules(libzstd REQUIRED IMPORTED_TARGET libzstd)
   pkg_check_modules(edit REQUIRED IMPORTED_TARGET libedit)
@@ -194,6 +196,18 @@ function(kahuna_library name)
   target_precompile_headers(${name} REUSE_FROM kahuna_precompiled)
   # At the end of the folder's CMakeLists.txt, which may add sources.
   cmake_language(EVAL CODE "cmake_language(DEFER CALL kahuna_compile_together ${name} ALONE ${ARG_ALONE} UNITS ${ARG_UNITS} COLD ${ARG_COLD})")
+endfunction()
+
+# kahuna_protobuf(kind output glob…): a rule that writes `output`, in this folder's build directory, from the .proto files
+# that the globs match in the repository. protobuf_code.py lists the kinds.
+function(kahuna_protobuf kind output)
+  list(TRANSFORM ARGN PREPEND ${PROJECT_SOURCE_DIR}/ OUTPUT_VARIABLE globs)
+  file(GLOB protos CONFIGURE_DEPENDS ${globs})
+  set(script ${PROJECT_SOURCE_DIR}/cmake/protobuf_code.py)
+  add_custom_command(OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/${output} DEPENDS ${protos} ${script} VERBATIM
+    COMMAND ${PROTOC} -I${PROJECT_SOURCE_DIR}/kahuna/gateway/grpc/proto -I${PROJECT_SOURCE_DIR}/schemas
+            --include_source_info --descriptor_set_out=${kind}.bin ${protos}
+    COMMAND ${KAHUNA_PYTHON} ${script} ${kind} ${kind}.bin ${output})
 endfunction()
 
 # kahuna_test(name SOURCES a.cc … DEPENDS lib … SUITE option…): one GoogleTest program. suites.cmake has the options.

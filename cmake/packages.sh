@@ -3,7 +3,7 @@
 # An entry is a regular expression, since some names differ between the releases of Debian and Ubuntu.
 
 tool_packages=('g\+\+' cmake ninja-build ccache mold pkgconf git flatbuffers-compiler protobuf-compiler esbuild 'node-chart\.js'
-  libcli11-dev libprotozero-dev valgrind)
+  libcli11-dev libprotozero-dev python3 valgrind)
 library_packages=('libboost-context1\.(8[1-9]|9[0-9])-dev' librocksdb-dev libflatbuffers-dev libgtest-dev libgmock-dev
   librapidcheck-dev libbenchmark-dev liburing-dev libfmt-dev libtomlplusplus-dev libxxhash-dev libisal-dev libssl-dev
   libnghttp2-dev libedit-dev libsystemd-dev libmimalloc-dev 'liblua5\.1-0-dev' libzstd-dev zlib1g-dev

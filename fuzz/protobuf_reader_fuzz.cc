@@ -71,20 +71,21 @@ void check_cut(std::string_view bytes, const Fields& whole, RandomStream& cuts) 
 }
 
 void check_entry(const Fields& request) {
-  constexpr RequestNumbers kRequest{.durability = 6, .operation = 10, .revision = 5, .at = 7};
-  constexpr EntryNumbers kReply{.type = 2, .key = 1, .value = 3, .revision = 4, .modified = 11};
-  const compat::Read read = read_read(request, kRequest);
-  const compat::Key key = read_key(request, kRequest);
+  using In = pb::TryGetKeyValueRequest;
+  using Out = pb::TryGetManyValuesResponseItem;
+  const compat::Read read = read_read<In>(request);
+  const compat::Key key = read_key<In>(request);
   CHECK(read.key == key.key && read.ephemeral == key.ephemeral);
-  const compat::Bounds bounds = read_bounds(request);
+  const compat::Bounds bounds = read_bounds<pb::GetByRangeRequest>(request);
   CHECK(bounds.prefix == read.key);
   const compat::Entry entry{
       .key = key.key, .value = bounds.end, .revision = read.revision, .modified = read.at};
-  const std::string bytes = written(entry, kReply);
+  const std::string bytes = written<Out>(entry);
   const Fields reply(bytes);
-  CHECK(reply.is_valid() && reply.text(1) == entry.key && reply.optional_text(3) == entry.value);
-  CHECK_EQ(reply.number(4), entry.revision);
-  CHECK(read_moment(reply, 11) == entry.modified);
+  CHECK(reply.is_valid() && reply.text(Out::kKey) == entry.key &&
+        reply.optional_text(Out::kValue) == entry.value);
+  CHECK_EQ(reply.number(Out::kRevision), entry.revision);
+  CHECK(read_moment(reply, Out::kLastModifiedNode) == entry.modified);
 }
 
 void check_message(std::string_view bytes, RandomStream& cuts, int depth) {

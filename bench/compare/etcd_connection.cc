@@ -14,6 +14,8 @@
 #include <protozero/pbf_reader.hpp>
 #include <protozero/pbf_writer.hpp>
 
+#include "schemas/protobuf_generated.h"
+
 namespace kahuna::bench {
 namespace {
 
@@ -29,46 +31,45 @@ constexpr size_t kFramePrefixBytes = 5;  // gRPC: a flag, then the length, big e
 std::string put_request(std::string_view key, std::string_view value) {
   std::string message;
   protozero::pbf_writer writer(message);
-  writer.add_bytes(1, key.data(), key.size());
-  writer.add_bytes(2, value.data(), value.size());
+  writer.add_bytes(etcdpb::Put::kKey, key.data(), key.size());
+  writer.add_bytes(etcdpb::Put::kValue, value.data(), value.size());
   return message;
 }
 
 std::string range_request(std::string_view key) {
   std::string message;
   protozero::pbf_writer writer(message);
-  writer.add_bytes(1, key.data(), key.size());
+  writer.add_bytes(etcdpb::Range::kKey, key.data(), key.size());
   return message;
 }
 
 std::string lease_request() {
   std::string message;
-  protozero::pbf_writer(message).add_int64(1, 60);
+  protozero::pbf_writer(message).add_int64(etcdpb::Grant::kTtl, 60);
   return message;
 }
 std::string lock_request(std::string_view name, int64_t lease) {
   std::string message;
   protozero::pbf_writer writer(message);
-  writer.add_bytes(1, name.data(), name.size());
-  writer.add_int64(2, lease);
+  writer.add_bytes(etcdpb::Lock::kName, name.data(), name.size());
+  writer.add_int64(etcdpb::Lock::kLease, lease);
   return message;
 }
 std::string unlock_request(std::string_view key) {
   return range_request(key);
 }
 std::string txn_request(std::string_view first, std::string_view second, std::string_view value) {
-  constexpr int kTargetLease = 4;
   std::string message;
   protozero::pbf_writer writer(message);
   for (const std::string_view key : {first, second}) {
-    protozero::pbf_writer compare(writer, 1);
-    compare.add_enum(2, kTargetLease);
-    compare.add_bytes(3, key.data(), key.size());
-    compare.add_int64(8, 0);
+    protozero::pbf_writer compare(writer, etcdpb::Txn::kCompare);
+    compare.add_enum(etcdpb::Compare::kTarget, etcdpb::CompareTarget::kLease);
+    compare.add_bytes(etcdpb::Compare::kKey, key.data(), key.size());
+    compare.add_int64(etcdpb::Compare::kLease, 0);
   }
   for (const std::string_view key : {first, second}) {
-    protozero::pbf_writer step(writer, 2);
-    step.add_message(2, put_request(key, value));
+    protozero::pbf_writer step(writer, etcdpb::Txn::kSuccess);
+    step.add_message(etcdpb::Step::kRequestPut, put_request(key, value));
   }
   return message;
 }
@@ -76,39 +77,32 @@ std::string puts_request(const std::vector<std::string>& keys, std::string_view 
   std::string message;
   protozero::pbf_writer writer(message);
   for (const std::string& key : keys) {
-    protozero::pbf_writer step(writer, 2);
-    step.add_message(2, put_request(key, value));
+    protozero::pbf_writer step(writer, etcdpb::Txn::kSuccess);
+    step.add_message(etcdpb::Step::kRequestPut, put_request(key, value));
   }
   return message;
 }
 std::string watch_request(std::string_view key) {
   std::string message;
-  protozero::pbf_writer(message).add_message(1, range_request(key));
+  protozero::pbf_writer(message).add_message(etcdpb::Watch::kCreateRequest, range_request(key));
   return message;
 }
 bool has_event(std::string_view watch_response) {
-  return protozero::pbf_reader(watch_response.data(), watch_response.size()).next(11);
+  return protozero::pbf_reader(watch_response.data(), watch_response.size())
+      .next(etcdpb::WatchReply::kEvents);
 }
 int64_t lease_id(std::string_view response) {
   protozero::pbf_reader reader(response.data(), response.size());
-  return reader.next(2) ? reader.get_int64() : 0;
+  return reader.next(etcdpb::LeaseReply::kId) ? reader.get_int64() : 0;
 }
 std::string locked_key(std::string_view response) {
   protozero::pbf_reader reader(response.data(), response.size());
-  return reader.next(2) ? reader.get_bytes() : std::string();
+  return reader.next(etcdpb::LockReply::kKey) ? reader.get_bytes() : std::string();
 }
 
 uint64_t range_count(std::string_view response) {
   protozero::pbf_reader reader(response.data(), response.size());
-  uint64_t count = 0;
-  while (reader.next()) {
-    if (reader.tag() == 4) {
-      count = static_cast<uint64_t>(reader.get_int64());
-    } else {
-      reader.skip();
-    }
-  }
-  return count;
+  return reader.next(etcdpb::RangeReply::kCount) ? reader.get_uint64() : 0;
 }
 
 EtcdConnection::EtcdConnection(uint16_t port) : authority_("127.0.0.1:" + std::to_string(port)) {

@@ -14,7 +14,7 @@
 
 namespace kahuna::bench {
 
-// Messages of etcdserverpb, by hand (rpc.proto: PutRequest, RangeRequest, RangeResponse).
+// Messages of schemas/etcd.proto.
 std::string put_request(std::string_view key, std::string_view value);
 std::string range_request(std::string_view key);  // linearizable, as etcd's default is
 // Keys in a RangeResponse.

@@ -1,5 +1,5 @@
 # The command line's verbs. May include: runtime, schemas, net's codecs, client.
-kahuna_library(kahuna_cli SUBFOLDERS DEPENDS kahuna_keyspace kahuna_collections kahuna_access kahuna_placement kahuna_console kahuna_runtime kahuna_codec kahuna_client_frontends kahuna_client kahuna_script
+kahuna_library(kahuna_cli SUBFOLDERS DEPENDS kahuna_keyspace kahuna_collections kahuna_access kahuna_placement kahuna_console kahuna_runtime kahuna_codec kahuna_grpc kahuna_client_frontends kahuna_client kahuna_script
   kahuna_schemas fmt::fmt PkgConfig::edit kahuna_undo kahuna_backup kahuna_node kahuna_partition
   UNITS cli+output+arguments+calls+server+bench verbs+shell+data COLD verbs+shell+data)
 # CLI11 and toml++ throw and warn inside; each is used by one file.

@@ -3,17 +3,13 @@ kahuna_library(kahuna_gateway SUBFOLDERS DEPENDS kahuna_grpc kahuna_http kahuna_
                kahuna_runtime kahuna_schemas flatbuffers::flatbuffers PkgConfig::nghttp2 PkgConfig::lua ${LZF_LIBRARY} kahuna_backup kahuna_client kahuna_txn
                UNITS compat+rest+grpc etcd+codec+server+operators+native+backups+routes redis+protocol+commands+cluster+pubsub+execution)
 
-# The gRPC services describe themselves to tools. v1/schema.h reads the same descriptors.
-find_program(PROTOC protoc REQUIRED)
-file(GLOB protos CONFIGURE_DEPENDS grpc/proto/*.proto)
-set(descriptors ${CMAKE_CURRENT_BINARY_DIR}/grpc_descriptors)
-add_custom_command(
-  OUTPUT ${descriptors}.cc
-  COMMAND ${PROTOC} --proto_path=${CMAKE_CURRENT_SOURCE_DIR}/grpc/proto --include_source_info --descriptor_set_out=${descriptors}.bin ${protos}
-  COMMAND ${CMAKE_COMMAND} -D FROM=${descriptors}.bin -D TO=${descriptors}.cc -P grpc/embed.cmake
-  WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
-  DEPENDS ${protos} grpc/embed.cmake VERBATIM)
-target_sources(kahuna_gateway PRIVATE ${descriptors}.cc)
+# The tables of grpc/descriptors.h, v1/schema.h and etcd/codec/shapes.h.
+kahuna_protobuf(descriptors descriptors.cc kahuna/gateway/grpc/proto/*.proto)
+kahuna_protobuf(v1_schema v1_schema.cc kahuna/gateway/grpc/proto/kahuna_v1.proto)
+kahuna_protobuf(etcd_shapes etcd_shapes.cc schemas/etcd.proto)
+foreach(table descriptors v1_schema etcd_shapes)
+  target_sources(kahuna_gateway PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/${table}.cc)
+endforeach()
 
 # The dashboard.
 find_program(ESBUILD esbuild REQUIRED)

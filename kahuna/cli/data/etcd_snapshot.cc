@@ -1,10 +1,11 @@
 #include "kahuna/cli/data/etcd_snapshot.h"
 
 #include <functional>
-#include <protozero/pbf_reader.hpp>
 
 #include "kahuna/keyspace/bolt.h"
+#include "net/codec/grpc/message.h"
 #include "runtime/digest.h"
+#include "schemas/protobuf_generated.h"
 
 namespace kahuna::cli {
 namespace {
@@ -27,30 +28,6 @@ Struct struct_at(std::string_view bytes, size_t offset) {
 int64_t big_endian_at(std::string_view bytes, size_t offset) {
   return static_cast<int64_t>(std::byteswap(struct_at<uint64_t>(bytes, offset)));
 }
-
-// The fields 1 to 6 of a protobuf message.
-struct SmallMessage {
-  explicit SmallMessage(std::string_view bytes) {
-    try {
-      for (protozero::pbf_reader in(bytes.data(), bytes.size()); in.next();) {
-        const size_t field = in.tag() < numbers.size() ? in.tag() : 0;
-        if (in.wire_type() == protozero::pbf_wire_type::varint) {
-          numbers[field] = in.get_int64();
-        } else if (in.wire_type() == protozero::pbf_wire_type::length_delimited) {
-          const protozero::data_view view = in.get_view();
-          texts[field] = {view.data(), view.size()};
-        } else {
-          in.skip();
-        }
-      }
-    } catch (const protozero::exception&) {
-      is_valid = false;
-    }
-  }
-  std::array<int64_t, 7> numbers{};
-  std::array<std::string_view, 7> texts{};
-  bool is_valid = true;
-};
 
 class BoltFile {
  public:
@@ -131,20 +108,21 @@ class BoltFile {
 };
 
 Result<> add_change(EtcdSnapshot& snapshot, std::string_view key, std::string_view value) {
-  const SmallMessage pair(value);
+  using In = etcdpb::Pair;
+  const gateway::grpc::Fields pair(value);
   const int64_t revision = big_endian_at(key, 0);
-  if (key.size() < bolt::kRevisionKeyBytes || !pair.is_valid || pair.texts[1].empty())
+  if (key.size() < bolt::kRevisionKeyBytes || !pair.is_valid() || pair.bytes(In::kKey).empty())
     return damaged_snapshot("a key is malformed");
   snapshot.revision = std::max(snapshot.revision, revision);
   if (key.size() > bolt::kRevisionKeyBytes) {
-    snapshot.keys.erase(pair.texts[1]);
+    snapshot.keys.erase(pair.bytes(In::kKey));
     return {};
   }
-  if (pair.numbers[3] != revision || pair.numbers[2] < 1 || pair.numbers[2] > revision ||
-      pair.numbers[4] < 1)
+  if (pair.number(In::kModRevision) != revision || pair.number(In::kCreateRevision) < 1 ||
+      pair.number(In::kCreateRevision) > revision || pair.number(In::kVersion) < 1)
     return damaged_snapshot("the revisions of a key are wrong");
   const auto order = std::clamp<int64_t>(big_endian_at(key, sizeof revision + 1), 0, UINT32_MAX);
-  snapshot.keys[pair.texts[1]] = {value, static_cast<uint32_t>(order)};
+  snapshot.keys[pair.bytes(In::kKey)] = {value, static_cast<uint32_t>(order)};
   return {};
 }
 
@@ -177,10 +155,11 @@ Result<EtcdSnapshot> read_etcd_snapshot(std::string_view bytes) {
     return Result<>();
   }));
   RETURN_IF_ERROR(file.visit("lease", [&](std::string_view, std::string_view value) -> Result<> {
-    const SmallMessage lease(value);
-    if (!lease.is_valid || lease.numbers[1] == 0) return damaged_snapshot("a lease is malformed");
-    snapshot.leases[lease.numbers[1]] =
-        std::clamp(lease.numbers[2], keyspace::kLeaseSecondsMin, keyspace::kSecondsMax);
+    const gateway::grpc::Fields lease(value);
+    if (!lease.is_valid() || lease.number(etcdpb::StoredLease::kId) == 0)
+      return damaged_snapshot("a lease is malformed");
+    snapshot.leases[lease.number(etcdpb::StoredLease::kId)] = std::clamp(
+        lease.number(etcdpb::StoredLease::kTtl), keyspace::kLeaseSecondsMin, keyspace::kSecondsMax);
     return {};
   }));
   RETURN_IF_ERROR(file.visit("authUsers", [&](std::string_view, std::string_view) {
@@ -191,13 +170,13 @@ Result<EtcdSnapshot> read_etcd_snapshot(std::string_view bytes) {
 }
 
 keyspace::Pair pair_of(const EtcdSnapshot::Change& change) {
-  const SmallMessage its(change.pair);
-  return {std::string(its.texts[1]),
-          std::string(its.texts[5]),
-          its.numbers[2],
-          its.numbers[3],
-          its.numbers[4],
-          its.numbers[6]};
+  const gateway::grpc::Fields its(change.pair);
+  return {its.text(etcdpb::Pair::kKey),
+          its.text(etcdpb::Pair::kValue),
+          its.number(etcdpb::Pair::kCreateRevision),
+          its.number(etcdpb::Pair::kModRevision),
+          its.number(etcdpb::Pair::kVersion),
+          its.number(etcdpb::Pair::kLease)};
 }
 
 }  // namespace kahuna::cli

@@ -1,19 +1,22 @@
 #include "kahuna/client/frontends/grpc_client.h"
 
 #include <algorithm>
-#include <protozero/pbf_reader.hpp>
 #include <protozero/pbf_writer.hpp>
 #include <utility>
 
 #include "kahuna/client/frontends/compat_answer.h"
 #include "net/codec/grpc/frames.h"
+#include "net/codec/grpc/message.h"
 #include "net/codec/http/h2_client.h"
 #include "runtime/bytes.h"
+#include "schemas/protobuf_generated.h"
 
 namespace kahuna::client {
 namespace {
 
+using gateway::grpc::Fields;
 using gateway::http::H2Reply;
+using SetRequest = pb::TrySetKeyValueRequest;
 using Kind = PointRequest::Kind;
 
 constexpr size_t kFrameHead = 5;  // of a gRPC message: a flag and its length
@@ -21,16 +24,25 @@ constexpr uint32_t kStreamWindow = uint32_t{4} << 20;
 constexpr uint32_t kConnectionWindow = uint32_t{16} << 20;
 constexpr int64_t kTimeoutMsMax = 99'999'999;  // as many digits as grpc-timeout takes
 
-// A method, and the field numbers of its reply (kahuna/gateway/grpc/proto/keyvalues.proto). The counter
-// of the key's write time follows its milliseconds.
+template <class Out>
+CompatAnswer compat_answer(const Fields& reply) {
+  CompatAnswer answer{.type = reply.small(Out::kType),
+                      .revision = reply.number(Out::kRevision),
+                      .modified_ms = reply.number(Out::kLastModifiedPhysical),
+                      .modified_counter = reply.number(Out::kLastModifiedCounter)};
+  if constexpr (requires { Out::kValue; }) answer.value = reply.text(Out::kValue);
+  return answer;
+}
+
 struct Method {
   std::string_view path;
-  uint32_t value, revision, modified_ms;
+  CompatAnswer (*read)(const Fields& reply);
 };
-constexpr Method kMethods[] = {{"/KeyValuer/TrySetKeyValue", 0, 3, 5},
-                               {"/KeyValuer/TryDeleteKeyValue", 0, 3, 5},
-                               {"/KeyValuer/TryGetKeyValue", 3, 4, 12},
-                               {"/KeyValuer/TryExistsKeyValue", 0, 3, 11}};
+constexpr Method kMethods[] = {
+    {"/KeyValuer/TrySetKeyValue", compat_answer<pb::TrySetKeyValueResponse>},
+    {"/KeyValuer/TryDeleteKeyValue", compat_answer<pb::TryDeleteKeyValueResponse>},
+    {"/KeyValuer/TryGetKeyValue", compat_answer<pb::TryGetKeyValueResponse>},
+    {"/KeyValuer/TryExistsKeyValue", compat_answer<pb::TryExistsKeyValueResponse>}};
 constexpr std::string_view kV1Paths[] = {"/kahuna.v1.Keys/Put", "/kahuna.v1.Keys/Delete",
                                          "/kahuna.v1.Keys/Get", "/kahuna.v1.Keys/Get"};
 const Method& method_of(Kind kind) {
@@ -69,20 +81,22 @@ class GrpcClient final : public PointClient, private gateway::http::H2Client {
     const int32_t durability = options().ephemeral ? 0 : 1;
     std::string bytes(kFrameHead, '\0');
     protozero::pbf_writer writer(bytes);
-    writer.add_string(is_v1_ ? 1 : 4, request.key.data(), request.key.size());
+    // The four requests of an API have the key under one number, and those of v1 `ephemeral` too.
+    writer.add_string(is_v1_ ? v1pb::PutRequest::kKey : SetRequest::kKey, request.key.data(),
+                      request.key.size());
     if (is_v1_) {
       if (request.kind == Kind::kPut)
-        writer.add_bytes(2, request.value.data(), request.value.size());
-      if (options().ephemeral) writer.add_bool(14, true);
+        writer.add_bytes(v1pb::PutRequest::kValue, request.value.data(), request.value.size());
+      if (options().ephemeral) writer.add_bool(v1pb::PutRequest::kEphemeral, true);
     } else if (request.kind == Kind::kPut) {
-      writer.add_bytes(5, request.value.data(), request.value.size());
+      writer.add_bytes(SetRequest::kValue, request.value.data(), request.value.size());
       if (request.conditions) add_conditions(*request.conditions, writer);
-      writer.add_int32(10, durability);
+      writer.add_int32(SetRequest::kDurability, durability);
     } else if (request.kind == Kind::kDelete) {
-      writer.add_int32(5, durability);
+      writer.add_int32(pb::TryDeleteKeyValueRequest::kDurability, durability);
     } else {
-      writer.add_int64(5, -1);  // the latest revision
-      writer.add_int32(6, durability);
+      writer.add_int64(pb::TryGetKeyValueRequest::kRevision, -1);  // the latest revision
+      writer.add_int32(pb::TryGetKeyValueRequest::kDurability, durability);
     }
     bytes.replace(0, kFrameHead, gateway::grpc::frame_head(bytes.size() - kFrameHead));
     return bytes;
@@ -90,9 +104,10 @@ class GrpcClient final : public PointClient, private gateway::http::H2Client {
   static void add_conditions(const SetOptions& conditions, protozero::pbf_writer& writer) {
     const uint32_t flags = flags_of(conditions);
     if (flags == 0) return;
-    if (conditions.if_value) writer.add_bytes(6, *conditions.if_value);
-    if (conditions.if_revision) writer.add_int64(7, conditions.if_revision->value());
-    writer.add_uint32(8, flags);
+    if (conditions.if_value) writer.add_bytes(SetRequest::kCompareValue, *conditions.if_value);
+    if (conditions.if_revision)
+      writer.add_int64(SetRequest::kCompareRevision, conditions.if_revision->value());
+    writer.add_uint32(SetRequest::kFlags, flags);
   }
 
   void collect_output() override { append_output(output()); }
@@ -108,44 +123,28 @@ class GrpcClient final : public PointClient, private gateway::http::H2Client {
 
   Answer read_answer(const H2Reply& reply) const {
     if (reply.grpc_status != 0) return fail(error_of(reply));
-    const Method& method = method_of(Kind(reply.tag));
-    CompatAnswer answer;
-    try {
-      const size_t head = std::min(kFrameHead, reply.body.size());
-      if (head < kFrameHead) return fail(ErrorCode::kDamaged, "the server's answer is empty");
-      protozero::pbf_reader reader(reply.body.data() + head, reply.body.size() - head);
-      if (is_v1_) return read_v1_answer(Kind(reply.tag), reader);
-      while (reader.next()) {
-        if (reader.tag() == 2)
-          answer.type = reader.get_int32();
-        else if (reader.tag() == method.value)
-          answer.value = reader.get_string();
-        else if (reader.tag() == method.revision)
-          answer.revision = reader.get_int64();
-        else if (reader.tag() == method.modified_ms)
-          answer.modified_ms = reader.get_int64();
-        else if (reader.tag() == method.modified_ms + 1)
-          answer.modified_counter = reader.get_uint32();
-        else
-          reader.skip();
-      }
-    } catch (const protozero::exception&) {
-      return fail(ErrorCode::kDamaged, "the server's answer is not a protobuf message");
-    }
-    return read_compat(std::move(answer));
+    if (reply.body.size() < kFrameHead)
+      return fail(ErrorCode::kDamaged, "the server's answer is empty");
+    const Fields fields(std::string_view(reply.body).substr(kFrameHead));
+    if (!fields.is_valid()) return malformed();
+    const auto kind = Kind(reply.tag);
+    return is_v1_ ? read_v1_answer(kind, fields) : read_compat(method_of(kind).read(fields));
   }
 
-  static PointAnswer read_v1_answer(Kind kind, protozero::pbf_reader reader) {
-    const bool has_first = reader.next(1);  // proto3 leaves out a revision of 0
+  static Answer read_v1_answer(Kind kind, const Fields& reply) {
     if (kind == Kind::kPut)
-      return {.done = true, .revision = Revision(has_first ? reader.get_int64() : 0)};
-    PointAnswer answer{.done = has_first};
-    if (answer.done && kind == Kind::kDelete) answer.done = reader.get_bool();
-    if (!answer.done || kind == Kind::kDelete) return answer;
-    protozero::pbf_reader entry = reader.get_message();
-    if (entry.next(2)) answer.value = entry.get_string();
-    if (entry.next(3)) answer.revision = Revision(entry.get_int64());
-    return answer;
+      return PointAnswer{.done = true,
+                         .revision = Revision(reply.number(v1pb::WriteResponse::kRevision))};
+    if (kind == Kind::kDelete) return PointAnswer{reply.flag(v1pb::DeleteResponse::kDeleted)};
+    if (!reply.has_message(v1pb::GetResponse::kEntry)) return PointAnswer();
+    const Fields entry(reply.bytes(v1pb::GetResponse::kEntry));
+    if (!entry.is_valid()) return malformed();
+    return PointAnswer{true, entry.text(v1pb::Entry::kValue),
+                       Revision(entry.number(v1pb::Entry::kRevision))};
+  }
+
+  static Answer malformed() {
+    return fail(ErrorCode::kDamaged, "the server's answer is no protobuf message");
   }
 
   static Error error_of(const H2Reply& reply) {

@@ -6,6 +6,7 @@
 #include "kahuna/text/writer.h"
 #include "kahuna/txn/timeline.h"
 #include "net/codec/grpc/message.h"
+#include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::backups {
 namespace {
@@ -54,38 +55,42 @@ std::string utc_text(uint64_t ms) {
 }
 
 Encoded info_of(const backup::Stored& stored, Action action, const std::string& node) {
+  using Out = pb::BackupInfoResponse;
   const backup::Summary& its = stored.summary;
   const std::string_view kind = its.since ? "Incremental" : "Full";
   const bool is_substitute = action == Action::kIncremental && !its.since;
   const uint64_t ms = txn::millis_of(its.at);
   Both out;
-  out.protobuf.number(6, stored.flaw.empty()).number(16, stored.flaw.empty());
-  return out.text("backupId", 1, stored.id)
-      .text("type", 2, kind)
-      .text("createdAtUtc", 3, utc_text(ms))
-      .text("parentBackupId", 4, its.parent_id())
-      .number("partitionCount", 5, its.partitions)
-      .number("clusterSnapshotNode", 7, 0)
-      .number("clusterSnapshotPhysical", 8, ms)
-      .number("clusterSnapshotCounter", 9, its.at.value() & 0xffff)
-      .text("requestedKind", 10, is_substitute ? "Incremental" : kind)
-      .text("actualKind", 11, kind)
-      .text("substitutionReason", 12,
+  out.protobuf.number(Out::kHasSnapshotTime, stored.flaw.empty())
+      .number(Out::kHasCoverage, stored.flaw.empty());
+  return out.text("backupId", Out::kBackupId, stored.id)
+      .text("type", Out::kType, kind)
+      .text("createdAtUtc", Out::kCreatedAtUtc, utc_text(ms))
+      .text("parentBackupId", Out::kParentBackupId, its.parent_id())
+      .number("partitionCount", Out::kPartitionCount, its.partitions)
+      .number("clusterSnapshotNode", Out::kSnapshotNode, 0)
+      .number("clusterSnapshotPhysical", Out::kSnapshotPhysical, ms)
+      .number("clusterSnapshotCounter", Out::kSnapshotCounter, its.at.value() & 0xffff)
+      .text("requestedKind", Out::kRequestedKind, is_substitute ? "Incremental" : kind)
+      .text("actualKind", Out::kActualKind, kind)
+      .text("substitutionReason", Out::kSubstitutionReason,
             is_substitute ? "this cluster has no backup chain to extend" : "")
-      .number("formatVersion", 13, 1)
-      .truth("isInvalid", 14, !stored.flaw.empty())
-      .text("invalidReason", 15, stored.flaw)
-      .number("minRecoverablePhysicalMs", 17, txn::millis_of(its.earliest()))
-      .number("maxRecoverablePhysicalMs", 18, ms)
-      .text("clusterId", 19, std::to_string(its.cluster.value()))
-      .text("coordinatorNode", 20, node)
-      .truth("isIncomplete", 21, false)
+      .number("formatVersion", Out::kFormatVersion, 1)
+      .truth("isInvalid", Out::kIsInvalid, !stored.flaw.empty())
+      .text("invalidReason", Out::kInvalidReason, stored.flaw)
+      .number("minRecoverablePhysicalMs", Out::kMinRecoverablePhysicalMs,
+              txn::millis_of(its.earliest()))
+      .number("maxRecoverablePhysicalMs", Out::kMaxRecoverablePhysicalMs, ms)
+      .text("clusterId", Out::kClusterId, std::to_string(its.cluster.value()))
+      .text("coordinatorNode", Out::kCoordinatorNode, node)
+      .truth("isIncomplete", Out::kIsIncomplete, false)
       .take();
 }
 
 }  // namespace
 
 Encoded encode(const Job& job, const Outcome& outcome, const Settings& settings) {
+  using Restored = pb::RestoreResponse;
   std::vector<Encoded> items;
   for (const backup::Stored& each : outcome.backups)
     items.push_back(info_of(each, job.action, settings.name));
@@ -94,26 +99,30 @@ Encoded encode(const Job& job, const Outcome& outcome, const Settings& settings)
   if (job.action == Action::kCollect) {
     for (const std::string& name : outcome.leftovers.names)
       items.push_back(Both()
-                          .text("name", 1, name)
-                          .truth("isDirectory", 2, false)
-                          .text("reason", 3, "the backup was interrupted")
+                          .text("name", pb::BackupGcOrphan::kName, name)
+                          .truth("isDirectory", pb::BackupGcOrphan::kIsDirectory, false)
+                          .text("reason", pb::BackupGcOrphan::kReason, "the backup was interrupted")
                           .take());
-    out.list("retentionDeletions", 3, {});
-    out.list("orphanReclamations", 4, items);
-    return out.truth("applied", 1, !job.is_dry)
-        .number("bytesReclaimed", 2, outcome.leftovers.bytes)
+    out.list("retentionDeletions", pb::BackupGcResponse::kRetentionDeletions, {});
+    out.list("orphanReclamations", pb::BackupGcResponse::kOrphanReclamations, items);
+    return out.truth("applied", pb::BackupGcResponse::kApplied, !job.is_dry)
+        .number("bytesReclaimed", pb::BackupGcResponse::kBytesReclaimed, outcome.leftovers.bytes)
         .take();
   }
-  if (job.action != Action::kRestore) return {out.list("backups", 1, items), out.protobuf.take()};
-  out.list("chain", 5, items);
+  if (job.action != Action::kRestore)
+    return {out.list("backups", pb::ListBackupsResponse::kBackups, items), out.protobuf.take()};
+  out.list("chain", Restored::kChain, items);
   out.json.number("outcome", 0);
-  out.protobuf.text(6, "Ok");
-  return out.text("targetDir", 1, outcome.target)
-      .number("partitionsRestored", 2, settings.partitions)
-      .number("entriesApplied", 3, outcome.founded.records)
-      .number("lastAppliedPhysicalMs", 4, txn::millis_of(outcome.founded.at))
-      .number("minRecoverablePhysicalMs", 7, txn::millis_of(outcome.backups.front().summary.at))
-      .number("maxRecoverablePhysicalMs", 8, txn::millis_of(outcome.backups.back().summary.at))
+  out.protobuf.text(Restored::kOutcome, "Ok");
+  return out.text("targetDir", Restored::kTargetDir, outcome.target)
+      .number("partitionsRestored", Restored::kPartitionsRestored, settings.partitions)
+      .number("entriesApplied", Restored::kEntriesApplied, outcome.founded.records)
+      .number("lastAppliedPhysicalMs", Restored::kLastAppliedPhysicalMs,
+              txn::millis_of(outcome.founded.at))
+      .number("minRecoverablePhysicalMs", Restored::kMinRecoverablePhysicalMs,
+              txn::millis_of(outcome.backups.front().summary.at))
+      .number("maxRecoverablePhysicalMs", Restored::kMaxRecoverablePhysicalMs,
+              txn::millis_of(outcome.backups.back().summary.at))
       .take();
 }
 

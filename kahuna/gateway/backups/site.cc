@@ -10,6 +10,7 @@
 #include "net/codec/grpc/message.h"
 #include "net/codec/grpc/responder.h"
 #include "net/codec/http/url.h"
+#include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::backups {
 namespace {
@@ -67,7 +68,10 @@ Result<Job> job_of_protobuf(Action action, std::string_view body) {
   const grpc::Fields in(is_one ? std::string_view(message->bytes) : std::string_view());
   if (!is_one || !in.is_valid())
     return fail(ErrorCode::kInvalid, "the method takes one protobuf message of up to 16 KiB");
-  return Job{action, in.text(1), in.text(2), in.number(3), in.flag(1)};
+  // Every request with the id of a backup has it under the same number.
+  using In = pb::RestoreRequest;
+  return Job{action, in.text(In::kLeafBackupId), in.text(In::kTargetDir),
+             in.number(In::kTargetTimeMs), in.flag(pb::BackupGcRequest::kDryRun)};
 }
 
 void end_call(http::Response& response, std::string_view frame, http::Headers trailers) {

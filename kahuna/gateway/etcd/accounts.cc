@@ -2,8 +2,16 @@
 
 #include <algorithm>
 
+#include "schemas/protobuf_generated.h"
+
 namespace kahuna::gateway::etcd {
 namespace {
+
+// The fields of the stored record, and of each user and role in it.
+struct Stored {
+  static constexpr grpc::Number kIsEnabled = 1, kRevision = 2, kUsers = 3, kRoles = 4;
+  static constexpr grpc::Number kName = 1, kUserHash = 2, kUserRoles = 3, kRolePermissions = 2;
+};
 
 // The first key behind the range; none: there is no end.
 std::optional<std::string> end_of(const keyspace::Keys& keys) {
@@ -15,16 +23,18 @@ std::optional<std::string> end_of(const keyspace::Keys& keys) {
 
 std::string encode(const Permission& permission) {
   return Writer()
-      .number(1, static_cast<int64_t>(permission.type))
-      .text(2, permission.keys.key)
-      .text(3, permission.keys.end)
+      .number(etcdpb::Permission::kPermType, static_cast<int64_t>(permission.type))
+      .text(etcdpb::Permission::kKey, permission.keys.key)
+      .text(etcdpb::Permission::kRangeEnd, permission.keys.end)
       .take();
 }
 
 Permission decode_permission(std::string_view message) {
+  using In = etcdpb::Permission;
   const Fields fields(message);
-  const auto type = static_cast<uint8_t>(std::min<uint64_t>(fields.number(1), UINT8_MAX));
-  return {Permission::Type{type}, {fields.text(2), fields.text(3)}};
+  const auto type =
+      static_cast<uint8_t>(std::min<uint64_t>(fields.number(In::kPermType), UINT8_MAX));
+  return {Permission::Type{type}, {fields.text(In::kKey), fields.text(In::kRangeEnd)}};
 }
 
 bool Accounts::is_root(const std::string& user) const {
@@ -56,21 +66,21 @@ bool Accounts::permits(const std::string& user, access::Right right,
   return false;
 }
 
-// 1: is enabled; 2: revision; 3: users, with name, hash and roles; 4: roles, with name and permissions.
 std::string encode(const Accounts& accounts) {
   Writer out;
-  out.number(1, accounts.is_enabled ? 1 : 0).number(2, accounts.revision);
+  out.number(Stored::kIsEnabled, accounts.is_enabled ? 1 : 0)
+      .number(Stored::kRevision, accounts.revision);
   for (const auto& [name, user] : accounts.users) {
     Writer its;
-    its.text(1, name).text(2, user.password_hash);
-    for (const std::string& role : user.roles) its.text(3, role);
-    out.message(3, its.take());
+    its.text(Stored::kName, name).text(Stored::kUserHash, user.password_hash);
+    for (const std::string& role : user.roles) its.text(Stored::kUserRoles, role);
+    out.message(Stored::kUsers, its.take());
   }
   for (const auto& [name, permissions] : accounts.roles) {
     Writer its;
-    its.text(1, name);
-    for (const Permission& each : permissions) its.message(2, encode(each));
-    out.message(4, its.take());
+    its.text(Stored::kName, name);
+    for (const Permission& each : permissions) its.message(Stored::kRolePermissions, encode(each));
+    out.message(Stored::kRoles, its.take());
   }
   return out.take();
 }
@@ -78,18 +88,18 @@ std::string encode(const Accounts& accounts) {
 Accounts decode_accounts(std::string_view bytes) {
   const Fields fields(bytes);
   // A damaged record must not open the keyspace.
-  Accounts accounts{.is_enabled = fields.flag(1) || !fields.is_valid(),
-                    .revision = std::max<int64_t>(fields.number(2), 1)};
-  for (const std::string_view each : fields.all(3)) {
+  Accounts accounts{.is_enabled = fields.flag(Stored::kIsEnabled) || !fields.is_valid(),
+                    .revision = std::max<int64_t>(fields.number(Stored::kRevision), 1)};
+  for (const std::string_view each : fields.all(Stored::kUsers)) {
     const Fields its(each);
-    Accounts::User& user = accounts.users[its.text(1)];
-    user.password_hash = its.text(2);
-    for (const std::string_view role : its.all(3)) user.roles.emplace(role);
+    Accounts::User& user = accounts.users[its.text(Stored::kName)];
+    user.password_hash = its.text(Stored::kUserHash);
+    for (const std::string_view role : its.all(Stored::kUserRoles)) user.roles.emplace(role);
   }
-  for (const std::string_view each : fields.all(4)) {
+  for (const std::string_view each : fields.all(Stored::kRoles)) {
     const Fields its(each);
-    std::vector<Permission>& role = accounts.roles[its.text(1)];
-    for (const std::string_view permission : its.all(2))
+    std::vector<Permission>& role = accounts.roles[its.text(Stored::kName)];
+    for (const std::string_view permission : its.all(Stored::kRolePermissions))
       role.push_back(decode_permission(permission));
   }
   return accounts;

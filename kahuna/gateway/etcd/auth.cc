@@ -5,6 +5,7 @@
 #include "kahuna/access/secrets.h"
 #include "kahuna/gateway/etcd/methods.h"
 #include "kahuna/node/auth/gate.h"
+#include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::etcd {
 namespace {
@@ -21,16 +22,20 @@ std::unexpected<Failure> invalid_management() {
   return auth_error("invalid auth management", Code::kInvalidArgument);
 }
 
-// One call on the accounts. Its methods return the fields of the reply.
+// One call on the accounts. Its methods return the fields of the reply. Every request has the
+// name of its user or role under the same number.
 class Management {
  public:
   Management(Accounts& accounts, std::string_view request, std::string hash)
-      : accounts_(accounts), request_(request), name_(request_.text(1)), hash_(std::move(hash)) {}
+      : accounts_(accounts),
+        request_(request),
+        name_(request_.text(etcdpb::Name::kName)),
+        hash_(std::move(hash)) {}
 
   Outcome<std::string> run(std::string_view method) {
     if (method == "auth-enable" || method == "auth-disable") return enable(method == "auth-enable");
-    if (method == "user-list") return names_of(accounts_.users);
-    if (method == "role-list") return names_of(accounts_.roles);
+    if (method == "user-list") return names_of(accounts_.users, etcdpb::Users::kUsers);
+    if (method == "role-list") return names_of(accounts_.roles, etcdpb::Roles::kRoles);
     if (method == "user-add") return add_user();
     if (method == "role-add") return add_role();
     if (method.starts_with("user-")) {
@@ -44,9 +49,9 @@ class Management {
   }
 
  private:
-  static std::string names_of(const auto& map) {
+  static std::string names_of(const auto& map, grpc::Number field) {
     Writer out;
-    for (const auto& each : map) out.text(2, each.first);
+    for (const auto& each : map) out.text(field, each.first);
     return out.take();
   }
   bool concerns_root() const { return accounts_.is_enabled && name_ == kRootAccount; }
@@ -75,10 +80,10 @@ class Management {
   }
 
   Outcome<std::string> on_user(std::string_view method, Accounts::User& user) {
-    const std::string role = request_.text(2);
+    const std::string role = request_.text(etcdpb::UserAndRole::kRole);
     Writer out;
     if (method == "user-get") {
-      for (const std::string& each : user.roles) out.text(2, each);
+      for (const std::string& each : user.roles) out.text(etcdpb::Roles::kRoles, each);
     } else if (method == "user-delete") {
       if (concerns_root()) return invalid_management();
       accounts_.users.erase(name_);
@@ -99,14 +104,16 @@ class Management {
     if (method == "role-grant") return grant(role);
     Writer out;
     if (method == "role-get" && name_ == kRootAccount) {
-      out.message(2, encode(Permission{Permission::Type::kReadWrite, {"", std::string(1, '\0')}}));
+      out.message(etcdpb::Permissions::kPerm,
+                  encode(Permission{Permission::Type::kReadWrite, {"", std::string(1, '\0')}}));
     } else if (method == "role-get") {
-      for (const Permission& each : role) out.message(2, encode(each));
+      for (const Permission& each : role) out.message(etcdpb::Permissions::kPerm, encode(each));
     } else if (method == "role-delete") {
       if (concerns_root()) return invalid_management();
       for (auto& [name, user] : accounts_.users) user.roles.erase(name_);
       accounts_.roles.erase(name_);
-    } else if (revoke(role, {request_.text(2), request_.text(3)}) == 0) {
+    } else if (revoke(role, {request_.text(etcdpb::OldPermission::kKey),
+                             request_.text(etcdpb::OldPermission::kRangeEnd)}) == 0) {
       return auth_error("permission is not granted to the role");
     }
     return out.take();
@@ -119,8 +126,9 @@ class Management {
   }
 
   Outcome<std::string> grant(std::vector<Permission>& role) {
-    if (!request_.has_message(2)) return auth_error("permission not given", Code::kInvalidArgument);
-    const Permission permission = decode_permission(request_.bytes(2));
+    if (!request_.has_message(etcdpb::NewPermission::kPerm))
+      return auth_error("permission not given", Code::kInvalidArgument);
+    const Permission permission = decode_permission(request_.bytes(etcdpb::NewPermission::kPerm));
     const keyspace::Keys& keys = permission.keys;
     if (permission.type > Permission::Type::kReadWrite || (keys.key.empty() && keys.end.empty()) ||
         (!keys.end.empty() && !keys.is_open() && keys.end <= keys.key))
@@ -141,7 +149,7 @@ class Management {
 bool reads_own_account(const Call& call) {
   const Accounts* accounts = call.accounts();
   if (!accounts || call.account.empty() || !accounts->users.contains(call.account)) return false;
-  const std::string name = Fields(call.request).text(1);
+  const std::string name = Fields(call.request).text(etcdpb::Name::kName);
   return call.method.name == "user-get" ? name == call.account
                                         : call.method.name == "role-get" &&
                                               accounts->users.at(call.account).roles.contains(name);
@@ -189,13 +197,15 @@ void edit_accounts(const CallPtr& call, const std::string& hash) {
 }  // namespace
 
 void manage_accounts(Call& call) {
+  using In = etcdpb::NewUser;
   if (!reads_own_account(call) && !call.passes(call.authorize_management())) return;
   const Fields fields(call.request);
   const bool adds = call.method.name == "user-add";
   const bool has_password =
-      (adds && !Fields(fields.bytes(3)).flag(1)) || call.method.name == "user-password";
-  if (fields.bytes(1).size() > kAccountTextBytesMax ||
-      (has_password && fields.bytes(2).size() > kAccountTextBytesMax))
+      (adds && !Fields(fields.bytes(In::kOptions)).flag(etcdpb::UserOptions::kNoPassword)) ||
+      call.method.name == "user-password";
+  if (fields.bytes(In::kName).size() > kAccountTextBytesMax ||
+      (has_password && fields.bytes(In::kPassword).size() > kAccountTextBytesMax))
     return call.fail(
         {Code::kInvalidArgument, "kahuna: a name or a password has at most 512 bytes"});
   // Older members would let everybody in.
@@ -203,10 +213,12 @@ void manage_accounts(Call& call) {
     return call.fail({Code::kFailedPrecondition,
                       "kahuna: users of a keyspace need this version on all members"});
   if (!has_password) return edit_accounts(call.shared_from_this(), "");
-  if (!fields.bytes(adds ? 4 : 3).empty() && fields.bytes(2).empty())
+  const auto hashed = adds ? In::kHashedPassword : etcdpb::NewPassword::kHashedPassword;
+  if (!fields.bytes(hashed).empty() && fields.bytes(In::kPassword).empty())
     return call.fail({Code::kUnimplemented, "kahuna: send the password, and not its hash"});
   call.context.service.gate().passwords.hash(
-      call.from, fields.text(2), [weak = call.weak_from_this()](const Result<std::string>& hash) {
+      call.from, fields.text(In::kPassword),
+      [weak = call.weak_from_this()](const Result<std::string>& hash) {
         if (const CallPtr self = weak.lock())
           hash ? edit_accounts(self, *hash) : self->fail(failure_of(hash.error()));
       });

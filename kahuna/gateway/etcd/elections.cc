@@ -3,21 +3,23 @@
 
 #include "kahuna/gateway/etcd/lease_rights.h"
 #include "kahuna/gateway/etcd/methods.h"
+#include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::etcd {
 namespace {
 
 // Changes the leader's key if that is still the key of its campaign.
 void act_as_leader(Call& call, Step::What what) {
-  const Fields fields(call.request), leader(fields.bytes(1));
-  if (!fields.has_message(1))
+  const Fields fields(call.request), leader(fields.bytes(etcdpb::AsLeader::kLeader));
+  if (!fields.has_message(etcdpb::AsLeader::kLeader))
     return call.fail({Code::kUnknown, "\"leader\" field must be provided"});
-  const keyspace::Keys own{leader.text(2)};
+  const keyspace::Keys own{leader.text(etcdpb::LeaderKey::kKey)};
   // The revision 0 would match an absent key.
-  const int64_t created = std::max<int64_t>(leader.number(3), 1);
+  const int64_t created = std::max<int64_t>(leader.number(etcdpb::LeaderKey::kRev), 1);
   Step step{.what = Step::What::kTxn,
             .compares = {{.keys = own, .field = keyspace::Field::kCreated, .number = created}},
-            .then = {{what, own, fields.text(2), leader.number(4)}}};
+            .then = {{what, own, fields.text(etcdpb::AsLeader::kValue),
+                      leader.number(etcdpb::LeaderKey::kLease)}}};
   if (!call.may(step)) return;
   if_may_use_leases(call, leases_named_in(step), [what, step](Call& allowed) {
     allowed.submit({.step = step}, [what](Call& self, const Reply& reply) {
@@ -29,12 +31,12 @@ void act_as_leader(Call& call, Step::What what) {
 }
 
 keyspace::Keys candidates_of(const Call& call) {
-  return keys_under(Fields(call.request).text(1) + "/");
+  return keys_under(Fields(call.request).text(etcdpb::Election::kName) + "/");
 }
 
 void send_leader(Call& call, int64_t revision, const keyspace::Pair& leader) {
   std::string message = call.space->header(revision);
-  add_pair(message, 2, leader);
+  add_pair(message, etcdpb::Leader::kKv, leader);
   call.send(message);
 }
 

@@ -2,12 +2,16 @@
 // So members with different checksums have different data. A node without a replica reads the leader's.
 #include "kahuna/gateway/etcd/methods.h"
 #include "runtime/hash.h"
+#include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::etcd {
 namespace {
 
 // For a replica that has not applied the revision yet.
 constexpr Duration kCatchUpTimeout = Duration::seconds(3);
+
+// Part of the checksum, so all versions must use the same.
+constexpr grpc::Number kHashedField = 1;
 
 struct Checksum {
   CallPtr call;
@@ -36,15 +40,17 @@ void continue_checksum(Checksum its) {
     if (is_served(page)) {
       std::string bytes;
       for (const keyspace::Pair& pair : page->step.pairs) {
-        add_pair(bytes, 1, pair);
+        add_pair(bytes, kHashedField, pair);
         its.sum = hash64(as_bytes(std::exchange(bytes, {})), its.sum);
       }
       its.cursor = page->cursor;
     }
     if (is_served(page) && its.cursor.empty()) {
       Writer out;
-      out.number(2, static_cast<uint32_t>(its.sum)).number(3, page->status.compacted);
-      return call->reply(page->status.revision, out.number(4, its.revision).take());
+      out.number(etcdpb::Hash::kHash, static_cast<uint32_t>(its.sum))
+          .number(etcdpb::Hash::kCompactRevision, page->status.compacted);
+      return call->reply(page->status.revision,
+                         out.number(etcdpb::Hash::kHashRevision, its.revision).take());
     }
     call->context.later(is_behind ? kRetryPause : Duration(),
                         [its = std::move(its)]() mutable { continue_checksum(std::move(its)); });
@@ -56,7 +62,7 @@ void continue_checksum(Checksum its) {
 void hash_keys(Call& call) {
   if (!call.may_keep(keys_under(""))) return;
   call.submit({.what = Request::What::kStatus}, [](Call& self, const Reply& reply) {
-    const int64_t wanted = Fields(self.request).number(1);
+    const int64_t wanted = Fields(self.request).number(etcdpb::Compact::kRevision);
     if (wanted > reply.status.revision) return self.fail(failure_of(Refusal::kFutureRevision));
     continue_checksum({self.shared_from_this(), wanted > 0 ? wanted : reply.status.revision,
                        self.context.now() + kCatchUpTimeout});

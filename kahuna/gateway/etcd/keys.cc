@@ -1,6 +1,7 @@
 // The service KV.
 #include "kahuna/gateway/etcd/lease_rights.h"
 #include "kahuna/gateway/etcd/methods.h"
+#include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::etcd {
 namespace {
@@ -52,17 +53,19 @@ void take_step(Call& call, Step::What what) {
 
 // Only the last chunk has the header, `more` and `count`.
 void send_chunks(Call& call, Reply reply, size_t next, MemoryCharge charge) {
+  using Out = etcdpb::RangeReply;
   constexpr Duration kChunkPause = Duration::millis(2);
   if (!call.is_open()) return;
   if (!call.is_full()) {
     auto& pairs = reply.step.pairs;
     std::string chunk;
     while (next < pairs.size() && chunk.size() < kChunkBytes)
-      add_pair(chunk, 2, std::exchange(pairs[next++], {}));
+      add_pair(chunk, Out::kKvs, std::exchange(pairs[next++], {}));
     if (next == pairs.size())
-      chunk += call.space->header(reply.status.revision) +
-               Writer().number(3, reply.step.more).number(4, reply.step.count).take();
-    call.send(Writer().message(1, chunk).take());
+      chunk +=
+          call.space->header(reply.status.revision) +
+          Writer().number(Out::kMore, reply.step.more).number(Out::kCount, reply.step.count).take();
+    call.send(Writer().message(etcdpb::RangeChunk::kRangeResponse, chunk).take());
     if (next == pairs.size()) return call.finish();
   }
   call.context.later(kChunkPause, [self = call.shared_from_this(), reply = std::move(reply), next,
@@ -74,7 +77,8 @@ void send_chunks(Call& call, Reply reply, size_t next, MemoryCharge charge) {
 }  // namespace
 
 void range(Call& call) {
-  Fields(call.request).flag(7) ? read_serializable(call) : take_step(call, Step::What::kRange);
+  Fields(call.request).flag(etcdpb::Range::kSerializable) ? read_serializable(call)
+                                                          : take_step(call, Step::What::kRange);
 }
 
 void stream_range(Call& call) {
@@ -100,7 +104,8 @@ void transact(Call& call) {
 
 void compact(Call& call) {
   if (call.may(Right::kWrite, keys_under("")))
-    call.submit({.what = Request::What::kCompact, .revision = Fields(call.request).number(1)});
+    call.submit({.what = Request::What::kCompact,
+                 .revision = Fields(call.request).number(etcdpb::Compact::kRevision)});
 }
 
 }  // namespace kahuna::gateway::etcd

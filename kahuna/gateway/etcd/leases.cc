@@ -3,12 +3,14 @@
 
 #include "kahuna/gateway/etcd/lease_rights.h"
 #include "kahuna/gateway/etcd/methods.h"
+#include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::etcd {
 namespace {
 
 std::string granted_fields(const keyspace::Lease& lease) {
-  return Writer().number(2, lease.id).number(3, lease.granted_seconds).take();
+  using Out = etcdpb::LeaseReply;
+  return Writer().number(Out::kId, lease.id).number(Out::kTtl, lease.granted_seconds).take();
 }
 
 bool may_read_attached(Call& call, const Reply& reply) {
@@ -23,7 +25,7 @@ class KeepAlive final : public grpc::Handler, public std::enable_shared_from_thi
   explicit KeepAlive(CallPtr call) : call_(std::move(call)) {}
 
   void on_message(grpc::Message message) override {
-    waiting_.push_back(Fields(message.bytes).number(1));
+    waiting_.push_back(Fields(message.bytes).number(etcdpb::Lease::kId));
     advance();
   }
   void on_half_close() override {
@@ -64,15 +66,16 @@ class KeepAlive final : public grpc::Handler, public std::enable_shared_from_thi
 
 void grant_lease(Call& call) {
   const Fields fields(call.request);
-  call.submit(
-      {.what = Request::What::kGrant, .leases = {fields.number(2)}, .seconds = fields.number(1)},
-      [](Call& self, const Reply& reply) {
-        self.reply(reply.status.revision, granted_fields(reply.leases.at(0)));
-      });
+  call.submit({.what = Request::What::kGrant,
+               .leases = {fields.number(etcdpb::Grant::kId)},
+               .seconds = fields.number(etcdpb::Grant::kTtl)},
+              [](Call& self, const Reply& reply) {
+                self.reply(reply.status.revision, granted_fields(reply.leases.at(0)));
+              });
 }
 
 void revoke_lease(Call& call) {
-  const int64_t id = Fields(call.request).number(1);
+  const int64_t id = Fields(call.request).number(etcdpb::Lease::kId);
   if_may_use_leases(call, {id}, [id](Call& self) {
     self.submit({.what = Request::What::kRevoke, .leases = {id}});
   });
@@ -80,15 +83,20 @@ void revoke_lease(Call& call) {
 
 void show_lease(Call& call) {
   const Fields fields(call.request);
-  const auto what = fields.flag(2) ? Request::What::kLeaseKeys : Request::What::kShowLease;
-  call.submit({.what = what, .leases = {fields.number(1)}}, [](Call& self, const Reply& reply) {
-    if (!may_read_attached(self, reply)) return;
-    const keyspace::Lease& lease = reply.leases.at(0);
-    Writer out;
-    out.number(2, lease.id).number(3, lease.left_seconds).number(4, lease.granted_seconds);
-    for (const keyspace::Pair& pair : reply.step.pairs) out.text(5, pair.key);
-    self.reply(reply.status.revision, out.take());
-  });
+  const auto what =
+      fields.flag(etcdpb::Lease::kKeys) ? Request::What::kLeaseKeys : Request::What::kShowLease;
+  call.submit({.what = what, .leases = {fields.number(etcdpb::Lease::kId)}},
+              [](Call& self, const Reply& reply) {
+                if (!may_read_attached(self, reply)) return;
+                const keyspace::Lease& lease = reply.leases.at(0);
+                Writer out;
+                out.number(etcdpb::LeaseReply::kId, lease.id)
+                    .number(etcdpb::LeaseReply::kTtl, lease.left_seconds)
+                    .number(etcdpb::LeaseReply::kGrantedTtl, lease.granted_seconds);
+                for (const keyspace::Pair& pair : reply.step.pairs)
+                  out.text(etcdpb::LeaseReply::kKeys, pair.key);
+                self.reply(reply.status.revision, out.take());
+              });
 }
 
 // The id is enough to use a lease without keys, so only a reader of all keys may list the ids.
@@ -97,7 +105,7 @@ void list_leases(Call& call) {
   call.submit({.what = Request::What::kListLeases}, [](Call& self, const Reply& reply) {
     Writer out;
     for (const keyspace::Lease& lease : reply.leases)
-      out.message(2, Writer().number(1, lease.id).take());
+      out.message(etcdpb::Leases::kLeases, Writer().number(etcdpb::Lease::kId, lease.id).take());
     self.reply(reply.status.revision, out.take());
   });
 }

@@ -5,6 +5,7 @@
 #include "kahuna/gateway/etcd/lease_rights.h"
 #include "kahuna/gateway/etcd/methods.h"
 #include "runtime/probe.h"
+#include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::etcd {
 namespace {
@@ -17,7 +18,7 @@ class Contender final : public std::enable_shared_from_this<Contender> {
  public:
   Contender(Call& call, int64_t lease, Goal goal)
       : call_(call.shared_from_this()),
-        name_(Fields(call.request).text(1)),
+        name_(Fields(call.request).text(etcdpb::Lock::kName)),
         lease_(lease),
         goal_(goal) {
     char digits[20];
@@ -29,7 +30,7 @@ class Contender final : public std::enable_shared_from_this<Contender> {
   void enter() {
     Step step{.what = Step::What::kPut,
               .keys = own_,
-              .value = Fields(call_->request).text(3),
+              .value = Fields(call_->request).text(etcdpb::Campaign::kValue),
               .lease = lease_,
               .wants_previous = true};
     call_->submit(
@@ -102,14 +103,14 @@ class Contender final : public std::enable_shared_from_this<Contender> {
   }
 
   void grant(int64_t revision) {
-    const std::string held = goal_ == Goal::kLock ? own_.key
-                                                  : Writer()
-                                                        .text(1, name_)
-                                                        .text(2, own_.key)
-                                                        .number(3, created_)
-                                                        .number(4, lease_)
-                                                        .take();
-    call_->reply(revision, Writer().message(2, held).take());
+    if (goal_ == Goal::kLock)
+      return call_->reply(revision, Writer().message(etcdpb::LockReply::kKey, own_.key).take());
+    Writer leader;
+    leader.text(etcdpb::LeaderKey::kName, name_)
+        .text(etcdpb::LeaderKey::kKey, own_.key)
+        .number(etcdpb::LeaderKey::kRev, created_)
+        .number(etcdpb::LeaderKey::kLease, lease_);
+    call_->reply(revision, Writer().message(etcdpb::CampaignReply::kLeader, leader.take()).take());
   }
 
   // The key stays if another call has put it, because that call may hold the lock. If this fails, the lease ends the key.
@@ -132,8 +133,8 @@ class Contender final : public std::enable_shared_from_this<Contender> {
 
 void contend(Call& call, Goal goal) {
   const Fields fields(call.request);
-  if (!call.may_keep(keys_under(fields.text(1) + "/"))) return;
-  if (const int64_t lease = fields.number(2))
+  if (!call.may_keep(keys_under(fields.text(etcdpb::Lock::kName) + "/"))) return;
+  if (const int64_t lease = fields.number(etcdpb::Lock::kLease))
     return if_may_use_leases(call, {lease}, [lease, goal](Call& self) {
       std::make_shared<Contender>(self, lease, goal)->enter();
     });
@@ -154,7 +155,7 @@ void campaign(Call& call) {
 }
 
 void unlock(Call& call) {
-  Step step{Step::What::kDelete, {Fields(call.request).text(1)}};
+  Step step{Step::What::kDelete, {Fields(call.request).text(etcdpb::Unlock::kKey)}};
   if (call.may(step)) call.submit({.step = std::move(step)});
 }
 

@@ -5,6 +5,7 @@
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/node/loops/status.h"
 #include "runtime/address.h"
+#include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::etcd {
 namespace {
@@ -40,13 +41,14 @@ void with_roster(Call& call, void (*then)(Call&, const node::Roster&)) {
 void send_members(Call& call, const node::Roster& roster, bool knows_term) {
   Writer all;
   for (const node::RosterMember& member : roster.members)
-    all.message(2,
+    all.message(etcdpb::Members::kMembers,
                 Writer()
-                    .number(1, int64_t(member.node.value()))
-                    .text(2, member.name)
-                    .text(3, "kahuna://" + to_string(member.address))
-                    .text(4, url_in(call.context.notices[member.node], member.address, call.port))
-                    .number(5, member.state != node::MemberState::kVoter)
+                    .number(etcdpb::Member::kId, int64_t(member.node.value()))
+                    .text(etcdpb::Member::kName, member.name)
+                    .text(etcdpb::Member::kPeerUrls, "kahuna://" + to_string(member.address))
+                    .text(etcdpb::Member::kClientUrls,
+                          url_in(call.context.notices[member.node], member.address, call.port))
+                    .number(etcdpb::Member::kIsLearner, member.state != node::MemberState::kVoter)
                     .take());
   knows_term ? call.reply(0, all.take()) : call.reply_without_term(all.take());
 }
@@ -86,32 +88,33 @@ void collect_notices(Call& call, const node::Roster& roster) {
 }
 
 void send_status(Call& call, bool has_leader) {
+  using Out = etcdpb::Status;
   const keyspace::Status& known = call.space->known();
   const auto route = call.context.service.route_of(call.space->partition());
   const int64_t bytes = std::max<int64_t>(known.bytes, 1);  // etcdctl divides by it
-  call.reply(
-      known.revision,
-      Writer()
-          .text(2, kEtcdVersion)
-          .number(3, bytes)
-          .number(4, has_leader && route ? int64_t(route->leader.value()) : 0)
-          .number(5, known.revision)
-          .number(6, int64_t(known.term))
-          .number(7, known.revision)
-          .text(8, has_leader ? "" : kNoLeader.text)
-          .text(8, call.space->is_full()
-                       ? "memberID:" + std::to_string(call.context.self.value()) + " alarm:NOSPACE "
-                       : "")
-          .number(9, bytes)
-          .text(11, kEtcdSeries)
-          .number(12, int64_t(call.space->quota()))
-          .message(13, {})
-          .take());
+  call.reply(known.revision,
+             Writer()
+                 .text(Out::kVersion, kEtcdVersion)
+                 .number(Out::kDbSize, bytes)
+                 .number(Out::kLeader, has_leader && route ? int64_t(route->leader.value()) : 0)
+                 .number(Out::kRaftIndex, known.revision)
+                 .number(Out::kRaftTerm, int64_t(known.term))
+                 .number(Out::kRaftAppliedIndex, known.revision)
+                 .text(Out::kErrors, has_leader ? "" : kNoLeader.text)
+                 .text(Out::kErrors, call.space->is_full()
+                                         ? "memberID:" + std::to_string(call.context.self.value()) +
+                                               " alarm:NOSPACE "
+                                         : "")
+                 .number(Out::kDbSizeInUse, bytes)
+                 .text(Out::kStorageVersion, kEtcdSeries)
+                 .number(Out::kDbSizeQuota, int64_t(call.space->quota()))
+                 .message(Out::kDowngradeInfo, {})
+                 .take());
 }
 
 void move_to_member(Call& call, const node::Roster& roster) {
   const node::RosterMember* target =
-      node::find_member(roster, NodeId(Fields(call.request).number(1)));
+      node::find_member(roster, NodeId(Fields(call.request).number(etcdpb::MoveLeader::kTargetId)));
   if (!target) return call.fail({Code::kFailedPrecondition, "etcdserver: bad leader transferee"});
   // Other keyspaces and native keys share the partition.
   if (!call.caller && call.context.service.gate().has_users()) return call.fail(kPermissionDenied);
@@ -159,7 +162,8 @@ void move_leader(Call& call) {
 void serve_alarm(Call& call) {
   constexpr uint64_t kActivate = 1, kLastValue = 2;
   const Fields fields(call.request);
-  const auto action = uint64_t(fields.number(1)), type = uint64_t(fields.number(3));
+  const auto action = uint64_t(fields.number(etcdpb::Alarm::kAction)),
+             type = uint64_t(fields.number(etcdpb::Alarm::kAlarm));
   if (action > kLastValue || type > kLastValue) return call.fail(failure_of(Refusal::kMalformed));
   if (action == kActivate)
     return call.fail(
@@ -167,10 +171,14 @@ void serve_alarm(Call& call) {
   // The alarm lasts exactly while the keyspace is full, so there is none to disarm.
   auto answer = [self = call.shared_from_this(),
                  lists = action == 0](const Result<Reply>& = Reply()) {
-    constexpr int64_t kNoSpaceAlarm = 1;
     const std::string alarm =
-        Writer().number(1, int64_t(self->context.self.value())).number(2, kNoSpaceAlarm).take();
-    self->send(lists && self->space->is_full() ? Writer().message(2, alarm).take() : "");
+        Writer()
+            .number(etcdpb::AlarmMember::kMemberId, int64_t(self->context.self.value()))
+            .number(etcdpb::AlarmMember::kAlarm, etcdpb::AlarmType::kNospace)
+            .take();
+    self->send(lists && self->space->is_full()
+                   ? Writer().message(etcdpb::Alarms::kAlarms, alarm).take()
+                   : "");
     self->finish();
   };
   call.space->quota() == 0 ? answer() : call.space->read_status(answer, kStatusTimeout);

@@ -12,7 +12,7 @@ enum class Span : uint8_t { kShort, kWaits, kStream };
 struct Method {
   std::string_view name;                               // in metrics
   std::string_view grpc_path, json_path;               // the latter below /v3/
-  std::string_view request = "Empty", reply = "Done";  // shapes.h
+  std::string_view request = "Empty", reply = "Done";  // schemas/etcd.proto
   Right right = Right::kNone;  // on some key of the keyspace; the method authorizes its own keys
   // A method takes one message, or a stream of them, or is refused with advice.
   void (*run)(Call&) = nullptr;

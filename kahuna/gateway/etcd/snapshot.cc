@@ -9,6 +9,7 @@
 #include "kahuna/gateway/etcd/methods.h"
 #include "runtime/digest.h"
 #include "runtime/probe.h"
+#include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::etcd {
 namespace {
@@ -19,8 +20,11 @@ constexpr Duration kBlobPause = Duration::millis(2);
 
 std::string stored_pair(const keyspace::Pair& pair) {
   Writer out;
-  out.text(1, pair.key).number(2, pair.created).number(3, pair.modified).number(4, pair.version);
-  return out.text(5, pair.value).number(6, pair.lease).take();
+  out.text(etcdpb::Pair::kKey, pair.key)
+      .number(etcdpb::Pair::kCreateRevision, pair.created)
+      .number(etcdpb::Pair::kModRevision, pair.modified)
+      .number(etcdpb::Pair::kVersion, pair.version);
+  return out.text(etcdpb::Pair::kValue, pair.value).number(etcdpb::Pair::kLease, pair.lease).take();
 }
 
 class Snapshot : public std::enable_shared_from_this<Snapshot> {
@@ -102,9 +106,11 @@ class Snapshot : public std::enable_shared_from_this<Snapshot> {
                              "members", "members_removed"})
       buckets[name];
     for (const auto& [id, seconds] : leases_)
-      buckets["lease"].emplace_back(
-          keyspace::bolt::big_endian(id),
-          Writer().number(1, static_cast<int64_t>(id)).number(2, seconds).take());
+      buckets["lease"].emplace_back(keyspace::bolt::big_endian(id),
+                                    Writer()
+                                        .number(etcdpb::StoredLease::kId, static_cast<int64_t>(id))
+                                        .number(etcdpb::StoredLease::kTtl, seconds)
+                                        .take());
     // etcd continues at the compact revision if no key has a later one.
     const std::string compacted = keyspace::bolt::revision_key(status_.revision, 0);
     buckets["meta"] = {{"consistent_index", keyspace::bolt::big_endian(1)},
@@ -142,14 +148,15 @@ class Snapshot : public std::enable_shared_from_this<Snapshot> {
   }
 
   void send() {
+    using Out = etcdpb::Blob;
     for (; call_->is_open() && sent_ < unsent_.size() && !call_->is_full(); sent_ += kBlobBytes) {
       const std::string_view blob = std::string_view(unsent_).substr(sent_, kBlobBytes);
       digest_.add(blob);
       left_bytes_ -= blob.size();
       call_->send(Writer()
-                      .number(2, static_cast<int64_t>(left_bytes_))
-                      .text(3, blob)
-                      .text(4, kEtcdSeries)
+                      .number(Out::kRemainingBytes, static_cast<int64_t>(left_bytes_))
+                      .text(Out::kBlob, blob)
+                      .text(Out::kVersion, kEtcdSeries)
                       .take());
     }
     if (!call_->is_open()) return;
@@ -162,7 +169,8 @@ class Snapshot : public std::enable_shared_from_this<Snapshot> {
       unsent_ = file_.finish();
       return unsent_.size() == left_bytes_ ? send() : fail_on_change();
     }
-    call_->send(Writer().text(3, digest_.finish()).text(4, kEtcdSeries).take());
+    call_->send(
+        Writer().text(Out::kBlob, digest_.finish()).text(Out::kVersion, kEtcdSeries).take());
     call_->finish();
   }
 

@@ -3,9 +3,12 @@
 #include "kahuna/access/secrets.h"
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/text/reader.h"
+#include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::etcd {
 namespace {
+
+using etcdpb::Password;
 
 constexpr size_t kCallersMax = 4096, kTokenBytesMax = 2048;
 
@@ -67,7 +70,8 @@ void authenticate_user(Call& call) {
                                      : Failure{Code::kFailedPrecondition,
                                                "etcdserver: authentication is not enabled"});
   const Fields fields(call.request);
-  const access::Credentials credentials{fields.text(1), fields.text(2)};
+  const access::Credentials credentials{fields.text(Password::kName),
+                                        fields.text(Password::kPassword)};
   if (credentials.user.empty()) return call.fail(kWrongPassword);
   call.caller = make_caller(call, credentials);
   call.caller->prepare([weak = call.weak_from_this(), credentials] {
@@ -81,7 +85,7 @@ void authenticate_user(Call& call) {
     if (const auto name = directory.keyspace_of(credentials.user); self->port == 0 && !name.empty())
       self->space = &self->context.space(name);
     const std::string sealed = access::seal(directory.secret(), token_text(credentials));
-    self->reply_without_term(Writer().text(2, text::to_base64(sealed)).take());
+    self->reply_without_term(Writer().text(etcdpb::Token::kToken, text::to_base64(sealed)).take());
   });
 }
 
@@ -100,20 +104,26 @@ bool find_account(Call& call, Callback<void()> done) {
   const auto text =
       access::unseal(account_secret(call), text::from_base64(call.token).value_or(""));
   const Fields fields(text ? std::string_view(*text) : "");
-  return text && check_account(call, fields.text(1), fields.text(2), std::move(done));
+  return text && check_account(call, fields.text(Password::kName), fields.text(Password::kPassword),
+                               std::move(done));
 }
 
 void authenticate(Call& call) {
   const Fields fields(call.request);
   auto on_checked = [weak = call.weak_from_this(),
-                     text = Writer().text(1, fields.bytes(1)).text(2, fields.bytes(2)).take()] {
+                     text = Writer()
+                                .text(Password::kName, fields.bytes(Password::kName))
+                                .text(Password::kPassword, fields.bytes(Password::kPassword))
+                                .take()] {
     const CallPtr self = weak.lock();
     if (self->account.empty()) return authenticate_user(*self);
     self->reply_without_term(
-        Writer().text(2, text::to_base64(access::seal(account_secret(*self), text))).take());
+        Writer()
+            .text(etcdpb::Token::kToken, text::to_base64(access::seal(account_secret(*self), text)))
+            .take());
   };
-  if (!call.accounts() ||
-      !check_account(call, fields.text(1), fields.text(2), std::move(on_checked)))
+  if (!call.accounts() || !check_account(call, fields.text(Password::kName),
+                                         fields.text(Password::kPassword), std::move(on_checked)))
     authenticate_user(call);
 }
 
@@ -145,7 +155,10 @@ void show_auth_status(Call& call) {
   const int64_t revision =
       gate.directory.revision().value() + (accounts ? accounts->revision + 1 : 2);
   call.reply_without_term(
-      Writer().number(2, gate.has_users() || call.accounts()).number(3, revision).take());
+      Writer()
+          .number(etcdpb::AuthStatus::kEnabled, gate.has_users() || call.accounts())
+          .number(etcdpb::AuthStatus::kAuthRevision, revision)
+          .take());
 }
 
 }  // namespace kahuna::gateway::etcd

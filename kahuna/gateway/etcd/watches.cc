@@ -3,9 +3,12 @@
 
 #include "kahuna/gateway/etcd/methods.h"
 #include "runtime/probe.h"
+#include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::etcd {
 namespace {
+
+using etcdpb::WatchReply;
 
 constexpr int64_t kNoWatch = -1;
 constexpr size_t kQueuedRequestsMax = 1024;
@@ -124,7 +127,11 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
       reason = kTooManyRequests.text;
     if (!reason.empty())
       return send(kNoWatch, status.revision,
-                  Writer().number(3, true).number(4, true).text(6, reason).take());
+                  Writer()
+                      .number(WatchReply::kCreated, true)
+                      .number(WatchReply::kCanceled, true)
+                      .text(WatchReply::kCancelReason, reason)
+                      .take());
     if (request.id == 0) {
       while (watches_.contains(next_id_)) ++next_id_;
       request.id = next_id_++;
@@ -132,7 +139,7 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
     if (request.start == 0)
       request.start = status.revision + (MUTANT(etcd_watch_begins_a_revision_early) ? 0 : 1);
     if (request.wants_progress) idle_alarm_.within(call_->context.options.progress_interval);
-    send(request.id, status.revision, Writer().number(3, true).take());
+    send(request.id, status.revision, Writer().number(WatchReply::kCreated, true).take());
     const auto watch = watches_[request.id] = std::make_shared<Watch>(*this, request);
     watch->compacted = status.compacted;
     watch->charge = std::move(charge);
@@ -143,7 +150,11 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
     const auto ended = watches_.extract(id);
     if (!ended) return;
     hub_.remove(*ended.mapped());
-    send(id, space_.known().revision, Writer().number(4, true).text(6, reason).take());
+    send(id, space_.known().revision,
+         Writer()
+             .number(WatchReply::kCanceled, true)
+             .text(WatchReply::kCancelReason, reason)
+             .take());
   }
 
   void send_events(Watch& watch, Events events, int64_t through) {
@@ -159,7 +170,8 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
       const bool is_inside = event->pair.modified == last;
       if (!fields.empty() && fields.size() + encoded.size() > kChunkBytes &&
           (!is_inside || request.takes_fragments))
-        send(request.id, last, std::exchange(fields, {}) + Writer().number(7, is_inside).take());
+        send(request.id, last,
+             std::exchange(fields, {}) + Writer().number(WatchReply::kFragment, is_inside).take());
       fields += encoded;
       last = event->pair.modified;
     }
@@ -171,7 +183,11 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
   void send_lost(int64_t id, int64_t compacted) {
     if (compacted == 0) return call_->fail(failure_of(Refusal::kNoKeyspace));
     watches_.erase(id);
-    send(id, 0, Writer().number(4, true).number(5, compacted).take());
+    send(id, 0,
+         Writer()
+             .number(WatchReply::kCanceled, true)
+             .number(WatchReply::kCompactRevision, compacted)
+             .take());
   }
 
   void await_progress(int64_t revision) {
@@ -208,7 +224,9 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
   }
 
   void send(int64_t id, int64_t revision, std::string_view fields = {}) {
-    call_->send(space_.header(revision).append(Writer().number(2, id).take()).append(fields));
+    call_->send(space_.header(revision)
+                    .append(Writer().number(WatchReply::kWatchId, id).take())
+                    .append(fields));
   }
 
   const CallPtr call_;

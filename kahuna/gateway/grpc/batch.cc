@@ -5,12 +5,13 @@
 
 #include "kahuna/gateway/grpc/handlers.h"
 #include "runtime/probe.h"
+#include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::grpc {
 namespace {
 
-constexpr Number kType = 1, kId = 2, kFrame = 17, kFrameItems = 1;
-constexpr int32_t kFrameType = 15;
+constexpr Number kFrameItems = pb::BatchClientKeyValueRequestFrame::kItems;
+constexpr int32_t kFrameType = BatchType::kClientBatchFrame;
 constexpr size_t kFrameItemsMax = 256, kFrameBytesMax = size_t{1} << 20;
 
 // Of one stream, before it takes no more.
@@ -37,12 +38,12 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
       // The request cannot be identified, so its caller would wait for ever.
       return responder_->finish(Code::kCancelled, "a request is not a protobuf message");
     }
-    const bool is_frame = envelope.small(kType) == kFrameType;
+    const bool is_frame = envelope.small(Envelope::kType) == kFrameType;
     if (!is_frame && try_run(envelope)) return;
     takes_frames_ |= is_frame;
-    if (is_frame && !Fields(envelope.bytes(kFrame)).is_valid()) return;
-    backlog_ =
-        is_frame ? envelope.text(kFrame) : Writer().message(kFrameItems, message.bytes).take();
+    if (is_frame && !Fields(envelope.bytes(Envelope::kFrame)).is_valid()) return;
+    backlog_ = is_frame ? envelope.text(Envelope::kFrame)
+                        : Writer().message(kFrameItems, message.bytes).take();
     unstarted_ = backlog_;
     resume();
   }
@@ -77,7 +78,7 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
 
   // False: the request waits for the memory that earlier ones of this stream hold.
   bool try_run(const Fields& envelope) {
-    const Method* method = find(envelope.small(kType));
+    const Method* method = find(envelope.small(Envelope::kType));
     if (!method) return true;  // Kahuna for .NET does not answer either
     const std::string_view payload = envelope.bytes(method->in_batch.payload);
     const size_t items =
@@ -93,14 +94,14 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
         SOMETIMES(grpc_batch_waits_for_memory);
         return false;
       }
-      send_reply(*method, envelope.small(kId),
+      send_reply(*method, envelope.small(Envelope::kRequestId),
                  only_result(*method, is_too_large ? kInvalidInput : kRetry));
       return true;
     }
     charge->set_abandoned_check([responder = responder_] { return !responder->is_open(); });
     ++running_;
     fibers_.spawn(
-        "grpc batch", [self = shared_from_this(), method, id = envelope.small(kId),
+        "grpc batch", [self = shared_from_this(), method, id = envelope.small(Envelope::kRequestId),
                        bytes = std::string(payload), charge = std::move(charge)](Suspend s) {
           s.set_charge(charge);
           const Fields request(bytes);
@@ -115,19 +116,21 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
   }
   // Its first bytes identify the request. The others in the stream continue.
   void refuse_long(const Fields& beginning) {
-    const Method* method = find(beginning.small(kType));
+    const Method* method = find(beginning.small(Envelope::kType));
     if (!method) return responder_->finish(Code::kCancelled, "a request has more than 4 MiB");
-    send_reply(*method, beginning.small(kId), only_result(*method, kInvalidInput));
+    send_reply(*method, beginning.small(Envelope::kRequestId), only_result(*method, kInvalidInput));
   }
   static std::string only_result(const Method& method, int64_t type) {
     if (method.in_batch.result != 0) return Writer().number(method.in_batch.result, type).take();
-    return Writer().message(1, Writer().number(2, type).take()).take();
+    const std::string item =
+        Writer().number(pb::TrySetManyKeyValueResponseItem::kType, type).take();
+    return Writer().message(pb::TrySetManyKeyValueResponse::kItems, item).take();
   }
 
   void send_reply(const Method& method, int32_t id, std::string_view reply) {
     Writer envelope;
-    envelope.number(kType, method.in_batch.type)
-        .number(kId, id)
+    envelope.number(Envelope::kType, method.in_batch.type)
+        .number(Envelope::kRequestId, id)
         .message(method.in_batch.payload, reply);
     if (takes_frames_) {
       replies_.add(envelope.size());
@@ -145,7 +148,10 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
     size_t items = 0;
     const auto send = [&] {
       if (items == 0) return;
-      responder_->send(Writer().number(kType, kFrameType).message(kFrame, frame.take()).take());
+      responder_->send(Writer()
+                           .number(Envelope::kType, kFrameType)
+                           .message(Envelope::kFrame, frame.take())
+                           .take());
       frame = {};
       items = 0;
     };

@@ -5,6 +5,7 @@
 #include "kahuna/gateway/operators/probes.h"
 #include "kahuna/node/api/frontend_api.h"
 #include "net/codec/grpc/message.h"
+#include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::grpc {
 namespace {
@@ -12,7 +13,7 @@ namespace {
 constexpr std::string_view kHealthCheck = "/grpc.health.v1.Health/Check",
                            kHealthWatch = "/grpc.health.v1.Health/Watch";
 
-enum Status : uint8_t { kServing = 1, kNotServing = 2, kServiceUnknown = 3 };
+using HealthStatus = healthpb::HealthCheckResponseServingStatus;
 
 class Health final : public Handler, public std::enable_shared_from_this<Health> {
  public:
@@ -28,12 +29,12 @@ class Health final : public Handler, public std::enable_shared_from_this<Health>
     const Fields request(message.bytes);
     if (std::exchange(has_request_, true) || message.is_cut || !request.is_valid())
       return responder_->finish(Code::kInvalidArgument, "the method takes one protobuf message");
-    const std::string name = request.text(1);
-    if (name == "liveness") return report(kServing);
+    const std::string name = request.text(healthpb::HealthCheckRequest::kService);
+    if (name == "liveness") return report(HealthStatus::kServing);
     if (name.empty() || name == "readiness" || name == "grpc.health.v1.Health" ||
         has_service_(name))
       return check_readiness();
-    if (watches_) return report(kServiceUnknown);
+    if (watches_) return report(HealthStatus::kServiceUnknown);
     responder_->finish(Code::kNotFound, "there is no service of that name");
   }
   void on_half_close() override {
@@ -41,7 +42,7 @@ class Health final : public Handler, public std::enable_shared_from_this<Health>
   }
   void on_closing() override {
     if (!watches_) return;
-    report(kNotServing);
+    report(HealthStatus::kNotServing);
     responder_->finish(Code::kOk);
   }
 
@@ -53,14 +54,15 @@ class Health final : public Handler, public std::enable_shared_from_this<Health>
     service_.collect_status([weak = weak_from_this()](const node::NodeStatus& status) {
       const auto self = weak.lock();
       if (!self) return;
-      self->report(operators::is_ready(status) ? kServing : kNotServing);
+      self->report(operators::is_ready(status) ? HealthStatus::kServing
+                                               : HealthStatus::kNotServing);
       if (self->responder_->is_open())
         self->timer_.start_after(kInterval, [health = self.get()] { health->check_readiness(); });
     });
   }
-  void report(Status status) {
+  void report(uint8_t status) {
     if (std::exchange(reported_, status) != status)
-      responder_->send(Writer().number(1, status).take());
+      responder_->send(Writer().number(healthpb::HealthCheckResponse::kStatus, status).take());
     watches_ ? responder_->response().set_open_ended() : responder_->finish(Code::kOk);
   }
 

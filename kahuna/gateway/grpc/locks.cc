@@ -2,6 +2,7 @@
 #include "kahuna/gateway/grpc/entries.h"
 #include "kahuna/gateway/grpc/method.h"
 #include "runtime/probe.h"
+#include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::grpc {
 namespace {
@@ -10,15 +11,19 @@ using compat::LockReply;
 using compat::LockType;
 using compat::Operations;
 
+// TryExtendLock has the same fields as TryLock.
 compat::Lock read_lock(const Fields& request) {
-  return {.resource = request.text(1),
-          .owner = request.text(2),
-          .expires_ms = request.small(3),
-          .ephemeral = is_ephemeral(request, 4)};
+  return {.resource = request.text(pb::TryLockRequest::kResource),
+          .owner = request.text(pb::TryLockRequest::kOwner),
+          .expires_ms = request.small(pb::TryLockRequest::kExpiresMs),
+          .ephemeral = is_ephemeral(request, pb::TryLockRequest::kDurability)};
 }
 
 std::string written(const LockReply& reply) {
-  return Writer().number(2, static_cast<int64_t>(reply.type)).number(3, reply.token).take();
+  return Writer()
+      .number(pb::TryLockResponse::kType, static_cast<int64_t>(reply.type))
+      .number(pb::TryLockResponse::kFencingToken, reply.token)
+      .take();
 }
 
 std::string lock(Suspend s, Operations& operations, const Fields& request) {
@@ -30,27 +35,37 @@ std::string extend_lock(Suspend s, Operations& operations, const Fields& request
 }
 
 std::string unlock(Suspend s, Operations& operations, const Fields& request) {
-  const compat::Lock lock{
-      .resource = request.text(1),
-      .owner = request.text(2),
-      .ephemeral = is_ephemeral(request, MUTANT(grpc_unlock_misreads_durability) ? 4 : 3)};
-  return Writer().number(2, static_cast<int64_t>(operations.unlock(s, lock).type)).take();
+  using In = pb::UnlockRequest;
+  const compat::Lock lock{.resource = request.text(In::kResource),
+                          .owner = request.text(In::kOwner),
+                          .ephemeral = is_ephemeral(request, MUTANT(grpc_unlock_misreads_durability)
+                                                                 ? pb::TryLockRequest::kDurability
+                                                                 : In::kDurability)};
+  return Writer()
+      .number(pb::UnlockResponse::kType, static_cast<int64_t>(operations.unlock(s, lock).type))
+      .take();
 }
 
 std::string get_lock(Suspend s, Operations& operations, const Fields& request) {
+  using Out = pb::GetLockResponse;
   const LockReply held =
-      operations.get_lock(s, {.resource = request.text(1), .ephemeral = is_ephemeral(request, 2)});
+      operations.get_lock(s, {.resource = request.text(pb::GetLockRequest::kResource),
+                              .ephemeral = is_ephemeral(request, pb::GetLockRequest::kDurability)});
   Writer reply;
-  reply.number(2, static_cast<int64_t>(held.type));
-  if (held.type == LockType::kGot) reply.message(3, held.owner);
-  return reply.moment(4, held.expires).number(7, held.token).take();
+  reply.number(Out::kType, static_cast<int64_t>(held.type));
+  if (held.type == LockType::kGot) reply.message(Out::kOwner, held.owner);
+  return reply.moment(Out::kExpiresNode, held.expires)
+      .number(Out::kFencingToken, held.token)
+      .take();
 }
 
+using LockBatchType = pb::LockClientBatchType;
+using LockEnvelope = pb::BatchClientLockRequest;
 constexpr Method kLockMethods[] = {
-    {"TryLock", lock, {1, 3}},
-    {"TryExtendLock", extend_lock, {2, 5}},
-    {"Unlock", unlock, {3, 4}},
-    {"GetLock", get_lock, {4, 6}},
+    {"TryLock", lock, {LockBatchType::kTypeTryLock, LockEnvelope::kTryLock}},
+    {"TryExtendLock", extend_lock, {LockBatchType::kTypeExtendLock, LockEnvelope::kExtendLock}},
+    {"Unlock", unlock, {LockBatchType::kTypeUnlock, LockEnvelope::kUnlock}},
+    {"GetLock", get_lock, {LockBatchType::kTypeGetLock, LockEnvelope::kGetLock}},
 };
 
 }  // namespace

@@ -12,6 +12,7 @@
 #include "net/codec/grpc/message.h"
 #include "net/codec/http/limits.h"
 #include "runtime/fiber.h"
+#include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::grpc {
 
@@ -25,7 +26,8 @@ struct Method {
   struct InBatch {
     int32_t type = 0;    // 0: it is not there
     Number payload = 0;  // where the envelope holds its request, and its reply
-    Number result = 2;   // where its reply holds the type of the result; 0: in each item
+    // Where its reply holds the type of the result, which most replies have alike; 0: in each item.
+    Number result = pb::TrySetKeyValueResponse::kType;
   };
 
   std::string_view name;
@@ -45,7 +47,11 @@ struct Service {
   std::vector<Method> methods;
 };
 
-// Names and numbers are those of proto/*.proto.
+using BatchType = pb::ClientBatchType;
+// Responses, and the envelopes of locks, have the type and the id under the same numbers.
+using Envelope = pb::BatchClientKeyValueRequest;
+
+// Names are those of proto/*.proto.
 std::span<const Method> key_methods();
 std::span<const Method> session_methods();
 std::span<const Method> lock_methods();

@@ -1,5 +1,6 @@
 // Sequencer. All sequences are persistent, and a request must say so.
 #include "kahuna/gateway/grpc/method.h"
+#include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::grpc {
 namespace {
@@ -12,84 +13,93 @@ const SequenceReply kNotPersistent{.type = SequenceType::kInvalidInput, .revisio
 
 std::string written(const compat::Sequence& sequence) {
   return Writer()
-      .text(1, sequence.name)
-      .number(2, sequence.current)
-      .number(3, sequence.initial)
-      .number(4, sequence.increment)
-      .optional_number(5, sequence.max)
-      .number(6, sequence.revision)
-      .number(7, 1)
-      .moment(8, sequence.created)
-      .moment(11, sequence.updated)
+      .text(pb::SequenceEntry::kName, sequence.name)
+      .number(pb::SequenceEntry::kCurrentValue, sequence.current)
+      .number(pb::SequenceEntry::kInitialValue, sequence.initial)
+      .number(pb::SequenceEntry::kIncrement, sequence.increment)
+      .optional_number(pb::SequenceEntry::kMaxValue, sequence.max)
+      .number(pb::SequenceEntry::kRevision, sequence.revision)
+      .number(pb::SequenceEntry::kDurability, 1)
+      .moment(pb::SequenceEntry::kCreatedAtNode, sequence.created)
+      .moment(pb::SequenceEntry::kUpdatedAtNode, sequence.updated)
       .take();
 }
 
 std::string written(const SequenceReply& result) {
   Writer reply;
-  reply.number(2, static_cast<int64_t>(result.type));
-  if (result.sequence) reply.message(3, written(*result.sequence));
-  return reply.number(4, result.revision).take();
+  reply.number(pb::SequenceResponse::kType, static_cast<int64_t>(result.type));
+  if (result.sequence) reply.message(pb::SequenceResponse::kSequence, written(*result.sequence));
+  return reply.number(pb::SequenceResponse::kRevision, result.revision).take();
 }
 
 std::string written_values(const std::string& name, const SequenceReply& result) {
   Writer reply;
-  reply.number(2, static_cast<int64_t>(result.type));
+  reply.number(pb::SequenceAllocationResponse::kType, static_cast<int64_t>(result.type));
   if (result.type != SequenceType::kSuccess) return reply.take();
   return reply
-      .message(3, Writer()
-                      .text(1, name)
-                      .number(2, result.start)
-                      .number(3, result.end)
-                      .number(4, result.count)
-                      .number(5, result.revision)
-                      .take())
+      .message(pb::SequenceAllocationResponse::kAllocation,
+               Writer()
+                   .text(pb::SequenceAllocation::kName, name)
+                   .number(pb::SequenceAllocation::kStart, result.start)
+                   .number(pb::SequenceAllocation::kEnd, result.end)
+                   .number(pb::SequenceAllocation::kCount, result.count)
+                   .number(pb::SequenceAllocation::kRevision, result.revision)
+                   .take())
       .take();
 }
 
 std::string create(Suspend s, Operations& operations, const Fields& request) {
-  if (!request.flag(5)) return written(kNotPersistent);
-  SequenceReply result = operations.create_sequence(s, {.name = request.text(1),
-                                                        .initial = request.number(2),
-                                                        .increment = request.number(3),
-                                                        .max = request.optional_number(4)});
+  using In = pb::CreateSequenceRequest;
+  if (!request.flag(In::kDurability)) return written(kNotPersistent);
+  SequenceReply result =
+      operations.create_sequence(s, {.name = request.text(In::kName),
+                                     .initial = request.number(In::kInitialValue),
+                                     .increment = request.number(In::kIncrement),
+                                     .max = request.optional_number(In::kMaxValue)});
   result.sequence.reset();
   return written(result);
 }
 
 std::string change(Suspend s, Operations& operations, const Fields& request) {
-  if (!request.flag(9)) return written(kNotPersistent);
-  return written(operations.change_sequence(s, {.name = request.text(1),
-                                                .current = request.optional_number(2),
-                                                .initial = request.optional_number(4),
-                                                .increment = request.optional_number(3),
-                                                .max = request.optional_number(5),
-                                                .block_size = request.optional_number(7),
-                                                .removes_max = request.flag(6),
-                                                .removes_block_size = request.flag(8)}));
+  using In = pb::UpdateSequenceRequest;
+  if (!request.flag(In::kDurability)) return written(kNotPersistent);
+  return written(
+      operations.change_sequence(s, {.name = request.text(In::kName),
+                                     .current = request.optional_number(In::kCurrentValue),
+                                     .initial = request.optional_number(In::kInitialValue),
+                                     .increment = request.optional_number(In::kIncrement),
+                                     .max = request.optional_number(In::kMaxValue),
+                                     .block_size = request.optional_number(In::kBlockSize),
+                                     .removes_max = request.flag(In::kRemoveMaxValue),
+                                     .removes_block_size = request.flag(In::kRemoveBlockSize)}));
 }
 
 std::string get_sequence(Suspend s, Operations& operations, const Fields& request) {
-  if (!request.flag(2)) return written(kNotPersistent);
-  return written(operations.get_sequence(s, request.text(1)));
+  if (!request.flag(pb::GetSequenceRequest::kDurability)) return written(kNotPersistent);
+  return written(operations.get_sequence(s, request.text(pb::GetSequenceRequest::kName)));
 }
 
 std::string remove_sequence(Suspend s, Operations& operations, const Fields& request) {
-  if (!request.flag(2)) return written(kNotPersistent);
-  SequenceReply result = operations.delete_sequence(s, request.text(1));
+  if (!request.flag(pb::DeleteSequenceRequest::kDurability)) return written(kNotPersistent);
+  SequenceReply result =
+      operations.delete_sequence(s, request.text(pb::DeleteSequenceRequest::kName));
   result.sequence.reset();
   return written(result);
 }
 
 std::string next(Suspend s, Operations& operations, const Fields& request) {
-  const std::string name = request.text(1);
-  if (!request.flag(3)) return written_values(name, kNotPersistent);
-  return written_values(name, operations.take(s, name, 1, request.text(2)));
+  using In = pb::NextSequenceRequest;
+  const std::string name = request.text(In::kName);
+  if (!request.flag(In::kDurability)) return written_values(name, kNotPersistent);
+  return written_values(name, operations.take(s, name, 1, request.text(In::kIdempotencyKey)));
 }
 
 std::string reserve(Suspend s, Operations& operations, const Fields& request) {
-  const std::string name = request.text(1);
-  if (!request.flag(4)) return written_values(name, kNotPersistent);
-  return written_values(name, operations.take(s, name, request.small(2), request.text(3)));
+  using In = pb::ReserveSequenceRangeRequest;
+  const std::string name = request.text(In::kName);
+  if (!request.flag(In::kDurability)) return written_values(name, kNotPersistent);
+  return written_values(
+      name, operations.take(s, name, request.small(In::kCount), request.text(In::kIdempotencyKey)));
 }
 
 constexpr Method kSequenceMethods[] = {

@@ -2,6 +2,7 @@
 #include "kahuna/gateway/compat/history.h"
 #include "kahuna/gateway/grpc/entries.h"
 #include "kahuna/gateway/grpc/method.h"
+#include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::grpc {
 namespace {
@@ -11,140 +12,151 @@ using compat::Operations;
 using compat::Type;
 
 std::string begin(Suspend s, Operations& operations, const Fields& request) {
-  const compat::Begin begin{.coordinator_key = request.text(1),
-                            .timeout_ms = request.small(3),
-                            .is_optimistic = request.flag(2),
-                            .only_durable = request.flag(7),
-                            .validates_reads = request.flag(6),
-                            .at = read_moment(request, 8)};
+  using In = pb::StartTransactionRequest;
+  using Out = pb::StartTransactionResponse;
+  const compat::Begin begin{.coordinator_key = request.text(In::kCoordinatorKey),
+                            .timeout_ms = request.small(In::kTimeout),
+                            .is_optimistic = request.flag(In::kLockingType),
+                            .only_durable = request.flag(In::kDecisionDurability),
+                            .validates_reads = request.flag(In::kReadValidation),
+                            .at = read_moment(request, In::kReadTimestampNode)};
   compat::Moment session;
   const compat::End begun = operations.begin(s, begin, session);
   Writer reply;
-  reply.number(2, number_of(begun.type)).moment(3, session);
-  return reply.text(6, begun.type == Type::kSet ? begin.coordinator_key : "").take();
-}
-
-compat::SessionRef read_session(const Fields& request) {
-  return {.session = read_moment(request, 2), .coordinator_key = request.text(1)};
+  reply.number(Out::kType, number_of(begun.type)).moment(Out::kTransactionIdNode, session);
+  return reply.text(Out::kCoordinatorKey, begun.type == Type::kSet ? begin.coordinator_key : "")
+      .take();
 }
 
 std::string commit(Suspend s, Operations& operations, const Fields& request) {
-  const compat::End end = operations.commit(s, read_session(request), request.text(5));
+  using In = pb::CommitTransactionRequest;
+  using Out = pb::CommitTransactionResponse;
+  const compat::End end =
+      operations.commit(s, read_within<In>(request), request.text(In::kRecordAnchorKey));
   Writer reply;
-  return reply.number(2, number_of(end.type)).text(3, end.anchor).moment(6, end.committed).take();
+  return reply.number(Out::kType, number_of(end.type))
+      .text(Out::kRecordAnchorKey, end.anchor)
+      .moment(Out::kCommitTimestampNode, end.committed)
+      .take();
 }
 
 std::string roll_back(Suspend s, Operations& operations, const Fields& request) {
-  const compat::End end = operations.roll_back(s, read_session(request), request.text(5));
-  return Writer().number(2, number_of(end.type)).take();
+  using In = pb::RollbackTransactionRequest;
+  const compat::End end =
+      operations.roll_back(s, read_within<In>(request), request.text(In::kRecordAnchorKey));
+  return Writer().number(pb::RollbackTransactionResponse::kType, number_of(end.type)).take();
 }
 
-std::string lock(Suspend s, Operations& operations, const LockKeys& lock) {
+template <class In>
+LockKeys read_key_lock(const Fields& request) {
+  LockKeys lock{.ephemeral = is_ephemeral(request, In::kDurability),
+                .within = read_within<In>(request)};
+  if constexpr (requires { In::kStartKey; }) {
+    lock.what = LockKeys::What::kRange;
+    lock.bounds = read_bounds<In>(request);
+  } else {
+    constexpr bool kIsKey = requires { In::kKey; };
+    lock.what = kIsKey ? LockKeys::What::kKey : LockKeys::What::kPrefix;
+    lock.bounds = {.prefix = read_key_or_prefix<In>(request)};
+  }
+  return lock;
+}
+
+// The responses for keys, prefixes and ranges have these fields alike.
+using LockKeysResponse = pb::TryAcquireExclusiveLockResponse;
+
+template <class In>
+std::string lock_keys(Suspend s, Operations& operations, const Fields& request) {
+  LockKeys lock = read_key_lock<In>(request);
+  lock.expires_ms = request.small(In::kExpiresMs);
+  if constexpr (requires { In::kMode; }) lock.shared = request.flag(In::kMode);
   const compat::Held held = operations.lock_keys(s, lock);
-  return Writer().number(2, number_of(held.type)).moment(3, held.holder).take();
+  return Writer()
+      .number(LockKeysResponse::kType, number_of(held.type))
+      .moment(LockKeysResponse::kHolderTransactionIdNode, held.holder)
+      .take();
 }
 
-std::string unlock(Suspend s, Operations& operations, const LockKeys& lock) {
-  return Writer().number(2, number_of(operations.unlock_keys(s, lock))).take();
-}
-
-LockKeys read_lock(const Fields& request, LockKeys::What what) {
-  return {.what = what,
-          .bounds = {.prefix = request.text(4)},
-          .expires_ms = request.small(5),
-          .ephemeral = is_ephemeral(request, 6),
-          .within = read_within(request, {.operation = 7})};
-}
-LockKeys read_unlock(const Fields& request, LockKeys::What what) {
-  return {.what = what,
-          .bounds = {.prefix = request.text(4)},
-          .ephemeral = is_ephemeral(request, 5),
-          .within = read_within(request, {})};
-}
-
-std::string lock_key(Suspend s, Operations& operations, const Fields& request) {
-  return lock(s, operations, read_lock(request, LockKeys::What::kKey));
-}
-std::string lock_prefix(Suspend s, Operations& operations, const Fields& request) {
-  return lock(s, operations, read_lock(request, LockKeys::What::kPrefix));
-}
-std::string lock_range(Suspend s, Operations& operations, const Fields& request) {
-  return lock(s, operations,
-              {.what = LockKeys::What::kRange,
-               .bounds = read_bounds(request),
-               .shared = request.flag(11),
-               .expires_ms = request.small(9),
-               .ephemeral = is_ephemeral(request, 10),
-               .within = read_within(request, {.operation = 12})});
-}
-
-std::string unlock_key(Suspend s, Operations& operations, const Fields& request) {
-  return unlock(s, operations, read_unlock(request, LockKeys::What::kKey));
-}
-std::string unlock_prefix(Suspend s, Operations& operations, const Fields& request) {
-  return unlock(s, operations, read_unlock(request, LockKeys::What::kPrefix));
-}
-std::string unlock_range(Suspend s, Operations& operations, const Fields& request) {
-  return unlock(s, operations,
-                {.what = LockKeys::What::kRange,
-                 .bounds = read_bounds(request),
-                 .ephemeral = is_ephemeral(request, 9),
-                 .within = read_within(request, {})});
+template <class In>
+std::string unlock_keys(Suspend s, Operations& operations, const Fields& request) {
+  const Type type = operations.unlock_keys(s, read_key_lock<In>(request));
+  return Writer().number(LockKeysResponse::kType, number_of(type)).take();
 }
 
 std::string hold(Suspend s, Operations& operations, const Fields& request) {
+  using In = pb::AcquireSnapshotHoldRequest;
+  using Out = pb::AcquireSnapshotHoldResponse;
   const compat::Hold hold =
-      operations.hold(s, request.text(1), read_moment(request, 2), request.small(5));
-  return Writer().number(1, number_of(hold.type)).text(2, hold.id).moment(3, hold.expires).take();
+      operations.hold(s, request.text(In::kHolderId), read_moment(request, In::kTimestampNode),
+                      request.small(In::kLeaseMs));
+  return Writer()
+      .number(Out::kType, number_of(hold.type))
+      .text(Out::kHoldId, hold.id)
+      .moment(Out::kLeaseExpiryNode, hold.expires)
+      .take();
 }
 std::string renew_hold(Suspend s, Operations& operations, const Fields& request) {
-  const compat::Hold hold = operations.renew_hold(s, request.text(1), request.small(2));
-  return Writer().number(1, number_of(hold.type)).moment(2, hold.expires).take();
+  using In = pb::RenewSnapshotHoldRequest;
+  using Out = pb::RenewSnapshotHoldResponse;
+  const compat::Hold hold =
+      operations.renew_hold(s, request.text(In::kHoldId), request.small(In::kLeaseMs));
+  return Writer()
+      .number(Out::kType, number_of(hold.type))
+      .moment(Out::kLeaseExpiryNode, hold.expires)
+      .take();
 }
 std::string release_hold(Suspend s, Operations& operations, const Fields& request) {
-  return Writer().number(1, number_of(operations.release_hold(s, request.text(1)).type)).take();
+  const auto hold =
+      operations.release_hold(s, request.text(pb::ReleaseSnapshotHoldRequest::kHoldId));
+  return Writer().number(pb::ReleaseSnapshotHoldResponse::kType, number_of(hold.type)).take();
 }
 std::string snapshot_floor(Suspend s, Operations& operations, const Fields&) {
   const compat::Floor floor = operations.floor(s);
   return Writer()
-      .moment(1, floor.floor)
-      .number(4, floor.holds)
-      .number(5, number_of(floor.type))
+      .moment(pb::GetSnapshotFloorResponse::kEffectiveFloorNode, floor.floor)
+      .number(pb::GetSnapshotFloorResponse::kLiveHolds, floor.holds)
+      .number(pb::GetSnapshotFloorResponse::kType, number_of(floor.type))
       .take();
 }
 
 std::string hold_history(Suspend s, Operations& operations, const Fields& request) {
+  using In = pb::HistoryHoldRequest;
   compat::HistoryCommand command{
-      .what = static_cast<compat::HistoryCommand::What>(request.small(1)),
-      .holder = request.text(2),
-      .partitions = request.numbers(3),
-      .at = read_moment(request, 4),
-      .lease_ms = request.small(7)};
-  for (const std::string_view id : request.all(8)) command.ids.emplace_back(id);
+      .what = static_cast<compat::HistoryCommand::What>(request.small(In::kOperation)),
+      .holder = request.text(In::kHolderId),
+      .partitions = request.numbers(In::kPartitions),
+      .at = read_moment(request, In::kTimestampNode),
+      .lease_ms = request.small(In::kLeaseMs)};
+  for (const std::string_view id : request.all(In::kHoldIds)) command.ids.emplace_back(id);
   const compat::HistoryReply held = operations.hold_history(s, command);
   Writer reply;
-  reply.number(1, number_of(held.type));
+  reply.number(pb::HistoryHoldResponse::kType, number_of(held.type));
   for (const compat::HistoryHold& hold : held.holds)
-    reply.message(2, Writer()
-                         .text(1, hold.id)
-                         .text(2, hold.holder)
-                         .number(3, hold.partition)
-                         .moment(4, hold.at)
-                         .moment(7, hold.expires)
-                         .take());
+    reply.message(pb::HistoryHoldResponse::kHolds,
+                  Writer()
+                      .text(pb::HistoryHoldInfo::kHoldId, hold.id)
+                      .text(pb::HistoryHoldInfo::kHolderId, hold.holder)
+                      .number(pb::HistoryHoldInfo::kPartitionId, hold.partition)
+                      .moment(pb::HistoryHoldInfo::kTimestampNode, hold.at)
+                      .moment(pb::HistoryHoldInfo::kLeaseExpiryNode, hold.expires)
+                      .take());
   return reply.take();
 }
 
 constexpr Method kSessionMethods[] = {
-    {"TryAcquireExclusiveLock", lock_key, {8, 10}},
-    {"StartTransaction", begin, {11, 13}},
-    {"CommitTransaction", commit, {12, 14}},
-    {"RollbackTransaction", roll_back, {13, 15}},
-    {"TryAcquireExclusivePrefixLock", lock_prefix},
-    {"TryAcquireExclusiveRangeLock", lock_range},
-    {"TryReleaseExclusiveLock", unlock_key},
-    {"TryReleaseExclusivePrefixLock", unlock_prefix},
-    {"TryReleaseExclusiveRangeLock", unlock_range},
+    {"TryAcquireExclusiveLock",
+     lock_keys<pb::TryAcquireExclusiveLockRequest>,
+     {BatchType::kTryAcquireExclusiveLock, Envelope::kTryAcquireExclusiveLock}},
+    {"StartTransaction", begin, {BatchType::kTryStartTransaction, Envelope::kStartTransaction}},
+    {"CommitTransaction", commit, {BatchType::kTryCommitTransaction, Envelope::kCommitTransaction}},
+    {"RollbackTransaction",
+     roll_back,
+     {BatchType::kTryRollbackTransaction, Envelope::kRollbackTransaction}},
+    {"TryAcquireExclusivePrefixLock", lock_keys<pb::TryAcquireExclusivePrefixLockRequest>},
+    {"TryAcquireExclusiveRangeLock", lock_keys<pb::TryAcquireExclusiveRangeLockRequest>},
+    {"TryReleaseExclusiveLock", unlock_keys<pb::TryReleaseExclusiveLockRequest>},
+    {"TryReleaseExclusivePrefixLock", unlock_keys<pb::TryReleaseExclusivePrefixLockRequest>},
+    {"TryReleaseExclusiveRangeLock", unlock_keys<pb::TryReleaseExclusiveRangeLockRequest>},
     {"AcquireSnapshotHold", hold},
     {"RenewSnapshotHold", renew_hold},
     {"ReleaseSnapshotHold", release_hold},

@@ -6,6 +6,7 @@
 
 #include "kahuna/gateway/grpc/entries.h"
 #include "kahuna/gateway/grpc/handlers.h"
+#include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::grpc {
 namespace {
@@ -17,32 +18,33 @@ constexpr size_t kWatchesMax =
     1000;  // of a stream, with those that were cancelled and have not noticed
 
 compat::Watch read_watch(const Fields& request) {
-  compat::Watch watch{.scope = static_cast<compat::Watch::Scope>(request.small(3)),
-                      .name = request.text(4),
-                      .start = request.optional_text(5),
-                      .end = request.optional_text(6),
-                      .ephemeral = request.number(7) == 0,
-                      .keys_only = request.flag(8),
-                      .partitions = request.numbers(10),
-                      .since = {read_moment(request, 11)}};
-  for (const std::string_view cursor : request.all(14))
-    watch.since.push_back(read_moment(Fields(cursor), 2));
+  using In = pb::WatchRequest;
+  compat::Watch watch{.scope = static_cast<compat::Watch::Scope>(request.small(In::kScopeKind)),
+                      .name = request.text(In::kScopeValue),
+                      .start = request.optional_text(In::kStartKey),
+                      .end = request.optional_text(In::kEndKey),
+                      .ephemeral = request.number(In::kDurability) == 0,
+                      .keys_only = request.flag(In::kKeysOnly),
+                      .partitions = request.numbers(In::kPartitions),
+                      .since = {read_moment(request, In::kResumeFromNode)}};
+  for (const std::string_view cursor : request.all(In::kResumePartitions))
+    watch.since.push_back(read_moment(Fields(cursor), pb::WatchCursor::kTimestampNode));
   return watch;
 }
 
 std::string written(int64_t watch, const Frame& frame) {
   Writer out;
-  out.number(1, watch)
-      .number(2, static_cast<int64_t>(frame.what))
-      .number(3, frame.partition)
-      .text(4, frame.key)
-      .number(5, frame.deletes);
-  if (frame.value) out.message(6, *frame.value);
-  return out.number(7, frame.revision)
-      .moment(11, frame.committed)
-      .number(20, frame.lag_reason)
-      .number(21, static_cast<int64_t>(frame.type))
-      .numbers(22, frame.partitions)
+  out.number(pb::WatchFrame::kWatchId, watch)
+      .number(pb::WatchFrame::kType, static_cast<int64_t>(frame.what))
+      .number(pb::WatchFrame::kPartitionId, frame.partition)
+      .text(pb::WatchFrame::kKey, frame.key)
+      .number(pb::WatchFrame::kKind, frame.deletes);
+  if (frame.value) out.message(pb::WatchFrame::kValue, *frame.value);
+  return out.number(pb::WatchFrame::kRevision, frame.revision)
+      .moment(pb::WatchFrame::kCommitTimestampNode, frame.committed)
+      .number(pb::WatchFrame::kLagReason, frame.lag_reason)
+      .number(pb::WatchFrame::kRefusal, static_cast<int64_t>(frame.type))
+      .numbers(pb::WatchFrame::kPartitions, frame.partitions)
       .take();
 }
 
@@ -53,7 +55,7 @@ class Named final : public compat::Watcher {
       : responder_(std::move(responder)), id_(id) {}
 
   void take(const Frame& frame) override {
-    responder_->send(Writer().message(1, written(id_, frame)).take());
+    responder_->send(Writer().message(pb::WatchResponse::kFrames, written(id_, frame)).take());
   }
   bool is_open() const override { return !is_cancelled && responder_->is_open(); }
   size_t unsent_bytes() const override { return responder_->unsent_bytes(); }
@@ -75,14 +77,13 @@ class Watches final : public Handler, public std::enable_shared_from_this<Watche
 
   void on_message(Message message) override {
     const Fields request(message.bytes);
-    const int64_t id = request.number(2);
-    constexpr int32_t kCancel = 1;
+    const int64_t id = request.number(pb::WatchRequest::kWatchId);
     if (const auto old = open_.find(id); old != open_.end()) {
       // A second watch of the same id takes the place of the first.
       old->second->is_cancelled = true;
       open_.erase(old);
     }
-    if (request.small(1) == kCancel) return;
+    if (request.small(pb::WatchRequest::kType) == pb::WatchRequestType::kWatchRequestCancel) return;
     auto watcher = std::make_shared<Named>(responder_, id);
     MemoryCharge charge(responder_->charge->account());
     if (id == 0 || running_ >= kWatchesMax ||

@@ -121,13 +121,15 @@ Outcome add_to_key(Call& call) {
   return report_write(call, reply.revision, reply.version);
 }
 
-// The token holds the version, the prefix, and the first key of the next page.
+// The fields of a page token.
+constexpr grpc::Number kTokenVersion = 1, kTokenPrefix = 2, kTokenNextKey = 3;
+
 std::string page_token(const Input& in, Timestamp at, std::string_view next) {
   if (next.empty()) return {};
   return grpc::Writer()
-      .number(1, int64_t(at.value()))
-      .text(2, in.bytes("prefix"))
-      .text(3, next)
+      .number(kTokenVersion, int64_t(at.value()))
+      .text(kTokenPrefix, in.bytes("prefix"))
+      .text(kTokenNextKey, next)
       .take();
 }
 
@@ -138,10 +140,10 @@ Result<client::ListOptions> list_options(const Input& in) {
   ASSIGN_OR_RETURN(options.at, version_in(in));
   if (in.bytes("page_token").empty()) return options;
   const grpc::Fields token(in.bytes("page_token"));
-  if (!token.has_message(3) || token.bytes(2) != in.bytes("prefix"))
+  if (!token.has_message(kTokenNextKey) || token.bytes(kTokenPrefix) != in.bytes("prefix"))
     return fail(ErrorCode::kInvalid, "the page_token is not from a list with this prefix");
-  options.at = Timestamp(token.number(1));
-  options.from = token.text(3);
+  options.at = Timestamp(token.number(kTokenVersion));
+  options.from = token.text(kTokenNextKey);
   return options;
 }
 

@@ -1,8 +1,7 @@
-// The messages and methods of kahuna_v1.proto, read once from the embedded descriptors. Immutable,
+// The messages and methods of kahuna_v1.proto. The build generates the constructor. Immutable,
 // so all loops share it.
 #pragma once
 
-#include <deque>
 #include <map>
 #include <string>
 #include <string_view>
@@ -25,13 +24,10 @@ class Schema {
 
   Shapes shapes;                                          // by names such as "kahuna.v1.Entry"
   std::map<std::string, Signature, std::less<>> methods;  // by paths such as "/kahuna.v1.Keys/Get"
-  std::map<std::string, std::string_view> comments;       // by names such as "kahuna.v1.Entry.key"
+  std::map<std::string_view, std::string_view> comments;  // by names such as "kahuna.v1.Entry.key"
 
  private:
-  class Reader;
   Schema();
-
-  std::deque<std::string> names_;  // of shapes
 };
 
 // Null: the message has no such field.

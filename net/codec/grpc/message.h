@@ -1,4 +1,4 @@
-// Reads and writes protobuf messages by field number, without generated code.
+// Reads and writes protobuf messages by field number. schemas/protobuf_generated.h names the numbers.
 //
 //   PB1 unknown fields are skipped, and the last field of a repeated number counts;
 //   PB2 a field of another wire type than the expected one reads as absent;

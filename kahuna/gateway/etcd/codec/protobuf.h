@@ -1,5 +1,4 @@
 // Converts etcd's messages about keys and watches between protobuf and the values of a keyspace.
-// shapes.cc lists the field numbers with their names.
 #pragma once
 
 #include "kahuna/gateway/etcd/codec/failures.h"
