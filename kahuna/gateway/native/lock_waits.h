@@ -6,7 +6,9 @@
 #include <map>
 #include <utility>
 
+#include "kahuna/node/api/frontend_api.h"
 #include "kahuna/node/api/withdrawal.h"
+#include "kahuna/partition/format/lock.h"
 #include "kahuna/partition/state/kinds.h"
 
 namespace kahuna::gateway {
