@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "kahuna/cli/calls/job.h"
-#include "kahuna/cli/options.h"
+#include "kahuna/cli/output/exit_status.h"
 #include "kahuna/console/output.h"
 #include "net/supervisor.h"
 

@@ -2,19 +2,13 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "kahuna/cli/bench/bench.h"
-#include "kahuna/cli/calls/calls.h"
-#include "kahuna/cli/calls/verb.h"
 #include "kahuna/cli/output/text.h"
-#include "kahuna/cli/parse.h"
-#include "kahuna/cli/server/local.h"
-#include "kahuna/cli/verbs/completion.h"
+#include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/console/output.h"
 #include "kahuna/main/loop_world.h"
 #include "kahuna/main/server.h"
 #include "runtime/probe.h"
 #if __has_include("sim/cli/command.h")
-#include "kahuna/cli/output/version.h"
 #include "sim/cli/command.h"
 #include "sim/cli/command_check.h"
 #endif
@@ -22,43 +16,25 @@
 namespace kahuna {
 namespace {
 
-template <class Run>
-int in_world(net::IoBackend io, bool json, Run run) {
-  net::ignore_write_signals();
-  net::raise_descriptor_limit();
-  net::LoopOptions options;
-  options.io = io;
-  Result<std::unique_ptr<net::Loop>> loop = net::Loop::create(options);
-  if (!loop) {
-    cli::report_error(loop.error(), json);
-    return cli::kUnavailable;
+class RealProgram final : public cli::Program {
+ public:
+  int run_in_loop(cli::Verb& verb, const cli::ConnectOptions& connect, Loop kind) override {
+    if (kind == Loop::kDaemon) net::reset_signals_for_daemon();
+    net::ignore_write_signals();
+    net::raise_descriptor_limit();
+    net::LoopOptions options;
+    // A few sockets are served as well by epoll, which starts faster.
+    options.io = kind == Loop::kBusy ? net::IoBackend::kUring : net::IoBackend::kEpoll;
+    Result<std::unique_ptr<net::Loop>> loop = net::Loop::create(options);
+    if (!loop) {
+      cli::report_error(loop.error(), connect.json);
+      return cli::kUnavailable;
+    }
+    LoopWorld world(std::move(*loop));
+    return verb.run(world, connect);
   }
-  LoopWorld world(std::move(*loop));
-  return run(world);
-}
-
-int dispatch(const cli::Invocation& invocation) {
-  return std::visit(
-      [&](const auto& options) -> int {
-        using Options = std::remove_cvref_t<decltype(options)>;
-        if constexpr (std::is_same_v<Options, cli::ServerOptions>) {
-          return run_server(options);
-        } else if constexpr (std::is_same_v<Options, cli::VersionOptions>) {
-          console::print("{}\n", cli::version_line());
-          return cli::kSuccess;
-        } else if constexpr (std::is_same_v<Options, cli::CompletionOptions>) {
-          return cli::print_bash_completion();
-        } else {
-          if constexpr (std::is_same_v<Options, cli::LocalOptions>) net::reset_signals_for_daemon();
-          // A few sockets are served as well by epoll, which starts faster.
-          constexpr bool kBusy = std::is_same_v<Options, cli::BenchOptions>;
-          return in_world(
-              kBusy ? net::IoBackend::kUring : net::IoBackend::kEpoll, invocation.connect.json,
-              [&](cli::World& world) { return cli::run_verb(world, invocation.connect, options); });
-        }
-      },
-      invocation.verb);
-}
+  int serve(const cli::ServerOptions& options) override { return run_server(options); }
+};
 
 int run(int argc, char** argv) {
 #if __has_include("sim/cli/command.h")
@@ -66,8 +42,9 @@ int run(int argc, char** argv) {
   if (argc > 1 && std::string_view(argv[1]) == "check")
     return sim::run_check_command(argc - 1, argv + 1);
 #endif
-  const auto invocation = cli::parse(argc, argv);
-  return invocation ? dispatch(*invocation) : invocation.error();
+  const auto invocation = cli::parse(cli::list_verbs(), {argv, argv + argc});
+  RealProgram program;
+  return invocation ? invocation->verb->start(program, invocation->connect) : invocation.error();
 }
 
 }  // namespace

@@ -5,8 +5,8 @@
 //   P3 the log warns once a day of a certificate that expires within tls::kExpiryWarning.
 #pragma once
 
-#include "kahuna/cli/options.h"
 #include "kahuna/cli/output/log.h"
+#include "kahuna/cli/server/options.h"
 #include "kahuna/gateway/server/access_policy.h"
 #include "kahuna/gateway/server/server.h"
 #include "kahuna/main/server_output.h"

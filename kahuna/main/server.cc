@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "kahuna/cli/data/backup_key.h"
+#include "kahuna/cli/output/exit_status.h"
 #include "kahuna/cli/output/log.h"
 #include "kahuna/cli/output/version.h"
 #include "kahuna/cli/server/advertise.h"
@@ -70,7 +71,7 @@ gateway::http::Limits port_limits(const cli::ServerOptions& options,
   gateway::http::Limits limits;
   limits.connections_max = descriptors.clients / ports;
   limits.refused_max = std::min(limits.refused_max, limits.connections_max / 8);
-  limits.head_timeout = limits.body_timeout = options.http_patience;
+  limits.head_timeout = limits.body_timeout = options.client_read_timeout;
   return limits;
 }
 
@@ -139,7 +140,7 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   result.ephemeral_bytes = memory.ephemeral;
   result.event_bytes = memory.events;
   result.save_bytes = memory.unsaved;
-  result.client_limits.input_timeout = options.http_patience;
+  result.client_limits.input_timeout = options.client_read_timeout;
   const gateway::http::Limits limits = port_limits(options, descriptors);
   const gateway::http::MakeSite site = gateway::backups::with_backups(
       gateway::http::make_root,

@@ -1,7 +1,7 @@
 // `kahuna server`: one node on one production loop, until it is told to stop or cannot go on.
 #pragma once
 
-#include "kahuna/cli/options.h"
+#include "kahuna/cli/server/options.h"
 
 namespace kahuna {
 

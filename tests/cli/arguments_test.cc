@@ -5,6 +5,7 @@
 
 #include <set>
 
+#include "kahuna/cli/bench/bench_verb.h"
 #include "kahuna/cli/calls/times.h"
 #include "kahuna/cli/verbs/txn_text.h"
 #include "kahuna/text/typed.h"
@@ -30,11 +31,6 @@ std::string refusal_of(Line words) {
 void expect_refusal(const Line& words, const std::string& why) {
   const std::string said = refusal_of(words);
   EXPECT_TRUE(said.contains(why)) << ::testing::PrintToString(words) << " gives: " << said;
-}
-
-template <class Options>
-Options options_from(Line words) {
-  return std::get<Options>(parse_words(std::move(words)).value().verb);
 }
 
 TEST(Arguments, EveryOptionRefusesAnEmptyValueUnlessItIsListedHere) {
@@ -64,8 +60,10 @@ TEST(Arguments, AnEmptyArgumentDiffersFromAMissingOne) {
   expect_refusal({"delete", "--prefix", "a", "--all"}, "--all goes with");
   EXPECT_TRUE(parse_words({"delete", "--prefix", "", "--all"}));
   EXPECT_TRUE(parse_words({"list", ""}));
-  EXPECT_EQ(options_from<DeleteOptions>({"delete", "k", "--if-value=", "--json"}).if_value, "");
-  EXPECT_EQ(options_from<PutOptions>({"put", "a", "", "b", ""}).more, (Line{"b", ""}));
+  EXPECT_EQ(given<std::optional<std::string>>(parse_words({"delete", "k", "--if-value=", "--json"}),
+                                              "--if-value"),
+            "");
+  EXPECT_EQ(given<Line>(parse_words({"put", "a", "", "b", ""}), "more"), (Line{"b", ""}));
 }
 
 TEST(Arguments, AnOptionIsNotTakenForAValueOrForData) {
@@ -74,9 +72,11 @@ TEST(Arguments, AnOptionIsNotTakenForAValueOrForData) {
   expect_refusal({"put", "k", "v", "-ttl", "5"}, "write --ttl");
   expect_refusal({"delete", "k", "\u2014prefix"}, "write --prefix");
   expect_refusal({"delete", "k", "--prefix=2026/"}, "takes no value");
-  EXPECT_EQ(options_from<PutOptions>({"put", "k", "v", "--if-value=--nx"}).if_value, "--nx");
-  EXPECT_EQ(options_from<PutOptions>({"put", "k", "v", "--", "-ttl", "5"}).more.size(), 2U);
-  EXPECT_EQ(options_from<PutOptions>({"put", "k", "++"}).value, "++");
+  EXPECT_EQ(given<std::optional<std::string>>(parse_words({"put", "k", "v", "--if-value=--nx"}),
+                                              "--if-value"),
+            "--nx");
+  EXPECT_EQ(given<Line>(parse_words({"put", "k", "v", "--", "-ttl", "5"}), "more").size(), 2U);
+  EXPECT_EQ(given(parse_words({"put", "k", "++"}), "value"), "++");
   EXPECT_FALSE(parse_words({"get", "k", "--ephemeral=False"})->connect.ephemeral);
 }
 
@@ -92,7 +92,9 @@ TEST(Arguments, AProgramUnderALockIsThereAndKeepsItsOptions) {
 }
 
 TEST(Arguments, NumbersAreDecimalAndFit) {
-  EXPECT_EQ(options_from<PutOptions>({"put", "k", "v", "--if-revision", " 010\r"}).if_revision, 10);
+  EXPECT_EQ(given<std::optional<int64_t>>(parse_words({"put", "k", "v", "--if-revision", " 010\r"}),
+                                          "--if-revision"),
+            10);
   for (const char* bad : {"0x10", "1.5", "1e3", "9223372036854775808", "+-1", "1,000"})
     expect_refusal({"put", "k", "v", "--if-revision", bad}, "is not a whole number");
   expect_refusal({"scan", "b", "--limit", "-1"}, "0 or more");
@@ -102,15 +104,34 @@ TEST(Arguments, NumbersAreDecimalAndFit) {
 
 TEST(Arguments, EveryTimeTakesAUnit) {
   EXPECT_EQ(parse_words({"get", "k", "--timeout", "2m"})->connect.timeout, 120_s);
-  EXPECT_EQ(options_from<BenchOptions>({"bench", "--duration", "1s"}).duration, 1_s);
+  EXPECT_EQ(options_of<BenchVerb>(parse_words({"bench", "--duration", "1s"})).duration, 1_s);
   const Environment retention("KAHUNA_RETENTION_S", "1h");
   const ConfigFile file("request_timeout_ms = \"2s\"\n");
-  const auto server = options_from<ServerOptions>(
-      {"server", "--data", "d", "--config", file.path, "--election-timeout-ms-max", "1.5s"});
+  const auto server = options_of(parse_words(
+      {"server", "--data", "d", "--config", file.path, "--election-timeout-ms-max", "1.5s"}));
   EXPECT_EQ(server.retention, 3600_s);
   EXPECT_EQ(server.request_timeout, 2_s);
   EXPECT_EQ(server.election_timeout_max, 1500_ms);
   expect_refusal({"server", "--merge-after-s", "500ms"}, "whole number of seconds");
+}
+
+TEST(Arguments, AnAliasWorksInEverySourceWithTheUsualPrecedence) {
+  const auto timeout = [](Line words) {
+    words.insert(words.begin(), {"server", "--data", "d"});
+    return options_of(parse_words(words)).client_read_timeout;
+  };
+  const ConfigFile alias("http_patience_ms = 1\n"), file("client_read_timeout_ms = 2\n");
+  EXPECT_EQ(timeout({"--config", alias.path}), 1_ms);
+  EXPECT_EQ(timeout({"--config", file.path}), 2_ms);
+  const Environment alias_variable("KAHUNA_HTTP_PATIENCE_MS", "3");
+  EXPECT_EQ(timeout({"--config", file.path}), 3_ms);
+  const Environment variable("KAHUNA_CLIENT_READ_TIMEOUT_MS", "4");
+  EXPECT_EQ(timeout({}), 4_ms);
+  EXPECT_EQ(timeout({"--http-patience-ms", "5"}), 5_ms);
+  EXPECT_EQ(timeout({"--client-read-timeout-ms", "6", "--http-patience-ms", "5"}), 6_ms);
+  expect_refusal({"server", "--data", "d", "--http-patience-ms", "0"}, "must be 1..3600000");
+  EXPECT_EQ(options_of<BenchVerb>(parse_words({"bench", "--workload", "script-turn"})).workload,
+            Workload::kScriptEphemeral);
 }
 
 TEST(Arguments, NoCountIsRoundedOrWrapped) {
@@ -181,7 +202,7 @@ TEST(Arguments, AMisspeltVariableIsRefusedWhereItsSettingIsMissing) {
 
 TEST(Arguments, AKeyOfTheShellKeepsItsZeroBytes) {
   const std::string key("a\0b", 3);
-  EXPECT_EQ(std::get<GetOptions>(parse({"kahuna", "get", key}, nullptr)->verb).key, key);
+  EXPECT_EQ(given(parse_words({"get", key}), "key"), key);
 }
 
 TEST(Arguments, OtherStoresVerbsGetOurs) {

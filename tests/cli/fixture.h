@@ -9,16 +9,27 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/cli/parse.h"
+#include "kahuna/cli/server/server_verb.h"
+#include "kahuna/cli/verbs/verbs.h"
 
 namespace kahuna::cli {
 
 inline std::expected<Invocation, int> parse_words(std::vector<std::string> words) {
   words.insert(words.begin(), "kahuna");
-  std::vector<char*> argv;
-  for (std::string& word : words) argv.push_back(word.data());
-  argv.push_back(nullptr);
-  return parse(static_cast<int>(words.size()), argv.data());
+  return parse(list_verbs(), words);
+}
+
+// The value that the verb has stored for an argument or option.
+template <class T = std::string>
+T given(const std::expected<Invocation, int>& parsed, std::string_view name) {
+  Syntax syntax;
+  parsed.value().verb->declare(syntax);
+  return *std::get<T*>(syntax.find(name)->target);
+}
+
+template <class Called = ServerVerb>
+auto options_of(const std::expected<Invocation, int>& parsed) {
+  return dynamic_cast<const Called&>(*parsed.value().verb).options();
 }
 
 inline int exit_status_of(const std::expected<Invocation, int>& parsed) {

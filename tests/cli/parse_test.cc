@@ -1,5 +1,3 @@
-#include "kahuna/cli/parse.h"
-
 #include <gtest/gtest.h>
 
 #include <cstdlib>
@@ -13,14 +11,14 @@ namespace {
 TEST(Parse, ReadsWhatIsToBeScrubbed) {
   const auto scrub = parse_words({"scrub", "--node", "n2", "--json"});
   ASSERT_TRUE(scrub.has_value());
-  EXPECT_EQ(std::get<ScrubOptions>(scrub->verb).node, "n2");
-  EXPECT_TRUE(std::get<ScrubOptions>(parse_words({"scrub"})->verb).node.empty());
+  EXPECT_EQ(given(scrub, "--node"), "n2");
+  EXPECT_TRUE(given(parse_words({"scrub"}), "--node").empty());
   EXPECT_EQ(exit_status_of(parse_words({"scrub", "n2"})), 2);
   const auto server = parse_words(
       {"server", "--data", "d", "--scrub-mib-per-second", "3", "--scrub-interval-s", "0"});
   ASSERT_TRUE(server.has_value());
-  EXPECT_EQ(std::get<ServerOptions>(server->verb).scrub_bytes_per_second, 3u << 20);
-  EXPECT_EQ(std::get<ServerOptions>(server->verb).scrub_interval, Duration());
+  EXPECT_EQ(options_of(server).scrub_bytes_per_second, 3u << 20);
+  EXPECT_EQ(options_of(server).scrub_interval, Duration());
   EXPECT_EQ(exit_status_of(parse_words({"server", "--data", "d", "--scrub-mib-per-second", "0"})),
             2);
 }
@@ -28,8 +26,8 @@ TEST(Parse, ReadsWhatIsToBeScrubbed) {
 TEST(Parse, ReadsWishesAboutMembers) {
   const auto add = parse_words({"members", "add", "127.0.0.1:9", "--learner"});
   ASSERT_TRUE(add.has_value());
-  EXPECT_EQ(std::get<MembersOptions>(add->verb).name, "127.0.0.1:9");
-  EXPECT_TRUE(std::get<MembersOptions>(add->verb).learner);
+  EXPECT_EQ(given(add, "name"), "127.0.0.1:9");
+  EXPECT_TRUE(given<bool>(add, "--learner"));
   EXPECT_TRUE(parse_words({"members", "list"}).has_value());
   EXPECT_EQ(exit_status_of(parse_words({"members", "list", "n1"})), 2);
   EXPECT_EQ(exit_status_of(parse_words({"members", "remove"})), 2);
@@ -41,12 +39,12 @@ TEST(Parse, ANodeFoundsOrJoins) {
   const auto joins =
       parse_words({"server", "--data", "d", "--name", "n4", "--join", "127.0.0.1:1,127.0.0.1:2"});
   ASSERT_TRUE(joins.has_value());
-  EXPECT_TRUE(std::get<ServerOptions>(joins->verb).founders.empty());
-  EXPECT_EQ(std::get<ServerOptions>(joins->verb).join.size(), 2u);
+  EXPECT_TRUE(options_of(joins).founders.empty());
+  EXPECT_EQ(options_of(joins).join.size(), 2u);
   const auto waits = parse_words({"server", "--data", "d", "--join", "wait"});
   ASSERT_TRUE(waits.has_value());
-  EXPECT_TRUE(std::get<ServerOptions>(waits->verb).joins);
-  EXPECT_TRUE(std::get<ServerOptions>(waits->verb).join.empty());
+  EXPECT_TRUE(options_of(waits).joins);
+  EXPECT_TRUE(options_of(waits).join.empty());
   EXPECT_EQ(exit_status_of(parse_words(
                 {"server", "--data", "d", "--join", "wait", "--founders", "n1=127.0.0.1:1"})),
             2);
@@ -59,12 +57,11 @@ TEST(Parse, ReadsAPut) {
   const auto parsed = parse_words({"put", "k", "v", "--nx", "--if-revision", "-1", "--if-value", "",
                                    "--endpoints", "127.0.0.1:1,127.0.0.1:2", "--timeout", "0.5"});
   ASSERT_TRUE(parsed.has_value());
-  const auto& put = std::get<PutOptions>(parsed->verb);
-  EXPECT_EQ(put.key, "k");
-  EXPECT_EQ(put.value, "v");
-  EXPECT_TRUE(put.if_absent);
-  EXPECT_EQ(put.if_revision, -1);
-  EXPECT_EQ(put.if_value, "");
+  EXPECT_EQ(given(parsed, "key"), "k");
+  EXPECT_EQ(given(parsed, "value"), "v");
+  EXPECT_TRUE(given<bool>(parsed, "--nx"));
+  EXPECT_EQ(given<std::optional<int64_t>>(parsed, "--if-revision"), -1);
+  EXPECT_EQ(given<std::optional<std::string>>(parsed, "--if-value"), "");
   EXPECT_EQ(parsed->connect.endpoints.size(), 2u);
   EXPECT_EQ(parsed->connect.timeout, Duration::millis(500));
 }
@@ -72,20 +69,19 @@ TEST(Parse, ReadsAPut) {
 TEST(Parse, WordsInBracketsAreOneWordEach) {
   const auto put = parse_words({"put", "[a,b]", "[1]", "c", "[2,3]", "-d", "[]"});
   ASSERT_TRUE(put.has_value());
-  const auto& words = std::get<PutOptions>(put->verb);
-  EXPECT_EQ(words.key, "[a,b]");
-  EXPECT_EQ(words.value, "[1]");
-  EXPECT_EQ(words.more, (std::vector<std::string>{"c", "[2,3]", "-d", "[]"}));
+  EXPECT_EQ(given(put, "key"), "[a,b]");
+  EXPECT_EQ(given(put, "value"), "[1]");
+  EXPECT_EQ(given<std::vector<std::string>>(put, "more"), (std::vector<std::string>{"c", "[2,3]", "-d", "[]"}));
   const auto get = parse_words({"get", "a", "[b]\x1f", "--json"});
   ASSERT_TRUE(get.has_value());
-  EXPECT_EQ(std::get<GetOptions>(get->verb).more, std::vector<std::string>{"[b]\x1f"});
+  EXPECT_EQ(given<std::vector<std::string>>(get, "more"), std::vector<std::string>{"[b]\x1f"});
 }
 
 TEST(Parse, ConditionsThatAreNotNamedAreNotSet) {
   const auto parsed = parse_words({"put", "k", "v"});
   ASSERT_TRUE(parsed.has_value());
-  EXPECT_FALSE(std::get<PutOptions>(parsed->verb).if_revision);
-  EXPECT_FALSE(std::get<PutOptions>(parsed->verb).if_value);
+  EXPECT_FALSE(given<std::optional<int64_t>>(parsed, "--if-revision"));
+  EXPECT_FALSE(given<std::optional<std::string>>(parsed, "--if-value"));
   EXPECT_EQ(parsed->connect.endpoints.size(), 3u) << "the local cluster's";
 }
 
@@ -208,7 +204,7 @@ TEST(Parse, FlagBeatsEnvironmentBeatsFile) {
   ::unsetenv("KAHUNA_NAME");
   ::unsetenv("KAHUNA_DATA");
   ASSERT_TRUE(parsed.has_value());
-  const auto& server = std::get<ServerOptions>(parsed->verb);
+  const auto& server = options_of(parsed);
   EXPECT_EQ(server.name, "flag");
   EXPECT_EQ(server.data, "environment");
   EXPECT_EQ(server.partitions, 3u);
@@ -220,13 +216,13 @@ TEST(Parse, FoundersMayBeATable) {
   const ConfigFile file("data = \"d\"\n[founders]\nn1 = \"127.0.0.1:1\"\nn2 = \"127.0.0.1:2\"\n");
   const auto parsed = parse_words({"server", "--config", file.path});
   ASSERT_TRUE(parsed.has_value());
-  EXPECT_EQ(std::get<ServerOptions>(parsed->verb).founders.size(), 2u);
+  EXPECT_EQ(options_of(parsed).founders.size(), 2u);
 }
 
 TEST(Parse, WithoutFoundersANodeIsAlone) {
   const auto parsed = parse_words({"server", "--data", "d"});
   ASSERT_TRUE(parsed.has_value());
-  const auto& server = std::get<ServerOptions>(parsed->verb);
+  const auto& server = options_of(parsed);
   ASSERT_EQ(server.founders.size(), 1u);
   EXPECT_EQ(server.founders[0].first, server.name);
   EXPECT_EQ(server.founders[0].second, server.listen);

@@ -19,7 +19,7 @@ Told server(std::vector<std::string> words) {
   ::testing::internal::CaptureStderr();
   const auto parsed = parse_words(std::move(words));
   Told told{.error = ::testing::internal::GetCapturedStderr()};
-  if (parsed) told.options = std::get<ServerOptions>(parsed->verb);
+  if (parsed) told.options = options_of(parsed);
   return told;
 }
 
@@ -127,8 +127,8 @@ TEST(Settings, EndpointsAreReadAsPeopleWriteThem) {
 TEST(Settings, KeysAndValuesKeepTheirBytes) {
   const auto put = parse_words({"put", " k\r", "\"v\" "});
   ASSERT_TRUE(put.has_value());
-  EXPECT_EQ(std::get<PutOptions>(put->verb).key, " k\r");
-  EXPECT_EQ(std::get<PutOptions>(put->verb).value, "\"v\" ");
+  EXPECT_EQ(given(put, "key"), " k\r");
+  EXPECT_EQ(given(put, "value"), "\"v\" ");
 }
 
 TEST(Settings, AKeyOrValueMayBeginWithADash) {
@@ -136,10 +136,9 @@ TEST(Settings, AKeyOrValueMayBeginWithADash) {
                              std::vector<std::string> words) {
     const auto parsed = parse_words(words);
     ASSERT_TRUE(parsed.has_value()) << words.back();
-    const auto& put = std::get<PutOptions>(parsed->verb);
-    EXPECT_EQ(put.key, key);
-    EXPECT_EQ(put.value, value);
-    EXPECT_TRUE(put.if_absent);
+    EXPECT_EQ(given(parsed, "key"), key);
+    EXPECT_EQ(given(parsed, "value"), value);
+    EXPECT_TRUE(given<bool>(parsed, "--nx"));
   };
   expect_put("k", "-5", {"put", "k", "-5", "--nx"});
   expect_put("k", "-v", {"put", "--nx", "k", "-v"});
@@ -147,12 +146,12 @@ TEST(Settings, AKeyOrValueMayBeginWithADash) {
   expect_put("-k", "--nx", {"put", "--nx", "--", "-k", "--nx"});
   const auto compared = parse_words({"put", "k", "-v", "--if-value", "-x", "--if-revision", "-1"});
   ASSERT_TRUE(compared.has_value());
-  EXPECT_EQ(std::get<PutOptions>(compared->verb).if_value, "-x");
-  EXPECT_EQ(std::get<PutOptions>(compared->verb).if_revision, -1);
+  EXPECT_EQ(given<std::optional<std::string>>(compared, "--if-value"), "-x");
+  EXPECT_EQ(given<std::optional<int64_t>>(compared, "--if-revision"), -1);
   const auto get = parse_words({"get", "-k", "--raw"});
   ASSERT_TRUE(get.has_value());
-  EXPECT_EQ(std::get<GetOptions>(get->verb).key, "-k");
-  EXPECT_TRUE(std::get<GetOptions>(get->verb).raw);
+  EXPECT_EQ(given(get, "key"), "-k");
+  EXPECT_TRUE(given<bool>(get, "--raw"));
 }
 
 TEST(Settings, UsageErrorsAreJsonOnRequest) {

@@ -193,7 +193,7 @@ TEST(ShellHelp, CoversOnlyKeywords) {
 }
 
 std::string completed(std::string_view text, bool begins = true) {
-  const std::vector<VerbInfo> verbs{{"status", "", {"--json"}}, {"get", "", {"--json", "--raw"}}};
+  const std::vector<VerbInfo> verbs{{"status", {"--json"}}, {"get", {"--json", "--raw"}}};
   const Completer completer(verbs, [](const std::string& prefix) {
     std::vector<std::string> keys;
     for (const char* key : {"config/", "count", "end", "it's", "two words"})

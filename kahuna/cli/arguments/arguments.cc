@@ -1,12 +1,8 @@
 #include "kahuna/cli/arguments/arguments.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <array>
 
-#include "kahuna/cli/arguments/settings.h"
-#include "kahuna/cli/output/text.h"
 #include "kahuna/console/setting.h"
 #include "kahuna/text/typed.h"
 #include "runtime/duration_text.h"
@@ -14,7 +10,7 @@
 namespace kahuna::cli {
 namespace {
 
-// In the order of Takes. TEXT, INT and UINT are also the names that CLI11 derives from a variable.
+// In the order of Takes.
 constexpr std::array<std::string_view, 11> kTypeNames{"TEXT",      "[TEXT]",  "INT",  "UINT",
                                                       "MS",        "SECONDS", "PATH", "PATH|-",
                                                       "PATH|S3|-", "NAME",    "BYTES"};
@@ -64,23 +60,10 @@ std::string option_behind_wrong_dash(const Grammar& grammar, std::string_view wo
   return "";
 }
 
-// Short names are left alone, since KAHUNA_ID or KAHUNA_HOME may belong to a script.
-bool is_misspelling(std::string_view found, std::string_view variable) {
-  constexpr size_t kBytesMin = std::string_view("KAHUNA_").size() + 6;
-  for (const char* ending : {"_FILE", "_MS", "_S", "_MIB"})
-    if (std::string(found) + ending == variable) return true;
-  return variable.size() >= kBytesMin && edit_distance(found, variable) == 1;
-}
-
 }  // namespace
 
 std::string_view name_of(Takes takes) {
   return kTypeNames[static_cast<size_t>(takes)];
-}
-
-Takes takes_named(std::string_view name) {
-  const auto* found = std::ranges::find(kTypeNames, name);
-  return found == kTypeNames.end() ? Takes::kText : static_cast<Takes>(found - kTypeNames.begin());
 }
 
 Result<std::string> clean_argument(std::string_view typed, Takes takes) {
@@ -146,21 +129,6 @@ Result<Arguments> sort_arguments(const Grammar& grammar, const std::vector<std::
   if (grammar.runs_program && next + 1 == typed.end())
     return bad_argument("no program follows -- (is a variable unset?)");
   return sorted;
-}
-
-Result<> refuse_misspelt_variable(const std::string& variable) {
-  if (environment(variable)) return {};
-  for (char** entry = environ; *entry; ++entry) {
-    const std::string_view text = *entry;
-    const std::string found(text.substr(0, text.find('=')));
-    // The client's KAHUNA_PASSWORD and KAHUNA_TOKEN exist beside their _FILE.
-    if (!found.starts_with("KAHUNA_") || found == "KAHUNA_PASSWORD" || found == "KAHUNA_TOKEN")
-      continue;
-    if (is_misspelling(found, variable) && environment(found))
-      return bad_argument("the environment has " + found + ", which is no setting; did you mean " +
-                          variable + "?");
-  }
-  return {};
 }
 
 }  // namespace kahuna::cli

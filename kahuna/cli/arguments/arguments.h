@@ -1,4 +1,4 @@
-// The rules for the arguments of every verb. parse.cc applies them to each option that a verb
+// The rules for the arguments of every verb. command_line.cc applies them to each option that a verb
 // declares, so an option is strict unless its declaration names a wider type.
 #pragma once
 
@@ -28,9 +28,8 @@ enum class Takes : uint8_t {
   kBytes          // exact bytes
 };
 
-// The name that --help shows for the type. `takes_named` is the inverse; other names are kText.
+// The name that --help shows for the type.
 std::string_view name_of(Takes takes);
-Takes takes_named(std::string_view name);
 
 // Returns the argument in its canonical form. kInvalid gives the reason, without the option's name.
 Result<std::string> clean_argument(std::string_view typed, Takes takes);
@@ -49,8 +48,5 @@ struct Arguments {
 // flag whose value is not a boolean, an option with a wrong dash that would pass as data, and an option
 // that could belong to the verb or to its program.
 Result<Arguments> sort_arguments(const Grammar& grammar, const std::vector<std::string>& typed);
-
-// kInvalid if the environment lacks `variable` and has a misspelling of it.
-Result<> refuse_misspelt_variable(const std::string& variable);
 
 }  // namespace kahuna::cli

@@ -66,6 +66,28 @@ Result<std::vector<Address>> read_endpoints(const std::string& where, std::strin
   return addresses;
 }
 
+Result<std::vector<std::pair<std::string, Address>>> read_founders(std::string_view list) {
+  std::vector<std::pair<std::string, Address>> founders;
+  for (const std::string& part : parts_of(list)) {
+    const size_t equals = part.find('=');
+    if (equals == std::string::npos || equals == 0) {
+      return fail(ErrorCode::kInvalid,
+                  "--founders has '" + part +
+                      "'; write NAME=HOST:PORT,NAME=HOST:PORT,… the same on every node");
+    }
+    const std::string name(console::trimmed(std::string_view(part).substr(0, equals)));
+    RETURN_IF_ERROR(check_name("--founders", name));
+    ASSIGN_OR_RETURN(Address address, read_address("--founders", part.substr(equals + 1)));
+    for (const auto& [other_name, other] : founders) {
+      if (other_name == name || other == address) {
+        return fail(ErrorCode::kInvalid, "--founders names '" + part + "' twice");
+      }
+    }
+    founders.emplace_back(name, std::move(address));
+  }
+  return founders;
+}
+
 Result<> check_name(const std::string& where, const std::string& name) {
   if (valid_name(name)) return {};
   return fail(ErrorCode::kInvalid,

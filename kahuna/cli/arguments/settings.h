@@ -30,6 +30,9 @@ Result<std::vector<Address>> read_addresses(const std::string& where, std::strin
 Result<std::vector<Address>> read_endpoints(const std::string& where, std::string_view list,
                                             bool has_tls);
 
+// The value of --founders: NAME=HOST:PORT,… without a repeated name or address.
+Result<std::vector<std::pair<std::string, Address>>> read_founders(std::string_view list);
+
 Result<> check_name(const std::string& where, const std::string& name);
 Result<> one_of(const std::string& where, const std::string& value,
                 const std::vector<std::string>& allowed);

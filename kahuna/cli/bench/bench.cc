@@ -364,7 +364,7 @@ class Bench {
 
   void print_json(const Histogram& all, double seconds, double rate, double cpu) const {
     Object out;
-    out.text("workload", kWorkloadNames[static_cast<size_t>(options_.workload)]);
+    out.text("workload", options_.workload_name);
     out.number("connections", options_.connections).number("pipeline", options_.pipeline);
     out.number("value_bytes", options_.value_bytes).number("keys", options_.keys);
     out.number("rate", options_.rate)
@@ -406,7 +406,7 @@ class Bench {
 
 }  // namespace
 
-int run_verb(World& world, const ConnectOptions& connect, const BenchOptions& options) {
+int run_bench(World& world, const ConnectOptions& connect, const BenchOptions& options) {
   if (options.workload == Workload::kWatch) return run_watch_bench(world, connect, options);
   Bench bench(world, connect, options);
   if (const Result<> done = bench.run(); !done) return failed(done.error(), connect);

@@ -5,11 +5,11 @@
 // instant even when it had to wait for a free slot; so a stall shows in every operation it delayed.
 #pragma once
 
+#include "kahuna/cli/bench/options.h"
 #include "kahuna/cli/calls/world.h"
-#include "kahuna/cli/options.h"
 
 namespace kahuna::cli {
 
-int run_verb(World& world, const ConnectOptions& connect, const BenchOptions& options);
+int run_bench(World& world, const ConnectOptions& connect, const BenchOptions& options);
 
 }  // namespace kahuna::cli

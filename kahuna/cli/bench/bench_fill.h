@@ -8,8 +8,8 @@
 #include <memory>
 #include <string>
 
+#include "kahuna/cli/bench/options.h"
 #include "kahuna/cli/calls/world.h"
-#include "kahuna/cli/options.h"
 #include "kahuna/client/client.h"
 
 namespace kahuna::cli {

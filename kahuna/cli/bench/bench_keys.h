@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <set>
 
-#include "kahuna/cli/options.h"
+#include "kahuna/cli/bench/options.h"
 #include "runtime/random.h"
 
 namespace kahuna::cli {

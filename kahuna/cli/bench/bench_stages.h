@@ -5,8 +5,8 @@
 #include <set>
 
 #include "kahuna/cli/bench/stage_figures.h"
+#include "kahuna/cli/calls/connect.h"
 #include "kahuna/cli/calls/world.h"
-#include "kahuna/cli/options.h"
 
 namespace kahuna::cli {
 

@@ -36,7 +36,7 @@ client::Script script_of(Workload workload, const TxnKeys& keys, const std::stri
                 "if a = null then let a = 0 end if b = null then let b = 0 end "
                 "set @a to_int(a) - 1 set @b to_int(b) + 1",
             .parameters = {{"@a", keys.first}, {"@b", keys.second}}};
-  return {.text = workload == Workload::kScriptTurn
+  return {.text = workload == Workload::kScriptEphemeral
                       ? "let a = eget @a eset @a @value eset @b @value"
                       : "let a = get @a set @a @value set @b @value",
           .parameters = {{"@a", keys.first}, {"@b", keys.second}, {"@value", value}}};
@@ -106,7 +106,7 @@ void run_txn(Host& host, client::Client& client, Workload workload, const TxnKey
   if (workload == Workload::kScriptTxn)
     return run_step_by_step(host, client, keys, value, std::move(done));
   if (workload == Workload::kTransfer) return run_transfer(host, client, keys, std::move(done));
-  if (workload == Workload::kScript || workload == Workload::kScriptTurn ||
+  if (workload == Workload::kScript || workload == Workload::kScriptEphemeral ||
       workload == Workload::kTransferScript)
     return run_a_script(host, client, script_of(workload, keys, value), std::move(done));
   const auto body = [keys, &value](Transaction& txn, Callback<void(Result<>)> end) {

@@ -1,8 +1,8 @@
 // 'kahuna bench --workload watch': many clients watch the same keys while one writes them.
 #pragma once
 
+#include "kahuna/cli/bench/options.h"
 #include "kahuna/cli/calls/world.h"
-#include "kahuna/cli/options.h"
 
 namespace kahuna::cli {
 

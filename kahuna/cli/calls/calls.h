@@ -1,34 +1,21 @@
-// The verbs that ask a running cluster. Each runs the world's loop until it has its answer, prints
-// the result to stdout and errors to stderr, and returns the exit status.
+// Runs the world's loop for a request to the cluster, and reports its error.
 #pragma once
 
 #include <memory>
 #include <optional>
 
+#include "kahuna/cli/calls/connect.h"
 #include "kahuna/cli/calls/world.h"
-#include "kahuna/cli/options.h"
+#include "kahuna/cli/output/exit_status.h"
 #include "kahuna/client/client.h"
 
 namespace kahuna::cli {
-
-int run_verb(World& world, const ConnectOptions& connect, const PutOptions& options);
-int run_verb(World& world, const ConnectOptions& connect, const GetOptions& options);
-int run_verb(World& world, const ConnectOptions& connect, const DeleteOptions& options);
-int run_verb(World& world, const ConnectOptions& connect, const ExistsOptions& options);
-int run_verb(World& world, const ConnectOptions& connect, const ScanOptions& options);
-int run_verb(World& world, const ConnectOptions& connect, const StatusOptions& options);
-int run_verb(World& world, const ConnectOptions& connect, const MembersOptions& options);
-int run_verb(World& world, const ConnectOptions& connect, const MoveLeaderOptions& options);
-int run_verb(World& world, const ConnectOptions& connect, const ScrubOptions& options);
 
 // The exit status an error means.
 int status_of(ErrorCode code);
 
 // With what to try next.
 Error with_advice(Error error, const ConnectOptions& connect);
-
-// Prints what became of a write that may have had conditions; `done`: "written". The exit status.
-int report_write(const client::WriteReply& reply, bool json, std::string_view done);
 
 // Reports the error of a request to the cluster, with what to try next; its exit status.
 int failed(const Error& error, const ConnectOptions& connect);

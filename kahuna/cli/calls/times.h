@@ -23,6 +23,8 @@ struct Moment {
 };
 Result<Moment> read_moment(std::string_view name, std::string_view text);
 
+inline constexpr const char* kAsOfHelp =
+    "read at this time: 10m (ago), 2026-12-21T08:30:00Z, or a version as --json prints it";
 // Converts `moment` to a version; "" means the latest. Requests the cluster's time if needed.
 Result<Timestamp> resolve(World& world, client::Client& client, const std::string& moment);
 

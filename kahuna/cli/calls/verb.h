@@ -1,63 +1,65 @@
-// The interface of a verb that calls a cluster: it declares its arguments, validates them, and runs.
-// verbs/verbs.cc lists the verbs; parse.cc and completion know them only through this interface. An
-// object reads one command line and runs once.
+// The interface of every verb: it declares its arguments, validates them, and runs. An object reads
+// one command line and runs once.
 #pragma once
 
+#include <expected>
 #include <memory>
-#include <optional>
-#include <string>
-#include <string_view>
-#include <vector>
 
-#include "kahuna/cli/arguments/arguments.h"
+#include "kahuna/cli/calls/connect.h"
 #include "kahuna/cli/calls/world.h"
-#include "kahuna/cli/options.h"
-#include "runtime/error.h"
+#include "kahuna/cli/output/exit_status.h"
 
 namespace kahuna::cli {
 
-class Verb {
- public:
-  // A positional argument, or an option with a value. Keys and values may begin with a dash.
-  struct Argument {
-    std::string name, help;
-    std::string* target;
-    bool required = true;
-    // By default an option takes kText, a required argument kBytes, and an optional argument kKey. So
-    // an empty target always means that an option or an optional argument was omitted.
-    std::optional<Takes> takes;
-  };
-  // Any number of further arguments. Without a target the verb takes none.
-  struct Rest {
-    std::string name, help;
-    std::vector<std::string>* target = nullptr;
-  };
-  struct Flag {
-    std::string name, help;  // "--name"
-    bool* target;
-  };
+class Verb;
+struct ServerOptions;
 
-  virtual ~Verb() = default;
-  virtual std::string_view name() const = 0;
-  virtual std::string_view help() const = 0;
-  virtual std::vector<Argument> arguments() = 0;
-  virtual Rest rest() { return {}; }
-  virtual std::vector<Flag> flags() { return {}; }
-  // Options with a value, each with a default.
-  virtual std::vector<Argument> options() { return {}; }
-  // False: there is no --ephemeral.
-  virtual bool is_about_keys() const { return true; }
-  // Validates the arguments. kInvalid says what to write.
-  virtual Result<> check() { return {}; }
-  // Returns the exit status.
-  virtual int run(World& world, const ConnectOptions& connect) = 0;
+// The parts of the program that kahuna/main provides. Both calls return the exit status.
+class Program {
+ public:
+  // kBusy serves many connections. kDaemon resets inherited signal settings.
+  enum class Loop : uint8_t { kLight, kBusy, kDaemon };
+  virtual ~Program() = default;
+  // Creates an event loop, and calls verb.run().
+  virtual int run_in_loop(Verb& verb, const ConnectOptions& connect, Loop loop) = 0;
+  virtual int serve(const ServerOptions& options) = 0;
 };
 
-// Creates all verbs, for one command line.
-std::vector<std::shared_ptr<Verb>> make_verbs();
+// The methods are called in this order.
+class Verb {
+ public:
+  virtual ~Verb() = default;
+  // Names the verb, and binds its arguments to members.
+  virtual void declare(Syntax& syntax) = 0;
+  // Validates the arguments. kInvalid says what to write.
+  virtual Result<> check() { return {}; }
+  // The same for the common options, which it may change.
+  virtual Result<> check_common(ConnectOptions&) { return {}; }
+  // A verb overrides this to choose another event loop, or to work without one and without run().
+  // The shell skips it. Returns the exit status, as run() does.
+  virtual int start(Program& program, const ConnectOptions& connect) {
+    return program.run_in_loop(*this, connect, Program::Loop::kLight);
+  }
+  virtual int run(World&, const ConnectOptions&) { return kUsage; }
+};
 
-inline int run_verb(World& world, const ConnectOptions& connect, const VerbOptions& options) {
-  return options.verb->run(world, connect);
-}
+using MakeVerb = std::shared_ptr<Verb> (*)();
+struct VerbInfo {
+  std::string name;
+  std::vector<std::string> flags;  // "--json", …
+  MakeVerb make = nullptr;
+};
+VerbInfo describe_verb(MakeVerb make);
+std::vector<std::string> names_of(const std::vector<VerbInfo>& verbs);
+
+struct Invocation {
+  std::shared_ptr<Verb> verb;
+  ConnectOptions connect;
+};
+// Returns the called verb, validated. Otherwise it has printed the help or an error, and returns the
+// exit status. The first word is the program's name. The shell passes its own options as `usual`.
+std::expected<Invocation, int> parse(const std::vector<VerbInfo>& verbs,
+                                     const std::vector<std::string>& words,
+                                     const ConnectOptions* usual = nullptr);
 
 }  // namespace kahuna::cli

@@ -70,45 +70,38 @@ bool is_command_word(std::string word) {
 
 class Backup final : public Verb {
  public:
-  std::string_view name() const override { return "backup"; }
-  std::string_view help() const override {
-    return "save one moment of the whole cluster; or list, check or schedule backups";
-  }
-  bool is_about_keys() const override { return false; }
-  std::vector<Argument> arguments() override {
-    return {{"target",
-             "a directory, s3://BUCKET/PREFIX, or - for standard output; or the word list, check "
-             "or schedule",
-             &take_.directory, true, Takes::kBackupPlace},
-            {"path",
-             "after list or check: a directory, a file, s3://BUCKET/PREFIX, or - for standard "
-             "input; after schedule: "
-             "its target, or off",
-             &path_, false, Takes::kBackupPlace}};
-  }
-  std::vector<Flag> flags() override {
-    return {
-        {"--full", "save everything, even if the directory has an earlier backup", &take_.full},
-        {"--encrypt", "schedule: encrypt with the --backup-key-file of each node",
-         &scheduled_.encrypts},
-        {"--no-encrypt", "schedule: end the encryption, which a changed schedule otherwise keeps",
-         &scheduled_.ends_encryption}};
-  }
-  std::vector<Argument> options() override {
-    return {
-        {"--mib-per-second", "read the cluster at this rate at most; 0: no limit", &rate_, false},
-        {"--keep-history",
-         "keep all versions for the next backup, up to 7d; every moment between the two can then "
-         "be restored",
-         &history_, false},
-        {"--key-file", "file with the key that encrypts the backups", &key_file_, false,
-         Takes::kPath},
-        {"--every", "schedule: the time between two backups, such as 1h", &scheduled_.every, false},
-        {"--keep", "schedule: the backups that stay: a number, a time such as 7d, or all",
-         &scheduled_.keep, false},
-        {"--full-every",
-         "schedule: one in so many backups is full; default: half of those that stay, up to 24",
-         &scheduled_.full_every, false}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("backup",
+                "save one moment of the whole cluster; or list, check or schedule backups",
+                Scope::kCluster);
+    syntax.argument("target", take_.directory,
+                    "a directory, s3://BUCKET/PREFIX, or - for standard output; or the word list, "
+                    "check or schedule",
+                    Takes::kBackupPlace);
+    syntax.optional(
+        "path", path_,
+        "after list or check: a directory, a file, s3://BUCKET/PREFIX, or - for standard "
+        "input; after schedule: its target, or off",
+        Takes::kBackupPlace);
+    syntax.option("--full", take_.full,
+                  "save everything, even if the directory has an earlier backup");
+    syntax.option("--encrypt", scheduled_.encrypts,
+                  "schedule: encrypt with the --backup-key-file of each node");
+    syntax.option("--no-encrypt", scheduled_.ends_encryption,
+                  "schedule: end the encryption, which a changed schedule otherwise keeps");
+    syntax.option("--mib-per-second", rate_, "read the cluster at this rate at most; 0: no limit");
+    syntax.option("--keep-history", history_,
+                  "keep all versions for the next backup, up to 7d; every moment between the two "
+                  "can then be restored");
+    syntax.option("--key-file", key_file_, "file with the key that encrypts the backups",
+                  Takes::kPath);
+    syntax.option("--every", scheduled_.every,
+                  "schedule: the time between two backups, such as 1h");
+    syntax.option("--keep", scheduled_.keep,
+                  "schedule: the backups that stay: a number, a time such as 7d, or all");
+    syntax.option(
+        "--full-every", scheduled_.full_every,
+        "schedule: one in so many backups is full; default: half of those that stay, up to 24");
   }
   Result<> check() override {
     uint64_t mib = 0;

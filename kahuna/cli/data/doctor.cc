@@ -13,17 +13,12 @@ namespace {
 
 class Doctor final : public Verb {
  public:
-  std::string_view name() const override { return "doctor"; }
-  std::string_view help() const override {
-    return "check this machine and the cluster, and say how to fix each fault";
-  }
-  bool is_about_keys() const override { return false; }
-  std::vector<Argument> arguments() override {
-    return {{"part", "machine | cluster; without it, both", &part_, false}};
-  }
-  std::vector<Argument> options() override {
-    return {{"--data", "check the disk of this directory, with a few synced writes", &data_, false,
-             Takes::kPath}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("doctor", "check this machine and the cluster, and say how to fix each fault",
+                Scope::kCluster);
+    syntax.optional("part", part_, "machine | cluster; without it, both");
+    syntax.option("--data", data_, "check the disk of this directory, with a few synced writes",
+                  Takes::kPath);
   }
   Result<> check() override {
     return part_.empty() ? Result<>() : one_of("the part", part_, {"machine", "cluster"});

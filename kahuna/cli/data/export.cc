@@ -23,21 +23,16 @@ constexpr size_t kKeysAtOnce = 128, kImportBytesMax = size_t{1} << 30;
 
 class Export final : public Verb {
  public:
-  std::string_view name() const override { return "export"; }
-  std::string_view help() const override {
-    return "print keys and values of one moment as JSON Lines or CSV";
-  }
-  bool is_about_keys() const override { return false; }
-  std::vector<Argument> arguments() override {
-    return {{"prefix", "only keys with this prefix; without it, every key", &prefix_, false,
-             Takes::kBytes}};
-  }
-  std::vector<Argument> options() override {
-    return {{"--format", "jsonl | csv", &format_, false},
-            {"--as-of", "the keys at this time: 10m (ago), 2026-12-21T08:30:00Z, or a version",
-             &as_of_, false},
-            {"--keyspace", "the keys of this keyspace of etcd's clients", &keyspace_, false},
-            {"--revision", "with --keyspace: the keys at this revision", &revision_text_, false}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("export", "print keys and values of one moment as JSON Lines or CSV",
+                Scope::kCluster);
+    syntax.optional("prefix", prefix_, "only keys with this prefix; without it, every key",
+                    Takes::kBytes);
+    syntax.choice("--format", format_, {"jsonl", "csv"}, "of the output");
+    syntax.option("--as-of", as_of_,
+                  "the keys at this time: 10m (ago), 2026-12-21T08:30:00Z, or a version");
+    syntax.option("--keyspace", keyspace_, "the keys of this keyspace of etcd's clients");
+    syntax.option("--revision", revision_text_, "with --keyspace: the keys at this revision");
   }
   Result<> check() override {
     if (!(keyspace_.empty() ? revision_text_ : as_of_).empty())
@@ -45,7 +40,7 @@ class Export final : public Verb {
                   "--revision is for a --keyspace, and --as-of for all other keys");
     if (!keyspace_.empty()) RETURN_IF_ERROR(check_keyspace_name("--keyspace", keyspace_));
     ASSIGN_OR_RETURN(revision_, read_bounded("--revision", revision_text_, INT64_MAX));
-    return one_of("--format", format_, {"jsonl", "csv"});
+    return {};
   }
 
   int run(World& world, const ConnectOptions& connect) override {
@@ -120,23 +115,17 @@ class Export final : public Verb {
 
 class Import final : public Verb {
  public:
-  std::string_view name() const override { return "import"; }
-  std::string_view help() const override {
-    return "write the keys and values of a file of JSON Lines or CSV, or of a snapshot of etcd";
-  }
-  bool is_about_keys() const override { return false; }
-  std::vector<Argument> arguments() override {
-    return {{"file", "up to 1 GiB, or a snapshot of any size; - reads standard input", &path_, true,
-             Takes::kPathOrStream}};
-  }
-  std::vector<Flag> flags() override {
-    return {{"--nx", "leave keys that have a value as they are", &if_absent_},
-            {"--dry-run", "write nothing, and print the entries as JSON Lines", &is_dry_}};
-  }
-  std::vector<Argument> options() override {
-    return {{"--keyspace",
-             "write to this keyspace of etcd's clients; it is created if it is missing", &keyspace_,
-             false}};
+  void declare(Syntax& syntax) override {
+    syntax.verb(
+        "import",
+        "write the keys and values of a file of JSON Lines or CSV, or of a snapshot of etcd",
+        Scope::kCluster);
+    syntax.argument("file", path_, "up to 1 GiB, or a snapshot of any size; - reads standard input",
+                    Takes::kPathOrStream);
+    syntax.option("--nx", if_absent_, "leave keys that have a value as they are");
+    syntax.option("--dry-run", is_dry_, "write nothing, and print the entries as JSON Lines");
+    syntax.option("--keyspace", keyspace_,
+                  "write to this keyspace of etcd's clients; it is created if it is missing");
   }
   Result<> check() override {
     return keyspace_.empty() ? Result<>() : check_keyspace_name("--keyspace", keyspace_);

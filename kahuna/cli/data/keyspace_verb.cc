@@ -16,27 +16,21 @@ namespace {
 
 class KeyspaceVerb final : public Verb {
  public:
-  std::string_view name() const override { return "keyspace"; }
-  std::string_view help() const override {
-    return "show or change keyspaces: each is a separate etcd for etcd's clients";
-  }
-  bool is_about_keys() const override { return false; }
-  std::vector<Argument> arguments() override {
-    return {{"what", "list | create NAME | alter NAME | delete NAME", &what_},
-            {"name", "of the keyspace", &name_, false}};
-  }
-  std::vector<Argument> options() override {
-    return {{"--port", "create, alter: every node with --etcd serves it on this port; 0: on none",
-             &port_text_, false},
-            {"--for-user", "create, alter: this user owns it, and gets it on the port of --etcd",
-             &user_, false},
-            {"--history", "create, alter: seconds of history to keep; 3600 at first; 0: all",
-             &history_text_, false, Takes::kSeconds},
-            {"--revision", "create: its first revision, for data that comes from an etcd",
-             &revision_text_, false}};
-  }
-  std::vector<Flag> flags() override {
-    return {{"--no-user", "alter: no user owns it", &no_user_}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("keyspace", "show or change keyspaces: each is a separate etcd for etcd's clients",
+                Scope::kCluster);
+    syntax.argument("action", what_, "list | create NAME | alter NAME | delete NAME");
+    syntax.optional("name", name_, "of the keyspace");
+    syntax.option("--no-user", no_user_, "alter: no user owns it");
+    syntax.option("--port", port_text_,
+                  "create, alter: every node with --etcd serves it on this port; 0: on none");
+    syntax.option("--for-user", user_,
+                  "create, alter: this user owns it, and gets it on the port of --etcd");
+    syntax.option("--history", history_text_,
+                  "create, alter: seconds of history to keep; 3600 at first; 0: all",
+                  Takes::kSeconds);
+    syntax.option("--revision", revision_text_,
+                  "create: its first revision, for data that comes from an etcd");
   }
 
   Result<> check() override {

@@ -1,7 +1,5 @@
 #include "kahuna/cli/data/operator_client.h"
 
-#include <fmt/format.h>
-
 #include "kahuna/cli/data/keyspaces.h"
 #include "kahuna/console/names.h"
 #include "kahuna/partition/format/hidden_keys.h"

@@ -19,20 +19,15 @@ namespace {
 
 class QuotaVerb final : public Verb {
  public:
-  std::string_view name() const override { return "quota"; }
-  std::string_view help() const override {
-    return "limit the bytes of a prefix, a Redis database or a keyspace";
-  }
-  bool is_about_keys() const override { return false; }
-  std::vector<Argument> arguments() override {
-    return {{"what", "list | set SIZE | remove; default: list", &what_, false},
-            {"size", "set: such as 512MiB or 10GB", &size_text_, false, Takes::kText}};
-  }
-  std::vector<Argument> options() override {
-    return {{"--prefix", "the keys with this prefix; in database 0 without --db", &prefix_, false,
-             Takes::kKey},
-            {"--db", "this Redis database", &database_, false},
-            {"--keyspace", "this keyspace of etcd's clients, with its history", &keyspace_, false}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("quota", "limit the bytes of a prefix, a Redis database or a keyspace",
+                Scope::kCluster);
+    syntax.optional("action", what_, "list | set SIZE | remove; default: list");
+    syntax.optional("size", size_text_, "set: such as 512MiB or 10GB", Takes::kText);
+    syntax.option("--prefix", prefix_, "the keys with this prefix; in database 0 without --db",
+                  Takes::kKey);
+    syntax.option("--db", database_, "this Redis database");
+    syntax.option("--keyspace", keyspace_, "this keyspace of etcd's clients, with its history");
   }
   Result<> check() override {
     RETURN_IF_ERROR(one_of("the argument after 'quota'", what_, {"list", "set", "remove"}));

@@ -17,22 +17,20 @@ namespace {
 
 class Founder : public Verb {
  public:
-  bool is_about_keys() const override { return false; }
-  std::vector<Argument> options() override {
-    return {
-        {"--data", "an empty directory for the new node; several founders get one each inside it",
-         &target_.directory, true, Takes::kPath},
-        {"--founders", "the new cluster's nodes: NAME=HOST:PORT,…", &founders_, false},
-        {"--partitions", "of the new cluster, 1..16384", &partitions_, false},
-        {"--skip-sequences",
-         "numbers that every sequence skips, since the old cluster may have issued later ones",
-         &numbers_, false},
-        {"--skip-tokens", "fencing tokens to skip at least; they jump ahead without it too",
-         &tokens_, false}};
-  }
-  std::vector<Flag> flags() override {
-    return {{"--reset-clock", "take a cluster's clock that is ahead back to this machine's",
-             &target_.resets_clock}};
+  void declare(Syntax& syntax) override {
+    syntax.option("--reset-clock", target_.resets_clock,
+                  "take a cluster's clock that is ahead back to this machine's");
+    syntax.option("--data", target_.directory,
+                  "an empty directory for the new node; several founders get one each inside it",
+                  Takes::kPath);
+    syntax.parameters.back().is_required = true;
+    syntax.option("--founders", founders_, "the new cluster's nodes: NAME=HOST:PORT,…");
+    syntax.option("--partitions", partitions_, "of the new cluster, 1..16384");
+    syntax.option(
+        "--skip-sequences", numbers_,
+        "numbers that every sequence skips, since the old cluster may have issued later ones");
+    syntax.option("--skip-tokens", tokens_,
+                  "fencing tokens to skip at least; they jump ahead without it too");
   }
   Result<> check() override {
     if (target_.directory.empty()) return fail(ErrorCode::kInvalid, "--data names no directory");
@@ -48,7 +46,11 @@ class Founder : public Verb {
         assign(target_.skipped_numbers, console::Setting::kNumber, numbers_, "--skip-sequences"));
     if (target_.skipped_numbers > 1'000'000'000'000)
       return fail(ErrorCode::kInvalid, "--skip-sequences must be 0..1000000000000");
-    for (const std::string& part : parts_of(founders_)) RETURN_IF_ERROR(add_founder(part));
+    ASSIGN_OR_RETURN(target_.founders, read_founders(founders_));
+    for (const auto& [name, address] : target_.founders)
+      if (name == "." || name == "..")
+        return fail(ErrorCode::kInvalid,
+                    "--founders has '" + name + "', which is no name for a directory");
     if (target_.founders.empty() || target_.founders.size() > 9)
       return fail(ErrorCode::kInvalid, "--founders names 1 to 9 nodes; more can join later");
     return {};
@@ -112,49 +114,25 @@ class Founder : public Verb {
     return names.size() > most ? fmt::format("{} and {} more", text, names.size() - most) : text;
   }
 
-  Result<> add_founder(const std::string& part) {
-    const size_t equals = part.find('=');
-    const std::string name(console::trimmed(std::string_view(part).substr(0, equals)));
-    if (equals == std::string::npos || name == "." || name == "..")
-      return fail(ErrorCode::kInvalid, "--founders has '" + part + "'; write NAME=HOST:PORT,…");
-    RETURN_IF_ERROR(check_name("--founders", name));
-    ASSIGN_OR_RETURN(const Address address, read_address("--founders", part.substr(equals + 1)));
-    for (const auto& [other_name, other] : target_.founders)
-      if (other_name == name || other == address)
-        return fail(ErrorCode::kInvalid,
-                    "--founders repeats the name or address of '" + part + "'");
-    target_.founders.emplace_back(name, address);
-    return {};
-  }
-
   backup::Target target_;
   std::string founders_ = "n1=127.0.0.1:2073", partitions_ = "16", tokens_ = "0", numbers_ = "0";
 };
 
 class Restore final : public Founder {
  public:
-  std::string_view name() const override { return "restore"; }
-  std::string_view help() const override {
-    return "make the data directories of a new cluster from a backup";
-  }
-  std::vector<Argument> arguments() override {
-    return {{"source",
-             "a directory of backups, s3://BUCKET/PREFIX, a file, or - for standard input",
-             &source_.path, true, Takes::kBackupPlace}};
-  }
-  std::vector<Argument> options() override {
-    std::vector<Argument> all = Founder::options();
-    all.push_back(
-        {"--backup", "an id of 'kahuna backup list'; without it, the newest", &source_.id, false});
-    all.push_back({"--cluster",
-                   "if the source holds several clusters: the id of one, or its first digits",
-                   &source_.cluster, false});
-    all.push_back({"--as-of",
-                   "a moment that a backup covers: 2026-12-21T08:30:00Z, 10m (ago), or a version",
-                   &as_of_, false});
-    all.push_back(
-        {"--key-file", "file with the key of encrypted backups", &key_file_, false, Takes::kPath});
-    return all;
+  void declare(Syntax& syntax) override {
+    syntax.verb("restore", "make the data directories of a new cluster from a backup",
+                Scope::kCluster);
+    Founder::declare(syntax);
+    syntax.argument("source", source_.path,
+                    "a directory of backups, s3://BUCKET/PREFIX, a file, or - for standard input",
+                    Takes::kBackupPlace);
+    syntax.option("--backup", source_.id, "an id of 'kahuna backup list'; without it, the newest");
+    syntax.option("--cluster", source_.cluster,
+                  "if the source holds several clusters: the id of one, or its first digits");
+    syntax.option("--as-of", as_of_,
+                  "a moment that a backup covers: 2026-12-21T08:30:00Z, 10m (ago), or a version");
+    syntax.option("--key-file", key_file_, "file with the key of encrypted backups", Takes::kPath);
   }
   Result<> check() override {
     RETURN_IF_ERROR(backup::check_place(source_.path));
@@ -200,22 +178,16 @@ std::string boundary_text(std::string_view position) {
 
 class Recover final : public Founder {
  public:
-  std::string_view name() const override { return "recover"; }
-  std::string_view help() const override {
-    return "make a new cluster from the stopped survivors, when a majority is gone for good";
-  }
-  std::vector<Argument> arguments() override { return {}; }
-  Rest rest() override {
-    return {"survivors", "the data directories of all nodes that are left", &survivors_};
-  }
-  std::vector<Flag> flags() override {
-    std::vector<Flag> all = Founder::flags();
-    all.push_back({"--new-cluster",
-                   "required: the old cluster ends, and its latest writes may be lost",
-                   &confirmed_});
-    all.push_back(
-        {"--accept-loss", "go on even if no survivor has some ranges of keys", &accepts_loss_});
-    return all;
+  void declare(Syntax& syntax) override {
+    syntax.verb("recover",
+                "make a new cluster from the stopped survivors, when a majority is gone for good",
+                Scope::kCluster);
+    Founder::declare(syntax);
+    syntax.rest("survivors", survivors_, "the data directories of all nodes that are left");
+    syntax.option("--new-cluster", confirmed_,
+                  "required: the old cluster ends, and its latest writes may be lost");
+    syntax.option("--accept-loss", accepts_loss_,
+                  "go on even if no survivor has some ranges of keys");
   }
   Result<> check() override {
     if (survivors_.empty() || survivors_.size() > 25)

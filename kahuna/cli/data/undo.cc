@@ -94,31 +94,26 @@ class UndoReport {
 
 class Undo final : public Verb {
  public:
-  std::string_view name() const override { return "undo"; }
-  std::string_view help() const override {
-    return "bring a prefix, a Redis database or a keyspace back to an earlier moment or a backup";
-  }
-  bool is_about_keys() const override { return false; }
-  std::vector<Argument> arguments() override {
-    return {{"prefix", "only keys with this prefix", &prefix_, false}};
-  }
-  std::vector<Argument> options() override {
-    return {
-        {"--as-of", "a moment before the mistake: 5m (ago), 2026-12-21T08:30:00Z, or a version",
-         &as_of_, false},
-        {"--from", "a directory of backups, s3://BUCKET/PREFIX, or a file; not -", &source_.path,
-         false, Takes::kBackupPlace},
-        {"--backup", "with --from: an id of 'kahuna backup list'; without it, the newest",
-         &source_.id, false},
-        {"--cluster", "with --from: only the backups of this cluster", &source_.cluster, false},
-        {"--key-file", "with --from: file with the key of encrypted backups", &key_file_, false,
-         Takes::kPath},
-        {"--db", "the keys of this Redis database; 0 also has all native keys", &database_, false},
-        {"--keyspace", "the keys of this keyspace of etcd's clients", &keyspace_, false}};
-  }
-  std::vector<Flag> flags() override {
-    return {{"--dry-run", "write nothing, and print each change", &is_dry_},
-            {"--delete-new", "also delete the keys that did not exist then", &deletes_new_}};
+  void declare(Syntax& syntax) override {
+    syntax.verb(
+        "undo",
+        "bring a prefix, a Redis database or a keyspace back to an earlier moment or a backup",
+        Scope::kCluster);
+    syntax.optional("prefix", prefix_, "only keys with this prefix");
+    syntax.option("--dry-run", is_dry_, "write nothing, and print each change");
+    syntax.option("--delete-new", deletes_new_, "also delete the keys that did not exist then");
+    syntax.option("--as-of", as_of_,
+                  "a moment before the mistake: 5m (ago), 2026-12-21T08:30:00Z, or a version");
+    syntax.option("--from", source_.path,
+                  "a directory of backups, s3://BUCKET/PREFIX, or a file; not -",
+                  Takes::kBackupPlace);
+    syntax.option("--backup", source_.id,
+                  "with --from: an id of 'kahuna backup list'; without it, the newest");
+    syntax.option("--cluster", source_.cluster, "with --from: only the backups of this cluster");
+    syntax.option("--key-file", key_file_, "with --from: file with the key of encrypted backups",
+                  Takes::kPath);
+    syntax.option("--db", database_, "the keys of this Redis database; 0 also has all native keys");
+    syntax.option("--keyspace", keyspace_, "the keys of this keyspace of etcd's clients");
   }
   Result<> check() override {
     RETURN_IF_ERROR(check_keys());

@@ -27,18 +27,13 @@ std::string rate_text(const Json& rate) {
 
 class Top final : public Verb {
  public:
-  std::string_view name() const override { return "top"; }
-  std::string_view help() const override {
-    return "show the busiest keys, prefixes and users, contended keys, and waits for locks";
-  }
-  bool is_about_keys() const override { return false; }
-  std::vector<Argument> arguments() override {
-    return {{"prefix", "only keys and locks with this prefix", &prefix_, false, Takes::kBytes}};
-  }
-  std::vector<Argument> options() override {
-    return {
-        {"--limit", "rows of each table, up to 100", &limit_text_, false},
-        {"--every", "print it again after this time (2s), until you stop it", &every_text_, false}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("top",
+                "show the busiest keys, prefixes and users, contended keys, and waits for locks",
+                Scope::kCluster);
+    syntax.optional("prefix", prefix_, "only keys and locks with this prefix", Takes::kBytes);
+    syntax.option("--limit", limit_text_, "rows of each table, up to 100");
+    syntax.option("--every", every_text_, "print it again after this time (2s), until you stop it");
   }
   Result<> check() override {
     ASSIGN_OR_RETURN(limit_, read_bounded("--limit", limit_text_, 100));
@@ -100,20 +95,15 @@ class Top final : public Verb {
 
 class DiskUsage final : public Verb {
  public:
-  std::string_view name() const override { return "du"; }
-  std::string_view help() const override {
-    return "show keys and bytes by prefix, Redis database and keyspace";
-  }
-  bool is_about_keys() const override { return false; }
-  std::vector<Argument> arguments() override {
-    return {{"prefix", "group the keys below this prefix, up to their next / or :", &prefix_, false,
-             Takes::kBytes}};
-  }
-  std::vector<Argument> options() override {
-    return {{"--db", "the keys of this Redis database", &database_text_, false},
-            {"--keyspace", "the keys of this keyspace of etcd's clients, without their history",
-             &keyspace_, false},
-            {"--limit", "print the largest so many rows; 0: all", &limit_text_, false}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("du", "show keys and bytes by prefix, Redis database and keyspace",
+                Scope::kCluster);
+    syntax.optional("prefix", prefix_,
+                    "group the keys below this prefix, up to their next / or :", Takes::kBytes);
+    syntax.option("--db", database_text_, "the keys of this Redis database");
+    syntax.option("--keyspace", keyspace_,
+                  "the keys of this keyspace of etcd's clients, without their history");
+    syntax.option("--limit", limit_text_, "print the largest so many rows; 0: all");
   }
   Result<> check() override {
     if (!keyspace_.empty() && !database_text_.empty())

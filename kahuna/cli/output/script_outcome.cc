@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "kahuna/cli/options.h"
+#include "kahuna/cli/output/exit_status.h"
 #include "kahuna/cli/output/text.h"
 #include "kahuna/console/output.h"
 #include "kahuna/text/encoding.h"

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/cli/options.h"
+#include "kahuna/cli/server/options.h"
 #include "runtime/error.h"
 
 namespace kahuna::cli {

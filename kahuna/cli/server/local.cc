@@ -36,6 +36,16 @@ constexpr size_t kFoundersMax = 9;  // further nodes join
 constexpr Duration kCheckInterval = Duration::millis(100);
 constexpr Duration kStopPatience = Duration::seconds(10);
 
+struct LocalOptions {
+  std::optional<size_t> nodes;  // 3, or what the directory holds
+  std::string data = "kahuna-data";
+  std::optional<size_t> partitions;   // 16
+  std::optional<uint16_t> base_port;  // 2073, or what the directory holds
+  size_t loops = 0;                   // event loops of each node; 0: by its share of the machine
+  std::string engine = "rocks", io = "uring";
+  bool etcd = false;
+};
+
 struct Plan {
   size_t nodes = 3;
   size_t partitions = 16;
@@ -351,15 +361,54 @@ class LocalCluster {
   Time kill_at_;
 };
 
+class LocalVerb final : public Verb {
+ public:
+  void declare(Syntax& syntax) override {
+    syntax.verb("local", "run a cluster on this machine, in the foreground", Scope::kMachine);
+    syntax.option("--nodes", options_.nodes, "nodes (default: 3, or the number in --data)");
+    syntax.option("--data", options_.data, "directory; reused when it is there", Takes::kPath);
+    syntax.option("--partitions", options_.partitions,
+                  "user partitions of a new cluster (default: 16)");
+    syntax.option("--loops", options_.loops, "event loops of each node; 0: its share of the cores");
+    syntax.option("--base-port", options_.base_port,
+                  "port of the first node; 10 more for each further one (default: 2073)");
+    syntax.option("--etcd", options_.etcd, "serve etcd's clients too, from port 2379 on");
+    syntax.choice("--engine", options_.engine, {"rocks", "memory"},
+                  "the storage engine; memory keeps only images on disk");
+    syntax.choice("--io", options_.io, {"uring", "epoll"}, "the I/O backend");
+    syntax.option("--json", json_, "print JSON when the cluster is ready");
+  }
+  Result<> check() override {
+    if (options_.nodes && (*options_.nodes < 1 || *options_.nodes > 25))
+      return fail(ErrorCode::kInvalid, "--nodes must be 1..25");
+    return {};
+  }
+  Result<> check_common(ConnectOptions& connect) override {
+    connect.json = json_;
+    return {};
+  }
+  int start(Program& program, const ConnectOptions& connect) override {
+    return program.run_in_loop(*this, connect, Program::Loop::kDaemon);
+  }
+
+  int run(World& world, const ConnectOptions& connect) override {
+    const Result<Plan> plan = make_plan(options_);
+    if (!plan) {
+      report_error(plan.error(), connect.json);
+      return plan.error().code == ErrorCode::kInvalid ? kUsage : kUnavailable;
+    }
+    return LocalCluster(world, options_, *plan, connect.json).run();
+  }
+
+ private:
+  LocalOptions options_;
+  bool json_ = false;
+};
+
 }  // namespace
 
-int run_verb(World& world, const ConnectOptions& connect, const LocalOptions& options) {
-  const Result<Plan> plan = make_plan(options);
-  if (!plan) {
-    report_error(plan.error(), connect.json);
-    return plan.error().code == ErrorCode::kInvalid ? kUsage : kUnavailable;
-  }
-  return LocalCluster(world, options, *plan, connect.json).run();
+std::shared_ptr<Verb> local_verb() {
+  return std::make_shared<LocalVerb>();
 }
 
 }  // namespace kahuna::cli

@@ -6,11 +6,10 @@
 // 3. A node that dies is reported and stays dead; the others go on.
 #pragma once
 
-#include "kahuna/cli/calls/world.h"
-#include "kahuna/cli/options.h"
+#include "kahuna/cli/calls/verb.h"
 
 namespace kahuna::cli {
 
-int run_verb(World& world, const ConnectOptions& connect, const LocalOptions& options);
+std::shared_ptr<Verb> local_verb();
 
 }  // namespace kahuna::cli

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "kahuna/cli/parse.h"
+#include "kahuna/cli/calls/verb.h"
 #include "kahuna/cli/shell/editor.h"
 
 namespace kahuna::cli {

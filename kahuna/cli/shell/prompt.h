@@ -3,9 +3,9 @@
 
 #include <vector>
 
+#include "kahuna/cli/calls/connect.h"
+#include "kahuna/cli/calls/verb.h"
 #include "kahuna/cli/calls/world.h"
-#include "kahuna/cli/options.h"
-#include "kahuna/cli/parse.h"
 
 namespace kahuna::cli {
 

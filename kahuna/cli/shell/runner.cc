@@ -141,17 +141,9 @@ int Runner::run_verb_of(const Statement& statement) {
   if (is_outside(verb)) return refuse("'kahuna " + verb + "' does not run inside of the shell");
   if (verb == "version") verb = "--version";
 
-  const auto invocation = parse(*words, &session_.connect());
+  const auto invocation = parse(verbs_, *words, &session_.connect());
   const int status =
-      !invocation
-          ? invocation.error()
-          : std::visit(
-                [&](const auto& options) -> int {
-                  if constexpr (requires { run_verb(session_, invocation->connect, options); })
-                    return run_verb(session_, invocation->connect, options);
-                  return kUsage;
-                },
-                invocation->verb);
+      invocation ? invocation->verb->run(session_, invocation->connect) : invocation.error();
   if (status != kSuccess) report_line(statement, status);
   return status;
 }
@@ -176,7 +168,7 @@ int Runner::run_own(const Statement& statement) {
                                    [&](const VerbInfo& verb) { return verb.name == word; });
   if (is_verb) {
     if (!found.empty()) console::print("\nThe verb, as ':{}' or with flags:\n", word);
-    (void)parse({"kahuna", word, "--help"}, &session_.connect());
+    (void)parse(verbs_, {"kahuna", word, "--help"}, &session_.connect());
   } else if (found.empty()) {
     console::print_error("kahuna: there is no help on '{}'; 'help' lists what there is\n", word);
     return kNegative;

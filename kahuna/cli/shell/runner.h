@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "kahuna/cli/parse.h"
+#include "kahuna/cli/calls/verb.h"
 #include "kahuna/cli/shell/session.h"
 #include "kahuna/cli/shell/statement.h"
 #include "kahuna/client/scripts.h"

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/cli/calls/connect.h"
 #include "kahuna/cli/calls/world.h"
-#include "kahuna/cli/options.h"
 #include "kahuna/client/client.h"
 
 namespace kahuna::cli {

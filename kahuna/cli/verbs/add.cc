@@ -1,7 +1,6 @@
-#include "kahuna/cli/verbs/add.h"
-
 #include "kahuna/cli/calls/calls.h"
 #include "kahuna/cli/output/json.h"
+#include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/client/counters.h"
 #include "kahuna/console/output.h"
 #include "kahuna/text/typed.h"
@@ -11,13 +10,10 @@ namespace {
 
 class Add final : public Verb {
  public:
-  std::string_view name() const override { return "add"; }
-  std::string_view help() const override {
-    return "add to the number that a key holds, and print the sum";
-  }
-  std::vector<Argument> arguments() override {
-    return {{"key", "the key; without a value it counts as 0", &key_},
-            {"amount", "a whole number, below 0 to subtract", &text_, true, Takes::kInteger}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("add", "add to the number that a key holds, and print the sum");
+    syntax.argument("key", key_, "the key; without a value it counts as 0");
+    syntax.argument("amount", text_, "a whole number, below 0 to subtract", Takes::kInteger);
   }
 
   Result<> check() override {

@@ -1,22 +1,20 @@
-#include "kahuna/cli/verbs/drain.h"
-
 #include "kahuna/cli/arguments/settings.h"
 #include "kahuna/cli/calls/calls.h"
 #include "kahuna/cli/verbs/placing.h"
+#include "kahuna/cli/verbs/verbs.h"
 
 namespace kahuna::cli {
 namespace {
 
 class DrainVerb final : public Verb {
  public:
-  std::string_view name() const override { return "drain"; }
-  std::string_view help() const override {
-    return "move all replicas and leaders away from a node; it stays a member";
+  void declare(Syntax& syntax) override {
+    syntax.verb("drain", "move all replicas and leaders away from a node; it stays a member",
+                Scope::kCluster);
+    syntax.argument("node", node_, "its name");
+    syntax.option("--undo", undo_, "let it take replicas again");
+    wait_.declare(syntax);
   }
-  bool is_about_keys() const override { return false; }
-  std::vector<Argument> arguments() override { return {{"node", "its name", &node_}}; }
-  std::vector<Flag> flags() override { return {{"--undo", "let it take replicas again", &undo_}}; }
-  std::vector<Argument> options() override { return {wait_.option()}; }
   Result<> check() override {
     RETURN_IF_ERROR(check_name("the node", node_));
     return wait_.check();

@@ -1,12 +1,10 @@
-#include "kahuna/cli/verbs/history.h"
-
-#include <fmt/format.h>
 
 #include "kahuna/cli/arguments/settings.h"
 #include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/calls/json_listing.h"
 #include "kahuna/cli/calls/times.h"
-#include "kahuna/cli/calls/verb.h"
 #include "kahuna/cli/output/text.h"
+#include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/console/output.h"
 
@@ -15,13 +13,10 @@ namespace {
 
 class HistoryVerb final : public Verb {
  public:
-  std::string_view name() const override { return "history"; }
-  std::string_view help() const override {
-    return "print the versions of a key that are kept, the newest first";
-  }
-  std::vector<Argument> arguments() override { return {{"key", "the key", &key_}}; }
-  std::vector<Argument> options() override {
-    return {{"--limit", "versions at most, up to 1000", &limit_text_, false}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("history", "print the versions of a key that are kept, the newest first");
+    syntax.argument("key", key_, "the key");
+    syntax.option("--limit", limit_text_, "versions at most, up to 1000");
   }
   Result<> check() override {
     RETURN_IF_ERROR(assign(limit_, console::Setting::kNumber, limit_text_, "--limit"));

@@ -1,9 +1,7 @@
-#include "kahuna/cli/verbs/hold.h"
-
 #include "kahuna/cli/calls/calls.h"
 #include "kahuna/cli/calls/times.h"
-#include "kahuna/cli/calls/verb.h"
 #include "kahuna/cli/output/text.h"
+#include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/console/output.h"
 
@@ -12,19 +10,14 @@ namespace {
 
 class Hold final : public Verb {
  public:
-  std::string_view name() const override { return "hold"; }
-  std::string_view help() const override {
-    return "keep all versions since a time readable, and print that time for --as-of";
-  }
-  std::vector<Argument> arguments() override {
-    return {{"name", "the hold's name; reusing a name moves the hold", &name_}};
-  }
-  std::vector<Flag> flags() override { return {{"--release", "end it", &release_}}; }
-  std::vector<Argument> options() override {
-    return {{"--ttl", "the hold expires after this time, up to 7d", &ttl_text_, false},
-            {"--as-of",
-             "since this time: 10m (ago), 2026-12-21T08:30:00Z, or a version; without it, now",
-             &as_of_, false}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("hold", "keep all versions since a time readable, and print that time for --as-of");
+    syntax.argument("name", name_, "the hold's name; reusing a name moves the hold");
+    syntax.option("--release", release_, "end it");
+    syntax.option("--ttl", ttl_text_, "the hold expires after this time, up to 7d");
+    syntax.option(
+        "--as-of", as_of_,
+        "since this time: 10m (ago), 2026-12-21T08:30:00Z, or a version; without it, now");
   }
   Result<> check() override {
     if (!as_of_.empty()) RETURN_IF_ERROR(read_moment("--as-of", as_of_));

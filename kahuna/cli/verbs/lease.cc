@@ -1,15 +1,12 @@
-#include "kahuna/cli/verbs/lease.h"
-
-#include <fmt/format.h>
 
 #include <random>
 
 #include "kahuna/cli/arguments/settings.h"
 #include "kahuna/cli/calls/calls.h"
 #include "kahuna/cli/calls/times.h"
-#include "kahuna/cli/calls/verb.h"
 #include "kahuna/cli/data/verbs.h"
 #include "kahuna/cli/output/text.h"
+#include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/client/leases.h"
 #include "kahuna/console/output.h"
 
@@ -18,14 +15,12 @@ namespace {
 
 class Lease final : public Verb {
  public:
-  std::string_view name() const override { return "lease"; }
-  std::string_view help() const override {
-    return "manage leases: keys that expire together unless the lease is renewed";
-  }
-  std::vector<Argument> arguments() override {
-    return {{"what", "grant | renew | revoke | show | list", &what_},
-            {"argument", "grant: for how long (30s, 10m); otherwise the lease, as grant printed it",
-             &argument_, false, Takes::kText}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("lease", "manage leases: keys that expire together unless the lease is renewed");
+    syntax.argument("action", what_, "grant | renew | revoke | show | list");
+    syntax.optional("argument", argument_,
+                    "grant: for how long (30s, 10m); otherwise the lease, as grant printed it",
+                    Takes::kText);
   }
   Result<> check() override {
     RETURN_IF_ERROR(

@@ -1,10 +1,8 @@
-#include "kahuna/cli/verbs/level.h"
-
 #include <algorithm>
 #include <cstdlib>
 
 #include "kahuna/cli/calls/roll_call.h"
-#include "kahuna/cli/calls/verb.h"
+#include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/console/output.h"
 
 namespace kahuna::cli {
@@ -12,13 +10,12 @@ namespace {
 
 class LevelVerb final : public Verb {
  public:
-  std::string_view name() const override { return "level"; }
-  std::string_view help() const override {
-    return "show the cluster's level, hold it so that an upgrade can be taken back, or release it";
-  }
-  bool is_about_keys() const override { return false; }
-  std::vector<Argument> arguments() override {
-    return {{"what", "show (the default) | hold | release", &what_, /*required=*/false}};
+  void declare(Syntax& syntax) override {
+    syntax.verb(
+        "level",
+        "show the cluster's level, hold it so that an upgrade can be taken back, or release it",
+        Scope::kCluster);
+    syntax.optional("action", what_, "show (the default) | hold | release");
   }
   Result<> check() override {
     if (what_.empty()) what_ = "show";

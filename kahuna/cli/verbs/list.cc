@@ -1,15 +1,13 @@
-#include "kahuna/cli/verbs/list.h"
-
-#include <fmt/format.h>
 
 #include <algorithm>
 
 #include "kahuna/cli/arguments/settings.h"
 #include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/calls/json_listing.h"
 #include "kahuna/cli/calls/pager.h"
 #include "kahuna/cli/calls/times.h"
-#include "kahuna/cli/calls/verb.h"
 #include "kahuna/cli/output/text.h"
+#include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/console/output.h"
 
@@ -20,24 +18,18 @@ constexpr uint32_t kPageLimit = 1000;
 
 class List final : public Verb {
  public:
-  std::string_view name() const override { return "list"; }
-  std::string_view help() const override {
-    return "print the names of all keys with a prefix, in order, from one snapshot";
-  }
-  std::vector<Argument> arguments() override {
-    return {{"prefix", "only keys with this prefix; without it, every key", &prefix_, false,
-             Takes::kBytes}};
-  }
-  std::vector<Flag> flags() override {
-    return {{"--folders", "one level: keys with another '/' after the prefix appear as a folder",
-             &folders_}};
-  }
-  std::vector<Argument> options() override {
-    return {{"--limit", "names at most; 0 = all", &limit_text_, false},
-            {"--from", "begin with this name; an earlier listing prints where it stopped", &from_,
-             false, Takes::kBytes},
-            {"--as-of", "the keys at this time: 10m (ago), 2026-12-21T08:30:00Z, or a version",
-             &as_of_, false}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("list", "print the names of all keys with a prefix, in order, from one snapshot");
+    syntax.optional("prefix", prefix_, "only keys with this prefix; without it, every key",
+                    Takes::kBytes);
+    syntax.option("--folders", folders_,
+                  "one level: keys with another '/' after the prefix appear as a folder");
+    syntax.option("--limit", limit_text_, "names at most; 0 = all");
+    syntax.option("--from", from_,
+                  "begin with this name; an earlier listing prints where it stopped",
+                  Takes::kBytes);
+    syntax.option("--as-of", as_of_,
+                  "the keys at this time: 10m (ago), 2026-12-21T08:30:00Z, or a version");
   }
   Result<> check() override {
     if (!as_of_.empty()) RETURN_IF_ERROR(read_moment("--as-of", as_of_));

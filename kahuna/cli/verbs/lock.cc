@@ -1,16 +1,13 @@
 // `kahuna lock` holds a lock while a program runs. `kahuna elect` presents the same as an election.
-#include "kahuna/cli/verbs/lock.h"
-
-#include <fmt/format.h>
 #include <unistd.h>
 
 #include <array>
 
-#include "kahuna/cli/arguments/settings.h"
 #include "kahuna/cli/calls/calls.h"
 #include "kahuna/cli/calls/times.h"
 #include "kahuna/cli/output/text.h"
 #include "kahuna/cli/verbs/lock_holder.h"
+#include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/client/locks.h"
 #include "kahuna/console/output.h"
 
@@ -25,28 +22,21 @@ std::string host_name() {
 
 class LockVerb : public Verb {
  public:
-  std::string_view name() const override { return "lock"; }
-  std::string_view help() const override {
-    return "run a program while holding a lock: kahuna lock NAME -- COMMAND";
-  }
-  std::vector<Argument> arguments() override { return {{"name", "the lock's name", &name_}}; }
-  Rest rest() override {
-    return {"command", "a program and its arguments, after --; see docs/locks.md", &command_};
-  }
-  std::vector<Flag> flags() override {
-    return {{"--shared", "hold the lock together with other shared holders", &shared_},
-            release_flag()};
-  }
-  std::vector<Argument> options() override {
-    return {{"--ttl", "the lock expires this long after its last renewal", &ttl_, false},
-            {"--wait", "give up after this time; 0: try once (default: wait without limit)", &wait_,
-             false},
-            {"--owner",
-             "the holder's name: a repeated request with it gets the same token (default: "
-             "a unique name)",
-             &options_.owner, false, Takes::kKey},
-            {"--as", "what 'kahuna locks' shows of the holder (default: the host's name)",
-             &options_.about, false, Takes::kKey}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("lock", "run a program while holding a lock: kahuna lock NAME -- COMMAND");
+    syntax.argument("name", name_, "the lock's name");
+    syntax.option("--shared", shared_, "hold the lock together with other shared holders");
+    declare_program(syntax);
+    syntax.option("--ttl", ttl_, "the lock expires this long after its last renewal");
+    syntax.option("--wait", wait_,
+                  "give up after this time; 0: try once (default: wait without limit)");
+    syntax.option("--owner", options_.owner,
+                  "the holder's name: a repeated request with it gets the same token (default: a "
+                  "unique name)",
+                  Takes::kKey);
+    syntax.option("--as", options_.about,
+                  "what 'kahuna locks' shows of the holder (default: the host's name)",
+                  Takes::kKey);
   }
   Result<> check() override {
     if (name_.empty()) return fail(ErrorCode::kInvalid, "the lock's name is empty");
@@ -69,10 +59,11 @@ class LockVerb : public Verb {
   }
 
  protected:
-  Flag release_flag() {
-    return {"--release-on-exit",
-            "release when the program exits, although processes that it started still run",
-            &releases_on_exit_};
+  void declare_program(Syntax& syntax) {
+    syntax.runs_program = true;
+    syntax.rest("command", command_, "a program and its arguments, after --; see docs/locks.md");
+    syntax.option("--release-on-exit", releases_on_exit_,
+                  "release when the program exits, although processes that it started still run");
   }
 
   std::string name_, ttl_ = "10s", wait_;
@@ -83,17 +74,15 @@ class LockVerb : public Verb {
 
 class Elect final : public LockVerb {
  public:
-  std::string_view name() const override { return "elect"; }
-  std::string_view help() const override {
-    return "run a program while leading an election; without one, print the leader";
-  }
-  std::vector<Argument> arguments() override { return {{"name", "the election's name", &name_}}; }
-  std::vector<Flag> flags() override { return {release_flag()}; }
-  std::vector<Argument> options() override {
-    return {{"--ttl", "the leadership expires this long after its last renewal", &ttl_, false},
-            {"--wait", "give up after this time (default: wait without limit)", &wait_, false},
-            {"--as", "the candidate's name, which others see when it leads (default: the host's)",
-             &options_.about, false, Takes::kKey}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("elect", "run a program while leading an election; without one, print the leader");
+    syntax.argument("name", name_, "the election's name");
+    declare_program(syntax);
+    syntax.option("--ttl", ttl_, "the leadership expires this long after its last renewal");
+    syntax.option("--wait", wait_, "give up after this time (default: wait without limit)");
+    syntax.option("--as", options_.about,
+                  "the candidate's name, which others see when it leads (default: the host's)",
+                  Takes::kKey);
   }
 
   int run(World& world, const ConnectOptions& connect) override {

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/cli/calls/connect.h"
 #include "kahuna/cli/calls/world.h"
-#include "kahuna/cli/options.h"
 #include "kahuna/client/locks.h"
 
 namespace kahuna::cli {

@@ -1,13 +1,13 @@
 // Verbs for locks that are held already: renew and unlock by the owner's name, and a list.
-#include "kahuna/cli/verbs/locks.h"
+#include "kahuna/client/locks.h"
 
 #include <fmt/format.h>
 
-#include "kahuna/cli/arguments/settings.h"
 #include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/calls/json_listing.h"
 #include "kahuna/cli/calls/times.h"
 #include "kahuna/cli/output/text.h"
-#include "kahuna/client/locks.h"
+#include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/console/output.h"
 
 namespace kahuna::cli {
@@ -23,12 +23,12 @@ int not_held(const ConnectOptions& connect) {
 
 class Renew final : public Verb {
  public:
-  std::string_view name() const override { return "renew"; }
-  std::string_view help() const override { return "renew a lock that 'kahuna lock' has printed"; }
-  std::vector<Argument> arguments() override { return {{"name", "the lock's name", &name_}}; }
-  std::vector<Argument> options() override {
-    return {{"--owner", "as 'kahuna lock' printed it", &owner_, true, Takes::kKey},
-            {"--ttl", "the lock expires after this time", &ttl_text_, false}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("renew", "renew a lock that 'kahuna lock' has printed");
+    syntax.argument("name", name_, "the lock's name");
+    syntax.option("--owner", owner_, "as 'kahuna lock' printed it", Takes::kKey);
+    syntax.parameters.back().is_required = true;
+    syntax.option("--ttl", ttl_text_, "the lock expires after this time");
   }
   Result<> check() override {
     ASSIGN_OR_RETURN(ttl_, read_duration("--ttl", ttl_text_));
@@ -56,15 +56,12 @@ class Renew final : public Verb {
 
 class Unlock final : public Verb {
  public:
-  std::string_view name() const override { return "unlock"; }
-  std::string_view help() const override { return "release a lock"; }
-  std::vector<Argument> arguments() override { return {{"name", "the lock's name", &name_}}; }
-  std::vector<Argument> options() override {
-    return {{"--owner", "as 'kahuna lock' printed it", &owner_, false, Takes::kKey}};
-  }
-  std::vector<Flag> flags() override {
-    return {
-        {"--force", "release it for any owner; the holder notices at its next renewal", &force_}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("unlock", "release a lock");
+    syntax.argument("name", name_, "the lock's name");
+    syntax.option("--force", force_,
+                  "release it for any owner; the holder notices at its next renewal");
+    syntax.option("--owner", owner_, "as 'kahuna lock' printed it", Takes::kKey);
   }
   Result<> check() override {
     if (force_ == owner_.empty()) return {};
@@ -88,13 +85,10 @@ class Unlock final : public Verb {
 
 class Locks final : public Verb {
  public:
-  std::string_view name() const override { return "locks"; }
-  std::string_view help() const override {
-    return "print each lock's holders and its number of waiters";
-  }
-  std::vector<Argument> arguments() override {
-    return {{"prefix", "only locks with this prefix; without it, every lock", &prefix_, false,
-             Takes::kBytes}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("locks", "print each lock's holders and its number of waiters");
+    syntax.optional("prefix", prefix_, "only locks with this prefix; without it, every lock",
+                    Takes::kBytes);
   }
 
   int run(World& world, const ConnectOptions& connect) override {

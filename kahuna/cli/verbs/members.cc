@@ -3,16 +3,25 @@
 
 #include <algorithm>
 
+#include "kahuna/cli/arguments/settings.h"
 #include "kahuna/cli/calls/calls.h"
 #include "kahuna/cli/calls/roll_call.h"
 #include "kahuna/cli/output/json.h"
 #include "kahuna/cli/output/text.h"
 #include "kahuna/cli/verbs/member_list.h"
+#include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/console/output.h"
 #include "schemas/kinds_generated.h"
 
 namespace kahuna::cli {
 namespace {
+
+struct MembersOptions {
+  std::string what;  // list | add | remove | promote
+  std::string name;  // of the member; add: where the new node waits
+  bool learner = false;
+  bool force = false;  // remove: also a member that is up while another is down
+};
 
 // What is to be said of a node that is of no cluster yet.
 std::string outsider(const Address& address, const Json& status) {
@@ -145,33 +154,77 @@ Result<std::string> wish_about_member(World& world, client::Client& client,
   return options.what + " " + options.name + " " + node;
 }
 
+class MembersVerb final : public Verb {
+ public:
+  void declare(Syntax& syntax) override {
+    syntax.verb("members", "show or change the members of the cluster", Scope::kCluster);
+    syntax.optional("action", options_.what, "list | add | remove | promote", Takes::kText);
+    syntax.optional("name", options_.name,
+                    "the member to remove, or the learner to promote; add: HOST:PORT of a server "
+                    "that was started with --join wait",
+                    Takes::kText);
+    syntax.option("--learner", options_.learner,
+                  "add: it replicates all data, but does not vote until promoted");
+    syntax.option("--force", options_.force,
+                  "remove: also a member that is up while another one is down");
+  }
+  Result<> check() override {
+    const std::vector<std::string> words = {"list", "add", "remove", "promote"};
+    if (options_.what.empty())
+      return fail(ErrorCode::kInvalid,
+                  "write: kahuna members list | add HOST:PORT | remove NAME | promote NAME");
+    RETURN_IF_ERROR(one_of("the argument after 'members'", options_.what, words));
+    if (options_.name.empty() != (options_.what == "list"))
+      return fail(ErrorCode::kInvalid, options_.what == "list"
+                                           ? "'members list' takes no name"
+                                           : "name the member: kahuna members " + options_.what +
+                                                 (options_.what == "add" ? " HOST:PORT" : " NAME"));
+    if (options_.learner && options_.what != "add")
+      return fail(ErrorCode::kInvalid, "--learner goes with 'members add' only");
+    if (options_.force && options_.what != "remove")
+      return fail(ErrorCode::kInvalid, "--force goes with 'members remove' only");
+    if (options_.what == "add") {
+      ASSIGN_OR_RETURN(const Address address, read_address("members add", options_.name));
+      options_.name = to_string(address);
+    }
+    return {};
+  }
+
+  int run(World& world, const ConnectOptions& connect) override {
+    const auto client = make_client(world, connect);
+    if (options_.what == "list") return list(world, *client, connect);
+    Result<std::string> wish = options_.what == "add"
+                                   ? wish_to_add(world, *client, options_)
+                                   : wish_about_member(world, *client, connect, options_);
+    if (!wish && options_.what != "add") return failed(wish.error(), connect);
+    if (!wish) {
+      report_error(wish.error(), connect.json);
+      return status_of(wish.error().code);
+    }
+    const auto reply = ask<client::WriteReply>(
+        world, *client, [&](auto& c, auto done) { c.members(*wish, std::nullopt, done); });
+    if (!reply) return failed(reply.error(), connect);
+    // What is recorded has a stamp.
+    const bool already = reply->done && !reply->stamp;
+    if (connect.json)
+      print_json(Object().truth("done", reply->done).truth("already", already));
+    else if (already)
+      console::print("nothing to do: it is so already; 'kahuna members list' shows it\n");
+    else if (reply->done)
+      console::print("recorded; 'kahuna members list' shows how far the partitions are\n");
+    else
+      console::print_error("kahuna: somebody else changed members at this moment; try again\n");
+    return reply->done ? kSuccess : kNegative;
+  }
+
+ private:
+  MembersOptions options_;
+};
+
 }  // namespace
 
-int run_verb(World& world, const ConnectOptions& connect, const MembersOptions& options) {
-  const auto client = make_client(world, connect);
-  if (options.what == "list") return list(world, *client, connect);
-  Result<std::string> wish = options.what == "add"
-                                 ? wish_to_add(world, *client, options)
-                                 : wish_about_member(world, *client, connect, options);
-  if (!wish && options.what != "add") return failed(wish.error(), connect);
-  if (!wish) {
-    report_error(wish.error(), connect.json);
-    return status_of(wish.error().code);
-  }
-  const auto reply = ask<client::WriteReply>(
-      world, *client, [&](auto& c, auto done) { c.members(*wish, std::nullopt, done); });
-  if (!reply) return failed(reply.error(), connect);
-  // What is recorded has a stamp.
-  const bool already = reply->done && !reply->stamp;
-  if (connect.json)
-    print_json(Object().truth("done", reply->done).truth("already", already));
-  else if (already)
-    console::print("nothing to do: it is so already; 'kahuna members list' shows it\n");
-  else if (reply->done)
-    console::print("recorded; 'kahuna members list' shows how far the partitions are\n");
-  else
-    console::print_error("kahuna: somebody else changed members at this moment; try again\n");
-  return reply->done ? kSuccess : kNegative;
+std::shared_ptr<Verb> members_verb() {
+  return std::make_shared<MembersVerb>();
 }
 
 }  // namespace kahuna::cli

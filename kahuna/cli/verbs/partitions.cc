@@ -1,5 +1,3 @@
-#include "kahuna/cli/verbs/partitions.h"
-
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -8,6 +6,7 @@
 #include "kahuna/cli/calls/calls.h"
 #include "kahuna/cli/output/text.h"
 #include "kahuna/cli/verbs/placing.h"
+#include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/console/output.h"
 
 namespace kahuna::cli {
@@ -104,20 +103,17 @@ void print_survey(const Survey& survey) {
 
 class PartitionsVerb final : public Verb {
  public:
-  std::string_view name() const override { return "partitions"; }
-  std::string_view help() const override {
-    return "show the partitions, set their number of replicas, or move one";
+  void declare(Syntax& syntax) override {
+    syntax.verb("partitions", "show the partitions, set their number of replicas, or move one",
+                Scope::kCluster);
+    syntax.optional("action", what_,
+                    "list | replicas FACTOR [PARTITION] | move PARTITION NODE,NODE,…");
+    syntax.optional("first", first_,
+                    "replicas: 1..9, all, or (of a partition) default; move: the partition");
+    syntax.optional("second", second_,
+                    "replicas: the partition (none: the cluster); move: its nodes");
+    wait_.declare(syntax);
   }
-  bool is_about_keys() const override { return false; }
-  std::vector<Argument> arguments() override {
-    return {
-        {"what", "list | replicas FACTOR [PARTITION] | move PARTITION NODE,NODE,…", &what_, false},
-        {"first", "replicas: 1..9, all, or (of a partition) default; move: the partition", &first_,
-         false},
-        {"second", "replicas: the partition (none: the cluster); move: its nodes", &second_,
-         false}};
-  }
-  std::vector<Argument> options() override { return {wait_.option()}; }
 
   Result<> check() override {
     RETURN_IF_ERROR(one_of("the argument after 'partitions'", what_, {"list", "replicas", "move"}));
@@ -200,10 +196,43 @@ class PartitionsVerb final : public Verb {
   MoveWait wait_;
 };
 
+class MoveLeaderVerb final : public Verb {
+ public:
+  void declare(Syntax& syntax) override {
+    syntax.verb("move-leader", "make another node lead a partition; no request fails",
+                Scope::kCluster);
+    syntax.argument("partition", text_, "its number", Takes::kText);
+    syntax.argument("node", node_, "the name of the new leader", Takes::kText);
+  }
+  Result<> check() override {
+    ASSIGN_OR_RETURN(id_, read_partition(text_));
+    return {};
+  }
+
+  int run(World& world, const ConnectOptions& connect) override {
+    const auto moved = ask<void>(
+        world, connect, [&](auto& client, auto done) { client.move_leader(id_, node_, done); });
+    if (!moved) return failed(moved.error(), connect);
+    if (connect.json) {
+      print_json(Object().number("partition", id_.value()).text("leader", node_));
+    } else {
+      console::print("partition {} is led by {}\n", id_.value(), node_);
+    }
+    return kSuccess;
+  }
+
+ private:
+  std::string text_, node_;
+  PartitionId id_;
+};
+
 }  // namespace
 
 std::shared_ptr<Verb> partitions_verb() {
   return std::make_shared<PartitionsVerb>();
+}
+std::shared_ptr<Verb> move_leader_verb() {
+  return std::make_shared<MoveLeaderVerb>();
 }
 
 }  // namespace kahuna::cli

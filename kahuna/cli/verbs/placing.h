@@ -19,8 +19,8 @@ bool is_among(const std::string& name, const std::vector<std::string>& names);
 // The option --wait of a verb that makes replicas move.
 class MoveWait {
  public:
-  Verb::Argument option() {
-    return {"--wait", "how long to wait for a move or a drain; 0s: not at all", &text_, false};
+  void declare(Syntax& syntax) {
+    syntax.option("--wait", text_, "how long to wait for a move or a drain; 0s: not at all");
   }
   Result<> check();
   bool asks_for_a_wait() const { return text_ != kUsual && timeout_ > Duration(); }

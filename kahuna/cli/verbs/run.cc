@@ -1,13 +1,10 @@
 // `kahuna run`: a node runs a script file.
-#include "kahuna/cli/verbs/run.h"
-
-#include <fmt/format.h>
 
 #include "kahuna/cli/arguments/script_source.h"
 #include "kahuna/cli/calls/calls.h"
-#include "kahuna/cli/calls/verb.h"
 #include "kahuna/cli/output/script_outcome.h"
 #include "kahuna/cli/output/text.h"
+#include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/client/scripts.h"
 #include "kahuna/console/output.h"
 
@@ -16,22 +13,16 @@ namespace {
 
 class Run final : public Verb {
  public:
-  std::string_view name() const override { return "run"; }
-  std::string_view help() const override {
-    return "run a script next to the data, as one transaction, and print what it returns";
+  void declare(Syntax& syntax) override {
+    // Scripts have their own commands for ephemeral keys.
+    syntax.verb("run",
+                "run a script next to the data, as one transaction, and print what it returns",
+                Scope::kCluster);
+    syntax.argument("file", file_, "the script; - reads it from stdin", Takes::kPathOrStream);
+    syntax.rest("parameters", parameters_, "NAME=VALUE: the value of the script's @NAME");
+    syntax.option("--check", check_,
+                  "have a node read the script, and print its hash; nothing is run");
   }
-  std::vector<Argument> arguments() override {
-    return {{"file", "the script; - reads it from stdin", &file_, true, Takes::kPathOrStream}};
-  }
-  Rest rest() override {
-    return {"parameters", "NAME=VALUE: the value of the script's @NAME", &parameters_};
-  }
-  std::vector<Flag> flags() override {
-    return {
-        {"--check", "have a node read the script, and print its hash; nothing is run", &check_}};
-  }
-  // Scripts have their own commands for ephemeral keys.
-  bool is_about_keys() const override { return false; }
 
   int run(World& world, const ConnectOptions& connect) override {
     const auto text = read_script(file_);

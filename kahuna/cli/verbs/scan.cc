@@ -1,13 +1,14 @@
 // `kahuna scan`: the keys of one bucket, a page at a time.
-#include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>
 
 #include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/calls/json_listing.h"
 #include "kahuna/cli/calls/pager.h"
 #include "kahuna/cli/calls/times.h"
 #include "kahuna/cli/output/text.h"
+#include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/console/output.h"
 
@@ -15,6 +16,13 @@ namespace kahuna::cli {
 namespace {
 
 constexpr uint32_t kScanPageLimit = 500;
+
+struct ScanOptions {
+  std::string bucket, cursor;
+  uint64_t limit = 0;  // keys in all; 0 = every key
+  std::string from, to, as_of;
+  bool reverse = false, keys_only = false, count = false;
+};
 
 class Scan {
  public:
@@ -133,10 +141,40 @@ class Scan {
   bool first_ = true;
 };
 
+class ScanVerb final : public Verb {
+ public:
+  void declare(Syntax& syntax) override {
+    syntax.verb("scan", "list the keys of one bucket, in order");
+    syntax.argument("bucket", options_.bucket,
+                    "the text before the last '/' of a key: foo, or foo/, lists foo/1");
+    syntax.option("--limit", options_.limit, "keys at most; 0 = all");
+    syntax.option("--cursor", options_.cursor, "resume an earlier scan", Takes::kBytes);
+    syntax.option("--from", options_.from, "start at this key", Takes::kBytes);
+    syntax.option("--to", options_.to, "stop before this key", Takes::kBytes);
+    syntax.option("--reverse", options_.reverse, "in descending order");
+    syntax.option("--keys-only", options_.keys_only, "print no values");
+    syntax.option("--count", options_.count, "print only the number of keys");
+    syntax.option("--as-of", options_.as_of, kAsOfHelp);
+  }
+  Result<> check() override {
+    if (!options_.as_of.empty()) RETURN_IF_ERROR(read_moment("--as-of", options_.as_of));
+    if (options_.count && (options_.keys_only || options_.limit > 0))
+      return fail(ErrorCode::kInvalid, "--count counts all keys, and prints none");
+    return {};
+  }
+
+  int run(World& world, const ConnectOptions& connect) override {
+    return Scan(world, connect, options_).run();
+  }
+
+ private:
+  ScanOptions options_;
+};
+
 }  // namespace
 
-int run_verb(World& world, const ConnectOptions& connect, const ScanOptions& options) {
-  return Scan(world, connect, options).run();
+std::shared_ptr<Verb> scan_verb() {
+  return std::make_shared<ScanVerb>();
 }
 
 }  // namespace kahuna::cli

@@ -7,6 +7,7 @@
 #include "kahuna/cli/calls/calls.h"
 #include "kahuna/cli/output/json.h"
 #include "kahuna/cli/output/text.h"
+#include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/console/output.h"
 #include "kahuna/console/progress.h"
 
@@ -136,32 +137,48 @@ void print(const Scrubbed& node) {
   for (const Json& text : last["damaged"].items) console::print("  {}\n", text.text);
 }
 
+class ScrubVerb final : public Verb {
+ public:
+  void declare(Syntax& syntax) override {
+    syntax.verb("scrub", "verify and repair the data on the nodes' disks, and wait for the result",
+                Scope::kCluster);
+    syntax.option("--node", node_, "the name of one node; without it, all that answer");
+  }
+
+  int run(World& world, const ConnectOptions& connect) override {
+    const auto client = make_client(world, connect);
+    auto nodes = begin_all(world, *client, connect, node_);
+    if (!nodes) return failed(nodes.error(), connect);
+    const console::Pace pace;
+    while (std::any_of(nodes->begin(), nodes->end(),
+                       [](const Scrubbed& node) { return !node.ended(); })) {
+      show_progress(*nodes, pace);
+      wait(world);
+      for (Scrubbed& node : *nodes)
+        if (!node.ended()) poll(world, *client, node);
+    }
+    int status = kSuccess;
+    std::vector<std::string> json;
+    for (const Scrubbed& node : *nodes) {
+      json.push_back(json_of(node));
+      if (!connect.json) print(node);
+      if (!node.last)
+        status = kUnavailable;
+      else if (status == kSuccess && !(*node.last)["damaged"].items.empty())
+        status = kNegative;
+    }
+    if (connect.json) console::print("{}\n", text::list_of(json));
+    return status;
+  }
+
+ private:
+  std::string node_;
+};
+
 }  // namespace
 
-int run_verb(World& world, const ConnectOptions& connect, const ScrubOptions& options) {
-  const auto client = make_client(world, connect);
-  auto nodes = begin_all(world, *client, connect, options.node);
-  if (!nodes) return failed(nodes.error(), connect);
-  const console::Pace pace;
-  while (std::any_of(nodes->begin(), nodes->end(),
-                     [](const Scrubbed& node) { return !node.ended(); })) {
-    show_progress(*nodes, pace);
-    wait(world);
-    for (Scrubbed& node : *nodes)
-      if (!node.ended()) poll(world, *client, node);
-  }
-  int status = kSuccess;
-  std::vector<std::string> json;
-  for (const Scrubbed& node : *nodes) {
-    json.push_back(json_of(node));
-    if (!connect.json) print(node);
-    if (!node.last)
-      status = kUnavailable;
-    else if (status == kSuccess && !(*node.last)["damaged"].items.empty())
-      status = kNegative;
-  }
-  if (connect.json) console::print("{}\n", text::list_of(json));
-  return status;
+std::shared_ptr<Verb> scrub_verb() {
+  return std::make_shared<ScrubVerb>();
 }
 
 }  // namespace kahuna::cli

@@ -1,11 +1,11 @@
-#include "kahuna/cli/verbs/seq.h"
-
 #include <fmt/format.h>
 
 #include "kahuna/cli/arguments/settings.h"
 #include "kahuna/cli/calls/calls.h"
+#include "kahuna/cli/calls/json_listing.h"
 #include "kahuna/cli/calls/times.h"
 #include "kahuna/cli/output/text.h"
+#include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/client/sequences.h"
 #include "kahuna/console/output.h"
 #include "kahuna/text/typed.h"
@@ -17,34 +17,26 @@ using client::SequenceInfo;
 
 class Seq final : public Verb {
  public:
-  std::string_view name() const override { return "seq"; }
-  std::string_view help() const override { return "numbers that are given out once each"; }
-  std::vector<Argument> arguments() override {
-    return {{"what", "create | next | reserve | get | list | alter | delete", &what_},
-            {"name", "the sequence; list: a prefix of the names", &name_, false, Takes::kBytes},
-            {"count", "reserve: how many numbers", &count_text_, false}};
-  }
-  std::vector<Flag> flags() override {
-    return {{"--cycle", "create, alter: wrap around to the other bound when the numbers run out",
-             &cycle_},
-            {"--no-cycle", "alter: end at the bound", &no_cycle_},
-            {"--gapless", "create, alter: leave no number out; each request is a write then",
-             &gapless_},
-            {"--no-gapless", "alter: hand numbers to nodes in blocks", &no_gapless_}};
-  }
-  std::vector<Argument> options() override {
-    return {
-        {"--start", "create: the first number; alter: the next one (default: 1)", &start_, false},
-        {"--increment",
-         "create, alter: from one number to the next; below 0 it counts down "
-         "(default: 1)",
-         &increment_, false},
-        {"--min", "create, alter: the least number", &min_, false},
-        {"--max", "create, alter: the greatest number", &max_, false},
-        {"--idempotency-key",
-         "next, reserve: a repeated request gets the same numbers within "
-         "ten minutes",
-         &idempotency_, false, Takes::kKey}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("seq", "numbers that are given out once each");
+    syntax.argument("action", what_, "create | next | reserve | get | list | alter | delete");
+    syntax.optional("name", name_, "the sequence; list: a prefix of the names", Takes::kBytes);
+    syntax.optional("count", count_text_, "reserve: how many numbers");
+    syntax.option("--cycle", cycle_,
+                  "create, alter: wrap around to the other bound when the numbers run out");
+    syntax.option("--no-cycle", no_cycle_, "alter: end at the bound");
+    syntax.option("--gapless", gapless_,
+                  "create, alter: leave no number out; each request is a write then");
+    syntax.option("--no-gapless", no_gapless_, "alter: hand numbers to nodes in blocks");
+    syntax.option("--start", start_, "create: the first number; alter: the next one (default: 1)");
+    syntax.option(
+        "--increment", increment_,
+        "create, alter: from one number to the next; below 0 it counts down (default: 1)");
+    syntax.option("--min", min_, "create, alter: the least number");
+    syntax.option("--max", max_, "create, alter: the greatest number");
+    syntax.option("--idempotency-key", idempotency_,
+                  "next, reserve: a repeated request gets the same numbers within ten minutes",
+                  Takes::kKey);
   }
 
   Result<> check() override {

@@ -1,8 +1,7 @@
-#include "kahuna/cli/verbs/split.h"
-
 #include "kahuna/cli/calls/calls.h"
 #include "kahuna/cli/output/text.h"
 #include "kahuna/cli/verbs/placing.h"
+#include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/console/output.h"
 
 namespace kahuna::cli {
@@ -10,17 +9,11 @@ namespace {
 
 class SplitVerb final : public Verb {
  public:
-  std::string_view name() const override { return "split"; }
-  std::string_view help() const override {
-    return "let a partition begin at a key; no data is copied";
-  }
-  bool is_about_keys() const override { return false; }
-  std::vector<Argument> arguments() override {
-    return {{"key", "the new partition's first key; BUCKET/ for a bucket's start", &key_, false}};
-  }
-  std::vector<Argument> options() override {
-    return {{"--partition", "instead of a key: split this partition in the middle of its bytes",
-             &partition_, false}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("split", "let a partition begin at a key; no data is copied", Scope::kCluster);
+    syntax.optional("key", key_, "the new partition's first key; BUCKET/ for a bucket's start");
+    syntax.option("--partition", partition_,
+                  "instead of a key: split this partition in the middle of its bytes");
   }
   Result<> check() override {
     if (key_.empty() == partition_.empty())
@@ -61,12 +54,11 @@ class SplitVerb final : public Verb {
 
 class MergeVerb final : public Verb {
  public:
-  std::string_view name() const override { return "merge"; }
-  std::string_view help() const override {
-    return "merge a partition of at most 1 MiB into its left neighbour";
+  void declare(Syntax& syntax) override {
+    syntax.verb("merge", "merge a partition of at most 1 MiB into its left neighbour",
+                Scope::kCluster);
+    syntax.argument("partition", text_, "its number");
   }
-  bool is_about_keys() const override { return false; }
-  std::vector<Argument> arguments() override { return {{"partition", "its number", &text_}}; }
   Result<> check() override {
     ASSIGN_OR_RETURN(id_, read_partition(text_));
     return {};

@@ -6,6 +6,7 @@
 #include "kahuna/cli/calls/calls.h"
 #include "kahuna/cli/calls/roll_call.h"
 #include "kahuna/cli/output/text.h"
+#include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/console/output.h"
 #include "kahuna/node/api/conditions.h"
 
@@ -72,29 +73,40 @@ std::string outage_of(const RollCall& call) {
       down.empty() ? "the nodes do not reach each other" : "down: " + down);
 }
 
+class StatusVerb final : public Verb {
+ public:
+  void declare(Syntax& syntax) override {
+    syntax.verb("status", "show the nodes and their partitions", Scope::kCluster);
+  }
+
+  int run(World& world, const ConnectOptions& connect) override {
+    const RollCall call = call_roll(world, *make_client(world, connect), connect.endpoints);
+    for (const RollCall::Node& node : call.nodes)
+      if (!node.text && status_of(node.text.error().code) == kRefused)
+        return failed(node.text.error(), connect);
+    std::vector<std::vector<std::string>> rows = {
+        {"NAME", "ADDRESS", "STATE", "LEADS", "PEERS", "LOOPS", "BOOT", "VERSION", "NOTE"}};
+    std::vector<std::string> json;
+    for (const RollCall::Node& node : call.nodes) {
+      rows.push_back(row_of(call, node));
+      json.push_back(json_of(call, node));
+    }
+    if (connect.json) {
+      console::print("{}\n", text::list_of(json));
+    } else {
+      console::print("{}", table(rows));
+    }
+    const std::string outage = outage_of(call);
+    if (outage.empty()) return kSuccess;
+    console::print_error("kahuna: {}\n", outage);
+    return kUnavailable;
+  }
+};
+
 }  // namespace
 
-int run_verb(World& world, const ConnectOptions& connect, const StatusOptions&) {
-  const RollCall call = call_roll(world, *make_client(world, connect), connect.endpoints);
-  for (const RollCall::Node& node : call.nodes)
-    if (!node.text && status_of(node.text.error().code) == kRefused)
-      return failed(node.text.error(), connect);
-  std::vector<std::vector<std::string>> rows = {
-      {"NAME", "ADDRESS", "STATE", "LEADS", "PEERS", "LOOPS", "BOOT", "VERSION", "NOTE"}};
-  std::vector<std::string> json;
-  for (const RollCall::Node& node : call.nodes) {
-    rows.push_back(row_of(call, node));
-    json.push_back(json_of(call, node));
-  }
-  if (connect.json) {
-    console::print("{}\n", text::list_of(json));
-  } else {
-    console::print("{}", table(rows));
-  }
-  const std::string outage = outage_of(call);
-  if (outage.empty()) return kSuccess;
-  console::print_error("kahuna: {}\n", outage);
-  return kUnavailable;
+std::shared_ptr<Verb> status_verb() {
+  return std::make_shared<StatusVerb>();
 }
 
 }  // namespace kahuna::cli

@@ -1,9 +1,7 @@
 // Verbs that change when a key expires.
-#include "kahuna/cli/verbs/ttl.h"
-
 #include "kahuna/cli/calls/calls.h"
 #include "kahuna/cli/calls/times.h"
-#include "kahuna/cli/calls/verb.h"
+#include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/console/output.h"
 
@@ -25,10 +23,10 @@ int change(World& world, const ConnectOptions& connect, const std::string& key,
 
 class Extend final : public Verb {
  public:
-  std::string_view name() const override { return "extend"; }
-  std::string_view help() const override { return "set a key's time to live, counted from now"; }
-  std::vector<Argument> arguments() override {
-    return {{"key", "the key", &key_}, {"ttl", "500ms, 30s, 10m, 2h or 7d", &text_}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("extend", "set a key's time to live, counted from now");
+    syntax.argument("key", key_, "the key");
+    syntax.argument("ttl", text_, "500ms, 30s, 10m, 2h or 7d");
   }
   Result<> check() override {
     ASSIGN_OR_RETURN(ttl_, read_duration("the time to live", text_));
@@ -47,9 +45,10 @@ class Extend final : public Verb {
 
 class Persist final : public Verb {
  public:
-  std::string_view name() const override { return "persist"; }
-  std::string_view help() const override { return "remove a key's time to live"; }
-  std::vector<Argument> arguments() override { return {{"key", "the key", &key_}}; }
+  void declare(Syntax& syntax) override {
+    syntax.verb("persist", "remove a key's time to live");
+    syntax.argument("key", key_, "the key");
+  }
   int run(World& world, const ConnectOptions& connect) override {
     return change(world, connect, key_, std::nullopt);
   }

@@ -1,11 +1,9 @@
-#include "kahuna/cli/verbs/txn.h"
-
-#include <fmt/format.h>
 
 #include "kahuna/cli/calls/calls.h"
 #include "kahuna/cli/calls/times.h"
 #include "kahuna/cli/output/text.h"
 #include "kahuna/cli/verbs/txn_text.h"
+#include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/console/files.h"
 #include "kahuna/console/output.h"
 #include "kahuna/text/encoding.h"
@@ -20,15 +18,13 @@ constexpr size_t kTextBytesMax = size_t{8} << 20;
 
 class Txn final : public Verb {
  public:
-  std::string_view name() const override { return "txn"; }
-  std::string_view help() const override {
-    return "run several steps as one transaction, if its conditions hold";
-  }
-  std::vector<Argument> arguments() override {
-    return {{"file",
-             "conditions, steps, and steps for else, an empty line after each part; without a file "
-             "they are read from stdin",
-             &file_, false, Takes::kPathOrStream}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("txn", "run several steps as one transaction, if its conditions hold");
+    syntax.optional(
+        "file", file_,
+        "conditions, steps, and steps for else, an empty line after each part; without a "
+        "file they are read from stdin",
+        Takes::kPathOrStream);
   }
 
   int run(World& world, const ConnectOptions& connect) override {

@@ -1,4 +1,4 @@
-#include "kahuna/cli/verbs/users.h"
+#include "kahuna/client/users.h"
 
 #include <fmt/ranges.h>
 #include <unistd.h>
@@ -12,7 +12,7 @@
 #include "kahuna/cli/calls/calls.h"
 #include "kahuna/cli/data/keyspaces.h"
 #include "kahuna/cli/output/text.h"
-#include "kahuna/client/users.h"
+#include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/console/output.h"
 #include "kahuna/text/typed.h"
 
@@ -22,29 +22,29 @@ namespace {
 // A verb whose first argument selects an admin command.
 class AdminVerb : public Verb {
  public:
-  std::vector<Argument> arguments() override {
+  void declare(Syntax& syntax) override {
+    verb_ = syntax.name;
     std::vector<std::string_view> all;
     for (const Form& form : forms()) all.push_back(form.usage);
-    return {{"what", fmt::format("{}", fmt::join(all, " | ")), &what_}};
+    syntax.argument("action", what_, fmt::format("{}", fmt::join(all, " | ")));
+    syntax.rest("arguments", words_, "as above");
   }
-  Rest rest() override { return {"words", "as above", &words_}; }
-  bool is_about_keys() const override { return false; }
 
   Result<> check() override {
     std::vector<std::string> known;
     for (const Form& form : forms()) known.emplace_back(form.usage.substr(0, form.usage.find(' ')));
-    RETURN_IF_ERROR(one_of(fmt::format("the argument after '{}'", name()), what_, known));
+    RETURN_IF_ERROR(one_of(fmt::format("the argument after '{}'", verb_), what_, known));
     const Form& form = forms()[std::ranges::find(known, what_) - known.begin()];
     if (std::ranges::count(form.usage, ' ') != std::ssize(words_))
-      return fail(ErrorCode::kInvalid, fmt::format("write: kahuna {} {}", name(), form.usage));
-    wish_.what = form.what;
-    if (!words_.empty()) wish_.name = words_.front();
-    if (words_.size() > 1) wish_.item = words_.back();
-    return complete(wish_, words_);
+      return fail(ErrorCode::kInvalid, fmt::format("write: kahuna {} {}", verb_, form.usage));
+    command_.what = form.what;
+    if (!words_.empty()) command_.name = words_.front();
+    if (words_.size() > 1) command_.item = words_.back();
+    return complete(command_, words_);
   }
 
   int run(World& world, const ConnectOptions& connect) override {
-    if (wish_.what == What::kList) {
+    if (command_.what == What::kList) {
       const auto all = ask<access::Users>(
           world, connect, [](auto& client, auto done) { client::list_users(client, done); });
       if (!all) return failed(all.error(), connect);
@@ -52,7 +52,7 @@ class AdminVerb : public Verb {
       return kSuccess;
     }
     const auto changed = ask<void>(world, connect, [&](auto& client, auto done) {
-      client::change_users(client, wish_, done);
+      client::change_users(client, command_, done);
     });
     if (!changed) return failed(changed.error(), connect);
     print_done(connect.json);
@@ -74,24 +74,20 @@ class AdminVerb : public Verb {
   }
 
  private:
-  std::string what_;
+  std::string verb_, what_;
   std::vector<std::string> words_;
-  access::AdminCommand wish_;
+  access::AdminCommand command_;
 };
 
 class UserVerb final : public AdminVerb {
  public:
-  std::string_view name() const override { return "user"; }
-  std::string_view help() const override {
-    return "show or change users, their passwords, tokens and roles";
-  }
-  std::vector<Flag> flags() override {
-    return {{"--no-password", "add, password: the user presents a token or certificate only",
-             &no_password_}};
-  }
-  std::vector<Argument> options() override {
-    return {{"--new-password-file", "add, password: the file with the password; '-' is stdin",
-             &password_file_, false, Takes::kPathOrStream}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("user", "show or change users, their passwords, tokens and roles", Scope::kCluster);
+    AdminVerb::declare(syntax);
+    syntax.option("--no-password", no_password_,
+                  "add, password: the user presents a token or certificate only");
+    syntax.option("--new-password-file", password_file_,
+                  "add, password: the file with the password; '-' is stdin", Takes::kPathOrStream);
   }
 
  private:
@@ -155,13 +151,12 @@ class UserVerb final : public AdminVerb {
 
 class RoleVerb final : public AdminVerb {
  public:
-  std::string_view name() const override { return "role"; }
-  std::string_view help() const override {
-    return "show or change roles: rights on keys, locks and sequences, by prefix";
-  }
-  std::vector<Argument> options() override {
-    return {{"--keyspace", "grant, revoke: the prefix is in this keyspace of etcd's clients",
-             &keyspace_, false}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("role", "show or change roles: rights on keys, locks and sequences, by prefix",
+                Scope::kCluster);
+    AdminVerb::declare(syntax);
+    syntax.option("--keyspace", keyspace_,
+                  "grant, revoke: the prefix is in this keyspace of etcd's clients");
   }
 
  private:

@@ -1,12 +1,10 @@
-#include "kahuna/cli/verbs/watch.h"
-
-#include <fmt/format.h>
+#include "kahuna/client/watch.h"
 
 #include "kahuna/cli/arguments/settings.h"
 #include "kahuna/cli/calls/calls.h"
 #include "kahuna/cli/calls/times.h"
 #include "kahuna/cli/output/text.h"
-#include "kahuna/client/watch.h"
+#include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/console/output.h"
 
 namespace kahuna::cli {
@@ -25,22 +23,16 @@ std::string_view name_of(Event::What what) {
 
 class Watch final : public Verb {
  public:
-  std::string_view name() const override { return "watch"; }
-  std::string_view help() const override { return "print changes of keys as they happen"; }
-  std::vector<Argument> arguments() override {
-    return {{"key", "the key, or a prefix of keys", &key_}};
-  }
-  std::vector<Flag> flags() override {
-    return {{"--prefix", "all keys with this prefix", &options_.prefix},
-            {"--progress", "also print a progress token periodically while nothing changes",
-             &progress_}};
-  }
-  std::vector<Argument> options() override {
-    return {{"--from",
-             "resume after this token, which --json prints, or after this "
-             "version (default: now)",
-             &options_.from, false},
-            {"--count", "exit after this many events; 0 = never", &count_text_, false}};
+  void declare(Syntax& syntax) override {
+    syntax.verb("watch", "print changes of keys as they happen");
+    syntax.argument("key", key_, "the key, or a prefix of keys");
+    syntax.option("--prefix", options_.prefix, "all keys with this prefix");
+    syntax.option("--progress", progress_,
+                  "also print a progress token periodically while nothing changes");
+    syntax.option(
+        "--from", options_.from,
+        "resume after this token, which --json prints, or after this version (default: now)");
+    syntax.option("--count", count_text_, "exit after this many events; 0 = never");
   }
   Result<> check() override {
     uint64_t number = 0;
