@@ -1,6 +1,7 @@
 // Runs the world's loop for a request to the cluster, and reports its error.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 
@@ -27,12 +28,20 @@ inline void catch_up(World& world) {
   world.run();
 }
 
-// Runs `start(client, done)`, which must call done(result) once, to its end.
-template <class T, class Start>
-Result<T> ask(World& world, client::Client& client, Start start) {
+// Runs the loop for `time`, or until it is stopped.
+inline void run_for(World& world, Duration time) {
+  Clock& clock = *world.host().clock;
+  const TimerId timer = clock.call_at(clock.now() + time, [&world] { world.stop(); });
+  world.run();
+  clock.cancel(timer);
+}
+
+// Runs `start(client, arguments…, done)`, which must call done(result) once, to its end.
+template <class T, class Start, class... Values>
+Result<T> ask(World& world, client::Client& client, Start start, const Values&... arguments) {
   std::optional<Result<T>> answer;
   catch_up(world);
-  start(client, [&](Result<T> result) {
+  std::invoke(start, client, arguments..., [&](Result<T> result) {
     answer.emplace(std::move(result));
     world.stop();
   });
@@ -56,9 +65,10 @@ inline std::shared_ptr<client::Client> make_client(World& world, const ConnectOp
   return client::Client::create(world.host(), client_options(connect));
 }
 
-template <class T, class Start>
-Result<T> ask(World& world, const ConnectOptions& connect, Start start) {
-  return ask<T>(world, *make_client(world, connect), std::move(start));
+template <class T, class Start, class... Values>
+Result<T> ask(World& world, const ConnectOptions& connect, Start start,
+              const Values&... arguments) {
+  return ask<T>(world, *make_client(world, connect), std::move(start), arguments...);
 }
 
 }  // namespace kahuna::cli

@@ -24,12 +24,8 @@ void Pager::write(std::string_view page) {
     console::write(page);
     console::flush();
   });
-  Clock& clock = *world_.host().clock;
-  while (written.wait_for(std::chrono::milliseconds(100)) != std::future_status::ready) {
-    const TimerId timer = clock.call_at(clock.now() + Duration::millis(5), [&] { world_.stop(); });
-    world_.run();
-    clock.cancel(timer);
-  }
+  while (written.wait_for(std::chrono::milliseconds(100)) != std::future_status::ready)
+    run_for(world_, Duration::millis(5));
 }
 
 }  // namespace kahuna::cli

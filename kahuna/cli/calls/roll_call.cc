@@ -1,7 +1,6 @@
 #include "kahuna/cli/calls/roll_call.h"
 
 #include <algorithm>
-#include <cstdlib>
 #include <map>
 #include <set>
 
@@ -137,8 +136,7 @@ std::vector<std::string> RollCall::hung_nodes() const {
 size_t RollCall::partitions() const {
   size_t count = 0;
   for (const Node& node : nodes)
-    count = std::max<size_t>(
-        count, std::strtoull(node.status["cluster_partitions"].text.c_str(), nullptr, 10));
+    count = std::max<size_t>(count, whole_number(node.status["cluster_partitions"]));
   return count;
 }
 

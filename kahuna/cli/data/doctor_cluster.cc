@@ -115,8 +115,7 @@ bool examine_partitions(const Statuses& nodes, const std::set<std::string>& up,
   std::set<std::string> with_room = up;
   for (const auto& [number, node] : nodes) {
     if (node["disk_full"].is_true()) with_room.erase(node["name"].text);
-    count = std::max<size_t>(count,
-                             std::strtoull(node["cluster_partitions"].text.c_str(), nullptr, 10));
+    count = std::max<size_t>(count, whole_number(node["cluster_partitions"]));
     for (const Json& each : node["partitions"].items)
       if (each["role"].text == "leader" ||
           (!each["passing"].is_true() && !partitions.contains(each["id"].text)))
@@ -152,8 +151,7 @@ bool examine_partitions(const Statuses& nodes, const std::set<std::string>& up,
 }
 
 void examine_time(World& world, client::Client& client, Findings& findings) {
-  const auto now = ask<Timestamp>(
-      world, client, [](auto& asked, auto done) { client::now(asked, std::nullopt, done); });
+  const auto now = ask<Timestamp>(world, client, client::now, std::nullopt);
   if (!now)
     return findings.fail_if(true, "time", "the cluster issues no timestamp: " + now.error().text,
                             "read the log of the leader of partition 0");

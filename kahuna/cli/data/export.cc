@@ -82,9 +82,7 @@ class Export final : public Verb {
     client::ListOptions how{.at = at, .limit = kKeysAtOnce};
     do {
       ASSIGN_OR_RETURN(const auto page,
-                       ask<client::Listing>(world, client, [&](auto& asked, auto done) {
-                         client::list(asked, prefix, how, done);
-                       }));
+                       ask<client::Listing>(world, client, client::list, prefix, how));
       if (!page.next.empty()) pager.keep(page.at);
       const auto read = [&](size_t i, auto done) {
         client::read(client, page.items[i].key, {.at = page.at}, done);

@@ -103,9 +103,7 @@ Result<bool> KeyspaceClient::create(std::string_view name, int64_t revision,
     if (reply) return reply->refusal == Refusal::kNone;
     if (reply.error().code != ErrorCode::kInUse || clock.now() >= deadline)
       return fail(reply.error());
-    const TimerId timer = clock.call_at(clock.now() + kPause, [this] { world_.stop(); });
-    world_.run();
-    clock.cancel(timer);
+    run_for(world_, kPause);
   }
 }
 

@@ -51,15 +51,8 @@ Result<> OperatorClient::edit(std::string_view setting,
 }
 
 void OperatorClient::sleep(Duration time) {
-  Clock& clock = *world_.host().clock;
   catch_up(world_);
-  const TimerId timer = clock.call_at(clock.now() + time, [this] { world_.stop(); });
-  world_.run();
-  clock.cancel(timer);
-}
-
-uint64_t whole_number(const Json& field) {
-  return std::strtoull(field.text.c_str(), nullptr, 10);
+  run_for(world_, time);
 }
 
 std::string name_in_report(const Json& row) {

@@ -31,8 +31,6 @@ class OperatorClient {
   const std::shared_ptr<client::Client> client_;
 };
 
-// For the fields of reports.
-uint64_t whole_number(const Json& field);
 // A row's name as a table shows it, with its database, keyspace or kind.
 std::string name_in_report(const Json& row);
 // "--db" with the number of a Redis database. An empty text means 0.

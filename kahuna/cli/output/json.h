@@ -13,6 +13,8 @@ using text::Json;
 using text::Object;
 using text::parse_json;
 
+// 0 if the field is missing.
+uint64_t whole_number(const Json& field);
 // Writes one line to stdout.
 void print_json(const Object& object);
 // "error" and "text".

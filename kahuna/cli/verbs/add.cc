@@ -22,9 +22,8 @@ class Add final : public Verb {
   }
 
   int run(World& world, const ConnectOptions& connect) override {
-    const auto reply = ask<client::AddReply>(world, connect, [&](auto& client, auto done) {
-      client::add(client, key_, amount_, std::nullopt, std::move(done));
-    });
+    const auto reply =
+        ask<client::AddReply>(world, connect, client::add, key_, amount_, std::nullopt);
     if (!reply) return failed(reply.error(), connect);
     if (connect.json)
       print_json(Object()

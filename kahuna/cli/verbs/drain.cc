@@ -22,9 +22,7 @@ class DrainVerb final : public Verb {
 
   int run(World& world, const ConnectOptions& connect) override {
     const auto client = make_client(world, connect);
-    const auto recorded = ask<void>(world, *client, [&](auto& asked, auto done) {
-      client::set_drained(asked, node_, !undo_, done);
-    });
+    const auto recorded = ask<void>(world, *client, client::set_drained, node_, !undo_);
     if (!recorded) return failed(recorded.error(), connect);
     return wait_.run(
         world, *client, connect,

@@ -26,10 +26,8 @@ class HistoryVerb final : public Verb {
 
   int run(World& world, const ConnectOptions& connect) override {
     const auto versions =
-        ask<std::vector<client::Version>>(world, connect, [&](auto& client, auto done) {
-          client::history(client, key_, std::nullopt, static_cast<uint32_t>(limit_), std::nullopt,
-                          done);
-        });
+        ask<std::vector<client::Version>>(world, connect, client::history, key_, std::nullopt,
+                                          static_cast<uint32_t>(limit_), std::nullopt);
     if (!versions) return failed(versions.error(), connect);
     JsonListing listing(connect, "versions");
     for (const client::Version& version : *versions) {

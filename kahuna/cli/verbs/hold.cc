@@ -45,9 +45,8 @@ class Hold final : public Verb {
       });
       if (!readable) return failed(readable.error(), connect);
     }
-    const auto reply = ask<client::WriteReply>(world, *client, [&](auto& asked, auto done) {
-      client::hold(asked, name_, at, release_ ? Duration() : ttl_, false, std::nullopt, done);
-    });
+    const auto reply = ask<client::WriteReply>(world, *client, client::hold, name_, at,
+                                               release_ ? Duration() : ttl_, false, std::nullopt);
     if (!reply) return failed(reply.error(), connect);
     if (connect.json)
       print_json(Object().truth("done", reply->done).append(version_fields(at)));

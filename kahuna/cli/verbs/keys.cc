@@ -215,8 +215,7 @@ class GetVerb final : public Verb {
     if (!at) return failed(at.error(), connect);
     client::ReadOptions how{.at = *at};
     if (revision_) how.revision = Revision(*revision_);
-    const auto reply = ask<std::optional<client::Found>>(
-        world, *client, [&](auto& asked, auto done) { client::read(asked, key_, how, done); });
+    const auto reply = ask<std::optional<client::Found>>(world, *client, client::read, key_, how);
     if (!reply) return failed(reply.error(), connect);
     if (!*reply) {
       if (connect.json) print_json(Object().truth("found", false));
@@ -289,9 +288,8 @@ class DeleteVerb final : public Verb {
 
   int run(World& world, const ConnectOptions& connect) override {
     if (prefix_ || !more_.empty()) return run_many(world, connect);
-    const auto reply = ask<client::WriteReply>(world, connect, [&](auto& client, auto done) {
-      client::remove_if(client, key_, conditions_, done);
-    });
+    const auto reply =
+        ask<client::WriteReply>(world, connect, client::remove_if, key_, conditions_);
     if (!reply) return failed(reply.error(), connect);
     if (!conditions_.if_value && !if_revision_) {
       print_write(*reply, connect.json);
@@ -303,9 +301,7 @@ class DeleteVerb final : public Verb {
  private:
   int run_many(World& world, const ConnectOptions& connect) const {
     if (prefix_) {
-      const auto removed = ask<uint64_t>(world, connect, [&](auto& client, auto done) {
-        client::remove_all(client, key_, std::move(done));
-      });
+      const auto removed = ask<uint64_t>(world, connect, client::remove_all, key_);
       if (!removed) return failed(removed.error(), connect);
       if (connect.json)
         print_json(Object().number("deleted", *removed));
@@ -337,8 +333,8 @@ class ExistsVerb final : public Verb {
 
   int run(World& world, const ConnectOptions& connect) override {
     if (!more_.empty()) return run_many(world, connect);
-    const auto reply = ask<client::ExistsReply>(
-        world, connect, [&](auto& client, auto done) { client.exists(key_, std::nullopt, done); });
+    const auto reply =
+        ask<client::ExistsReply>(world, connect, &client::Client::exists, key_, std::nullopt);
     if (!reply) return failed(reply.error(), connect);
     if (connect.json) {
       print_json(

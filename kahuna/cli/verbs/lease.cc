@@ -70,9 +70,7 @@ class Lease final : public Verb {
 
   int grant(World& world, const ConnectOptions& connect) {
     id_ = draw_id();
-    const auto granted = ask<void>(world, connect, [&](auto& client, auto done) {
-      client::grant_lease(client, id_, ttl_, std::nullopt, done);
-    });
+    const auto granted = ask<void>(world, connect, client::grant_lease, id_, ttl_, std::nullopt);
     if (!granted) return failed(granted.error(), connect);
     if (connect.json)
       print_json(Object().text("lease", client::lease_name(id_)).number("ttl_ms", ttl_.millis()));
@@ -82,9 +80,8 @@ class Lease final : public Verb {
   }
 
   int renew(World& world, const ConnectOptions& connect) {
-    const auto left = ask<std::optional<Duration>>(world, connect, [&](auto& client, auto done) {
-      client::renew_lease(client, id_, std::nullopt, std::nullopt, done);
-    });
+    const auto left = ask<std::optional<Duration>>(world, connect, client::renew_lease, id_,
+                                                   std::nullopt, std::nullopt);
     if (!left) return failed(left.error(), connect);
     if (!*left) return gone(connect);
     if (connect.json)
@@ -95,9 +92,7 @@ class Lease final : public Verb {
   }
 
   int revoke(World& world, const ConnectOptions& connect) {
-    const auto done = ask<bool>(world, connect, [&](auto& client, auto finish) {
-      client::revoke_lease(client, id_, std::nullopt, finish);
-    });
+    const auto done = ask<bool>(world, connect, client::revoke_lease, id_, std::nullopt);
     if (!done) return failed(done.error(), connect);
     if (!*done) return gone(connect);
     if (connect.json) print_json(Object().truth("found", true));
@@ -105,9 +100,8 @@ class Lease final : public Verb {
   }
 
   int show(World& world, const ConnectOptions& connect) {
-    const auto found = ask<std::optional<client::LeaseInfo>>(
-        world, connect,
-        [&](auto& client, auto done) { client::show_lease(client, id_, std::nullopt, done); });
+    const auto found = ask<std::optional<client::LeaseInfo>>(world, connect, client::show_lease,
+                                                             id_, std::nullopt);
     if (!found) return failed(found.error(), connect);
     if (!*found) return gone(connect);
     const client::LeaseInfo& info = **found;

@@ -1,5 +1,4 @@
 #include <algorithm>
-#include <cstdlib>
 
 #include "kahuna/cli/calls/roll_call.h"
 #include "kahuna/cli/verbs/verbs.h"
@@ -38,8 +37,8 @@ class LevelVerb final : public Verb {
     for (const RollCall::Node& node : call.nodes) {
       if (!node.text) error = node.text.error();
       if (!node.status["serving"].is_true()) continue;
-      highest = std::max(highest, {std::strtoull(node.status["level"].text.c_str(), nullptr, 10),
-                                   node.status["level_held"].is_true()});
+      highest = std::max(highest,
+                         {whole_number(node.status["level"]), node.status["level_held"].is_true()});
     }
     const auto [level, is_held] = highest;
     if (level == 0) return fail(error);
@@ -51,9 +50,8 @@ class LevelVerb final : public Verb {
   }
 
   Result<> change(World& world, client::Client& client, const ConnectOptions& connect) const {
-    const auto reply = ask<client::WriteReply>(world, client, [&](auto& asked, auto done) {
-      asked.members("level " + what_, std::nullopt, done);
-    });
+    const auto reply = ask<client::WriteReply>(world, client, &client::Client::members,
+                                               "level " + what_, std::nullopt);
     if (!reply && reply.error().code == ErrorCode::kInvalid)
       return fail(ErrorCode::kVersion,
                   "the leader of partition 0 runs a version that knows no hold; " +

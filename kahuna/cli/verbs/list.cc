@@ -46,8 +46,7 @@ class List final : public Verb {
     JsonListing listing(connect, "items");
     do {
       how.limit = static_cast<uint32_t>(std::min<uint64_t>(left, kPageLimit));
-      const auto page = ask<client::Listing>(
-          world, *client, [&](auto& asked, auto done) { client::list(asked, prefix_, how, done); });
+      const auto page = ask<client::Listing>(world, *client, client::list, prefix_, how);
       if (!page) return listing.fail_midway(page.error());
       std::string text;
       for (const client::Listed& item : page->items) {

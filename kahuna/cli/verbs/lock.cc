@@ -87,8 +87,7 @@ class Elect final : public LockVerb {
 
   int run(World& world, const ConnectOptions& connect) override {
     if (!command_.empty()) return LockVerb::run(world, connect);
-    const auto found = ask<client::LockInfo>(
-        world, connect, [&](auto& client, auto done) { client::show_lock(client, name_, done); });
+    const auto found = ask<client::LockInfo>(world, connect, client::show_lock, name_);
     if (!found) return failed(found.error(), connect);
     if (found->holders.empty()) {
       if (connect.json)

@@ -36,9 +36,8 @@ class Renew final : public Verb {
   }
 
   int run(World& world, const ConnectOptions& connect) override {
-    const auto renewed = ask<client::Grant>(world, connect, [&](auto& client, auto done) {
-      client::renew_lock(client, name_, owner_, ttl_, done);
-    });
+    const auto renewed =
+        ask<client::Grant>(world, connect, client::renew_lock, name_, owner_, ttl_);
     if (!renewed) return failed(renewed.error(), connect);
     if (!renewed->granted) return not_held(connect);
     if (connect.json)
@@ -69,9 +68,7 @@ class Unlock final : public Verb {
   }
 
   int run(World& world, const ConnectOptions& connect) override {
-    const auto done = ask<bool>(world, connect, [&](auto& client, auto finish) {
-      client::unlock(client, name_, owner_, finish);
-    });
+    const auto done = ask<bool>(world, connect, client::unlock, name_, owner_);
     if (!done) return failed(done.error(), connect);
     if (!*done) return not_held(connect);
     if (connect.json) print_json(Object().truth("held", true));
@@ -96,9 +93,7 @@ class Locks final : public Verb {
     std::string from;
     JsonListing listing(connect, "locks");
     do {
-      const auto page = ask<client::LockPage>(world, *client, [&](auto& asked, auto done) {
-        client::list_locks(asked, prefix_, from, done);
-      });
+      const auto page = ask<client::LockPage>(world, *client, client::list_locks, prefix_, from);
       if (!page) return listing.fail_midway(page.error());
       for (const client::LockInfo& lock : page->locks) {
         if (connect.json)

@@ -1,7 +1,6 @@
 #include "kahuna/cli/verbs/member_list.h"
 
 #include <algorithm>
-#include <cstdlib>
 #include <map>
 #include <tuple>
 
@@ -9,10 +8,6 @@
 
 namespace kahuna::cli {
 namespace {
-
-uint64_t status_number(const Json& field) {
-  return std::strtoull(field.text.c_str(), nullptr, 10);
-}
 
 // One node's view of one partition.
 class ReplicaReport {
@@ -24,7 +19,7 @@ class ReplicaReport {
     return leads() || (!field("passing").is_true() && !field("voters").items.empty());
   }
   auto recency() const {
-    return std::tuple(status_number(field("term")), leads(), status_number(field("commit")));
+    return std::tuple(whole_number(field("term")), leads(), whole_number(field("commit")));
   }
 
   void count(MemberList::Member& member) const {
@@ -98,7 +93,7 @@ MemberList list_members(std::span<const Json> statuses) {
   for (const Json& status : statuses) {
     if (status["cluster"].text != statuses.front()["cluster"].text) continue;
     merge_members(status, list.members);
-    expected = std::max(expected, status_number(status["cluster_partitions"]));
+    expected = std::max(expected, whole_number(status["cluster_partitions"]));
     for (const Json& replica : status["partitions"].items) {
       const ReplicaReport report(status, replica);
       if (!report.knows_voters()) continue;

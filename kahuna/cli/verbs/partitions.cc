@@ -174,9 +174,7 @@ class PartitionsVerb final : public Verb {
   }
 
   int move(World& world, client::Client& client, const ConnectOptions& connect) const {
-    const auto recorded = ask<void>(world, client, [&](auto& asked, auto done) {
-      client::move_partition(asked, *partition_, nodes_, done);
-    });
+    const auto recorded = ask<void>(world, client, client::move_partition, *partition_, nodes_);
     if (!recorded) return failed(recorded.error(), connect);
     const auto is_left = [this](const Survey::Partition& each) -> Result<bool> {
       if (each.id != partition_) return false;
@@ -210,8 +208,7 @@ class MoveLeaderVerb final : public Verb {
   }
 
   int run(World& world, const ConnectOptions& connect) override {
-    const auto moved = ask<void>(
-        world, connect, [&](auto& client, auto done) { client.move_leader(id_, node_, done); });
+    const auto moved = ask<void>(world, connect, &client::Client::move_leader, id_, node_);
     if (!moved) return failed(moved.error(), connect);
     if (connect.json) {
       print_json(Object().number("partition", id_.value()).text("leader", node_));

@@ -22,8 +22,7 @@ Result<PartitionId> read_partition(const std::string& text) {
 }
 
 Result<Survey> survey_partitions(World& world, client::Client& client) {
-  return ask<Survey>(world, client,
-                     [](auto& asked, auto done) { client::list_partitions(asked, done); });
+  return ask<Survey>(world, client, client::list_partitions);
 }
 
 Result<Survey::Partition> find_partition(World& world, client::Client& client, PartitionId id) {

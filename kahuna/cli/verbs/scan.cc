@@ -72,14 +72,10 @@ class Scan {
     how_.from = key_in(bucket, options_.from);
     how_.to = key_in(bucket, options_.to);
     how_.limit = static_cast<uint32_t>(std::min<uint64_t>(left_, kScanPageLimit));
-    if (!is_plain())
-      return ask<client::Range>(world_, *client_, [&](auto& client, auto done) {
-        client::range(client, bucket, how_, done);
-      });
+    if (!is_plain()) return ask<client::Range>(world_, *client_, client::range, bucket, how_);
     ASSIGN_OR_RETURN(client::Page page,
-                     ask<client::Page>(world_, *client_, [&](auto& client, auto done) {
-                       client.scan(bucket, how_.cursor, how_.limit, std::nullopt, done);
-                     }));
+                     ask<client::Page>(world_, *client_, &client::Client::scan, bucket, how_.cursor,
+                                       how_.limit, std::nullopt));
     const uint64_t count = page.items.size();
     return client::Range{.page = std::move(page), .count = count};
   }

@@ -47,12 +47,6 @@ void poll(World& world, client::Client& client, Scrubbed& node) {
   node.last = std::move(now);
 }
 
-void wait(World& world) {
-  Clock& clock = *world.host().clock;
-  clock.call_at(clock.now() + kPollInterval, [&world] { world.stop(); });
-  world.run();
-}
-
 // Asks the endpoints, and whoever they know, to begin. Of the members of the cluster, those that do
 // not answer are among what is returned; endpoints that name no member, once one is known, are not.
 Result<std::vector<Scrubbed>> begin_all(World& world, client::Client& client,
@@ -153,7 +147,7 @@ class ScrubVerb final : public Verb {
     while (std::any_of(nodes->begin(), nodes->end(),
                        [](const Scrubbed& node) { return !node.ended(); })) {
       show_progress(*nodes, pace);
-      wait(world);
+      run_for(world, kPollInterval);
       for (Scrubbed& node : *nodes)
         if (!node.ended()) poll(world, *client, node);
     }

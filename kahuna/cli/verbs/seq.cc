@@ -110,9 +110,7 @@ class Seq final : public Verb {
                                           .max = change_.max,
                                           .cycle = cycle_,
                                           .gapless = gapless_};
-    const auto done = ask<bool>(world, connect, [&](auto& client, auto finish) {
-      client::create_sequence(client, name_, options, finish);
-    });
+    const auto done = ask<bool>(world, connect, client::create_sequence, name_, options);
     if (!done) return failed(done.error(), connect);
     if (connect.json) print_json(Object().truth("created", *done));
     if (*done) return kSuccess;
@@ -121,10 +119,8 @@ class Seq final : public Verb {
   }
 
   int next(World& world, const ConnectOptions& connect) {
-    const auto found =
-        ask<std::optional<client::Numbers>>(world, connect, [&](auto& client, auto finish) {
-          client::next_numbers(client, name_, count_, idempotency_, finish);
-        });
+    const auto found = ask<std::optional<client::Numbers>>(world, connect, client::next_numbers,
+                                                           name_, count_, idempotency_);
     if (!found) return failed(found.error(), connect);
     if (!*found) return missing(connect);
     const client::Numbers& numbers = **found;
@@ -142,9 +138,8 @@ class Seq final : public Verb {
   }
 
   int get(World& world, const ConnectOptions& connect) {
-    const auto found = ask<std::optional<SequenceInfo>>(
-        world, connect,
-        [&](auto& client, auto finish) { client::show_sequence(client, name_, finish); });
+    const auto found =
+        ask<std::optional<SequenceInfo>>(world, connect, client::show_sequence, name_);
     if (!found) return failed(found.error(), connect);
     if (!*found) return missing(connect);
     const SequenceInfo& info = **found;
@@ -168,9 +163,8 @@ class Seq final : public Verb {
     std::string from;
     JsonListing listing(connect, "names");
     do {
-      const auto page = ask<client::SequenceNames>(world, *client, [&](auto& asked, auto done) {
-        client::list_sequences(asked, name_, from, done);
-      });
+      const auto page =
+          ask<client::SequenceNames>(world, *client, client::list_sequences, name_, from);
       if (!page) return listing.fail_midway(page.error());
       for (const std::string& each : page->names) {
         if (connect.json)

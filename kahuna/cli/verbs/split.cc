@@ -39,14 +39,10 @@ class SplitVerb final : public Verb {
 
  private:
   Result<PartitionId> split(World& world, client::Client& client) const {
-    if (!key_.empty())
-      return ask<PartitionId>(world, client,
-                              [&](auto& asked, auto done) { client::split_at(asked, key_, done); });
+    if (!key_.empty()) return ask<PartitionId>(world, client, client::split_at, key_);
     ASSIGN_OR_RETURN(const Survey::Partition parent,
                      find_partition(world, client, *read_partition(partition_)));
-    return ask<PartitionId>(world, client, [&](auto& asked, auto done) {
-      client::halve_partition(asked, parent, done);
-    });
+    return ask<PartitionId>(world, client, client::halve_partition, parent);
   }
 
   std::string key_, partition_;
@@ -65,8 +61,7 @@ class MergeVerb final : public Verb {
   }
 
   int run(World& world, const ConnectOptions& connect) override {
-    const auto merged = ask<void>(
-        world, connect, [&](auto& asked, auto done) { client::merge_partition(asked, id_, done); });
+    const auto merged = ask<void>(world, connect, client::merge_partition, id_);
     if (!merged) return failed(merged.error(), connect);
     if (connect.json)
       print_json(Object().number("merged", id_.value()));

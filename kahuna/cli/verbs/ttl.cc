@@ -10,9 +10,8 @@ namespace {
 
 int change(World& world, const ConnectOptions& connect, const std::string& key,
            std::optional<Duration> ttl) {
-  const auto reply = ask<client::WriteReply>(world, connect, [&](auto& client, auto done) {
-    client::extend(client, key, ttl, std::nullopt, done);
-  });
+  const auto reply =
+      ask<client::WriteReply>(world, connect, client::extend, key, ttl, std::nullopt);
   if (!reply) return failed(reply.error(), connect);
   if (connect.json)
     print_json(write_fields(*reply));

@@ -45,15 +45,12 @@ class AdminVerb : public Verb {
 
   int run(World& world, const ConnectOptions& connect) override {
     if (command_.what == What::kList) {
-      const auto all = ask<access::Users>(
-          world, connect, [](auto& client, auto done) { client::list_users(client, done); });
+      const auto all = ask<access::Users>(world, connect, client::list_users);
       if (!all) return failed(all.error(), connect);
       print_list(*all, connect.json);
       return kSuccess;
     }
-    const auto changed = ask<void>(world, connect, [&](auto& client, auto done) {
-      client::change_users(client, command_, done);
-    });
+    const auto changed = ask<void>(world, connect, client::change_users, command_);
     if (!changed) return failed(changed.error(), connect);
     print_done(connect.json);
     return kSuccess;
