@@ -93,9 +93,9 @@ TEST_F(Members, ReplacingADeadOneUnderLoadLosesNothing) {
 class MembersByHand : public ::testing::Test {
  protected:
   static constexpr const char* kRecorded =
-      "recorded; 'kahuna members list' shows how far the partitions are\n";
+      "recorded; 'kahuna members list' shows the progress\n";
   static constexpr const char* kAlready =
-      "nothing to do: it is so already; 'kahuna members list' shows it\n";
+      "the change is recorded already; 'kahuna members list' shows it\n";
 
   // A server that waits until somebody lets it in, or for what else `how` says.
   struct Waiting {
@@ -177,8 +177,8 @@ TEST_F(MembersByHand, ThoseWhoWaitAreLetInALearnerIsPromotedAndTheFounderGoes) {
 
   expect_said(n2.run({"members", "list"}), 3,
               "the node at " + n2.address +
-                  " waits to be let into a cluster: 'kahuna members add " + n2.address +
-                  "', asked of a node of that, lets it in");
+                  " waits to join a cluster: 'kahuna members add " + n2.address +
+                  "' at a member of that cluster adds it");
   const Ran status = n2.run({"status"});
   expect_said(status, 3, "no node that answers serves requests");
   EXPECT_TRUE(status.out.contains("waits to join a cluster: kahuna members add " + n2.address));

@@ -377,7 +377,7 @@ TEST(VerbsOfNobody, SayWhatToTryNext) {
     words.insert(words.end(), {"--timeout", "0.3", "--endpoints", nobody});
     const Ran ran = run_kahuna(words);
     EXPECT_EQ(ran.status, 3) << verb[0];
-    EXPECT_NE(ran.err.find("asked: " + nobody + "\n  is the cluster up?"), std::string::npos)
+    EXPECT_NE(ran.err.find("endpoints: " + nobody + "\n  is the cluster up?"), std::string::npos)
         << verb[0] << ": " << ran.err;
   }
 }

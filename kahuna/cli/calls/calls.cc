@@ -15,7 +15,7 @@ bool was_interrupted(const Error& error) {
 
 Error with_advice(Error error, const ConnectOptions& connect) {
   if (was_interrupted(error)) {
-    error.text.replace(0, kClientClosed.size(), "not waited for any longer");
+    error.text.replace(0, kClientClosed.size(), "interrupted");
     return error;
   }
   if (error.code == ErrorCode::kUnauthenticated)
@@ -29,7 +29,7 @@ Error with_advice(Error error, const ConnectOptions& connect) {
   for (const Address& endpoint : connect.endpoints) {
     list += (list.empty() ? "" : ",") + to_string(endpoint);
   }
-  error.text += "\n  asked: " + list +
+  error.text += "\n  endpoints: " + list +
                 "\n  is the cluster up? start one with 'kahuna local', or name its nodes with "
                 "--endpoints or KAHUNA_ENDPOINTS";
   return error;
@@ -43,7 +43,7 @@ int status_of(ErrorCode code) {
 }
 
 int failed(const Error& error, const ConnectOptions& connect) {
-  // Nothing was done, and whoever pressed the key knows why.
+  // Nothing was done, and the user has pressed Ctrl-C.
   if (error.code == ErrorCode::kClosed && was_interrupted(error)) return status_of(error.code);
   report_error(with_advice(error, connect), connect.json);
   return status_of(error.code);

@@ -99,9 +99,8 @@ class Backup final : public Verb {
                   "schedule: the time between two backups, such as 1h");
     syntax.option("--keep", scheduled_.keep,
                   "schedule: the backups that stay: a number, a time such as 7d, or all");
-    syntax.option(
-        "--full-every", scheduled_.full_every,
-        "schedule: one in so many backups is full; default: half of those that stay, up to 24");
+    syntax.option("--full-every", scheduled_.full_every,
+                  "schedule: every Nth backup is full; default: half of those that stay, up to 24");
   }
   Result<> check() override {
     uint64_t mib = 0;

@@ -187,7 +187,7 @@ class Recover final : public Founder {
     syntax.option("--new-cluster", confirmed_,
                   "required: the old cluster ends, and its latest writes may be lost");
     syntax.option("--accept-loss", accepts_loss_,
-                  "go on even if no survivor has some ranges of keys");
+                  "continue even if no survivor has some ranges of keys");
   }
   Result<> check() override {
     if (survivors_.empty() || survivors_.size() > 25)

@@ -103,7 +103,7 @@ class DiskUsage final : public Verb {
     syntax.option("--db", database_text_, "the keys of this Redis database");
     syntax.option("--keyspace", keyspace_,
                   "the keys of this keyspace of etcd's clients, without their history");
-    syntax.option("--limit", limit_text_, "print the largest so many rows; 0: all");
+    syntax.option("--limit", limit_text_, "rows at most, the largest first; 0: all");
   }
   Result<> check() override {
     if (!keyspace_.empty() && !database_text_.empty())

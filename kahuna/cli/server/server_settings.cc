@@ -60,9 +60,9 @@ Result<> read_members(const RawServer& raw, ServerOptions& options) {
                                            [&](const Address& a) { return a == options.listen; }))
     return fail(ErrorCode::kInvalid,
                 "--join names this node's own --listen " + raw.listen +
-                    " only; name nodes of the cluster, or write --join wait and have 'kahuna "
+                    " only; name nodes of the cluster, or write --join wait and run 'kahuna "
                     "members add " +
-                    raw.listen + "' sent to it");
+                    raw.listen + "' at a member");
   if (options.founders.empty() && !options.joins)
     options.founders.emplace_back(options.name, options.listen);
   const bool listed =

@@ -81,9 +81,8 @@ void ServerVerb::declare_cluster(Syntax& syntax) {
                 "NAME=HOST:PORT,… of the initial members, the same on each (none: this node "
                 "alone); later starts use it only to find them");
   syntax.option("--join", raw_.join,
-                "HOST:PORT,… of nodes of a cluster that this node, on an empty directory, is to "
-                "join; or 'wait', until 'kahuna members add' names it; or 'founders', unless "
-                "--founders lists this node");
+                "HOST:PORT,… of a cluster to join, if --data is empty; or 'wait', until 'kahuna "
+                "members add' names this node; or 'founders', unless --founders lists it");
   number(syntax, "--partitions", options_.partitions, {1, 16'384},
          "user partitions of a new cluster, 1..16384");
   number(syntax, "--replicas", options_.replicas, {1, 9, "a replica on every node"},

@@ -24,7 +24,7 @@ constexpr std::array kStatements{
           "writes a key. nx: only if it has no value; xx: only if it has one; cmp, cmprev: only if "
           "its value or revision is this; ex: it expires after MS milliseconds",
           "eset"},
-    Entry{"exists", "exists KEY", "tells whether a key has a value", "eexists"},
+    Entry{"exists", "exists KEY", "returns whether a key has a value", "eexists"},
     Entry{"delete", "delete KEY", "deletes a key; 'del' is the same", "edelete"},
     Entry{"extend", "extend KEY MS", "lets a key expire in MS milliseconds", "eextend"},
     Entry{"add", "add KEY NUMBER", "adds to the number that a key holds", "eadd"},

@@ -18,7 +18,7 @@ class Shell final : public Verb {
     syntax.verb("shell", "run scripts and verbs, one after the other, from a prompt or from stdin",
                 Scope::kCluster);
     syntax.option("--keep-going", keeps_going_,
-                  "without a prompt: go on after a statement that failed");
+                  "without a prompt: continue after a statement that failed");
   }
 
   int run(World& world, const ConnectOptions& connect) override {

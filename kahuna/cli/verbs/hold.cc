@@ -13,7 +13,7 @@ class Hold final : public Verb {
   void declare(Syntax& syntax) override {
     syntax.verb("hold", "keep all versions since a time readable, and print that time for --as-of");
     syntax.argument("name", name_, "the hold's name; reusing a name moves the hold");
-    syntax.option("--release", release_, "end it");
+    syntax.option("--release", release_, "end the hold");
     syntax.option("--ttl", ttl_text_, "the hold expires after this time, up to 7d");
     syntax.option(
         "--as-of", as_of_,

@@ -12,14 +12,14 @@ class LevelVerb final : public Verb {
   void declare(Syntax& syntax) override {
     syntax.verb(
         "level",
-        "show the cluster's level, hold it so that an upgrade can be taken back, or release it",
+        "show the cluster's level, hold it so that an upgrade can be rolled back, or release it",
         Scope::kCluster);
     syntax.optional("action", what_, "show (the default) | hold | release");
   }
   Result<> check() override {
     if (what_.empty()) what_ = "show";
     if (what_ == "show" || what_ == "hold" || what_ == "release") return {};
-    return fail(ErrorCode::kInvalid, "say what: kahuna level show | hold | release");
+    return fail(ErrorCode::kInvalid, "write: kahuna level show | hold | release");
   }
 
   int run(World& world, const ConnectOptions& connect) override {
@@ -54,7 +54,7 @@ class LevelVerb final : public Verb {
                                                "level " + what_, std::nullopt);
     if (!reply && reply.error().code == ErrorCode::kInvalid)
       return fail(ErrorCode::kVersion,
-                  "the leader of partition 0 runs a version that knows no hold; " +
+                  "the leader of partition 0 runs a version that cannot hold a level; " +
                       std::string(what_ == "hold" ? "start the newer servers with --hold-level"
                                                   : "upgrade all members first"));
     if (!reply) return fail(reply.error());

@@ -63,7 +63,7 @@ class List final : public Verb {
     } while (!how.from.empty() && left > 0);
     listing.finish(Object().text_or_bytes("next", how.from).append(version_fields(how.at)));
     if (!connect.json && !how.from.empty())
-      console::print_error("kahuna: more follows; go on with --from {}\n", shell_word(how.from));
+      console::print_error("kahuna: more follows; continue with --from {}\n", shell_word(how.from));
     return kSuccess;
   }
 

@@ -35,8 +35,7 @@ class LockVerb : public Verb {
                   "unique name)",
                   Takes::kKey);
     syntax.option("--as", options_.about,
-                  "what 'kahuna locks' shows of the holder (default: the host's name)",
-                  Takes::kKey);
+                  "the holder's label in 'kahuna locks' (default: the host's name)", Takes::kKey);
   }
   Result<> check() override {
     if (name_.empty()) return fail(ErrorCode::kInvalid, "the lock's name is empty");
@@ -92,7 +91,8 @@ class Elect final : public LockVerb {
     if (found->holders.empty()) {
       if (connect.json)
         print_json(Object().truth("found", false).number("waiting", found->waiting));
-      if (!connect.json) console::print_error("kahuna: nobody leads {}\n", shell_word(name_));
+      if (!connect.json)
+        console::print_error("kahuna: the election {} has no leader\n", shell_word(name_));
       return kNegative;
     }
     const client::LockHolder& leader = found->holders.front();

@@ -121,7 +121,7 @@ class Holder {
                              released.error().text);
       // An unlock that arrives after the expiry says nothing about the time of the hold.
       if (!was_used || !released || *released || clock_.now() >= lock_.ends()) return end(status);
-      report_loss("its time was over, or somebody has unlocked it");
+      report_loss("the lock expired or was released");
       end(status_after_loss(status));
     });
   }

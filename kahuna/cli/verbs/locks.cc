@@ -17,7 +17,7 @@ int not_held(const ConnectOptions& connect) {
   if (connect.json)
     print_json(Object().truth("held", false));
   else
-    console::print_error("kahuna: not held by this owner; 'kahuna locks' shows who holds it\n");
+    console::print_error("kahuna: not held by this owner; 'kahuna locks' shows its holders\n");
   return kNegative;
 }
 
@@ -64,7 +64,7 @@ class Unlock final : public Verb {
   }
   Result<> check() override {
     if (force_ == owner_.empty()) return {};
-    return fail(ErrorCode::kInvalid, "write --owner OWNER, or --force to take it from anybody");
+    return fail(ErrorCode::kInvalid, "write --owner OWNER, or --force to release it for any owner");
   }
 
   int run(World& world, const ConnectOptions& connect) override {

@@ -28,8 +28,8 @@ std::string outsider(const Address& address, const Json& status) {
   const std::string at = to_string(address);
   if (!status["waiting"].is_true())
     return "the cluster of the node at " + at + " is not founded yet";
-  return "the node at " + at + " waits to be let into a cluster: 'kahuna members add " + at +
-         "', asked of a node of that, lets it in";
+  return "the node at " + at + " waits to join a cluster: 'kahuna members add " + at +
+         "' at a member of that cluster adds it";
 }
 
 // Asks the endpoints, and then whoever they know: all of them, or until one knows the members.
@@ -209,11 +209,11 @@ class MembersVerb final : public Verb {
     if (connect.json)
       print_json(Object().truth("done", reply->done).truth("already", already));
     else if (already)
-      console::print("nothing to do: it is so already; 'kahuna members list' shows it\n");
+      console::print("the change is recorded already; 'kahuna members list' shows it\n");
     else if (reply->done)
-      console::print("recorded; 'kahuna members list' shows how far the partitions are\n");
+      console::print("recorded; 'kahuna members list' shows the progress\n");
     else
-      console::print_error("kahuna: somebody else changed members at this moment; try again\n");
+      console::print_error("kahuna: another command has just changed the members; try again\n");
     return reply->done ? kSuccess : kNegative;
   }
 

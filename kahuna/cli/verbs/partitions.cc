@@ -169,7 +169,7 @@ class PartitionsVerb final : public Verb {
     });
     if (!recorded) return failed(recorded.error(), connect);
     connect.json ? print_json(Object().truth("recorded", true))
-                 : console::write("recorded; 'kahuna partitions' shows the replicas follow\n");
+                 : console::write("recorded; 'kahuna partitions' shows the progress\n");
     return kSuccess;
   }
 

@@ -15,13 +15,12 @@ class Run final : public Verb {
  public:
   void declare(Syntax& syntax) override {
     // Scripts have their own commands for ephemeral keys.
-    syntax.verb("run",
-                "run a script next to the data, as one transaction, and print what it returns",
+    syntax.verb("run", "run a script next to the data, as one transaction, and print its result",
                 Scope::kCluster);
     syntax.argument("file", file_, "the script; - reads it from stdin", Takes::kPathOrStream);
     syntax.rest("parameters", parameters_, "NAME=VALUE: the value of the script's @NAME");
     syntax.option("--check", check_,
-                  "have a node read the script, and print its hash; nothing is run");
+                  "parse the script on a node, and print its hash; nothing is run");
   }
 
   int run(World& world, const ConnectOptions& connect) override {

@@ -114,7 +114,7 @@ class Scan {
     } else if (options_.count) {
       console::print("{}\n", count_);
     } else if (!how_.cursor.empty()) {
-      console::print_error("kahuna: more follows; go on with --cursor {}\n",
+      console::print_error("kahuna: more follows; continue with --cursor {}\n",
                            shell_word(how_.cursor));
     } else if (first_ && ::isatty(STDERR_FILENO) == 1) {
       console::print_error(

@@ -43,7 +43,7 @@ void poll(World& world, client::Client& client, Scrubbed& node) {
   if (!now && ++node.silent < kPollsMax) return;
   node.silent = now ? 0 : node.silent;
   if (now && (*now)["scrub"].text != node.number)
-    now = fail(ErrorCode::kUnavailable, "the node was started again meanwhile; its log says why");
+    now = fail(ErrorCode::kUnavailable, "the node restarted during the scrub; its log says why");
   node.last = std::move(now);
 }
 

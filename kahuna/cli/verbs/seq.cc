@@ -18,7 +18,7 @@ using client::SequenceInfo;
 class Seq final : public Verb {
  public:
   void declare(Syntax& syntax) override {
-    syntax.verb("seq", "numbers that are given out once each");
+    syntax.verb("seq", "manage sequences, which issue unique numbers");
     syntax.argument("action", what_, "create | next | reserve | get | list | alter | delete");
     syntax.optional("name", name_, "the sequence; list: a prefix of the names", Takes::kBytes);
     syntax.optional("count", count_text_, "reserve: how many numbers");

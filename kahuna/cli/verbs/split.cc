@@ -10,7 +10,7 @@ namespace {
 class SplitVerb final : public Verb {
  public:
   void declare(Syntax& syntax) override {
-    syntax.verb("split", "let a partition begin at a key; no data is copied", Scope::kCluster);
+    syntax.verb("split", "split a partition at a key; no data is copied", Scope::kCluster);
     syntax.optional("key", key_, "the new partition's first key; BUCKET/ for a bucket's start");
     syntax.option("--partition", partition_,
                   "instead of a key: split this partition in the middle of its bytes");

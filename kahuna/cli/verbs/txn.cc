@@ -58,8 +58,7 @@ class Txn final : public Verb {
     console::print("{}\n", reply.held ? "SUCCESS" : "FAILURE");
     if (reply.replayed && reply.results.empty() && !steps.empty())
       console::print_error(
-          "kahuna: an answer was lost on the way: the steps were carried out, and what they read "
-          "is not known any more\n");
+          "kahuna: a reply was lost: the steps ran, but their results are unknown\n");
     for (size_t i = 0; i < reply.results.size() && i < steps.size(); ++i) {
       const Found& found = reply.results[i];
       console::write("\n");
