@@ -80,7 +80,7 @@ History history_of(int64_t transactions, Load load) {
   return history;
 }
 
-void judge(benchmark::State& state, Load load, Finding finding) {
+void check_history(benchmark::State& state, Load load, Finding finding) {
   const History history = history_of(state.range(0), load);
   for (auto _ : state)
     if (check_isolation(history).finding != finding) state.SkipWithError("wrong verdict");
@@ -88,21 +88,21 @@ void judge(benchmark::State& state, Load load, Finding finding) {
   state.SetLabel(check_isolation(history).kind);
 }
 
-void judge_correct(benchmark::State& state) {
-  judge(state, {}, Finding::kOk);
+void check_correct(benchmark::State& state) {
+  check_history(state, {}, Finding::kOk);
 }
-BENCHMARK(judge_correct)->Arg(10'000)->Arg(100'000)->Unit(benchmark::kMillisecond);
+BENCHMARK(check_correct)->Arg(10'000)->Arg(100'000)->Unit(benchmark::kMillisecond);
 
 // Lists of up to 100,000 values; few read them, for these reads are the size of the history.
-void judge_one_key(benchmark::State& state) {
-  judge(state, {.keys = 1, .length_max = UINT64_MAX, .reads = 1}, Finding::kOk);
+void check_one_key(benchmark::State& state) {
+  check_history(state, {.keys = 1, .length_max = UINT64_MAX, .reads = 1}, Finding::kOk);
 }
-BENCHMARK(judge_one_key)->Arg(10'000)->Arg(100'000)->Unit(benchmark::kMillisecond);
+BENCHMARK(check_one_key)->Arg(10'000)->Arg(100'000)->Unit(benchmark::kMillisecond);
 
-void judge_stale(benchmark::State& state) {
-  judge(state, {.stale = 100}, Finding::kViolation);
+void check_stale(benchmark::State& state) {
+  check_history(state, {.stale = 100}, Finding::kViolation);
 }
-BENCHMARK(judge_stale)->Arg(10'000)->Arg(100'000)->Unit(benchmark::kMillisecond);
+BENCHMARK(check_stale)->Arg(10'000)->Arg(100'000)->Unit(benchmark::kMillisecond);
 
 void read_file(benchmark::State& state) {
   const std::string text = history_of(state.range(0), {}).to_json_lines();

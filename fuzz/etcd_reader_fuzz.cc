@@ -22,9 +22,9 @@ std::string damaged(std::string bytes, RandomStream& random) {
   return bytes;
 }
 
-void check_ask(const std::optional<Request>& ask) {
-  if (!ask || keyspace::check(*ask) != Refusal::kNone) return;
-  const std::string body = keyspace::encode(*ask);
+void check_request(const std::optional<Request>& request) {
+  if (!request || keyspace::check(*request) != Refusal::kNone) return;
+  const std::string body = keyspace::encode(*request);
   const auto again = keyspace::decode_request(body);
   CHECK(again && keyspace::check(*again) == Refusal::kNone);
   CHECK(keyspace::encode(*again) == body);
@@ -37,9 +37,9 @@ void check_protobuf(std::string_view message, RandomStream& random) {
   for (const auto what : {kRange, kPut, kDelete, kTxn}) {
     const auto step = read_step(what, message);
     if (!step) continue;
-    const Request ask{.step = *step};
-    check_ask(ask);
-    check_ask(keyspace::decode_request(damaged(keyspace::encode(ask), random)));
+    const Request request{.step = *step};
+    check_request(request);
+    check_request(keyspace::decode_request(damaged(keyspace::encode(request), random)));
   }
 }
 
@@ -69,7 +69,7 @@ void check_input(const std::string& bytes) {
   CHECK(objects == objects_in(bytes, random.between(1, 9)));
   for (const std::string& object : objects) check_json(object, random);
   check_protobuf(bytes, random);
-  check_ask(keyspace::decode_request(bytes));
+  check_request(keyspace::decode_request(bytes));
 }
 
 }  // namespace

@@ -43,7 +43,7 @@ Outcome read(std::string_view text, RandomStream* cuts) {
   return outcome;
 }
 
-void check_written_anew(const Fields& fields) {
+void check_rewritten(const Fields& fields) {
   Writer writer;
   for (Number number = 1; number <= Fields::kNumberMax; ++number)
     writer.optional_number(number, fields.optional_number(number))
@@ -96,7 +96,7 @@ void check_message(std::string_view bytes, RandomStream& cuts, int depth) {
             fields.all(number).empty());
     return;
   }
-  check_written_anew(fields);
+  check_rewritten(fields);
   check_cut(bytes, fields, cuts);
   check_entry(fields);
   if (depth == kDepthMax) return;

@@ -58,32 +58,32 @@ struct BoundedDatabase final : Database {
 };
 
 std::vector<std::string> words_of(std::string_view line) {
-  std::vector<std::string> words;
+  std::vector<std::string> arguments;
   for (const auto part : std::views::split(line, ' ')) {
-    if (words.size() >= kWordsMax) break;
+    if (arguments.size() >= kWordsMax) break;
     const std::string_view word(part.begin(), part.end());
     const size_t count = word.size() == 2 ? static_cast<uint8_t>(word[1]) : 0;
     if (count > 0 && word[0] == '*') {
-      for (size_t i = 0; i < 2 * count; ++i) words.push_back(std::to_string(1000 + i));
+      for (size_t i = 0; i < 2 * count; ++i) arguments.push_back(std::to_string(1000 + i));
     } else if (count > 0 && word[0] == '#') {
-      words.emplace_back(16 * count, 'x');
+      arguments.emplace_back(16 * count, 'x');
     } else {
-      words.emplace_back(word);
+      arguments.emplace_back(word);
     }
   }
-  return words;
+  return arguments;
 }
 
 void execute(std::string_view line, BoundedDatabase& db) {
   static const std::vector<Command> kCommands = collection_commands();
-  const std::vector<std::string> words = words_of(line);
-  if (words.empty()) return;
-  const auto command = std::ranges::find(kCommands, words[0], &Command::name);
-  if (command == kCommands.end() || !command->takes(words.size())) return;
+  const std::vector<std::string> arguments = words_of(line);
+  if (arguments.empty()) return;
+  const auto command = std::ranges::find(kCommands, arguments[0], &Command::name);
+  if (command == kCommands.end() || !command->takes(arguments.size())) return;
   const auto before = db.values;
   db.reserved = 0;
   const Result<Reply> reply =
-      command->run(std::vector<std::string_view>(words.begin(), words.end()), db);
+      command->run(std::vector<std::string_view>(arguments.begin(), arguments.end()), db);
   CHECK(reply || db.reserved > kReservedBytesMax);
   if (!command->writes || (reply && reply->kind == Reply::Kind::kError)) CHECK(db.values == before);
 }

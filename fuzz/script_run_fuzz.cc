@@ -233,7 +233,7 @@ void run(std::string_view choices) {
   }
   CHECK(outcomes[0].kind == outcomes[1].kind);
   CHECK_EQ(outcomes[0].reason, outcomes[1].reason);
-  CHECK_EQ(testing::told(outcomes[0]), testing::told(outcomes[1]));
+  CHECK_EQ(testing::outcome_text(outcomes[0]), testing::outcome_text(outcomes[1]));
   CHECK(stores[0].dump() == stores[1].dump());
   CHECK(!is_failure(outcomes[0].kind) || !outcomes[0].reason.empty());
 }

@@ -35,9 +35,9 @@ constexpr milliseconds kKillRound{20};
 constexpr int kNotFoundStatus = 127, kNotRunStatus = 126;  // as shells have it
 constexpr Duration kGraceWithoutFront = Duration::seconds(1);
 
-std::vector<char*> pointers_to(std::vector<std::string>& words) {
+std::vector<char*> pointers_to(std::vector<std::string>& arguments) {
   std::vector<char*> pointers;
-  for (std::string& word : words) pointers.push_back(word.data());
+  for (std::string& word : arguments) pointers.push_back(word.data());
   pointers.push_back(nullptr);
   return pointers;
 }
@@ -54,7 +54,7 @@ void add_inherited(std::vector<std::string>& environment) {
 }
 
 // Runs between fork and exec, so it allocates nothing. It waits for a byte on `socket`.
-[[noreturn]] void become_program(int socket, const sigset_t& mask, char* const* words,
+[[noreturn]] void become_program(int socket, const sigset_t& mask, char* const* arguments,
                                  char* const* variables) {
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   char go = 0;
@@ -62,10 +62,10 @@ void add_inherited(std::vector<std::string>& environment) {
   restore_descriptor_limit();
   restore_write_signals();
   sigprocmask(SIG_SETMASK, &mask, nullptr);
-  execvpe(words[0], words, variables);
+  execvpe(arguments[0], arguments, variables);
   const int error = errno;
   const auto part = [](const char* text) { return iovec{const_cast<char*>(text), strlen(text)}; };
-  const std::array message{part("kahuna: cannot run '"), part(words[0]), part("': "),
+  const std::array message{part("kahuna: cannot run '"), part(arguments[0]), part("': "),
                            part(strerrordesc_np(error)), part("\n")};
   std::ignore = writev(STDERR_FILENO, message.data(), message.size());
   _exit(error == ENOENT ? kNotFoundStatus : kNotRunStatus);
@@ -97,7 +97,7 @@ Supervisor::~Supervisor() {
 
 Result<> Supervisor::start(std::vector<std::string> command, std::vector<std::string> environment) {
   add_inherited(environment);
-  const std::vector<char*> words = pointers_to(command), variables = pointers_to(environment);
+  const std::vector<char*> arguments = pointers_to(command), variables = pointers_to(environment);
   std::array<int, 2> sockets = {};
   if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets.data()) != 0)
     return fail(error_from_errno(errno, "start a process"));
@@ -105,7 +105,7 @@ Result<> Supervisor::start(std::vector<std::string> command, std::vector<std::st
   const pid_t pid = fork();
   if (pid == 0) {
     close(sockets[0]);
-    become_program(sockets[1], link_.mask, words.data(), variables.data());
+    become_program(sockets[1], link_.mask, arguments.data(), variables.data());
   }
   Result<> started;
   if (pid < 0) started = fail(error_from_errno(errno, "start a process"));

@@ -28,33 +28,34 @@ Result<> require_role(const Users& all, const std::string& name) {
 }
 
 Result<> change_user(Users& all, const AdminCommand& command) {
-  const std::string who = "user " + shown(command.name);
-  RETURN_IF_ERROR(
-      require(command.name != kRoot,
-              who + " is built in: it has all rights, and the password of --root-password-file"));
+  const std::string subject = "user " + shown(command.name);
+  RETURN_IF_ERROR(require(
+      command.name != kRoot,
+      subject + " is built in: it has all rights, and the password of --root-password-file"));
   RETURN_IF_ERROR(
       require(command.name != kAnonymous, "'anonymous' names a role; see 'kahuna role'"));
   if (command.what == What::kAddUser)
-    RETURN_IF_ERROR(require(all.users.try_emplace(command.name).second, who + " exists already"));
+    RETURN_IF_ERROR(
+        require(all.users.try_emplace(command.name).second, subject + " exists already"));
   RETURN_IF_ERROR(require(all.users.contains(command.name),
-                          "there is no " + who + "; 'kahuna user add' makes one"));
+                          "there is no " + subject + "; 'kahuna user add' makes one"));
   User& user = all.users[command.name];
   switch (command.what) {
     case What::kDeleteUser: all.users.erase(command.name); return {};
     case What::kGrantRole: user.roles.insert(command.item); return require_role(all, command.item);
     case What::kRevokeRole:
       return require(user.roles.erase(command.item) > 0,
-                     who + " has no role " + shown(command.item));
+                     subject + " has no role " + shown(command.item));
     case What::kDeleteToken:
       return require(user.tokens.erase(command.item) > 0,
-                     who + " has no token " + shown(command.item));
+                     subject + " has no token " + shown(command.item));
     case What::kAddToken:
       RETURN_IF_ERROR(require_name(command.item));
       RETURN_IF_ERROR(
           require(command.secret.size() == kDigestBytes, "send the digest of the token"));
       return require(
           user.tokens.emplace(command.item, command.secret).second,
-          who + " has a token " + shown(command.item) + " already; choose another label");
+          subject + " has a token " + shown(command.item) + " already; choose another label");
     default:
       user.password_hash = command.secret;
       return require(command.secret.empty() || is_password_hash(command.secret),
@@ -63,9 +64,9 @@ Result<> change_user(Users& all, const AdminCommand& command) {
 }
 
 Result<> change_role(Users& all, const AdminCommand& command) {
-  const std::string who = "role " + shown(command.name);
+  const std::string subject = "role " + shown(command.name);
   if (command.what == What::kAddRole)
-    return require(all.roles.try_emplace(command.name).second, who + " exists already");
+    return require(all.roles.try_emplace(command.name).second, subject + " exists already");
   RETURN_IF_ERROR(require_role(all, command.name));
   if (command.what == What::kDeleteRole) {
     all.roles.erase(command.name);
@@ -76,7 +77,7 @@ Result<> change_role(Users& all, const AdminCommand& command) {
   if (command.what == What::kRevokeRight)
     return require(
         grants.erase(command.item) > 0,
-        who + " has no grant on exactly " + shown(command.item) + "; see 'kahuna role list'");
+        subject + " has no grant on exactly " + shown(command.item) + "; see 'kahuna role list'");
   grants[command.item] = command.right;
   RETURN_IF_ERROR(require(command.right != Right::kNone, "grant read, write or admin"));
   return require(command.item.size() <= kPrefixBytesMax,

@@ -104,15 +104,15 @@ Result<Timestamp> copy_range(Replica& replica, const partition::Descriptor& rang
   Timestamp latest = replica.state.last_version();
   if (const auto window = replica.state.get(node::kTimelineKey); window && *window)
     latest = std::max(latest, node::read_timestamp((*window)->value));
-  partition::DumpRequest ask{.from = range.start};
+  partition::DumpRequest request{.from = range.start};
   do {
-    ASSIGN_OR_RETURN(const auto page, partition::dump_page(replica.state, ask, kLatest));
+    ASSIGN_OR_RETURN(const auto page, partition::dump_page(replica.state, request, kLatest));
     ASSIGN_OR_RETURN(auto records, page.records());
     std::erase_if(records, [&](const auto& each) { return !range.contains(each.first); });
     for (const auto& [position, record] : records) latest = std::max(latest, record.version);
     RETURN_IF_ERROR(cluster.add(page, records, /*late_ms=*/0));
-    ask.from = page.next;
-  } while (!ask.from.empty() && range.contains(ask.from));
+    request.from = page.next;
+  } while (!request.from.empty() && range.contains(request.from));
   return latest;
 }
 

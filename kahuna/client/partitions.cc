@@ -7,11 +7,11 @@
 namespace kahuna::client {
 namespace {
 
-constexpr uint8_t kWish = uint8_t(wire::RequestKind::Place),
+constexpr uint8_t kPlaceKind = uint8_t(wire::RequestKind::Place),
                   kSurvey = uint8_t(wire::RequestKind::Survey);
 
 void send_partition_command(Client& client, std::string command, Callback<void(Result<>)> done) {
-  client.ask({.kind = kWish, .writes = true, .key = std::move(command)},
+  client.ask({.kind = kPlaceKind, .writes = true, .key = std::move(command)},
              [done = std::move(done)](Result<Reply> reply) mutable {
                if (!reply) return done(fail(std::move(reply.error())));
                done({});
@@ -20,7 +20,7 @@ void send_partition_command(Client& client, std::string command, Callback<void(R
 
 void send_split(Client& client, std::string command, Callback<void(Result<PartitionId>)> done) {
   client.ask(
-      {.kind = kWish, .writes = true, .key = std::move(command)},
+      {.kind = kPlaceKind, .writes = true, .key = std::move(command)},
       [done = std::move(done)](Result<Reply> reply) mutable {
         if (!reply) return done(fail(std::move(reply.error())));
         const std::string& text = reply->value;

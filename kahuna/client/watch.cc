@@ -76,14 +76,14 @@ struct Watch::State : std::enable_shared_from_this<State> {
         ended(std::move(e)) {}
 
   void begin() {
-    if (options.from.empty()) return ask();
+    if (options.from.empty()) return poll();
     std::string_view text = options.from;
     const bool sound = text.starts_with('w')
                            ? read_token(text, from, positions)
                            : read_number(text, 10, from) && text.empty() && from > 1;
     // Later writes may share a write's version, so the watch rather reports that write again.
     from -= from % 2;
-    if (sound) return ask();
+    if (sound) return poll();
     // A turn later, as all callbacks.
     now(client, std::nullopt, [self = weak_from_this()](const Result<Timestamp>&) {
       const auto state = self.lock();
@@ -93,7 +93,7 @@ struct Watch::State : std::enable_shared_from_this<State> {
     });
   }
 
-  void ask() {
+  void poll() {
     // The first answer comes at once, so that an outage soon after does not count as a failure to begin.
     const Duration wait = has_begun ? options.idle : Duration();
     Request request{.kind = kWatch, .key = key, .waits = wait};
@@ -118,7 +118,7 @@ struct Watch::State : std::enable_shared_from_this<State> {
           has_begun && code != ErrorCode::kClosed && may_retry(code) != Retry::kNever;
       if (!passes) return ended(std::move(reply.error()));
       if (!std::exchange(is_in_outage, true) && options.on_outage) options.on_outage(reply.error());
-      if (alive) ask();
+      if (alive) poll();
       return;
     }
     const auto body = Body<watch::Events>::read(reply->body);
@@ -144,7 +144,7 @@ struct Watch::State : std::enable_shared_from_this<State> {
         if (each->index() > 0) positions[each->partition()] = each->index();
     const auto self = shared_from_this();
     seen(events, token_of(from, positions));
-    if (alive) ask();
+    if (alive) poll();
   }
 
   void read_events(const flatbuffers::Vector<flatbuffers::Offset<watch::Event>>& from_server,

@@ -85,50 +85,56 @@ std::optional<Footprint> footprint_of(const Step& step) {
   return either;
 }
 
-Refusal check_load(const Request& ask) {
-  if (ask.loaded.size() > kStepsMax || ask.revision > kFirstRevisionMax) return Refusal::kTooLarge;
+Refusal check_load(const Request& request) {
+  if (request.loaded.size() > kStepsMax || request.revision > kFirstRevisionMax)
+    return Refusal::kTooLarge;
   size_t bytes = 0;
-  for (const auto& [pair, order] : ask.loaded) {
+  for (const auto& [pair, order] : request.loaded) {
     bytes += pair.key.size() + pair.value.size();
     if (pair.key.empty()) return Refusal::kEmptyKey;
     if (pair.key.size() > kKeyBytesMax || bytes > kRequestBytesMax) return Refusal::kTooLarge;
     if (pair.version < 1 || pair.created < 1 || pair.modified < pair.created ||
-        pair.modified > ask.revision)
+        pair.modified > request.revision)
       return Refusal::kMalformed;
   }
-  const bool has_wrong_lease = std::ranges::count(ask.leases, 0) > 0 ||
-                               (!ask.leases.empty() && ask.seconds < kLeaseSecondsMin);
-  return ask.revision < 1 || has_wrong_lease ? Refusal::kMalformed : Refusal::kNone;
+  const bool has_wrong_lease = std::ranges::count(request.leases, 0) > 0 ||
+                               (!request.leases.empty() && request.seconds < kLeaseSecondsMin);
+  return request.revision < 1 || has_wrong_lease ? Refusal::kMalformed : Refusal::kNone;
 }
 
 }  // namespace
 
-uint8_t kind_of(const Request& ask) {
-  if (ask.what == Request::What::kStep) return has_writes(ask.step) ? kWriteKind : kReadKind;
-  if (ask.what == Request::What::kAwaitEvents) return kAwaitKind;
-  return ask.what < Request::What::kStatus || ask.what == Request::What::kLoad ? kWriteKind
-                                                                               : kReadKind;
+uint8_t kind_of(const Request& request) {
+  if (request.what == Request::What::kStep)
+    return has_writes(request.step) ? kWriteKind : kReadKind;
+  if (request.what == Request::What::kAwaitEvents) return kAwaitKind;
+  return request.what < Request::What::kStatus || request.what == Request::What::kLoad ? kWriteKind
+                                                                                       : kReadKind;
 }
 
-Refusal check(const Request& ask) {
+Refusal check(const Request& request) {
   using enum Request::What;
-  if (ask.what > kLoad || (ask.what != kGrant && ask.seconds < 0)) return Refusal::kMalformed;
-  if (ask.seconds > kSecondsMax) return Refusal::kTooManySeconds;
-  if (ask.leases.size() > kRenewalsMax || (ask.what == kCreate && ask.revision > kFirstRevisionMax))
-    return Refusal::kTooLarge;
-  const bool names_a_lease =
-      ask.what == kGrant || ask.what == kRevoke || ask.what == kShowLease || ask.what == kLeaseKeys;
-  if (names_a_lease && (ask.leases.size() != 1 || (ask.what == kGrant && ask.leases[0] == 0)))
+  if (request.what > kLoad || (request.what != kGrant && request.seconds < 0))
     return Refusal::kMalformed;
-  if (ask.what == kLoad) return check_load(ask);
-  if (ask.what != kStep) return Refusal::kNone;
+  if (request.seconds > kSecondsMax) return Refusal::kTooManySeconds;
+  if (request.leases.size() > kRenewalsMax ||
+      (request.what == kCreate && request.revision > kFirstRevisionMax))
+    return Refusal::kTooLarge;
+  const bool names_a_lease = request.what == kGrant || request.what == kRevoke ||
+                             request.what == kShowLease || request.what == kLeaseKeys;
+  if (names_a_lease &&
+      (request.leases.size() != 1 || (request.what == kGrant && request.leases[0] == 0)))
+    return Refusal::kMalformed;
+  if (request.what == kLoad) return check_load(request);
+  if (request.what != kStep) return Refusal::kNone;
   Extent extent;
-  if (const Refusal refusal = check_step(ask.step, kBranchStepsMax, 0, extent);
+  if (const Refusal refusal = check_step(request.step, kBranchStepsMax, 0, extent);
       refusal != Refusal::kNone)
     return refusal;
   if (extent.bytes > kRequestBytesMax) return Refusal::kTooLarge;
-  return ask.step.what != Step::What::kTxn || footprint_of(ask.step) ? Refusal::kNone
-                                                                     : Refusal::kDuplicateKey;
+  return request.step.what != Step::What::kTxn || footprint_of(request.step)
+             ? Refusal::kNone
+             : Refusal::kDuplicateKey;
 }
 
 }  // namespace kahuna::keyspace

@@ -100,16 +100,16 @@ void Editor::write_change(const Pair& pair, Place place, bool is_last) {
 }
 
 // The loaded changes lie below the compact revision, where no watch and no sweep visits them.
-Refusal Editor::load(const Request& ask) {
+Refusal Editor::load(const Request& request) {
   Status& status = root_.status;
   const bool is_empty = status.bytes == 0;
   // The first lease may end before the last one is loaded.
-  if (!is_empty && ask.loaded.empty()) {
-    for (const int64_t id : ask.leases)
-      if (lease(id).granted_seconds > 0) prolong(id, ask.seconds);
+  if (!is_empty && request.loaded.empty()) {
+    for (const int64_t id : request.leases)
+      if (lease(id).granted_seconds > 0) prolong(id, request.seconds);
     return Refusal::kNone;
   }
-  if (!is_empty && (status.compacted != status.revision || status.revision < ask.revision ||
+  if (!is_empty && (status.compacted != status.revision || status.revision < request.revision ||
                     root_.swept != first_place_of(status.revision + 1)))
     return Refusal::kInUse;
   std::set<std::string> names;
@@ -117,16 +117,17 @@ Refusal Editor::load(const Request& ask) {
   const auto place_of = [](const Loaded& each) {
     return first_place_of(each.pair.modified) + std::min<size_t>(each.order, kChangesMax);
   };
-  for (const Loaded& each : ask.loaded) {
+  for (const Loaded& each : request.loaded) {
     const std::string change = change_name(place_of(each), each.pair.key);
     if (!keys.insert(each.pair.key).second || !names.insert(change).second ||
         newest(each.pair.key).place != 0 || records_.get(change))
       return Refusal::kDuplicateKey;
   }
-  status.compacted = status.revision = std::max(status.revision, ask.revision);
+  status.compacted = status.revision = std::max(status.revision, request.revision);
   root_.swept = first_place_of(status.revision + 1);
-  for (const int64_t id : ask.leases) prolong(id, ask.seconds);
-  for (const Loaded& each : ask.loaded) write_change(each.pair, place_of(each), /*is_last=*/true);
+  for (const int64_t id : request.leases) prolong(id, request.seconds);
+  for (const Loaded& each : request.loaded)
+    write_change(each.pair, place_of(each), /*is_last=*/true);
   return Refusal::kNone;
 }
 

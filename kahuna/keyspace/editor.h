@@ -21,7 +21,7 @@ class Editor : public View {
   // Commits the changes as the next revision, unless there are none.
   void commit(const std::vector<Pair>& changes);
   // For Request::What::kLoad.
-  Refusal load(const Request& ask);
+  Refusal load(const Request& request);
   Refusal compact(int64_t revision);
 
   // The lease lasts so long from now on.

@@ -16,11 +16,11 @@ bool is_within(int64_t number, int64_t least, int64_t most) {
 
 }  // namespace
 
-void Evaluation::run(const Request& ask, Reply& reply) {
-  if (ask.step.what == Step::What::kRange)
-    page(ask, reply);
+void Evaluation::run(const Request& request, Reply& reply) {
+  if (request.step.what == Step::What::kRange)
+    page(request, reply);
   else
-    reply.step = run(ask.step);
+    reply.step = run(request.step);
   reply.refusal = refusal_;
   if (!is_refused()) return;
   reply.step = {};
@@ -143,13 +143,13 @@ void Evaluation::range(const Step& step, StepReply& reply) {
   conclude(selection, reply);
 }
 
-void Evaluation::page(const Request& ask, Reply& reply) {
-  const int64_t revision = revision_of(ask.step.selection);
+void Evaluation::page(const Request& request, Reply& reply) {
+  const int64_t revision = revision_of(request.step.selection);
   if (is_refused()) return;
-  const Keys& keys = ask.step.keys;
+  const Keys& keys = request.step.keys;
   const size_t most = FAULT_POINT(keyspace_range_page_is_short) ? 2 : kPageRecords;
-  View::Scan found = view_.scan({std::max(keys.key, ask.cursor), keys.end}, revision, most);
-  reply.cursor = select(ask.step.selection, found.entries, kPageBytes, reply.step);
+  View::Scan found = view_.scan({std::max(keys.key, request.cursor), keys.end}, revision, most);
+  reply.cursor = select(request.step.selection, found.entries, kPageBytes, reply.step);
   if (reply.cursor.empty()) reply.cursor = std::move(found.next);
   reply.step.revision = revision_;
 }

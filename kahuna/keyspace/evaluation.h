@@ -32,7 +32,7 @@ class Evaluation {
         is_repeat_(is_repeat) {}
 
   // Call it once. A range outside a transaction yields a page (pages.h).
-  void run(const Request& ask, Reply& reply);
+  void run(const Request& request, Reply& reply);
   // In order, each key once. They make up the next revision.
   const std::vector<Pair>& changes() const { return changes_; }
 
@@ -43,7 +43,7 @@ class Evaluation {
   void put(const Step& step, StepReply& reply);
   void remove(const Step& step, StepReply& reply);
   void range(const Step& step, StepReply& reply);
-  void page(const Request& ask, Reply& reply);
+  void page(const Request& request, Reply& reply);
   // Adds to the pairs of lower keys that `reply` has, and keeps those within the limit.
   // Returns the first key that `bytes_max` leaves no room for, or an empty one.
   std::string select(const Selection& selection, const Entries& entries, size_t bytes_max,

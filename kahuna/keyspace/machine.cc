@@ -10,9 +10,9 @@
 namespace kahuna::keyspace {
 namespace {
 
-Lease granted(const Request& ask) {
-  const int64_t seconds = std::max(ask.seconds, kLeaseSecondsMin);
-  return {ask.leases[0], seconds, seconds};
+Lease granted(const Request& request) {
+  const int64_t seconds = std::max(request.seconds, kLeaseSecondsMin);
+  return {request.leases[0], seconds, seconds};
 }
 
 Lease renew(Editor& editor, int64_t id) {
@@ -21,29 +21,29 @@ Lease renew(Editor& editor, int64_t id) {
   return editor.prolong(id, lease.granted_seconds);
 }
 
-Refusal edit(Editor& editor, const Request& ask, SemanticLevel level, Reply& reply) {
+Refusal edit(Editor& editor, const Request& request, SemanticLevel level, Reply& reply) {
   if (!editor.exists()) return Refusal::kNoKeyspace;
-  switch (ask.what) {
+  switch (request.what) {
     case Request::What::kStep: {
       Evaluation evaluation(editor, editor.root().status.revision, level);
-      evaluation.run(ask, reply);
+      evaluation.run(request, reply);
       editor.commit(evaluation.changes());
       return reply.refusal;
     }
-    case Request::What::kCompact: return editor.compact(ask.revision);
+    case Request::What::kCompact: return editor.compact(request.revision);
     case Request::What::kGrant:
-      if (editor.is_lease_id_taken(ask.leases[0])) return Refusal::kLeaseExists;
-      reply.leases = {editor.prolong(ask.leases[0], granted(ask).granted_seconds)};
+      if (editor.is_lease_id_taken(request.leases[0])) return Refusal::kLeaseExists;
+      reply.leases = {editor.prolong(request.leases[0], granted(request).granted_seconds)};
       break;
     case Request::What::kRenew:
-      for (const int64_t id : ask.leases) reply.leases.push_back(renew(editor, id));
+      for (const int64_t id : request.leases) reply.leases.push_back(renew(editor, id));
       break;
     case Request::What::kRevoke:
-      if (editor.lease(ask.leases[0]).granted_seconds == 0) return Refusal::kLeaseNotFound;
-      editor.end_lease(ask.leases[0]);
+      if (editor.lease(request.leases[0]).granted_seconds == 0) return Refusal::kLeaseNotFound;
+      editor.end_lease(request.leases[0]);
       break;
-    case Request::What::kSetHistory: editor.set_history(ask.seconds); break;
-    case Request::What::kLoad: return editor.load(ask);
+    case Request::What::kSetHistory: editor.set_history(request.seconds); break;
+    case Request::What::kLoad: return editor.load(request);
     case Request::What::kDestroy: editor.destroy(); break;
     default: UNREACHABLE("a read is executed");
   }
@@ -94,54 +94,54 @@ std::optional<std::string> restored_root(std::string_view root, int64_t floor, i
   return records.bytes;
 }
 
-Reply read(Records& records, const Request& ask) {
+Reply read(Records& records, const Request& request) {
   View view(records);
   if (!view.exists()) return {Refusal::kNoKeyspace};
   Reply reply{.status = view.root().status};
-  switch (ask.what) {
-    case Request::What::kStep: Evaluation(view, reply.status.revision).run(ask, reply); break;
-    case Request::What::kShowLease: reply.leases = {view.lease(ask.leases[0])}; break;
-    case Request::What::kLeaseKeys: view.read_lease_keys(ask, reply); break;
-    case Request::What::kListLeases: view.read_leases(ask, reply); break;
+  switch (request.what) {
+    case Request::What::kStep: Evaluation(view, reply.status.revision).run(request, reply); break;
+    case Request::What::kShowLease: reply.leases = {view.lease(request.leases[0])}; break;
+    case Request::What::kLeaseKeys: view.read_lease_keys(request, reply); break;
+    case Request::What::kListLeases: view.read_leases(request, reply); break;
     case Request::What::kEvents:
-    case Request::What::kAwaitEvents: view.read_events(ask, reply); break;
-    default: CHECK(ask.what == Request::What::kStatus);
+    case Request::What::kAwaitEvents: view.read_events(request, reply); break;
+    default: CHECK(request.what == Request::What::kStatus);
   }
   return reply;
 }
 
-Reply execute(MutableRecords& records, const Request& ask, const LogEntry& entry,
+Reply execute(MutableRecords& records, const Request& request, const LogEntry& entry,
               Receipt& receipt) {
   Editor editor(records, entry.level);
   const int64_t before = editor.root().status.revision;
   Reply reply;
-  reply.refusal = ask.what == Request::What::kCreate
-                      ? editor.create(entry.nonce, ask.revision, ask.seconds)
-                      : edit(editor, ask, entry.level, reply);
+  reply.refusal = request.what == Request::What::kCreate
+                      ? editor.create(entry.nonce, request.revision, request.seconds)
+                      : edit(editor, request, entry.level, reply);
   editor.save(entry.term);
   reply.status = editor.root().status;
   receipt = {reply.status.id, before, reply.status.revision, uint64_t(reply.refusal)};
   return reply;
 }
 
-void prefetch(Records& records, const Request& ask) {
+void prefetch(Records& records, const Request& request) {
   View view(records);
-  if (ask.what == Request::What::kStep) prefetch_step(view, ask.step);
-  for (const int64_t id : ask.leases) (void)view.lease(id);
-  for (const Loaded& each : ask.loaded) (void)view.newest(each.pair.key);
+  if (request.what == Request::What::kStep) prefetch_step(view, request.step);
+  for (const int64_t id : request.leases) (void)view.lease(id);
+  for (const Loaded& each : request.loaded) (void)view.newest(each.pair.key);
 }
 
-Reply repeat(Records& records, const Request& ask, const Receipt& receipt) {
+Reply repeat(Records& records, const Request& request, const Receipt& receipt) {
   View view(records);
   Reply reply{Refusal(receipt.refusal), view.root().status};
   if (!MUTANT(keyspace_repeats_the_newest_revision)) reply.status.revision = receipt.after;
   if (reply.refusal != Refusal::kNone) return reply;
-  if (ask.what == Request::What::kGrant) reply.leases = {granted(ask)};
-  if (ask.what != Request::What::kStep) return reply;
+  if (request.what == Request::What::kGrant) reply.leases = {granted(request)};
+  if (request.what != Request::What::kStep) return reply;
   const bool is_kept = view.exists() && reply.status.id == receipt.keyspace &&
                        receipt.before >= reply.status.compacted;
   if (is_kept)
-    Evaluation(view, receipt.before, kCurrentSemanticLevel, /*is_repeat=*/true).run(ask, reply);
+    Evaluation(view, receipt.before, kCurrentSemanticLevel, /*is_repeat=*/true).run(request, reply);
   if (!is_kept || reply.refusal != Refusal::kNone) reply.refusal = Refusal::kReplyLost;
   return reply;
 }

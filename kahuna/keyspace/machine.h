@@ -18,8 +18,8 @@ struct Receipt {
   uint64_t refusal = 0;
 };
 
-// `ask` has passed check(), here and below, and is of the function's kind.
-Reply read(Records& records, const Request& ask);
+// `request` has passed check(), here and below, and is of the function's kind.
+Reply read(Records& records, const Request& request);
 
 // The log entry of a command.
 struct LogEntry {
@@ -27,11 +27,12 @@ struct LogEntry {
   SemanticLevel level;  // decides the limits of a step, and the length of a tick
   uint64_t nonce = 0;   // differs from command to command
 };
-Reply execute(MutableRecords& records, const Request& ask, const LogEntry& entry, Receipt& receipt);
+Reply execute(MutableRecords& records, const Request& request, const LogEntry& entry,
+              Receipt& receipt);
 // Reads the records of the single keys and leases that execute() will read.
-void prefetch(Records& records, const Request& ask);
+void prefetch(Records& records, const Request& request);
 // Not for kRenew, which is executed again.
-Reply repeat(Records& records, const Request& ask, const Receipt& receipt);
+Reply repeat(Records& records, const Request& request, const Receipt& receipt);
 // The record's deadline has passed. It is removed, or gets a later one. `work` counts the keys of
 // all such calls for one entry, and too much of it defers the rest.
 void on_deadline(MutableRecords& records, std::string_view name, Term term, SemanticLevel level,

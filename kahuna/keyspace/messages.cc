@@ -56,8 +56,8 @@ void flatten(Builder& b, const StepReply& reply, std::vector<Offset<tables::Step
 // Reads the tree of steps from their list.
 class StepReader {
  public:
-  StepReader(const tables::Ask& ask, size_t bytes)
-      : list_(ask.steps()), bytes_left_(int64_t(bytes)) {}
+  StepReader(const tables::Ask& request, size_t bytes)
+      : list_(request.steps()), bytes_left_(int64_t(bytes)) {}
 
   bool read(Step& step, size_t depth = 0) {
     if (!list_ || next_ == list_->size() || depth > kDepthMax) return false;
@@ -114,41 +114,41 @@ std::string finished(Builder& b, Offset<Table> root) {
 
 }  // namespace
 
-std::string encode(const Request& ask) {
+std::string encode(const Request& request) {
   Builder b;
   std::vector<Offset<tables::Step>> list;
-  flatten(b, ask.step, list);
+  flatten(b, request.step, list);
   const auto steps = b.CreateVector(list);
-  const auto leases = list_in(b, ask.leases, [](Builder&, int64_t id) { return id; });
-  const auto loaded = list_in(b, ask.loaded, [](Builder& to, const Loaded& each) {
+  const auto leases = list_in(b, request.leases, [](Builder&, int64_t id) { return id; });
+  const auto loaded = list_in(b, request.loaded, [](Builder& to, const Loaded& each) {
     return tables::CreateLoaded(to, pair_in(to, each.pair), each.order);
   });
-  return finished(b, tables::CreateAsk(b, uint8_t(ask.what), steps, ask.revision, leases,
-                                       ask.seconds, bytes_in(b, ask.cursor), loaded));
+  return finished(b, tables::CreateAsk(b, uint8_t(request.what), steps, request.revision, leases,
+                                       request.seconds, bytes_in(b, request.cursor), loaded));
 }
 
 std::optional<Request> decode_request(std::string_view body) {
   const auto table = Body<tables::Ask>::read(body);
   if (!table) return std::nullopt;
   const tables::Ask& t = **table;
-  Request ask{.what = Request::What(t.what()),
-              .revision = t.revision(),
-              .seconds = t.seconds(),
-              .cursor = text_of(t.cursor())};
-  if (!StepReader(t, body.size()).read(ask.step)) return std::nullopt;
+  Request request{.what = Request::What(t.what()),
+                  .revision = t.revision(),
+                  .seconds = t.seconds(),
+                  .cursor = text_of(t.cursor())};
+  if (!StepReader(t, body.size()).read(request.step)) return std::nullopt;
   size_t bytes = 0;
   for (const tables::Loaded* each : all(t.loaded())) {
     if (!each->pair()) return std::nullopt;
     bytes += view_of(each->pair()->key()).size() + view_of(each->pair()->value()).size();
     if (bytes > body.size()) return std::nullopt;
-    ask.loaded.push_back({pair_in_table(*each->pair()), each->order()});
+    request.loaded.push_back({pair_in_table(*each->pair()), each->order()});
   }
   if (t.leases() && t.leases()->size() > 0) {
     // The verifier does not look at the alignment of a vector's numbers.
-    ask.leases.resize(t.leases()->size());
-    std::memcpy(ask.leases.data(), t.leases()->Data(), ask.leases.size() * sizeof(int64_t));
+    request.leases.resize(t.leases()->size());
+    std::memcpy(request.leases.data(), t.leases()->Data(), request.leases.size() * sizeof(int64_t));
   }
-  return ask;
+  return request;
 }
 
 std::string encode(const Reply& reply) {

@@ -180,11 +180,11 @@ struct Reply {
   int64_t restored = 0;
 };
 
-uint8_t kind_of(const Request& ask);
+uint8_t kind_of(const Request& request);
 // Validates the request without reading the keyspace. kNone: it is valid.
-Refusal check(const Request& ask);
+Refusal check(const Request& request);
 
-std::string encode(const Request& ask);
+std::string encode(const Request& request);
 std::string encode(const Reply& reply);
 std::optional<Request> decode_request(std::string_view body);
 std::optional<Reply> decode_reply(std::string_view body);

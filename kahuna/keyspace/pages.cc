@@ -35,13 +35,13 @@ void conclude(const Selection& selection, StepReply& reply) {
     for (Pair& pair : reply.pairs) pair.value.clear();
 }
 
-Pages::Pages(Request ask) : ask_(std::move(ask)), selection_(ask_.step.selection) {}
+Pages::Pages(Request request) : request_(std::move(request)), selection_(request_.step.selection) {}
 
 void Pages::restart() {
   whole_.reset();
   bytes_ = 0;
-  ask_.cursor.clear();
-  ask_.step.selection = selection_;
+  request_.cursor.clear();
+  request_.step.selection = selection_;
 }
 
 void Pages::join(Reply page) {
@@ -51,7 +51,7 @@ void Pages::join(Reply page) {
   for (const Pair& pair : page.step.pairs) bytes_ += weigh(pair);
   for (const Event& event : page.events)
     bytes_ += weigh(event.pair) + (event.previous ? weigh(*event.previous) : 0);
-  ask_.cursor = std::exchange(page.cursor, {});
+  request_.cursor = std::exchange(page.cursor, {});
   if (!whole_) {
     whole_ = std::move(page);
     return;
@@ -65,7 +65,7 @@ void Pages::join(Reply page) {
 }
 
 std::optional<Reply> Pages::add(Reply page) {
-  if (ask_.what == Request::What::kStep && ask_.step.what == Step::What::kDelete)
+  if (request_.what == Request::What::kStep && request_.step.what == Step::What::kDelete)
     return add_to_deletion(std::move(page));
   std::optional<Reply> whole = add_to_read(std::move(page));
   if (!whole || !deletion_) return whole;
@@ -76,19 +76,20 @@ std::optional<Reply> Pages::add(Reply page) {
 }
 
 std::optional<Reply> Pages::add_to_deletion(Reply page) {
-  if (page.refusal == Refusal::kTooLarge && std::exchange(ask_.step.wants_previous, false)) {
+  if (page.refusal == Refusal::kTooLarge && std::exchange(request_.step.wants_previous, false)) {
     reads_previous_later_ = true;
     return std::nullopt;
   }
   if (!reads_previous_later_ || page.step.count == 0) return page;
-  ask_.step.what = Step::What::kRange;
-  ask_.step.selection = selection_ = {.revision = page.status.revision - 1};
+  request_.step.what = Step::What::kRange;
+  request_.step.selection = selection_ = {.revision = page.status.revision - 1};
   deletion_ = std::move(page);
   return std::nullopt;
 }
 
 std::optional<Reply> Pages::add_to_read(Reply page) {
-  const bool is_range = ask_.what == Request::What::kStep && ask_.step.what == Step::What::kRange;
+  const bool is_range =
+      request_.what == Request::What::kStep && request_.step.what == Step::What::kRange;
   // A client that reads the newest revision must not get a compaction error.
   const bool is_overtaken =
       is_range && page.refusal == Refusal::kCompacted && selection_.revision <= 0;
@@ -97,16 +98,16 @@ std::optional<Reply> Pages::add_to_read(Reply page) {
     return std::nullopt;
   }
   if (page.refusal != Refusal::kNone) return page;
-  if (ask_.what == Request::What::kLeaseKeys && selection_.limit > 0) return page;
+  if (request_.what == Request::What::kLeaseKeys && selection_.limit > 0) return page;
   join(std::move(page));
   if (bytes_ > kJoinedBytesMax) return Reply{Refusal::kTooLarge, whole_->status};
-  if (!is_range) return ask_.cursor.empty() ? std::move(whole_) : std::nullopt;
-  if (ask_.cursor.empty()) {
+  if (!is_range) return request_.cursor.empty() ? std::move(whole_) : std::nullopt;
+  if (request_.cursor.empty()) {
     arrange(selection_, whole_->step.pairs);
     conclude(selection_, whole_->step);
     return std::move(whole_);
   }
-  Selection& next = ask_.step.selection;
+  Selection& next = request_.step.selection;
   if (next.revision <= 0) next.revision = whole_->status.revision;
   if (selection_.limit > 0 && selection_.order == Field::kKey && !selection_.descending) {
     next.limit = selection_.limit - std::ssize(whole_->step.pairs);

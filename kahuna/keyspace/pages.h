@@ -17,10 +17,10 @@ inline constexpr size_t kJoinedBytesMax = size_t{1} << 30;
 
 class Pages {
  public:
-  explicit Pages(Request ask);
+  explicit Pages(Request request);
   // The request for the next page.
-  const Request& ask() const { return ask_; }
-  // Takes the reply to ask(). Returns the whole reply with the last page.
+  const Request& request() const { return request_; }
+  // Takes the reply to request(). Returns the whole reply with the last page.
   std::optional<Reply> add(Reply page);
   // A write has happened, whatever becomes of the next page.
   bool has_written() const { return deletion_.has_value(); }
@@ -31,7 +31,7 @@ class Pages {
   void join(Reply page);
   void restart();
 
-  Request ask_;
+  Request request_;
   Selection selection_;  // of the whole range
   bool reads_previous_later_ = false;
   std::optional<Reply> deletion_;  // waits for its previous pairs

@@ -135,11 +135,11 @@ View::Scan View::scan(const Keys& keys, int64_t revision, size_t most) {
   return scan;
 }
 
-void View::read_events(const Request& ask, Reply& reply) {
+void View::read_events(const Request& request, Reply& reply) {
   const Status& status = root_.status;
-  const bool goes_on = !ask.cursor.empty();
+  const bool goes_on = !request.cursor.empty();
   const int64_t first =
-      goes_on ? revision_at(number_in(ask.cursor)) : std::max<int64_t>(ask.revision, 1);
+      goes_on ? revision_at(number_in(request.cursor)) : std::max<int64_t>(request.revision, 1);
   if ((first < status.compacted && !MUTANT(keyspace_skips_compacted_events)) || is_skipped(first)) {
     reply.refusal = Refusal::kCompacted;
     reply.restored = jumps_.empty() ? 0 : jumps_.back().to;
@@ -148,18 +148,20 @@ void View::read_events(const Request& ask, Reply& reply) {
   reply.through = status.revision;
   if (first > status.revision) return;
   // The watch of a quiet key resumes far back in the history.
-  if (!goes_on && !ask.step.keys.key.empty() && is_unchanged_since(ask.step.keys, first)) return;
+  if (!goes_on && !request.step.keys.key.empty() && is_unchanged_since(request.step.keys, first))
+    return;
   // A cursor is a place, and then the next key there if the place is shared and partly read.
   std::vector<std::string> sharers;
-  if (ask.cursor.size() >= sizeof(Place) && is_shared(number_in(ask.cursor)))
-    sharers = keys_at(number_in(ask.cursor), ask.cursor.substr(sizeof(Place)));
+  if (request.cursor.size() >= sizeof(Place) && is_shared(number_in(request.cursor)))
+    sharers = keys_at(number_in(request.cursor), request.cursor.substr(sizeof(Place)));
   if (goes_on && sharers.empty() &&
-      (ask.cursor.size() != sizeof(Place) || !records_.get(name(Shelf::kChange, ask.cursor)))) {
+      (request.cursor.size() != sizeof(Place) ||
+       !records_.get(name(Shelf::kChange, request.cursor)))) {
     reply.refusal = Refusal::kMalformed;
     return;
   }
-  Place place =
-      past_jumps(std::max(goes_on ? number_in(ask.cursor) : first_place_of(first), root_.swept));
+  Place place = past_jumps(
+      std::max(goes_on ? number_in(request.cursor) : first_place_of(first), root_.swept));
   const size_t most = FAULT_POINT(keyspace_event_page_is_short) ? 2 : kPageRecords;
   for (size_t read = 1, bytes = 0; revision_at(place) <= status.revision; ++read) {
     Mark mark;
@@ -167,9 +169,9 @@ void View::read_events(const Request& ask, Reply& reply) {
     Pair pair = pair_at(place, sharers.empty() ? std::string_view() : sharers.back(), &mark);
     if (!sharers.empty()) sharers.pop_back();
     bytes += mark.key_bytes + mark.value_bytes;
-    if (ask.step.keys.key.empty() || ask.step.keys.contains(pair.key)) {
+    if (request.step.keys.key.empty() || request.step.keys.contains(pair.key)) {
       reply.events.push_back({std::move(pair)});
-      if (ask.step.wants_previous && mark.version != 1) {
+      if (request.step.wants_previous && mark.version != 1) {
         reply.events.back().previous = pair_at(mark.earlier[0], reply.events.back().pair.key);
         bytes += mark.key_bytes + mark.earlier_value_bytes;
       }
@@ -201,21 +203,21 @@ std::vector<std::string> View::keys_of(int64_t lease, std::string_view from, siz
   return keys;
 }
 
-void View::read_lease_keys(const Request& ask, Reply& reply) {
+void View::read_lease_keys(const Request& request, Reply& reply) {
   constexpr int64_t kKeysMax = 4 * kPageBytes / kKeyBytesMax;
-  const int64_t limit = ask.step.selection.limit;
+  const int64_t limit = request.step.selection.limit;
   const auto most = size_t(limit > 0 ? std::min(limit, kKeysMax) : kKeysMax);
-  const Lease found = lease(ask.leases[0]);
-  if (ask.cursor.empty()) reply.leases = {found};
+  const Lease found = lease(request.leases[0]);
+  if (request.cursor.empty()) reply.leases = {found};
   if (found.granted_seconds == 0) return;
-  for (std::string& key : keys_of(found.id, ask.cursor, most + 1))
+  for (std::string& key : keys_of(found.id, request.cursor, most + 1))
     (reply.step.pairs.size() < most ? reply.step.pairs.emplace_back().key : reply.cursor) =
         std::move(key);
 }
 
-void View::read_leases(const Request& ask, Reply& reply) {
+void View::read_leases(const Request& request, Reply& reply) {
   records_.visit(
-      name(Shelf::kLease, ask.cursor), behind(name(Shelf::kLease)),
+      name(Shelf::kLease, request.cursor), behind(name(Shelf::kLease)),
       [&](std::string_view found, std::string_view bytes) {
         const int64_t seconds = stored_as<LeaseRecord>(bytes, records_).seconds;
         if (reply.leases.size() == kPageRecords)

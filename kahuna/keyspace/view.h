@@ -34,9 +34,9 @@ class View {
   std::vector<std::string> keys_of(int64_t lease, std::string_view from, size_t most);
 
   // A page each.
-  void read_events(const Request& ask, Reply& reply);
-  void read_lease_keys(const Request& ask, Reply& reply);
-  void read_leases(const Request& ask, Reply& reply);
+  void read_events(const Request& request, Reply& reply);
+  void read_lease_keys(const Request& request, Reply& reply);
+  void read_leases(const Request& request, Reply& reply);
 
  protected:
   std::string name(Shelf shelf, std::string_view rest = {}) const;

@@ -7,8 +7,11 @@ namespace kahuna::sim {
 
 class Machine::HeldStream final : public Stream, private StreamHandler {
  public:
-  HeldStream(Machine& machine, std::unique_ptr<Stream> stream, bool greets)
-      : machine_(machine), stream_(std::move(stream)), peer_(stream_->peer()), greets_(greets) {
+  HeldStream(Machine& machine, std::unique_ptr<Stream> stream, bool has_handshake)
+      : machine_(machine),
+        stream_(std::move(stream)),
+        peer_(stream_->peer()),
+        has_handshake_(has_handshake) {
     machine_.streams_.push_back(this);
   }
   ~HeldStream() override {
@@ -24,7 +27,7 @@ class Machine::HeldStream final : public Stream, private StreamHandler {
   size_t write(ByteView bytes) override {
     held_ += as_text(bytes);
     if (!std::ranges::count(machine_.written_, this)) machine_.written_.push_back(this);
-    if (!std::exchange(greets_, false)) machine_.is_step_ = machine_.step_.sends = true;
+    if (!std::exchange(has_handshake_, false)) machine_.is_step_ = machine_.step_.sends = true;
     machine_.await_end_of_turn();
     return bytes.size();
   }
@@ -67,7 +70,7 @@ class Machine::HeldStream final : public Stream, private StreamHandler {
   const Address peer_;
   StreamHandler* handler_ = nullptr;
   std::string held_, released_;
-  bool greets_, loses_reply_ = false, is_closed_ = false;
+  bool has_handshake_, loses_reply_ = false, is_closed_ = false;
 };
 
 Machine::Machine(World& world, size_t number, std::string name, MachineOptions options,
@@ -123,9 +126,9 @@ void Machine::connect(const Address& address, Duration timeout,
   if (!is_running()) return;
   world_.host(handle_).network->connect(
       address, timeout,
-      [this, greets = address.port == kNativePort,
+      [this, has_handshake = address.port == kNativePort,
        done = std::move(done)](Result<std::unique_ptr<Stream>> stream) mutable {
-        if (stream) stream = std::make_unique<HeldStream>(*this, std::move(*stream), greets);
+        if (stream) stream = std::make_unique<HeldStream>(*this, std::move(*stream), has_handshake);
         done(std::move(stream));
       });
 }

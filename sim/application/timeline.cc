@@ -15,12 +15,12 @@ std::string one_line(std::string_view text) {
   return text::printable(text.substr(0, Timeline::kTextBytesMax)) + (is_long ? "..." : "");
 }
 
-std::string line_at(TrueTime at, std::string_view who, std::string_view text,
+std::string line_at(TrueTime at, std::string_view subject, std::string_view text,
                     const RunReport& report) {
   size_t width = 5;
   for (const std::string& name : report.recording.machines) width = std::max(width, name.size());
   return fmt::format("{:11.4f}  {:<{}}  {}",
-                     static_cast<double>((at - report.faults_from).nanos()) / 1e9, who, width,
+                     static_cast<double>((at - report.faults_from).nanos()) / 1e9, subject, width,
                      text);
 }
 

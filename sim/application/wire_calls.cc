@@ -8,7 +8,7 @@ namespace kahuna::sim {
 namespace {
 
 // The texts and numbers of RESP, without its types and lengths.
-std::string resp_words(std::string_view bytes) {
+std::string resp_arguments(std::string_view bytes) {
   std::string words;
   const auto add = [&](std::string_view word) { (words += words.empty() ? "" : " ") += word; };
   while (!bytes.empty() && words.size() <= Timeline::kTextBytesMax) {
@@ -39,15 +39,15 @@ void WireCalls::on_send(std::string_view bytes) {
     call_ = timeline_.begin(machine_, http_line(bytes));
     return;
   }
-  const std::string words = resp_words(bytes);
-  const bool is_greeting = words.starts_with("HELLO") || words.starts_with("CLIENT ");
-  if (!is_greeting) call_ = timeline_.begin(machine_, words);
+  const std::string words = resp_arguments(bytes);
+  const bool is_handshake = words.starts_with("HELLO") || words.starts_with("CLIENT ");
+  if (!is_handshake) call_ = timeline_.begin(machine_, words);
 }
 
 void WireCalls::on_data(std::string_view bytes) {
   if (!call_) return;
   const bool is_redis = port_ == kRedisPort;
-  const std::string reply = is_redis ? resp_words(bytes) : std::string(http_line(bytes));
+  const std::string reply = is_redis ? resp_arguments(bytes) : std::string(http_line(bytes));
   const bool has_failed = is_redis ? bytes.starts_with('-') : bytes.starts_with("HTTP/1.1 5");
   const CallOutcome outcome = !has_failed                         ? CallOutcome::kOk
                               : bytes.contains("outcome unknown") ? CallOutcome::kUnknown

@@ -143,10 +143,10 @@ class ValueRules {
 }  // namespace
 
 Judgement check_values(const History& history, uint64_t search_steps_max) {
-  Judgement judgement;
+  Judgement result;
   for (const KeyHistory& key : split_by_key(history)) {
     const size_t operations = key.done.size() + key.doubtful.size() + key.looks.size();
-    judgement.checked += operations;
+    result.checked += operations;
     std::string broken = ValueRules(history, key).broken();
     Finding searched = Finding::kUndecided;
     if (broken.empty() && operations <= kSearchedOperationsMax)
@@ -156,9 +156,9 @@ Judgement check_values(const History& history, uint64_t search_steps_max) {
       return {.finding = Finding::kViolation,
               .kind = "linearizability",
               .text = "key " + history.text(key.key) + ": " + broken};
-    judgement.undecided += searched == Finding::kUndecided;
+    result.undecided += searched == Finding::kUndecided;
   }
-  return judgement;
+  return result;
 }
 
 }  // namespace kahuna::sim

@@ -120,26 +120,26 @@ const char* summary_of(Finding finding) {
   return "";
 }
 
-void print_text(const HistoryJudgement& judgement, Isolation level) {
-  if (judgement.operations > 0)
-    console::print("{} operations: {}\n", judgement.operations,
-                   summary_of(judgement.of_operations.finding));
-  if (judgement.transactions > 0)
-    console::print("{} transactions, {}: {}\n", judgement.transactions, name_of(level),
-                   summary_of(judgement.of_transactions.finding));
-  if (judgement.others > 0)
-    console::print("{} operations of other families: not checked\n", judgement.others);
-  if (judgement.operations + judgement.transactions + judgement.others == 0)
+void print_text(const HistoryJudgement& result, Isolation level) {
+  if (result.operations > 0)
+    console::print("{} operations: {}\n", result.operations,
+                   summary_of(result.of_operations.finding));
+  if (result.transactions > 0)
+    console::print("{} transactions, {}: {}\n", result.transactions, name_of(level),
+                   summary_of(result.of_transactions.finding));
+  if (result.others > 0)
+    console::print("{} operations of other families: not checked\n", result.others);
+  if (result.operations + result.transactions + result.others == 0)
     console::print("the history is empty\n");
-  console::print("{}{}\n", judgement.text(), verdict_of(judgement.finding()));
+  console::print("{}{}\n", result.text(), verdict_of(result.finding()));
 }
 
-void print_json(const HistoryJudgement& judgement, Isolation level) {
-  std::string verdict = verdict_of(judgement.finding());
+void print_json(const HistoryJudgement& result, Isolation level) {
+  std::string verdict = verdict_of(result.finding());
   std::transform(verdict.begin(), verdict.end(), verdict.begin(),
                  [](char c) { return static_cast<char>(c | 0x20); });
   std::vector<std::string> found;
-  for (const Judgement* each : {&judgement.of_operations, &judgement.of_transactions}) {
+  for (const Judgement* each : {&result.of_operations, &result.of_transactions}) {
     if (each->finding == Finding::kOk) continue;
     const bool is_open = each->finding == Finding::kUndecided;
     found.push_back(text::Object()
@@ -148,9 +148,9 @@ void print_json(const HistoryJudgement& judgement, Isolation level) {
                         .take());
   }
   text::Object out;
-  out.text("verdict", verdict).number("operations", judgement.operations);
-  out.number("transactions", judgement.transactions).number("not_judged", judgement.others);
-  out.number("not_checked", judgement.others);
+  out.text("verdict", verdict).number("operations", result.operations);
+  out.number("transactions", result.transactions).number("not_judged", result.others);
+  out.number("not_checked", result.others);
   console::write(out.text("isolation", name_of(level)).list("found", found).take() + "\n");
 }
 
@@ -178,18 +178,18 @@ std::string HistoryJudgement::text() const {
 }
 
 HistoryJudgement check_history(const History& history, Isolation level) {
-  HistoryJudgement judgement;
+  HistoryJudgement result;
   for (const Operation& op : history.operations())
-    ++(op.is_transaction() ? judgement.transactions
-       : op.is_register()  ? judgement.operations
-                           : judgement.others);
-  judgement.of_operations = check_registers(history);
-  if (judgement.of_operations.finding != Finding::kViolation) {
+    ++(op.is_transaction() ? result.transactions
+       : op.is_register()  ? result.operations
+                           : result.others);
+  result.of_operations = check_registers(history);
+  if (result.of_operations.finding != Finding::kViolation) {
     Judgement stamps = check_stamps(history);
-    if (stamps.finding == Finding::kViolation) judgement.of_operations = std::move(stamps);
+    if (stamps.finding == Finding::kViolation) result.of_operations = std::move(stamps);
   }
-  judgement.of_transactions = check_isolation(history, {.level = level});
-  return judgement;
+  result.of_transactions = check_isolation(history, {.level = level});
+  return result;
 }
 
 Result<History> read_history(const std::string& path) {
@@ -228,17 +228,17 @@ int run_check_command(int argc, char** argv) {
   }
   const auto history = read_history(options->file);
   if (!history) return refuse(history.error(), json);
-  const HistoryJudgement judgement = check_history(*history, options->level);
-  if (judgement.finding() == Finding::kViolation && times_contradict_lines(*history))
+  const HistoryJudgement result = check_history(*history, options->level);
+  if (result.finding() == Finding::kViolation && times_contradict_lines(*history))
     console::print_error(
         "kahuna check: warning: the order of the lines counts, and the field \"time\" gives "
         "another "
         "one; sort the lines if they come from several files\n");
   if (options->json)
-    print_json(judgement, options->level);
+    print_json(result, options->level);
   else
-    print_text(judgement, options->level);
-  return status_of(judgement.finding());
+    print_text(result, options->level);
+  return status_of(result.finding());
 }
 
 }  // namespace kahuna::sim

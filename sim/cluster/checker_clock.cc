@@ -26,12 +26,12 @@ Judgement check_clock(const History& history, const ClockBounds& bounds) {
   constexpr Duration kLeadAfterFailover = Duration::seconds(3);
   // Members estimate each other's clocks over the network.
   constexpr Duration kEstimateError = Duration::millis(500);
-  Judgement judgement;
+  Judgement result;
   for (OperationNumber number = 0; number < history.operations().size(); ++number) {
     const Operation& op = history.operations()[number];
     if (!op.is_ok() || op.reply.version == kNoStamp || op.completed_at >= bounds.sound_until)
       continue;
-    ++judgement.checked;
+    ++result.checked;
     const int64_t true_ms = (bounds.epoch.nanos() + op.completed_at.nanos()) / 1'000'000;
     const int64_t lead_ms =
         static_cast<int64_t>(client::millis_of(Timestamp(op.reply.version))) - true_ms;
@@ -41,15 +41,14 @@ Judgement check_clock(const History& history, const ClockBounds& bounds) {
     const Duration allowed = bounds.skew + drift + kEstimateError +
                              (is_after_failover ? kLeadAfterFailover : Duration());
     if (lead_ms <= allowed.millis()) continue;
-    judgement.finding = Finding::kViolation;
-    judgement.kind = "clock";
-    judgement.text =
-        fmt::format("the cluster's clock is {} ms ahead {}; {} ms are allowed\n  {}", lead_ms,
-                    is_after_failover ? "after failovers" : "without a failover", allowed.millis(),
-                    history.describe(number));
+    result.finding = Finding::kViolation;
+    result.kind = "clock";
+    result.text = fmt::format("the cluster's clock is {} ms ahead {}; {} ms are allowed\n  {}",
+                              lead_ms, is_after_failover ? "after failovers" : "without a failover",
+                              allowed.millis(), history.describe(number));
     break;
   }
-  return judgement;
+  return result;
 }
 
 ClockWatch::ClockWatch(World& world, Cluster& cluster) : world_(world), cluster_(cluster) {

@@ -205,13 +205,13 @@ Result<> eval(Actor& actor, size_t count) {
       "return new";
   const size_t keys = actor.random.between(1, 2);
   Request& first = begin(actor, keys, keys);
-  redis::Command words{"EVAL", kScript, std::to_string(keys)};
-  for (const size_t account : first.keys) words.push_back(actor.round.key(account));
-  for (const size_t account : first.keys) words.push_back(std::to_string(first.adds[account]));
+  redis::Command arguments{"EVAL", kScript, std::to_string(keys)};
+  for (const size_t account : first.keys) arguments.push_back(actor.round.key(account));
+  for (const size_t account : first.keys) arguments.push_back(std::to_string(first.adds[account]));
   std::vector requests{&first};
   while (requests.size() < count)
     requests.push_back(&begin_request(actor.issuer, actor.round, actor.arrival, first));
-  const auto replies = actor.redis->call(actor.s, std::vector(count, words));
+  const auto replies = actor.redis->call(actor.s, std::vector(count, arguments));
   Result<> last;
   for (size_t i = 0; i < count; ++i) last = end_redis(actor, *requests[i], replies[i]);
   return last;
@@ -230,8 +230,8 @@ Result<> push_and_pop(Actor& actor) {
   RETURN_IF_ERROR(end(actor, push, redis_outcome(exec(actor, commands))));
   Request& pop = begin_request(actor.issuer, round, actor.arrival,
                                {.kind = "BRPOP", .keys = {first, first + 1}});
-  const redis::Command words{"BRPOP", round.key(first), round.key(first + 1), "10"};
-  const redis::Value reply = actor.redis->call(actor.s, std::array{words})[0];
+  const redis::Command arguments{"BRPOP", round.key(first), round.key(first + 1), "10"};
+  const redis::Value reply = actor.redis->call(actor.s, std::array{arguments})[0];
   Result<> outcome = redis_outcome(reply);
   if (outcome && reply.items.size() != 2) outcome = fail(ErrorCode::kTimeout, "it finds no job");
   if (outcome) pop.popped = reply.items[1].text;

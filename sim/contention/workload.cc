@@ -143,9 +143,9 @@ Judgement check_rounds(const History& history, const Family*) {
   Judgement all;
   if (!history.contention_transcript()) return all;
   for (const Round& round : history.contention_transcript()->rounds) {
-    Judgement judgement = check_round(round);
-    if (judgement.finding != Finding::kOk) return judgement;
-    all.checked += judgement.checked;
+    Judgement result = check_round(round);
+    if (result.finding != Finding::kOk) return result;
+    all.checked += result.checked;
   }
   return all;
 }

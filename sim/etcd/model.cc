@@ -28,10 +28,11 @@ bool holds(const Compare& compare, const State& state) {
   std::vector<Pair> pairs = pairs_in(state, compare.keys);
   if (pairs.empty() && by_value) return false;
   if (pairs.empty()) pairs.emplace_back();
-  const Rank asked = by_value ? Rank(0, compare.value) : Rank(compare.number, "");
+  const Rank requested = by_value ? Rank(0, compare.value) : Rank(compare.number, "");
   return std::ranges::all_of(pairs, [&](const Pair& pair) {
     const Rank found = rank_of(pair, compare.field);
-    const bool by_relation[] = {found == asked, found > asked, found < asked, found != asked};
+    const bool by_relation[] = {found == requested, found > requested, found < requested,
+                                found != requested};
     return by_relation[size_t(compare.relation)];
   });
 }
@@ -77,11 +78,11 @@ struct Execution {
   }
 
   StepReply read(const Step& step) {
-    const int64_t asked = step.selection.revision;
-    if (asked == 0) return selected(pairs_in(state, step.keys), step.selection);
-    effect.revisions.push_back(asked);
-    if (states.contains(asked))
-      return selected(pairs_in(states.at(asked), step.keys), step.selection);
+    const int64_t requested = step.selection.revision;
+    if (requested == 0) return selected(pairs_in(state, step.keys), step.selection);
+    effect.revisions.push_back(requested);
+    if (states.contains(requested))
+      return selected(pairs_in(states.at(requested), step.keys), step.selection);
     effect.lacks_state = true;
     return {};
   }

@@ -354,13 +354,13 @@ class LockModel {
     const Duration wait = test_.tolerance() * 3;
     const Time requested = test_.now();
     enqueue(false, wait);
-    const auto impatient = std::prev(waiters_.end());
+    const auto short_waiter = std::prev(waiters_.end());
     settle();
     enqueue(true, kLongWait);
-    const auto grant = await_reply(*impatient, wait * 2);
+    const auto grant = await_reply(*short_waiter, wait * 2);
     test_.expect(grant && !grant->granted && test_.now() - requested >= wait / 2,
                  "a waiter is refused when its wait is over");
-    waiters_.erase(impatient);
+    waiters_.erase(short_waiter);
   }
 
   // A waiter closes its connection, or its owner unlocks.

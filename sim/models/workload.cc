@@ -144,15 +144,15 @@ class ModelsGenerator final : public Generator {
 };
 
 Judgement check_models(const History& history, const Family* family) {
-  Judgement judgement;
+  Judgement result;
   for (OperationNumber number = 0; number < history.operations().size(); ++number) {
     const Operation& op = history.operations()[number];
     if (op.family != family) continue;
-    ++judgement.checked;
+    ++result.checked;
     if (op.function == Function::kExists)
       return {Finding::kViolation, "model", std::string(history.note(number))};
   }
-  return judgement;
+  return result;
 }
 
 }  // namespace

@@ -64,11 +64,11 @@ Judgement check_records(const History& history, const Family* family) {
   Judgement all;
   if (!history.records_transcript()) return all;
   for (const Round& round : history.records_transcript()->rounds) {
-    Judgement judgement = check_round(round);
-    if (judgement.finding == Finding::kViolation) return judgement;
-    if (judgement.finding == Finding::kUndecided) all.finding = Finding::kUndecided;
-    all.checked += judgement.checked;
-    all.undecided += judgement.undecided;
+    Judgement result = check_round(round);
+    if (result.finding == Finding::kViolation) return result;
+    if (result.finding == Finding::kUndecided) all.finding = Finding::kUndecided;
+    all.checked += result.checked;
+    all.undecided += result.undecided;
   }
   for (const Operation& op : history.operations())
     if (op.family == family && op.function == http::kViolation)

@@ -140,7 +140,8 @@ class Trial {
 
   // `written`: a new key, which a refused request must not leave behind.
   template <class Start>
-  void judge(const std::string& what, bool is_allowed, const std::string& written, Start start) {
+  void check_access(const std::string& what, bool is_allowed, const std::string& written,
+                    Start start) {
     const ErrorCode code = visit_.call(start);
     allowed_ += code == ErrorCode::kOk;
     refused_ += code == ErrorCode::kDenied;
@@ -161,10 +162,10 @@ class Trial {
 
   void try_one_key(Client& client) {
     const std::string key = draw_key();
-    judge("a read of " + key, has(Right::kRead, key), "",
-          [&](Host&, auto done) { client.get(key, {}, done); });
-    judge("a write of " + key, has(Right::kWrite, key), key,
-          [&](Host&, auto done) { client.set(key, "v", {}, done); });
+    check_access("a read of " + key, has(Right::kRead, key), "",
+                 [&](Host&, auto done) { client.get(key, {}, done); });
+    check_access("a write of " + key, has(Right::kWrite, key), key,
+                 [&](Host&, auto done) { client.set(key, "v", {}, done); });
   }
 
   void try_several_keys(Client& client) {
@@ -180,21 +181,21 @@ class Trial {
     };
     switch (s_.random().below(6)) {
       case 0:
-        return judge("a scan of " + prefix, has(Right::kRead, prefix), "",
-                     [&](Host&, auto done) { client.scan(bucket, "", 1, {}, done); });
+        return check_access("a scan of " + prefix, has(Right::kRead, prefix), "",
+                            [&](Host&, auto done) { client.scan(bucket, "", 1, {}, done); });
       case 1:
-        return judge(
+        return check_access(
             fmt::format("a transaction from {} to {} and {}", prefix, key, other),
             writes && has(Right::kWrite, other) && has(Right::kRead, prefix), key,
             [&](Host& host, auto done) { client::run(host, client, {}, scans_and_writes, done); });
       case 2:
-        return judge(fmt::format("a script from {} to {}", other, key),
-                     writes && has(Right::kRead, other), key, [&](Host& host, auto done) {
-                       client::run_script(host, client,
-                                          {.text = "get @from\nset @to 1",
-                                           .parameters = {{"@from", other}, {"@to", key}}},
-                                          done);
-                     });
+        return check_access(fmt::format("a script from {} to {}", other, key),
+                            writes && has(Right::kRead, other), key, [&](Host& host, auto done) {
+                              client::run_script(host, client,
+                                                 {.text = "get @from\nset @to 1",
+                                                  .parameters = {{"@from", other}, {"@to", key}}},
+                                                 done);
+                            });
       case 3: return try_in_a_transaction(client, key);
       case 4: return try_a_kind_of_nodes(client, key);
       default: return try_lease(client, key);
@@ -210,20 +211,21 @@ class Trial {
         found ? end({}) : end(fail(found.error()));
       });
     };
-    judge("a transaction that locks " + key, has(Right::kWrite, key), "",
-          [&](Host& host, auto done) { client::run(host, client, {}, locks, done); });
-    judge("a transaction in the partition of " + key, has(Right::kRead, key), "",
-          [&](Host& host, auto done) {
-            client::run(host, client, {.one_partition = true}, reads, done);
-          });
+    check_access("a transaction that locks " + key, has(Right::kWrite, key), "",
+                 [&](Host& host, auto done) { client::run(host, client, {}, locks, done); });
+    check_access("a transaction in the partition of " + key, has(Right::kRead, key), "",
+                 [&](Host& host, auto done) {
+                   client::run(host, client, {.one_partition = true}, reads, done);
+                 });
   }
 
   void try_a_kind_of_nodes(Client& client, const std::string& key) {
     constexpr partition::CommandKind kUnknownKind{127};
     for (const auto kind : {node::kFrontendRequest, node::kUsersRecordRequest, partition::kListPart,
                             partition::kLeaseDrop, partition::kPrepare, kUnknownKind})
-      judge(fmt::format("a request of kind {}", int(kind)), false, "",
-            [&](Host&, auto done) { client.ask({.kind = uint8_t(kind), .key = key}, done); });
+      check_access(
+          fmt::format("a request of kind {}", int(kind)), false, "",
+          [&](Host&, auto done) { client.ask({.kind = uint8_t(kind), .key = key}, done); });
   }
 
   void try_lease(Client& client, const std::string& key) {
@@ -236,8 +238,8 @@ class Trial {
           client::put_under_lease(root, key, "v", lease, {}, done);
         }) != ErrorCode::kOk)
       return;
-    judge("the end of the lease of " + key, has(Right::kWrite, key), "",
-          [&](Host&, auto done) { client::revoke_lease(client, lease, {}, done); });
+    check_access("the end of the lease of " + key, has(Right::kWrite, key), "",
+                 [&](Host&, auto done) { client::revoke_lease(client, lease, {}, done); });
   }
 
   Stage& s_;

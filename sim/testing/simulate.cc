@@ -41,9 +41,9 @@ Result<> Process::transaction(const std::function<Result<>(Suspend, client::Tran
 
 namespace {
 
-int run_words(std::vector<std::string> words, const std::function<int(int, char**)>& run) {
+int run_words(std::vector<std::string> args, const std::function<int(int, char**)>& run) {
   std::vector<char*> pointers;
-  for (std::string& word : words) pointers.push_back(word.data());
+  for (std::string& word : args) pointers.push_back(word.data());
   return run(static_cast<int>(pointers.size()), pointers.data());
 }
 
@@ -51,14 +51,14 @@ int run_words(std::vector<std::string> words, const std::function<int(int, char*
 
 bool simulate(const Body& test, const Options& options) {
   set_own_application([test] { return fiber_application(test); });
-  std::vector<std::string> words = {"sim", "--drive", std::string(kOwnApplication), "--nodes",
-                                    std::to_string(options.nodes)};
-  if (!options.faults.empty()) words.insert(words.end(), {"--faults", options.faults});
+  std::vector<std::string> args = {"sim", "--drive", std::string(kOwnApplication), "--nodes",
+                                   std::to_string(options.nodes)};
+  if (!options.faults.empty()) args.insert(args.end(), {"--faults", options.faults});
   const char* variable = std::getenv("KAHUNA_REPLAY");
   std::string replay = options.replay.empty() && variable ? variable : options.replay;
   const bool searches = replay.empty();
   if (searches) {
-    std::vector<std::string> search = words;
+    std::vector<std::string> search = args;
     search.push_back(
         fmt::format("--seeds={}..{}", options.first_seed, options.first_seed + options.seeds - 1));
     const int status = run_words(search, [&](int count, char** arguments) {
@@ -71,9 +71,9 @@ bool simulate(const Body& test, const Options& options) {
     console::flush();
     if (replay.empty()) return status == kExitPass;
   }
-  words.insert(words.end(), {"--replay", replay, "--replay-line", "KAHUNA_REPLAY=" + replay});
-  if (!options.report.empty()) words.insert(words.end(), {"--report", options.report});
-  return run_words(words, run_command) == kExitPass && !searches;
+  args.insert(args.end(), {"--replay", replay, "--replay-line", "KAHUNA_REPLAY=" + replay});
+  if (!options.report.empty()) args.insert(args.end(), {"--report", options.report});
+  return run_words(args, run_command) == kExitPass && !searches;
 }
 
 }  // namespace kahuna::sim::app

@@ -193,11 +193,11 @@ class CounterChecker {
 
 Judgement check_counters(const History& history, const Family* family) {
   uint64_t undecided = 0;
-  Judgement judgement =
+  Judgement result =
       check_each_key(history, family, "counter", "counter",
                      [&](const Operations& ops) { return CounterChecker(ops).check(undecided); });
-  judgement.undecided = undecided;
-  return judgement;
+  result.undecided = undecided;
+  return result;
 }
 
 }  // namespace

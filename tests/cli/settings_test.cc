@@ -10,21 +10,21 @@ namespace kahuna::cli {
 namespace {
 
 // The server's options, or what it says instead.
-struct Told {
+struct Reported {
   std::optional<ServerOptions> options;
   std::string error;
 };
-Told server(std::vector<std::string> words) {
+Reported server(std::vector<std::string> words) {
   words.insert(words.begin(), "server");
   ::testing::internal::CaptureStderr();
   const auto parsed = parse_words(std::move(words));
-  Told told{.error = ::testing::internal::GetCapturedStderr()};
-  if (parsed) told.options = options_of(parsed);
-  return told;
+  Reported reported{.error = ::testing::internal::GetCapturedStderr()};
+  if (parsed) reported.options = options_of(parsed);
+  return reported;
 }
 
 // The same setting in each place where it may stand.
-std::vector<Told> everywhere(const std::string& flag, const std::string& value) {
+std::vector<Reported> everywhere(const std::string& flag, const std::string& value) {
   std::string variable = "KAHUNA_" + flag;
   for (char& c : variable) c = static_cast<char>(std::toupper(c));
   const std::vector<std::string> more =
@@ -33,7 +33,7 @@ std::vector<Told> everywhere(const std::string& flag, const std::string& value) 
     words.insert(words.end(), more.begin(), more.end());
     return server(std::move(words));
   };
-  std::vector<Told> all = {with({"--" + flag, value}), with({"--" + flag + "=" + value})};
+  std::vector<Reported> all = {with({"--" + flag, value}), with({"--" + flag + "=" + value})};
   {
     const Environment environment(variable.c_str(), value);
     all.push_back(with({}));
@@ -48,36 +48,37 @@ std::vector<Told> everywhere(const std::string& flag, const std::string& value) 
 
 TEST(Settings, WhiteSpaceAtTheEndsIsDroppedEverywhere) {
   for (const std::string value : {"/var/lib/kahuna ", " /var/lib/kahuna\r"})
-    for (const Told& told : everywhere("data", value)) {
-      ASSERT_TRUE(told.options) << told.error;
-      EXPECT_EQ(told.options->data, "/var/lib/kahuna");
+    for (const Reported& reported : everywhere("data", value)) {
+      ASSERT_TRUE(reported.options) << reported.error;
+      EXPECT_EQ(reported.options->data, "/var/lib/kahuna");
     }
-  for (const Told& told : everywhere("name", "n1 ")) {
-    ASSERT_TRUE(told.options) << told.error;
-    EXPECT_EQ(told.options->name, "n1");
+  for (const Reported& reported : everywhere("name", "n1 ")) {
+    ASSERT_TRUE(reported.options) << reported.error;
+    EXPECT_EQ(reported.options->name, "n1");
   }
-  for (const Told& told : everywhere("partitions", " 4\r")) {
-    ASSERT_TRUE(told.options) << told.error;
-    EXPECT_EQ(told.options->partitions, 4u);
+  for (const Reported& reported : everywhere("partitions", " 4\r")) {
+    ASSERT_TRUE(reported.options) << reported.error;
+    EXPECT_EQ(reported.options->partitions, 4u);
   }
-  for (const Told& told : everywhere("founders", "n1 = 127.0.0.1:2073, n2=127.0.0.1:2083 , ")) {
-    ASSERT_TRUE(told.options) << told.error;
-    ASSERT_EQ(told.options->founders.size(), 2u);
-    EXPECT_EQ(told.options->founders[1].first, "n2");
-    EXPECT_EQ(told.options->founders[1].second, (Address{"127.0.0.1", 2083}));
+  for (const Reported& reported :
+       everywhere("founders", "n1 = 127.0.0.1:2073, n2=127.0.0.1:2083 , ")) {
+    ASSERT_TRUE(reported.options) << reported.error;
+    ASSERT_EQ(reported.options->founders.size(), 2u);
+    EXPECT_EQ(reported.options->founders[1].first, "n2");
+    EXPECT_EQ(reported.options->founders[1].second, (Address{"127.0.0.1", 2083}));
   }
-  for (const Told& told : everywhere("join", "127.0.0.1:1, 127.0.0.1:2 ")) {
-    ASSERT_TRUE(told.options) << told.error;
-    EXPECT_EQ(told.options->join, (std::vector<Address>{{"127.0.0.1", 1}, {"127.0.0.1", 2}}));
+  for (const Reported& reported : everywhere("join", "127.0.0.1:1, 127.0.0.1:2 ")) {
+    ASSERT_TRUE(reported.options) << reported.error;
+    EXPECT_EQ(reported.options->join, (std::vector<Address>{{"127.0.0.1", 1}, {"127.0.0.1", 2}}));
   }
 }
 
 TEST(Settings, ImplausibleValuesAreRefusedEverywhere) {
   const auto expect_refused = [](const std::string& flag, const std::string& value,
                                  const std::string& why) {
-    for (const Told& told : everywhere(flag, value)) {
-      EXPECT_FALSE(told.options) << flag << " " << value;
-      EXPECT_NE(told.error.find(why), std::string::npos) << flag << ": " << told.error;
+    for (const Reported& reported : everywhere(flag, value)) {
+      EXPECT_FALSE(reported.options) << flag << " " << value;
+      EXPECT_NE(reported.error.find(why), std::string::npos) << flag << ": " << reported.error;
     }
   };
   expect_refused("data", "\"/var/lib/kahuna\"", "has quotes around it");
@@ -94,11 +95,11 @@ TEST(Settings, ImplausibleValuesAreRefusedEverywhere) {
 }
 
 TEST(Settings, AnErrorNamesThePlace) {
-  const std::vector<Told> told = everywhere("data", "~/x");
-  ASSERT_EQ(told.size(), 4u);
-  EXPECT_EQ(told[0].error.rfind("--data: ", 0), 0u) << told[0].error;
-  EXPECT_EQ(told[2].error.rfind("kahuna: KAHUNA_DATA: ", 0), 0u) << told[2].error;
-  EXPECT_NE(told[3].error.find(": line 1: "), std::string::npos) << told[3].error;
+  const std::vector<Reported> reported = everywhere("data", "~/x");
+  ASSERT_EQ(reported.size(), 4u);
+  EXPECT_EQ(reported[0].error.rfind("--data: ", 0), 0u) << reported[0].error;
+  EXPECT_EQ(reported[2].error.rfind("kahuna: KAHUNA_DATA: ", 0), 0u) << reported[2].error;
+  EXPECT_NE(reported[3].error.find(": line 1: "), std::string::npos) << reported[3].error;
   const Environment config("KAHUNA_CONFIG", "\"kahuna.toml\"");
   EXPECT_NE(server({"--data", "d"}).error.find("KAHUNA_CONFIG: '\"kahuna.toml\"' has quotes"),
             std::string::npos);
@@ -187,9 +188,9 @@ TEST(Config, IsReadAsPeopleSaveIt) {
   for (const char c : crlf) wide += {c, '\0'};
   for (const std::string& text : {plain, crlf, "\xef\xbb\xbf" + crlf, wide}) {
     const ConfigFile file(text);
-    const Told told = server({"--config", file.path});
-    ASSERT_TRUE(told.options) << told.error;
-    EXPECT_EQ(told.options->name, "n7");
+    const Reported reported = server({"--config", file.path});
+    ASSERT_TRUE(reported.options) << reported.error;
+    EXPECT_EQ(reported.options->name, "n7");
   }
   const ConfigFile latin("# caf\xe9\n" + plain);
   EXPECT_NE(server({"--config", latin.path}).error.find(latin.path + ": line 1 is not UTF-8"),

@@ -27,10 +27,10 @@ class Batches : public ::testing::Test {
                        {.id = PartitionId(1)},
                        {.id = PartitionId(2), .start_hash = kMiddleHash}}};
     survey_.body = placement::encode_page(halves, "");
-    node_.script = [this](const testing::Asked& asked) -> testing::Told {
-      if (asked.kind == Kind::Survey) return survey_;
-      if (asked.kind == Kind::Commit) return commit_;
-      return {.outcome = asked.key == "k7" ? wire::Outcome::NotSet : wire::Outcome::Done};
+    node_.script = [this](const testing::Asked& request) -> testing::Told {
+      if (request.kind == Kind::Survey) return survey_;
+      if (request.kind == Kind::Commit) return commit_;
+      return {.outcome = request.key == "k7" ? wire::Outcome::NotSet : wire::Outcome::Done};
     };
   }
 
@@ -61,13 +61,13 @@ TEST_F(Batches, EachCommitStaysInOnePartitionAndCarriesTheConditions) {
   EXPECT_EQ(write({.deletes = Revision(3)}).value_or(0), kKeys);
   EXPECT_LE(node_.asked.size(), 4U);
   size_t sent = 0;
-  for (const testing::Asked& asked : node_.asked) {
-    if (asked.kind != Kind::Commit) continue;
-    const auto body = Body<txn::Transaction>::read(asked.body);
+  for (const testing::Asked& request : node_.asked) {
+    if (request.kind != Kind::Commit) continue;
+    const auto body = Body<txn::Transaction>::read(request.body);
     if (!body) FAIL();
     for (const txn::Write* each : all((*body)->writes())) {
       ++sent;
-      ASSERT_EQ(is_left(view_of(each->key())), is_left(asked.key));
+      ASSERT_EQ(is_left(view_of(each->key())), is_left(request.key));
       ASSERT_TRUE(each->deletes() && each->revision() == 3 && each->at() == kLatest.value());
     }
   }
@@ -76,7 +76,8 @@ TEST_F(Batches, EachCommitStaysInOnePartitionAndCarriesTheConditions) {
 
 TEST_F(Batches, LargeValuesMakeSmallerBatches) {
   EXPECT_EQ(write({.value = std::string(2000, 'v')}).value_or(0), kKeys);
-  for (const testing::Asked& asked : node_.asked) EXPECT_LE(asked.body.size(), size_t{256} << 10);
+  for (const testing::Asked& request : node_.asked)
+    EXPECT_LE(request.body.size(), size_t{256} << 10);
 }
 
 TEST_F(Batches, AConflictOrARefusalLeadsToSingleRequests) {

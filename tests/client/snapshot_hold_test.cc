@@ -57,8 +57,8 @@ TEST_F(OneNode, AHoldOutlastsAnOutageAndEndsWithItsOwner) {
 TEST_F(OneNode, APutAttachesItsKeyAgainWhileTheLeaseIsAlive) {
   for (const bool is_alive : {true, false}) {
     node_.asked.clear();
-    node_.script = [&](const testing::Asked& asked) -> testing::Told {
-      if (asked.kind == wire::RequestKind::LeaseAttach)
+    node_.script = [&](const testing::Asked& request) -> testing::Told {
+      if (request.kind == wire::RequestKind::LeaseAttach)
         return {
             .outcome =
                 is_alive || node_.asked.size() == 1 ? wire::Outcome::Done : wire::Outcome::NotFound,
@@ -77,10 +77,11 @@ TEST_F(OneNode, APutAttachesItsKeyAgainWhileTheLeaseIsAlive) {
 }
 
 TEST_F(OneNode, ABucketMayEndWithASlash) {
-  node_.script = [](const testing::Asked& asked) {
-    testing::Told told;
-    if (asked.key == "fruit" || asked.key == "odd/") told.items = {{asked.key + "/1", "v"}};
-    return told;
+  node_.script = [](const testing::Asked& request) {
+    testing::Told response;
+    if (request.key == "fruit" || request.key == "odd/")
+      response.items = {{request.key + "/1", "v"}};
+    return response;
   };
   std::vector<std::string> keys;
   const auto collect = [&](Result<Page> page) { keys.push_back(page.value().items.at(0).key); };

@@ -10,10 +10,10 @@ class SharedBatchedVerbs : public SharedCluster {
  protected:
   SharedBatchedVerbs() : SharedCluster(3, {"--partitions", "4"}) {}
 
-  std::string output_of(std::vector<std::string> words, const std::string& input = "") {
-    words.insert(words.end(), {"--timeout", "60"});
-    const Ran ran = cluster_->run(words, input);
-    EXPECT_EQ(ran.status, 0) << words[0] << ": " << ran.err;
+  std::string output_of(std::vector<std::string> arguments, const std::string& input = "") {
+    arguments.insert(arguments.end(), {"--timeout", "60"});
+    const Ran ran = cluster_->run(arguments, input);
+    EXPECT_EQ(ran.status, 0) << arguments[0] << ": " << ran.err;
     return ran.out;
   }
   static std::string file_of(const std::string& prefix, int keys) {
@@ -41,9 +41,9 @@ TEST_F(SharedBatchedVerbs, KeysOfManyBucketsAreCountedOverSeveralCalls) {
 }
 
 TEST_F(SharedBatchedVerbs, EphemeralKeysAreDeletedInBatchesToo) {
-  std::vector<std::string> words{"put", "--ephemeral"};
-  for (int i = 0; i < 200; ++i) words.insert(words.end(), {"e:" + std::to_string(i), "v"});
-  output_of(words);
+  std::vector<std::string> arguments{"put", "--ephemeral"};
+  for (int i = 0; i < 200; ++i) arguments.insert(arguments.end(), {"e:" + std::to_string(i), "v"});
+  output_of(arguments);
   EXPECT_EQ(output_of({"delete", "--prefix", "e:", "--ephemeral"}), "200\n");
 }
 

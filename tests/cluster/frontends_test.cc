@@ -42,10 +42,10 @@ TEST(Frontends, TheBenchUsesEachWithoutAFailure) {
 }
 
 TEST(Frontends, ABenchWithoutAServerFailsAtOnce) {
-  const std::string nobody = "127.0.0.1:" + std::to_string(reserve_ports(1)[0]);
+  const std::string unused_address = "127.0.0.1:" + std::to_string(reserve_ports(1)[0]);
   for (const char* protocol : {"http", "grpc", "v1"}) {
     const Ran ran = run_kahuna({"bench", "--protocol", protocol, "--workload", "put", "--duration",
-                                "30", "--endpoints", nobody});
+                                "30", "--endpoints", unused_address});
     EXPECT_EQ(ran.status, 3) << protocol;
     EXPECT_EQ(ran.out, "");
   }

@@ -18,10 +18,11 @@ constexpr char kCurl[] = "/usr/bin/curl";
 class Http : public ::testing::Test {
  protected:
   void start(std::vector<std::string> more = {}) {
-    std::vector<std::string> words = {"server",      "--listen", at(ports_[0]),          "--http",
-                                      at(ports_[1]), "--data",   place_.path() + "/data"};
-    words.insert(words.end(), more.begin(), more.end());
-    server_.emplace(words, log_);
+    std::vector<std::string> arguments = {
+        "server",      "--listen", at(ports_[0]),          "--http",
+        at(ports_[1]), "--data",   place_.path() + "/data"};
+    arguments.insert(arguments.end(), more.begin(), more.end());
+    server_.emplace(arguments, log_);
     // It serves HTTP once it serves its own protocol.
     const Ran written =
         run_kahuna({"put", "k", "v", "--timeout", "60", "--endpoints", at(ports_[0])});
@@ -54,9 +55,9 @@ TEST_F(Http, PipelinedRequestsAreAnsweredInOrder) {
   client.send(
       "GET / HTTP/1.1\r\nhost: x\r\n\r\nGET /none HTTP/1.1\r\nhost: x\r\nconnection: "
       "close\r\n\r\n");
-  const std::string heard = client.read_all();
-  EXPECT_TRUE(heard.starts_with("HTTP/1.1 200 ")) << heard;
-  EXPECT_NE(heard.find("Kahuna.ServerHTTP/1.1 404 "), heard.npos) << heard;
+  const std::string received = client.read_all();
+  EXPECT_TRUE(received.starts_with("HTTP/1.1 200 ")) << received;
+  EXPECT_NE(received.find("Kahuna.ServerHTTP/1.1 404 "), received.npos) << received;
 }
 
 TEST_F(Http, SlowSendersAreRefused) {
@@ -79,8 +80,8 @@ TEST_F(Http, AStoppingServerNotifiesItsClients) {
   server_->signal(SIGTERM);
   EXPECT_EQ(old.read_all(), "");
   const std::string goaway("\0\0\x8\7\0\0\0\0\0\x7f\xff\xff\xff\0\0\0\0", 17);
-  const std::string heard = young.read_all();
-  EXPECT_NE(heard.find(goaway), heard.npos) << ::testing::PrintToString(heard);
+  const std::string received = young.read_all();
+  EXPECT_NE(received.find(goaway), received.npos) << ::testing::PrintToString(received);
   EXPECT_EQ(server_->wait(60_s), 0) << read_file(log_);
 }
 

@@ -12,15 +12,15 @@ namespace {
 
 class SharedKeys : public SharedCluster {
  protected:
-  static Ran run(std::vector<std::string> words) { return cluster_->run(std::move(words)); }
-  static void expect(std::vector<std::string> words, const std::string& out, int status = 0) {
-    const Ran ran = run(words);
-    EXPECT_EQ(ran.out, out) << words[0] << " " << words[1] << ": " << ran.err;
-    EXPECT_EQ(ran.status, status) << words[0] << " " << words[1] << ": " << ran.err;
+  static Ran run(std::vector<std::string> arguments) { return cluster_->run(std::move(arguments)); }
+  static void expect(std::vector<std::string> arguments, const std::string& out, int status = 0) {
+    const Ran ran = run(arguments);
+    EXPECT_EQ(ran.out, out) << arguments[0] << " " << arguments[1] << ": " << ran.err;
+    EXPECT_EQ(ran.status, status) << arguments[0] << " " << arguments[1] << ": " << ran.err;
   }
-  static cli::Json json(std::vector<std::string> words) {
-    words.emplace_back("--json");
-    const Ran ran = run(std::move(words));
+  static cli::Json json(std::vector<std::string> arguments) {
+    arguments.emplace_back("--json");
+    const Ran ran = run(std::move(arguments));
     auto read = cli::parse_json(ran.out);
     EXPECT_TRUE(read.has_value()) << ran.out << ran.err;
     return read ? *std::move(read) : cli::Json();

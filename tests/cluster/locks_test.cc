@@ -14,9 +14,9 @@ namespace {
 
 class SharedLocks : public SharedCluster {
  protected:
-  static Ran run(std::vector<std::string> words) {
-    words.insert(words.begin() + 1, {"--endpoints", cluster_->endpoints()});
-    return run_kahuna(words);
+  static Ran run(std::vector<std::string> arguments) {
+    arguments.insert(arguments.begin() + 1, {"--endpoints", cluster_->endpoints()});
+    return run_kahuna(arguments);
   }
   static bool await_waiting(const std::string& lock, const std::string& waiting) {
     for (int i = 0; i < 500; ++i) {

@@ -20,20 +20,20 @@ class Partitions : public ::testing::Test {
   }
 
   // Runs a verb while the load goes on.
-  Ran run(std::vector<std::string> words) {
-    words.insert(words.end(), {"--timeout", "30"});
-    auto ran = std::async(std::launch::async, [&] { return cluster_.run(words); });
+  Ran run(std::vector<std::string> arguments) {
+    arguments.insert(arguments.end(), {"--timeout", "30"});
+    auto ran = std::async(std::launch::async, [&] { return cluster_.run(arguments); });
     load_.await([&] { return ran.wait_for(std::chrono::seconds(0)) == std::future_status::ready; });
     return ran.get();
   }
-  cli::Json json(std::vector<std::string> words) {
-    words.emplace_back("--json");
-    const Ran ran = run(words);
-    EXPECT_EQ(ran.status, 0) << words[0] << ": " << ran.err;
+  cli::Json json(std::vector<std::string> arguments) {
+    arguments.emplace_back("--json");
+    const Ran ran = run(arguments);
+    EXPECT_EQ(ran.status, 0) << arguments[0] << ": " << ran.err;
     return cli::parse_json(ran.out).value_or(cli::Json());
   }
-  void expect_refusal(std::vector<std::string> words, const std::string& text) {
-    const Ran ran = run(std::move(words));
+  void expect_refusal(std::vector<std::string> arguments, const std::string& text) {
+    const Ran ran = run(std::move(arguments));
     EXPECT_EQ(ran.status, 2) << text;
     EXPECT_TRUE(ran.err.contains(text)) << ran.err;
   }
@@ -50,10 +50,10 @@ class Partitions : public ::testing::Test {
     for (const uint16_t port : ports_) {
       const std::string name = "n" + std::to_string(4 + joiners_.size()),
                         data = cluster_.place() + "/" + name;
-      const std::vector<std::string> words{
+      const std::vector<std::string> arguments{
           "server", "--name", name,     "--listen",           "127.0.0.1:" + std::to_string(port),
           "--data", data,     "--join", cluster_.endpoints(), "--loops=2"};
-      joiners_.push_back(std::make_unique<Process>(words, data + ".log"));
+      joiners_.push_back(std::make_unique<Process>(arguments, data + ".log"));
     }
   }
 

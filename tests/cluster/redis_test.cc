@@ -20,10 +20,10 @@ constexpr size_t kRequestsMib = 512, kIdleBytes = kSanitized ? 8192 : 4096, kSer
 class Redis : public ::testing::Test {
  protected:
   void SetUp() override {
-    const std::vector<std::string> words = {
+    const std::vector<std::string> arguments = {
         "server",      "--listen", at(ports_[0]),           "--redis",
         at(ports_[1]), "--data",   place_.path() + "/data", "--loops=3"};
-    server_.emplace(words, log_);
+    server_.emplace(arguments, log_);
     const Ran written =
         run_kahuna({"put", "k", "v", "--timeout", "60", "--endpoints", at(ports_[0])});
     ASSERT_EQ(written.status, 0) << written.err << read_file(log_);
@@ -85,9 +85,9 @@ TEST_F(Redis, AnnouncedSizesTakeNoMemory) {
   const size_t before = memory_mib();
   std::deque<Socket> clients;
   for (int i = 0; i < 200; ++i) clients.emplace_back(ports_[1]).send("*1000000\r\n$500000000\r\nx");
-  Socket words(ports_[1]), word(ports_[1]);
-  words.send("*2000000000\r\n");
-  EXPECT_EQ(words.read_to("\n"), "-ERR Protocol error: invalid multibulk length\r\n");
+  Socket arguments(ports_[1]), word(ports_[1]);
+  arguments.send("*2000000000\r\n");
+  EXPECT_EQ(arguments.read_to("\n"), "-ERR Protocol error: invalid multibulk length\r\n");
   word.send("*1\r\n$2000000000\r\n");
   EXPECT_EQ(word.read_to("\n"), "-ERR Protocol error: invalid bulk length\r\n");
   expect_service();

@@ -12,17 +12,17 @@ namespace {
 
 class SharedScriptsCli : public SharedCluster {
  protected:
-  static Ran run(std::vector<std::string> words, const std::string& input = "") {
-    return cluster_->run(std::move(words), input);
+  static Ran run(std::vector<std::string> arguments, const std::string& input = "") {
+    return cluster_->run(std::move(arguments), input);
   }
   // Runs a script from a file, as `FILE`.
-  Ran run_file(const std::string& script, std::vector<std::string> words = {}) const {
+  Ran run_file(const std::string& script, std::vector<std::string> arguments = {}) const {
     std::ofstream(file_, std::ios::binary) << script;
-    words.insert(words.begin(), {"run", file_});
-    return run(words);
+    arguments.insert(arguments.begin(), {"run", file_});
+    return run(arguments);
   }
   // "status: stdout", with / for line ends, and what went to stderr behind |.
-  static std::string told(const Ran& ran) {
+  static std::string outcome_text(const Ran& ran) {
     std::string text =
         std::to_string(ran.status) + ": " + ran.out + (ran.err.empty() ? "" : "|") + ran.err;
     for (char& c : text)
@@ -31,7 +31,7 @@ class SharedScriptsCli : public SharedCluster {
   }
   static std::string shell(const std::string& input, std::vector<std::string> flags = {}) {
     flags.insert(flags.begin(), "shell");
-    return told(run(std::move(flags), input));
+    return outcome_text(run(std::move(flags), input));
   }
 
   const TemporaryDirectory place_;
@@ -41,28 +41,29 @@ class SharedScriptsCli : public SharedCluster {
 // --- kahuna run ---
 
 TEST_F(SharedScriptsCli, RunPrintsTheResult) {
-  EXPECT_EQ(told(run_file("set run/a @v\nlet n = get run/a\nreturn n", {"v=5"})),
+  EXPECT_EQ(outcome_text(run_file("set run/a @v\nlet n = get run/a\nreturn n", {"v=5"})),
             "2: |kahuna: " + file_ +
                 ": Syntax error at line 1, column 5: a name with '/' in it is written in quotes: "
                 "\"run/…\"/");
-  EXPECT_EQ(told(run_file("set @k @v\nlet n = get @k\nreturn n", {"k=run/a", "@v=a=b c"})),
+  EXPECT_EQ(outcome_text(run_file("set @k @v\nlet n = get @k\nreturn n", {"k=run/a", "@v=a=b c"})),
             "0: a=b c/");
   EXPECT_EQ(run({"get", "run/a"}).out, "a=b c\n");
-  EXPECT_EQ(told(run_file("return [1, 'two', 3]")), "0: 1/two/3/");
-  EXPECT_EQ(told(run_file("set run_b 1")), "0: ");
-  EXPECT_EQ(told(run({"run", "-", "x="}, "return length(@x)")), "0: 0/");
-  EXPECT_EQ(told(run_file("\xef\xbb\xbfset run_b 2\r\nreturn 'done'")), "0: done/");
+  EXPECT_EQ(outcome_text(run_file("return [1, 'two', 3]")), "0: 1/two/3/");
+  EXPECT_EQ(outcome_text(run_file("set run_b 1")), "0: ");
+  EXPECT_EQ(outcome_text(run({"run", "-", "x="}, "return length(@x)")), "0: 0/");
+  EXPECT_EQ(outcome_text(run_file("\xef\xbb\xbfset run_b 2\r\nreturn 'done'")), "0: done/");
 }
 
 TEST_F(SharedScriptsCli, RunExitsAsOtherVerbsDo) {
   const std::string where = "|kahuna: " + file_ + ": ";
-  EXPECT_EQ(told(run_file("get never")), told(run({"get", "never"})));
-  EXPECT_EQ(told(run_file("set run_c 1 xx")),
+  EXPECT_EQ(outcome_text(run_file("get never")), outcome_text(run({"get", "never"})));
+  EXPECT_EQ(outcome_text(run_file("set run_c 1 xx")),
             "1: " + where + "not written: a condition did not hold; the key is at revision -1/");
-  EXPECT_EQ(told(run_file("set run_c 1\nthrow 'no'")), "2: " + where + "no at line 2/");
+  EXPECT_EQ(outcome_text(run_file("set run_c 1\nthrow 'no'")), "2: " + where + "no at line 2/");
   EXPECT_EQ(run({"get", "run_c"}).status, 1) << "nothing was written";
-  EXPECT_EQ(told(run_file("return @x")), "2: " + where + "Undefined parameter: @x at line 1/");
-  EXPECT_EQ(told(run_file("return 1", {"x=1"})),
+  EXPECT_EQ(outcome_text(run_file("return @x")),
+            "2: " + where + "Undefined parameter: @x at line 1/");
+  EXPECT_EQ(outcome_text(run_file("return 1", {"x=1"})),
             "2: |kahuna: the script does not use @x: it has no parameters/");
   EXPECT_EQ(run_file("begin set run_c 1 rollback end").status, 1);
   EXPECT_EQ(run({"run", place_.path()}).status, 2);
@@ -95,7 +96,7 @@ TEST_F(SharedScriptsCli, RunOnlyParsesTheScriptOnRequest) {
   EXPECT_EQ(checked.out.size(), 65u) << "a SHA-256 in digits: " << checked.out;
   EXPECT_EQ(run({"get", "run_d"}).status, 1);
   EXPECT_EQ(
-      told(run_file("set run_d", {"--check"})),
+      outcome_text(run_file("set run_d", {"--check"})),
       "2: |kahuna: " + file_ +
           ": Syntax error at line 1, column 10: expected a value, found the end of the script/");
 }
@@ -137,9 +138,9 @@ TEST_F(SharedScriptsCli, ShellStopsAtTheFirstErrorAndNamesItsLine) {
 
 TEST_F(SharedScriptsCli, ShellSuggestsCorrections) {
   const auto advises = [](const std::string& line, const std::string& advice) {
-    const std::string told = shell(line);
-    EXPECT_TRUE(told.starts_with("2: |kahuna: Syntax error at line 1")) << told;
-    EXPECT_TRUE(told.ends_with(advice + "/")) << told;
+    const std::string outcome_text = shell(line);
+    EXPECT_TRUE(outcome_text.starts_with("2: |kahuna: Syntax error at line 1")) << outcome_text;
+    EXPECT_TRUE(outcome_text.ends_with(advice + "/")) << outcome_text;
   };
   advises("gte k", "; did you mean 'get'?");
   advises("get a b", "/  ':get a b' runs the verb");

@@ -42,7 +42,7 @@ class SharedScripts : public SharedCluster {
     });
   }
   // What it says: its values, a line each, or why it failed.
-  std::string told(const std::string& text, Parameters parameters = {}) {
+  std::string outcome_text(const std::string& text, Parameters parameters = {}) {
     const auto outcome = run({.text = text, .parameters = std::move(parameters)});
     if (!outcome) return "(" + outcome.error().text + ")";
     if (!outcome->ok()) return outcome->reason;
@@ -120,38 +120,40 @@ TEST_F(SharedScripts, RunOnceThoughManyWantTheSameKey) {
   for (int i = 0; i < kAtOnce; ++i) go(kEach);
   while (left > 0) loop_->turn(10_ms);
   EXPECT_EQ(failed, 0);
-  EXPECT_EQ(told("return [get_of]"), "Undefined variable: get_of at line 1");
-  EXPECT_EQ(told("get 'many/n'"), std::to_string(kEach * kAtOnce));
-  EXPECT_EQ(told("get 'many/sum'"), std::to_string(2 * kEach * kAtOnce));
+  EXPECT_EQ(outcome_text("return [get_of]"), "Undefined variable: get_of at line 1");
+  EXPECT_EQ(outcome_text("get 'many/n'"), std::to_string(kEach * kAtOnce));
+  EXPECT_EQ(outcome_text("get 'many/sum'"), std::to_string(2 * kEach * kAtOnce));
 }
 
 TEST_F(SharedScripts, MoveMoneyBetweenPartitions) {
   for (const char* account : {"alice", "bob", "carol", "dave"})
-    told("set @k 100", {{"@k", account}});
+    outcome_text("set @k 100", {{"@k", account}});
   constexpr std::string_view kMove = R"(
     let from = get @from
     let to = get @to
     if to_int(from) < to_int(@sum) then throw 'not enough' end
     set @from to_int(from) - to_int(@sum)
     set @to to_int(to) + to_int(@sum))";
-  EXPECT_EQ(told(std::string(kMove), {{"@from", "alice"}, {"@to", "bob"}, {"@sum", "70"}}), "-");
-  EXPECT_EQ(told(std::string(kMove), {{"@from", "alice"}, {"@to", "carol"}, {"@sum", "31"}}),
-            "not enough at line 4");
-  EXPECT_EQ(told("let a = get alice let b = get bob let c = get carol return [a, b, c]"),
+  EXPECT_EQ(outcome_text(std::string(kMove), {{"@from", "alice"}, {"@to", "bob"}, {"@sum", "70"}}),
+            "-");
+  EXPECT_EQ(
+      outcome_text(std::string(kMove), {{"@from", "alice"}, {"@to", "carol"}, {"@sum", "31"}}),
+      "not enough at line 4");
+  EXPECT_EQ(outcome_text("let a = get alice let b = get bob let c = get carol return [a, b, c]"),
             "30\n170\n100");
 }
 
 TEST_F(SharedScripts, TakeNumbersOfSequences) {
-  EXPECT_EQ(told("next orders"),
+  EXPECT_EQ(outcome_text("next orders"),
             "There is no sequence 'orders', or it has reached its end at line 1");
   const auto created = wait<Result<bool>>([&](auto done) {
     client::create_sequence(*client_, "orders", {.start = 7}, std::move(done));
   });
   ASSERT_TRUE(created && *created);
-  EXPECT_EQ(
-      told("let a = next orders let b = next orders set @k a return [a, b]", {{"@k", "order"}}),
-      "7\n8");
-  EXPECT_EQ(told("next orders"), "9");
+  EXPECT_EQ(outcome_text("let a = next orders let b = next orders set @k a return [a, b]",
+                         {{"@k", "order"}}),
+            "7\n8");
+  EXPECT_EQ(outcome_text("next orders"), "9");
 }
 
 TEST_F(SharedScripts, WriteOnlyWithTheTokenOfTheLock) {
@@ -166,8 +168,8 @@ TEST_F(SharedScripts, WriteOnlyWithTheTokenOfTheLock) {
   ASSERT_TRUE(granted && granted->granted);
   const std::string token = std::to_string(granted->token.value());
   const std::string text = "require lock job token @token set state 'running' return 'written'";
-  EXPECT_EQ(told(text, {{"@token", token}}), "written");
-  EXPECT_EQ(told(text, {{"@token", "99"}}),
+  EXPECT_EQ(outcome_text(text, {{"@token", token}}), "written");
+  EXPECT_EQ(outcome_text(text, {{"@token", "99"}}),
             "The lock 'job' is not held with the token 99 at line 1");
 }
 
@@ -180,13 +182,15 @@ TEST_F(SharedScripts, OfEphemeralKeysAlone) {
     eset @key to_int(used) + 1 xx ex 60000
     return 'yes')";
   std::string all;
-  for (int i = 0; i < 5; ++i) all += told(std::string(kLimit), {{"@key", "limit/u1"}}) + " ";
+  for (int i = 0; i < 5; ++i)
+    all += outcome_text(std::string(kLimit), {{"@key", "limit/u1"}}) + " ";
   EXPECT_EQ(all, "yes yes yes no no ");
   // In several partitions, and beside a persistent key.
-  EXPECT_EQ(told("eset e1 1 eset e2 2 eset e3 3 eset e4 4 let a = eget e1 return a"), "1");
-  EXPECT_EQ(told("set p1 1 eset e5 5"), "-");
-  EXPECT_EQ(told("let a = eget e4 let b = eget e5 let c = get p1 return [a, b, c]"), "4\n5\n1");
-  EXPECT_EQ(told("begin (decisionDurability=durable) eset e6 1 commit end").substr(0, 19),
+  EXPECT_EQ(outcome_text("eset e1 1 eset e2 2 eset e3 3 eset e4 4 let a = eget e1 return a"), "1");
+  EXPECT_EQ(outcome_text("set p1 1 eset e5 5"), "-");
+  EXPECT_EQ(outcome_text("let a = eget e4 let b = eget e5 let c = get p1 return [a, b, c]"),
+            "4\n5\n1");
+  EXPECT_EQ(outcome_text("begin (decisionDurability=durable) eset e6 1 commit end").substr(0, 19),
             "Transaction aborted");
 }
 
@@ -222,7 +226,7 @@ TEST_F(SharedScripts, RunByHashAtALeaderThatLacksTheText) {
     ASSERT_TRUE(hash) << hash.error().text;
     const auto outcome = run({.hash = *hash, .parameters = {{"@key", "hashed" + number}}});
     ASSERT_TRUE(outcome) << outcome.error().text;
-    EXPECT_EQ(told("get hashed" + number), number);
+    EXPECT_EQ(outcome_text("get hashed" + number), number);
   }
 }
 

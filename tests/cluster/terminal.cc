@@ -15,15 +15,15 @@
 namespace kahuna::testing {
 namespace {
 
-constexpr int kPatienceMs = 60'000;
+constexpr int kTerminalTimeoutMs = 60'000;
 
 }  // namespace
 
-Terminal::Terminal(const std::vector<std::string>& words,
+Terminal::Terminal(const std::vector<std::string>& args,
                    const std::vector<std::string>& environment) {
   const std::string binary = kahuna_binary();
   std::vector<char*> arguments = {const_cast<char*>("kahuna")};
-  for (const std::string& word : words) arguments.push_back(const_cast<char*>(word.c_str()));
+  for (const std::string& word : args) arguments.push_back(const_cast<char*>(word.c_str()));
   arguments.push_back(nullptr);
   const winsize size{.ws_row = 24, .ws_col = 200};
   pid_ = ::forkpty(&terminal_, nullptr, nullptr, &size);
@@ -49,7 +49,7 @@ void Terminal::type(std::string_view keys) {
 
 bool Terminal::read() {
   pollfd output{.fd = terminal_, .events = POLLIN, .revents = 0};
-  if (::poll(&output, 1, kPatienceMs) <= 0) return false;
+  if (::poll(&output, 1, kTerminalTimeoutMs) <= 0) return false;
   char bytes[4096];
   const ssize_t got = ::read(terminal_, bytes, sizeof bytes);
   if (got <= 0) return false;

@@ -13,7 +13,7 @@ namespace kahuna::testing {
 class Terminal {
  public:
   // `environment`: "NAME=value", beside that of this process.
-  Terminal(const std::vector<std::string>& words, const std::vector<std::string>& environment);
+  Terminal(const std::vector<std::string>& args, const std::vector<std::string>& environment);
   // Kills the program if it still runs.
   ~Terminal();
   Terminal(const Terminal&) = delete;

@@ -411,10 +411,10 @@ TEST_F(SharedTransactions, SayWhichLimitTheyHaveMet) {
     expect_said("more than 100 bytes", bytes.commit(s));
     EXPECT_EQ(get(s, "limit1"), "(none)");
 
-    Transaction near(*client_, {.bucket = "limit"});
+    Transaction single_partition(*client_, {.bucket = "limit"});
     for (int i = 0; i < 256; ++i)
-      ASSERT_TRUE(near.get(s, "limit/" + std::to_string(i)).has_value()) << i;
-    const auto one_more = near.get(s, "limit/more");
+      ASSERT_TRUE(single_partition.get(s, "limit/" + std::to_string(i)).has_value()) << i;
+    const auto one_more = single_partition.get(s, "limit/more");
     expect_said("256 times at most", one_more);
     EXPECT_EQ(one_more.error().text.find("TransactionOptions"), std::string::npos)
         << "no option raises it";

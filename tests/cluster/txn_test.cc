@@ -17,9 +17,9 @@ class SharedTxn : public SharedCluster {
  protected:
   SharedTxn() : SharedCluster(3, {"--partitions", std::to_string(kPartitions)}) {}
 
-  static Ran txn(const std::string& text, std::vector<std::string> words = {}) {
-    words.insert(words.begin(), "txn");
-    return cluster_->run(std::move(words), text);
+  static Ran txn(const std::string& text, std::vector<std::string> arguments = {}) {
+    arguments.insert(arguments.begin(), "txn");
+    return cluster_->run(std::move(arguments), text);
   }
   static void expect(const std::string& text, const std::string& out, int status = 0) {
     const Ran ran = txn(text);

@@ -9,9 +9,9 @@ namespace {
 
 TEST(Meter, ReportsSlowRequestsOnceASecondButNotWaitsForLocks) {
   testing::MemoryHost host;
-  std::vector<std::string> told;
+  std::vector<std::string> reported;
   Meter meter(host, Duration::millis(100), [&](const Meter::Slow& slow) {
-    told.push_back(slow.operation.name + " and " + std::to_string(slow.others));
+    reported.push_back(slow.operation.name + " and " + std::to_string(slow.others));
   });
   for (const auto& [name, millis] :
        {std::pair{"get", 100}, {"lock", 5000}, {"set", 101}, {"add", 200}, {"scan", 900}}) {
@@ -19,7 +19,7 @@ TEST(Meter, ReportsSlowRequestsOnceASecondButNotWaitsForLocks) {
     host.advance(Duration::millis(millis));
     begun.end(Ending::kOk);
   }
-  EXPECT_EQ(told, (std::vector<std::string>{"set and 0", "scan and 1"}));
+  EXPECT_EQ(reported, (std::vector<std::string>{"set and 0", "scan and 1"}));
 }
 
 }  // namespace

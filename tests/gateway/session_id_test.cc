@@ -22,9 +22,9 @@ TEST(SessionId, RoundsALateStartWatermarkDown) {
   for (int bits = 36; bits <= 61; ++bits)
     for (const uint64_t known : {uint64_t{1} << (bits - 1), (uint64_t{1} << bits) - 1}) {
       const Moment id = make_session_id(1, kMs, 1, Watermark(known));
-      const uint64_t birth = operation_of(id, "key").birth.value();
-      EXPECT_LE(birth, known);
-      EXPECT_LT(known - birth, uint64_t{1} << (bits - 36));
+      const uint64_t start_watermark = operation_of(id, "key").birth.value();
+      EXPECT_LE(start_watermark, known);
+      EXPECT_LT(known - start_watermark, uint64_t{1} << (bits - 36));
     }
 }
 

@@ -17,11 +17,11 @@ using partition::TxnCommit;
 
 class CoordinatorTest : public testing::Test {
  protected:
-  bool is_committed(const TxnNode::Told& told) {
-    return *told && (*told)->ok() && (*told)->answer == Answer::kDone;
+  bool is_committed(const TxnNode::Told& reply) {
+    return *reply && (*reply)->ok() && (*reply)->answer == Answer::kDone;
   }
-  bool is_refused(const TxnNode::Told& told) {
-    return *told && (*told)->ok() && (*told)->answer == Answer::kNotSet;
+  bool is_refused(const TxnNode::Told& reply) {
+    return *reply && (*reply)->ok() && (*reply)->answer == Answer::kNotSet;
   }
 
   TxnNode node_;
@@ -29,13 +29,13 @@ class CoordinatorTest : public testing::Test {
 };
 
 TEST_F(CoordinatorTest, WritesInSeveralPartitionsHaveOneVersion) {
-  const auto told = node_.commit({.writes = {{one_, "1"}, {two_, "2"}, {three_, std::nullopt}}});
+  const auto reply = node_.commit({.writes = {{one_, "1"}, {two_, "2"}, {three_, std::nullopt}}});
   node_.settle();
-  ASSERT_TRUE(is_committed(told));
+  ASSERT_TRUE(is_committed(reply));
   node_.advance(1_s);
   EXPECT_TRUE(node_.is_tidy());
-  EXPECT_EQ((*node_.state_of(one_).get(one_))->version, (*told)->version);
-  EXPECT_EQ((*node_.state_of(two_).get(two_))->version, (*told)->version);
+  EXPECT_EQ((*node_.state_of(one_).get(one_))->version, (*reply)->version);
+  EXPECT_EQ((*node_.state_of(two_).get(two_))->version, (*reply)->version);
   EXPECT_EQ(node_.value(two_), "2");
 }
 
@@ -44,10 +44,10 @@ TEST_F(CoordinatorTest, ValidatesReadsInAllPartitions) {
   node_.put(three_, "newer");
   node_.settle();
   const auto attempt = [&](Timestamp at) {
-    const auto told = node_.commit(
+    const auto reply = node_.commit(
         {.reads = {key_read(three_, at)}, .writes = {{one_, "1", at}, {two_, "1", at}}});
     node_.settle();
-    return told;
+    return reply;
   };
   EXPECT_TRUE(is_refused(attempt(before)));
   node_.advance(1_s);
@@ -64,10 +64,10 @@ TEST_F(CoordinatorTest, AWriteBetweenPrepareAndTheCommitTimeIsNoticed) {
     node_.put(three_, "meanwhile");
     return true;
   };
-  const auto told =
+  const auto reply =
       node_.commit({.reads = {key_read(three_, at)}, .writes = {{one_, "1", at}, {two_, "1", at}}});
   node_.advance(1_s);
-  EXPECT_TRUE(is_refused(told));
+  EXPECT_TRUE(is_refused(reply));
   EXPECT_EQ(node_.value(one_), "(none)");
   EXPECT_EQ(node_.value(three_), "meanwhile");
 }
@@ -92,9 +92,9 @@ TEST_F(CoordinatorTest, TheSameTransactionIsCommittedOnce) {
   node_.advance(1_s);
   const auto later = node_.commit(id, one_, both);
   node_.advance(1_s);
-  for (const auto& told : {first, beside, later}) {
-    ASSERT_TRUE(is_committed(told));
-    EXPECT_EQ((*told)->version, (*first)->version);
+  for (const auto& reply : {first, beside, later}) {
+    ASSERT_TRUE(is_committed(reply));
+    EXPECT_EQ((*reply)->version, (*first)->version);
   }
   EXPECT_TRUE((*later)->replayed);
   EXPECT_EQ((*node_.state_of(two_).get(two_))->revision, Revision(0));
@@ -124,10 +124,10 @@ TEST_F(CoordinatorTest, AnUnansweredDecisionIsUnknown) {
   };
   const OperationId id = TxnNode::next_id();
   const TxnCommit both{.writes = {{one_, "1"}, {two_, "1"}}};
-  const auto told = node_.commit(id, one_, both);
+  const auto reply = node_.commit(id, one_, both);
   node_.advance(20_s);
-  ASSERT_TRUE(*told);
-  EXPECT_EQ((*told)->error.code, ErrorCode::kUnknown);
+  ASSERT_TRUE(*reply);
+  EXPECT_EQ((*reply)->error.code, ErrorCode::kUnknown);
   EXPECT_EQ(node_.value(two_), "(none)") << "a reader has had it aborted";
   node_.on_command = {};
   const auto again = node_.commit(id, one_, both);
@@ -155,10 +155,10 @@ TEST(CoordinatorDoubt, AnAnchorThatHasForgottenLeavesTheOutcomeUnknown) {
     }
     return false;
   };
-  const auto told = node.commit(id, one, {.writes = {{one, "1"}, {two, "1"}}});
+  const auto reply = node.commit(id, one, {.writes = {{one, "1"}, {two, "1"}}});
   node.advance(20_s);
-  ASSERT_TRUE(*told);
-  EXPECT_EQ((*told)->error.code, ErrorCode::kUnknown);
+  ASSERT_TRUE(*reply);
+  EXPECT_EQ((*reply)->error.code, ErrorCode::kUnknown);
   EXPECT_EQ(node.value(two), "1");
 }
 
@@ -168,10 +168,10 @@ TEST(CoordinatorDoubt, AnOperationThatIsTooOldWasNotExecuted) {
   const std::string one = node.key_in(1), two = node.key_in(2);
   for (int i = 0; i < 2; ++i) node.put(one, "newer");
   node.settle();
-  const auto told = node.commit({.writes = {{one, "1"}, {two, "1"}}});
+  const auto reply = node.commit({.writes = {{one, "1"}, {two, "1"}}});
   node.advance(1_s);
-  ASSERT_TRUE(*told);
-  EXPECT_EQ((*told)->error.code, ErrorCode::kTooOld) << (*told)->error.text;
+  ASSERT_TRUE(*reply);
+  EXPECT_EQ((*reply)->error.code, ErrorCode::kTooOld) << (*reply)->error.text;
   EXPECT_EQ(node.value(one) + " " + node.value(two), "newer (none)");
 }
 
@@ -180,9 +180,9 @@ TEST_F(CoordinatorTest, TheAnchorKeepsTheRecordUntilAllIntentsAreResolved) {
   node_.on_command = [](const partition::Command& command) {
     return command.kind != partition::kSettle;
   };
-  const auto told = node_.commit({.writes = {{one_, "1"}, {two_, "1"}}});
+  const auto reply = node_.commit({.writes = {{one_, "1"}, {two_, "1"}}});
   node_.advance(1_s);
-  EXPECT_TRUE(is_committed(told));
+  EXPECT_TRUE(is_committed(reply));
   EXPECT_EQ(node_.state_of(two_).transactions().intents().size(), 1u);
   EXPECT_EQ(node_.state_of(one_).transactions().records().size(), 1u);
   node_.on_command = {};
@@ -192,12 +192,12 @@ TEST_F(CoordinatorTest, TheAnchorKeepsTheRecordUntilAllIntentsAreResolved) {
 }
 
 TEST_F(CoordinatorTest, SaysHowMuchATransactionMayWrite) {
-  const auto told =
+  const auto reply =
       node_.commit({.writes = {{one_, std::string(TxnNode::kBytesMax, 'x')}, {two_, "1"}}});
   node_.advance(1_s);
-  ASSERT_TRUE(*told);
-  EXPECT_EQ((*told)->error.code, ErrorCode::kTooLarge);
-  EXPECT_NE((*told)->error.text.find("10000 bytes"), std::string::npos) << (*told)->error.text;
+  ASSERT_TRUE(*reply);
+  EXPECT_EQ((*reply)->error.code, ErrorCode::kTooLarge);
+  EXPECT_NE((*reply)->error.text.find("10000 bytes"), std::string::npos) << (*reply)->error.text;
   EXPECT_TRUE(node_.is_tidy());
 }
 
@@ -205,14 +205,14 @@ TEST_F(CoordinatorTest, SaysHowMuchATransactionMayWrite) {
 
 class PlannedTransactions : public CoordinatorTest {
  protected:
-  struct Told {
+  struct Reported {
     bool held = false;
     std::vector<std::string> steps;
   };
-  Told read_results(const TxnNode::Told& told) {
-    Told results;
-    if (!is_committed(told)) return results;
-    const auto body = Body<txn::Results>::read((*told)->body);
+  Reported read_results(const TxnNode::Told& reply) {
+    Reported results;
+    if (!is_committed(reply)) return results;
+    const auto body = Body<txn::Results>::read((*reply)->body);
     results.held = (*body)->held();
     if ((*body)->results())
       for (const txn::Found* found : *(*body)->results()) {
@@ -244,13 +244,13 @@ TEST_F(PlannedTransactions, AnswerAsInOnePartition) {
   for (const std::string& key : {one, two, one_, two_}) node_.put(key, "old");
   node_.settle();
   for (const bool held : {true, false}) {
-    const auto near = node_.commit(TxnNode::next_id(), one, steps_on(one, two, three));
+    const auto single_partition = node_.commit(TxnNode::next_id(), one, steps_on(one, two, three));
     const auto far = node_.commit(TxnNode::next_id(), one_, steps_on(one_, two_, three_));
     node_.advance(1_s);
     ASSERT_TRUE(is_committed(far));
-    EXPECT_EQ(read_results(near).held, held);
+    EXPECT_EQ(read_results(single_partition).held, held);
     EXPECT_EQ(read_results(far).held, held);
-    EXPECT_EQ(read_results(far).steps, read_results(near).steps);
+    EXPECT_EQ(read_results(far).steps, read_results(single_partition).steps);
   }
   EXPECT_EQ(node_.value(one_), "new");
   EXPECT_EQ(node_.value(two_), "otherwise");
@@ -260,32 +260,33 @@ TEST_F(PlannedTransactions, ReportTheirWritesAsInOnePartition) {
   const auto writes_and_reads = [](const std::string& a, const std::string& b) {
     return TxnCommit{.then = {{Step::What::kPut, a, "new"}, {.key = a}, {.key = b}}};
   };
-  const auto near = node_.commit(TxnNode::next_id(), "b/1", writes_and_reads("b/1", "b/2"));
+  const auto single_partition =
+      node_.commit(TxnNode::next_id(), "b/1", writes_and_reads("b/1", "b/2"));
   const auto far = node_.commit(TxnNode::next_id(), one_, writes_and_reads(one_, two_));
   node_.advance(1_s);
-  EXPECT_EQ(read_results(far).steps, read_results(near).steps);
+  EXPECT_EQ(read_results(far).steps, read_results(single_partition).steps);
 }
 
 // Then both have the same version.
 TEST_F(PlannedTransactions, CountWritesOfOneMoment) {
   for (const char* value : {"1", "2"}) node_.put(one_, value);
   node_.settle();
-  const auto told = node_.commit(
+  const auto reply = node_.commit(
       TxnNode::next_id(), one_,
       {.conditions = {{one_, partition::Condition::Of::kWrites, {}, 2}}, .then = {{.key = two_}}});
   node_.settle();
-  EXPECT_TRUE(read_results(told).held);
+  EXPECT_TRUE(read_results(reply).held);
 }
 
 TEST_F(PlannedTransactions, LeaveNothingWhenTheyOnlyRead) {
   node_.put(one_, "1");
   node_.put(two_, "2");
   node_.settle();
-  const auto told =
+  const auto reply =
       node_.commit(TxnNode::next_id(), one_, {.then = {{.key = one_}, {.key = two_}}});
   node_.settle();
-  EXPECT_EQ(read_results(told).steps, (std::vector<std::string>{"done 1 revision 0 created 0",
-                                                                "done 2 revision 0 created 0"}));
+  EXPECT_EQ(read_results(reply).steps, (std::vector<std::string>{"done 1 revision 0 created 0",
+                                                                 "done 2 revision 0 created 0"}));
   EXPECT_TRUE(node_.is_tidy());
 }
 
@@ -404,16 +405,17 @@ TEST(CoordinatorModel, ATransactionDoesOneThingOrTheOther) {
   ASSERT_TRUE(rc::check([] {
     using What = Step::What;
     TxnNode node;
-    const std::string always = node.key_in(1), also = node.key_in(2), asked = node.key_in(3),
+    const std::string always = node.key_in(1), also = node.key_in(2), requested = node.key_in(3),
                       only_else = node.key_in(4);
     lose_some(node);
     std::vector<std::pair<OperationId, TxnCommit>> sent;
     for (int i = *rc::gen::inRange(1, 15); i > 0; --i) {
-      if (*rc::gen::inRange(0, 3) == 0) node.put(asked, *rc::gen::element<std::string>("0", "1"));
+      if (*rc::gen::inRange(0, 3) == 0)
+        node.put(requested, *rc::gen::element<std::string>("0", "1"));
       const std::string then = "then" + std::to_string(i), otherwise = "else" + std::to_string(i);
       if (sent.empty() || *rc::gen::inRange(0, 3) == 0)
         sent.push_back({TxnNode::next_id(),
-                        {.conditions = {{asked, partition::Condition::Of::kValue, {}, 0, "1"}},
+                        {.conditions = {{requested, partition::Condition::Of::kValue, {}, 0, "1"}},
                          .then = {{What::kPut, always, then}, {What::kPut, also, then}},
                          .otherwise = {{What::kPut, always, otherwise},
                                        {What::kPut, also, otherwise},

@@ -16,16 +16,16 @@ namespace {
 class EphemeralTest : public testing::Test {
  protected:
   void begin(size_t bytes_max, uint64_t losses = 0, const std::vector<std::string>& parts = {}) {
-    half_.reset();
+    store_.reset();
     memory_ = std::make_unique<EphemeralMemory>(bytes_max);
-    half_ = std::make_unique<Ephemeral>(
+    store_ = std::make_unique<Ephemeral>(
         host_.host(), *memory_, partition::whole_space(), kCurrentSemanticLevel, losses, parts,
         [this] { return LogTime(static_cast<uint64_t>(host_.now().nanos() / 1'000'000) + 1); },
         [this](const std::string& lock) { ended_.push_back(lock); });
   }
   Result<ReadAnswer> ask(partition::Command command) {
     command.operation = {.client = 7, .sequence = ++sequence_};
-    return half_->serve({.ephemeral = true, .command = std::move(command)});
+    return store_->serve({.ephemeral = true, .command = std::move(command)});
   }
   int64_t put(const std::string& key, const std::string& value) {
     const auto answer = ask(partition::set_command(key, value, 0));
@@ -42,7 +42,7 @@ class EphemeralTest : public testing::Test {
     return answer && answer->reply->outcome == partition::Outcome::kDone;
   }
   std::optional<std::string> get(const std::string& key) {
-    const auto answer = half_->serve(
+    const auto answer = store_->serve(
         {.query = {.kind = partition::CommandKind::kGet, .key = key}, .ephemeral = true});
     EXPECT_TRUE(answer.has_value());
     return answer && answer->record ? std::optional(answer->record->value) : std::nullopt;
@@ -59,7 +59,7 @@ class EphemeralTest : public testing::Test {
 
   node_test::ManualHost host_;
   std::unique_ptr<EphemeralMemory> memory_;
-  std::unique_ptr<Ephemeral> half_;
+  std::unique_ptr<Ephemeral> store_;
   std::vector<std::string> ended_;
   uint64_t sequence_ = 0;
 };
@@ -77,7 +77,7 @@ TEST_F(EphemeralTest, EvictsTheLeastRecentlyUsed) {
   EXPECT_FALSE(get("k0").has_value());
   EXPECT_TRUE(get("k4999").has_value());
   EXPECT_GT(put("k0", "v"), 0) << "its revisions went back";
-  half_->drop({partition::position_of(std::string(partition::kLockPrefix) + "held")});
+  store_->drop({partition::position_of(std::string(partition::kLockPrefix) + "held")});
   EXPECT_TRUE(lock("held", 1)) << "its owner holds it still";
 }
 
@@ -99,7 +99,7 @@ TEST_F(EphemeralTest, GoesOnAtTheNextLeader) {
   EXPECT_EQ(put("k", "2"), (int64_t{2} << 32) + 1);
   ASSERT_TRUE(lock("job", 5'000));
   for (int i = 0; i < 100; ++i) put("more" + std::to_string(i), "v");
-  const std::vector<std::string> parts = half_->hand_over(1'000);
+  const std::vector<std::string> parts = store_->hand_over(1'000);
   EXPECT_GT(parts.size(), 5u);
   begin(size_t{1} << 20, 2, parts);
   EXPECT_EQ(get("k"), "2");
@@ -112,13 +112,13 @@ TEST_F(EphemeralTest, GoesOnAtTheNextLeader) {
 TEST_F(EphemeralTest, ANewNameBeginsAtZeroAndAForgottenOneGoesOn) {
   begin(size_t{1} << 20);
   use_and_forget("old", 1'000);
-  ASSERT_TRUE(half_->empty());
+  ASSERT_TRUE(store_->empty());
   EXPECT_EQ(put("new", "v"), 0);
   EXPECT_EQ(put("old7", "v"), 2);
-  begin(size_t{1} << 20, 0, half_->hand_over(1'000));
+  begin(size_t{1} << 20, 0, store_->hand_over(1'000));
   EXPECT_EQ(put("newer", "v"), 0);
   EXPECT_EQ(put("old8", "v"), 2);
-  half_.reset();
+  store_.reset();
   EXPECT_EQ(memory_->bytes(), 0u);
 }
 
@@ -133,7 +133,7 @@ TEST_F(EphemeralTest, ForgottenNamesGiveWayToLiveKeys) {
   EXPECT_EQ(memory_->dropped(), 0u);
   EXPECT_EQ(get("live"), "v");
   EXPECT_GE(put("old0-0", "v"), 2);
-  begin(kBytes, 0, half_->hand_over(1'000));
+  begin(kBytes, 0, store_->hand_over(1'000));
   EXPECT_GE(put("old0-1", "v"), 2);
 }
 
@@ -141,10 +141,10 @@ TEST_F(EphemeralTest, ForgottenNamesGiveWayToLiveKeys) {
 TEST_F(EphemeralTest, NoNameGoesBackAfterPartsOfTheEarlierFormat) {
   begin(size_t{1} << 20);
   ASSERT_EQ(put("kept", "v"), 0);
-  begin(size_t{1} << 20, 0, half_->hand_over(1'000, SemanticLevel(5)));
+  begin(size_t{1} << 20, 0, store_->hand_over(1'000, SemanticLevel(5)));
   use_and_forget("old", 10);
   EXPECT_EQ(put("new", "v"), 0) << "nothing was forgotten before the hand-over";
-  begin(size_t{1} << 20, 0, half_->hand_over(1'000, SemanticLevel(5)));
+  begin(size_t{1} << 20, 0, store_->hand_over(1'000, SemanticLevel(5)));
   EXPECT_GE(put("old1", "v"), 2);
 }
 

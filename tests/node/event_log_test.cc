@@ -13,7 +13,7 @@ namespace {
 
 constexpr PartitionId kPartition{1};
 
-struct Told {
+struct Reported {
   bool compacted = false, answered = false;
   std::vector<std::string> events;  // "put k 0"
   Index position;
@@ -36,26 +36,26 @@ class EventLogTest : public testing::Test {
   Index put(const std::string& key, const std::string& value = "v") {
     return apply(partition::set_command(key, value, 0));
   }
-  std::shared_ptr<Told> watch(std::string key, bool prefix, Index position,
-                              Duration wait = Duration::seconds(10)) {
-    auto told = std::make_shared<Told>();
+  std::shared_ptr<Reported> watch(std::string key, bool prefix, Index position,
+                                  Duration wait = Duration::seconds(10)) {
+    auto reported = std::make_shared<Reported>();
     WatchQuery query{.key = std::move(key), .prefix = prefix, .wait = wait};
     query.parts[kPartition];
     query.positions[kPartition] = position;
-    log_->watch(++watches_, std::move(query), [told](const WatchAnswer& answer) {
-      told->answered = true;
+    log_->watch(++watches_, std::move(query), [reported](const WatchAnswer& answer) {
+      reported->answered = true;
       const auto body = Body<watch::Events>::read(answer.body);
       ASSERT_TRUE(body.has_value());
       for (const watch::Missing* each : *(*body)->missing())
-        told->compacted = each->lack() == watch::Lack::Dropped;
+        reported->compacted = each->lack() == watch::Lack::Dropped;
       for (const watch::Event* each : *(*body)->events())
-        told->events.push_back(
+        reported->events.push_back(
             std::string(watch::EnumNameWhat(each->what())) + " " +
             std::string(reinterpret_cast<const char*>(each->key()->data()), each->key()->size()) +
             " " + std::to_string(each->revision()));
-      told->position = Index((*body)->positions()->Get(0)->index());
+      reported->position = Index((*body)->positions()->Get(0)->index());
     });
-    return told;
+    return reported;
   }
   void save() {
     engine::WriteBatch batch;
@@ -113,22 +113,22 @@ TEST_F(EventLogTest, SaysWhenEventsAreGone) {
 TEST_F(EventLogTest, ReportsNoEventTwice) {
   begin(1'000'000);
   const Index next = replica_.next_index();
-  const auto told = watch("k", false, next);
+  const auto reported = watch("k", false, next);
   put("k");
   log_->notify_watchers();
-  EXPECT_FALSE(told->answered);
+  EXPECT_FALSE(reported->answered);
   put("k");
   log_->notify_watchers();
-  EXPECT_EQ(told->events, Events{"Put k 1"});
+  EXPECT_EQ(reported->events, Events{"Put k 1"});
 }
 
 TEST_F(EventLogTest, ReportsAReplacedState) {
   begin(1'000'000);
-  const auto told = watch("k", false, put("k"));
+  const auto reported = watch("k", false, put("k"));
   put("other");
   log_->begin(kPartition, Index(1'000), Timestamp(1'000));
   log_->notify_watchers();
-  EXPECT_TRUE(told->compacted);
+  EXPECT_TRUE(reported->compacted);
 }
 
 TEST_F(EventLogTest, KeepsItsEventsOverARestart) {

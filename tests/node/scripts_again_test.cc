@@ -104,17 +104,17 @@ class Client {
     });
     request.timeout = 5_s;
     request.again = again;
-    const TxnNode::Told told = node_.ask(std::move(request));
+    const TxnNode::Told reply = node_.ask(std::move(request));
     node_.advance(10_s);
     node_.on_read = {};
     node_.on_command = {};
     steps_ = place;
-    if (!*told || !(*told)->ok()) return {};
-    const auto ran = Body<scripts::Ran>::read((*told)->body);
+    if (!*reply || !(*reply)->ok()) return {};
+    const auto ran = Body<scripts::Ran>::read((*reply)->body);
     if (!ran) return {};
     Said said{.answered = true,
               .conflict = (*ran)->conflict(),
-              .provisional = (*told)->provisional,
+              .provisional = (*reply)->provisional,
               .kind = (*ran)->kind()};
     for (const scripts::Value* value : all((*ran)->values())) said.value += view_of(value->value());
     return said;
@@ -138,9 +138,9 @@ class Client {
                              /*firm=*/true, /*lasts_ms=*/1'000);
     });
     request.timeout = 5_s;
-    const TxnNode::Told told = node_.ask(std::move(request));
+    const TxnNode::Told reply = node_.ask(std::move(request));
     node_.settle();
-    CHECK(*told && (*told)->ok() && (*told)->answer == Answer::kDone);
+    CHECK(*reply && (*reply)->ok() && (*reply)->answer == Answer::kDone);
   }
 
   const Case& case_;

@@ -26,19 +26,19 @@ class SplitBucket : public testing::Test {
       node_.learn();
     }
   }
-  Response await(const TxnNode::Told& told) {
+  Response await(const TxnNode::Told& reply) {
     node_.advance(500_ms);
-    return told->value_or(Response{.error = {ErrorCode::kTimeout, "no answer"}});
+    return reply->value_or(Response{.error = {ErrorCode::kTimeout, "no answer"}});
   }
   Response ask(CommandKind kind, const std::string& key, const std::string& body) {
     return await(node_.ask(
         {.command = {.kind = kind, .operation = TxnNode::next_id(), .key = key, .body = body}}));
   }
   // The map learns of splits only after the request has met them.
-  Response await_behind(const TxnNode::Told& told) {
+  Response await_behind(const TxnNode::Told& reply) {
     node_.advance(50_ms);
     node_.learn();
-    return await(told);
+    return await(reply);
   }
   static std::string range(bool descending, uint8_t only = 0) {
     return make_body(
@@ -115,8 +115,8 @@ TEST_F(SplitBucket, AListingWaitsUntilTheMapHasTheChild) {
 TEST_F(SplitBucket, RefusedWritesArePreparedAtTheirNewOwner) {
   split({"b/3"});
   node_.split("b/5");
-  const auto told = node_.commit({.writes = {{"b/1", "x"}, {"b/4", "y"}, {"b/6", "z"}}});
-  EXPECT_EQ(await_behind(told).answer, Answer::kDone);
+  const auto reply = node_.commit({.writes = {{"b/1", "x"}, {"b/4", "y"}, {"b/6", "z"}}});
+  EXPECT_EQ(await_behind(reply).answer, Answer::kDone);
   EXPECT_TRUE(node_.is_tidy());
   EXPECT_EQ(pages(CommandKind::kScan, 10), "x23y5z");
 }
@@ -126,9 +126,9 @@ TEST_F(SplitBucket, RefusedReadsAreCheckedAtTheirNewOwner) {
   const Timestamp at = node_.now();
   node_.write_now("b/6", "newer", false);
   node_.split("b/5");
-  const auto told =
+  const auto reply =
       node_.commit({.reads = {partition::bucket_read("b", at)}, .writes = {{"b/1", "x", at}}});
-  EXPECT_EQ(await_behind(told).answer, Answer::kNotSet);
+  EXPECT_EQ(await_behind(reply).answer, Answer::kNotSet);
 }
 
 TEST_F(SplitBucket, TheAnchorRemembersUntilKeysThatWereSplitOffAreResolved) {
@@ -151,14 +151,14 @@ TEST_F(SplitBucket, TheSumOfABucketIsCheckedOverItsPartitions) {
   size_t rows = 100;
   read.sum = *node_.state_of("b/1").sum_of({read.from, read.to}, rows);
   split({"b/3", "b/5"});
-  const std::string near = make_body([&](auto& builder) {
+  const std::string local_read = make_body([&](auto& builder) {
     return txn::CreateNear(builder, partition::txn_body::reads(builder, {read}));
   });
-  EXPECT_EQ(ask(partition::kTxnRead, "b/4", near).value, "4");
+  EXPECT_EQ(ask(partition::kTxnRead, "b/4", local_read).value, "4");
   EXPECT_EQ(await(node_.commit({.reads = {read}, .writes = {{"b/4", "x"}}})).answer, Answer::kDone);
   EXPECT_EQ(await(node_.commit({.reads = {read}, .writes = {{"b/1", "x"}}})).answer,
             Answer::kNotSet);
-  const Response overtaken = ask(partition::kTxnRead, "b/4", near);
+  const Response overtaken = ask(partition::kTxnRead, "b/4", local_read);
   EXPECT_FALSE(Body<txn::Checked>::read(overtaken.body).value()->holds());
 }
 
@@ -183,11 +183,11 @@ TEST_F(SplitBucket, ARangeIsLockedInAllOfItsPartitionsOrInNone) {
 
 TEST_F(SplitBucket, AWriteDoesNotWaitAtTheParentForALockOfTheChild) {
   ASSERT_EQ(lock(1, "b/4", "b/7"), Answer::kDone);
-  const auto told = node_.put("b/5", "x");
+  const auto reply = node_.put("b/5", "x");
   node_.settle();
-  EXPECT_FALSE(*told);
+  EXPECT_FALSE(*reply);
   split({"b/3"});
-  EXPECT_EQ(await(told).error.code, ErrorCode::kWrongPartition);
+  EXPECT_EQ(await(reply).error.code, ErrorCode::kWrongPartition);
 }
 
 TEST_F(SplitBucket, EphemeralKeysStayTogether) {

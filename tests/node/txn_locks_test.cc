@@ -20,36 +20,36 @@ constexpr PartitionId kHere{1}, kThere{2};
 
 class TxnLocksTest : public testing::Test {
  protected:
-  struct Wish {
+  struct LockSpec {
     uint64_t client = 0;  // its transaction began in this order
     std::string key;
     bool exclusive = true, firm = false;
     uint64_t lasts_ms = 0;
     Duration timeout = 5_s;
   };
-  Request request(partition::CommandKind kind, const Wish& wish) {
+  Request request(partition::CommandKind kind, const LockSpec& spec) {
     Request request;
     request.command = {.kind = kind,
-                       .operation = {.client = wish.client, .sequence = ++sequence_},
-                       .key = wish.key};
+                       .operation = {.client = spec.client, .sequence = ++sequence_},
+                       .key = spec.key};
     request.command.body = make_body([&](auto& builder) {
-      const auto from = partition::txn_body::bytes(builder, position_of(wish.key));
-      return txn::CreateLock(builder, sessions_[wish.client], wish.client, from, 0, wish.exclusive,
-                             wish.firm, wish.lasts_ms);
+      const auto from = partition::txn_body::bytes(builder, position_of(spec.key));
+      return txn::CreateLock(builder, sessions_[spec.client], spec.client, from, 0, spec.exclusive,
+                             spec.firm, spec.lasts_ms);
     });
-    request.timeout = wish.timeout;
+    request.timeout = spec.timeout;
     return request;
   }
   // Its answer is in answers_ under that name, once there is one.
-  void ask(const std::string& name, partition::CommandKind kind, const Wish& wish) {
-    locks_.serve(request(kind, wish), [this, name, client = wish.client](Response&& response) {
+  void ask(const std::string& name, partition::CommandKind kind, const LockSpec& spec) {
+    locks_.serve(request(kind, spec), [this, name, client = spec.client](Response&& response) {
       EXPECT_FALSE(answers_.contains(name)) << "answered twice";
       if (const auto locked = Body<txn::Locked>::read(response.body))
         sessions_[client] = (*locked)->session();
       answers_.emplace(name, std::move(response));
     });
   }
-  void lock(const std::string& name, const Wish& wish) { ask(name, partition::kTxnLock, wish); }
+  void lock(const std::string& name, const LockSpec& spec) { ask(name, partition::kTxnLock, spec); }
   void unlock(uint64_t client, const std::string& key) {
     ask("unlock " + std::to_string(++sequence_), partition::kTxnUnlock, {client, key});
   }
@@ -222,9 +222,9 @@ TEST_F(TxnLocksTest, ReadersStopQueueingForAKeyWithoutWriters) {
 TEST_F(TxnLocksTest, RefusesABodyThatItDoesNotUnderstand) {
   Request strange = request(partition::kTxnLock, {1, "k"});
   strange.command.body = "garbage";
-  std::optional<ErrorCode> told;
-  locks_.serve(std::move(strange), [&](Response&& response) { told = response.error.code; });
-  EXPECT_EQ(told, ErrorCode::kInvalid);
+  std::optional<ErrorCode> reported;
+  locks_.serve(std::move(strange), [&](Response&& response) { reported = response.error.code; });
+  EXPECT_EQ(reported, ErrorCode::kInvalid);
 }
 
 }  // namespace

@@ -64,10 +64,11 @@ class TxnNode final : private node::Partitions {
 
   // --- clients ---
   Told ask(Request request) {
-    auto told = std::make_shared<std::optional<Response>>();
-    service_.ask(std::move(request),
-                 [told](Response&& response) { told->emplace(std::move(response)); });
-    return told;
+    auto pending_reply = std::make_shared<std::optional<Response>>();
+    service_.ask(std::move(request), [pending_reply](Response&& response) {
+      pending_reply->emplace(std::move(response));
+    });
+    return pending_reply;
   }
   static OperationId next_id() {
     static uint64_t last = 0;
@@ -99,24 +100,24 @@ class TxnNode final : private node::Partitions {
   }
   // Done, or read, by now; time may pass for it.
   std::string value(const std::string& key) {
-    const Told told = get(key);
+    const Told pending_reply = get(key);
     host_.advance(10_s);
-    if (!*told || !(*told)->ok()) return "(no answer)";
-    return (*told)->answer == Answer::kFound ? (*told)->value : "(none)";
+    if (!*pending_reply || !(*pending_reply)->ok()) return "(no answer)";
+    return (*pending_reply)->answer == Answer::kFound ? (*pending_reply)->value : "(none)";
   }
 
   // --- the inside ---
   void settle() { host_.settle(); }
   void advance(Duration by) { host_.advance(by); }
   // A new time, at which everything has been read: whatever is written from now on is newer.
-  Timestamp now() { return heard_ = issue(); }
+  Timestamp now() { return observed_ = issue(); }
   partition::StateMachine& state_of(const std::string& key) {
     return replicas_.at(owner_of(key))->machine();
   }
   // Of another node's coordinator, which this one does not know.
   partition::Reply apply(partition::Command command) {
     const PartitionId id = owner_of(command.key);
-    return apply(id, partition::encode(heard(std::move(command)), log_time()));
+    return apply(id, partition::encode(stamped(std::move(command)), log_time()));
   }
   // Another client's write, at once.
   void write_now(const std::string& key, const std::string& value, bool ephemeral) {
@@ -177,13 +178,15 @@ class TxnNode final : private node::Partitions {
   PartitionId owner_of(const std::string& key) const {
     return map_.owner_of(partition::position_of(key)).id;
   }
-  Timestamp issue() { return issued_ = Timestamp(std::max(issued_, heard_).value() / 2 * 2 + 2); }
+  Timestamp issue() {
+    return issued_ = Timestamp(std::max(issued_, observed_).value() / 2 * 2 + 2);
+  }
   LogTime log_time() const {
     return LogTime(static_cast<uint64_t>(host_.now().nanos() / 1'000'000));
   }
-  partition::Command heard(partition::Command command) {
-    heard_ = std::max(heard_, command.heard);
-    command.heard = heard_;
+  partition::Command stamped(partition::Command command) {
+    observed_ = std::max(observed_, command.heard);
+    command.heard = observed_;
     return command;
   }
   partition::Reply apply(PartitionId id, const Payload& payload) {
@@ -204,7 +207,7 @@ class TxnNode final : private node::Partitions {
       });
       return {};
     }
-    const Payload payload = partition::encode(heard(std::move(command)), log_time());
+    const Payload payload = partition::encode(stamped(std::move(command)), log_time());
     if (withholds_replies) {
       (void)apply(id, payload);
       return {};
@@ -214,7 +217,7 @@ class TxnNode final : private node::Partitions {
     return {};
   }
   Result<> read(node::ReadRequest request, Reader reader) override {
-    if (request.query.at != kLatest) heard_ = std::max(heard_, request.query.at);
+    if (request.query.at != kLatest) observed_ = std::max(observed_, request.query.at);
     if (const auto hook = on_read) hook(request);
     host_.post([this, request = std::move(request), reader = std::move(reader)]() mutable {
       if (reader.admit)
@@ -252,7 +255,7 @@ class TxnNode final : private node::Partitions {
   node::HighWater high_water_;
   partition::Map map_{partition::founding_descriptors(4)};
   std::map<PartitionId, std::unique_ptr<partition::TestReplica>> replicas_;
-  Timestamp heard_{kTimelineBegins.value() + 100}, issued_;
+  Timestamp observed_{kTimelineBegins.value() + 100}, issued_;
   ManualHost host_;
   Fibers fibers_{host_, host_};
   const node::ServingOptions options_;

@@ -29,7 +29,7 @@ TEST_F(TransactionsTest, PlainWritesMeetAnIntentBeforeTheirConditionsAreEvaluate
 TEST_F(TransactionsTest, ReadsMindIntentsThatMayBeCommittedByTheirTime) {
   put("b/1", "old");
   put("c/1", "old");
-  hear(10);
+  observe(10);
   prepared({"b/1"});
   const std::vector<Query> concerned{{.kind = CommandKind::kGet, .key = "b/1"},
                                      {.kind = CommandKind::kExists, .key = "b/1"},
@@ -51,14 +51,14 @@ TEST_F(TransactionsTest, ReadsMindIntentsThatMayBeCommittedByTheirTime) {
 }
 
 TEST_F(TransactionsTest, UsageAwaitsTheIntentsThatItFindsAndNoLaterOnes) {
-  hear(10);
+  observe(10);
   const OperationId found = prepared({"a"});
   const Answer first =
       ask({.kind = kUsage, .body = encode(UsageQuery{.from = std::string(user_positions())})});
   ASSERT_TRUE(first.obstacle);
   EXPECT_TRUE(ask(first.obstacle->query).obstacle);
   settle(found, time(20), {"a"});
-  hear(20);
+  observe(20);
   prepared({"b"});
   const Answer repeated = ask(first.obstacle->query);
   ASSERT_FALSE(repeated.obstacle);
@@ -102,7 +102,7 @@ TEST_F(TransactionsTest, ALatePrepareOfACommittedTransactionIsRefused) {
   const TxnPrepare part{"else", {{"a", "1", time(5)}}};
   EXPECT_EQ(prepare(its, part), Verdict::kPrepared);
   EXPECT_EQ(prepare(its, part), Verdict::kPrepared) << "it is still prepared";
-  hear(10);
+  observe(10);
   settle(its, time(10), {"a"});
   EXPECT_EQ(prepare(its, part), Verdict::kConflict);
   EXPECT_EQ(intents(), 0u);
@@ -110,7 +110,7 @@ TEST_F(TransactionsTest, ALatePrepareOfACommittedTransactionIsRefused) {
 
 // Of a coordinator that names a time before its Prepare.
 TEST_F(TransactionsTest, NoIntentIsResolvedBehindANewerVersion) {
-  hear(10);
+  observe(10);
   put("a", "newer");
   const OperationId its = prepared({"a"});
   settle(its, time(5), {"a"});
@@ -129,7 +129,7 @@ TEST_F(TransactionsTest, PreparedMeansThatEachKeyHasItsIntent) {
 }
 
 TEST_F(TransactionsTest, APrepareLaysAllItsIntentsOrNone) {
-  hear(10);
+  observe(10);
   put("b", "newer");
   EXPECT_EQ(prepare(id(), {"else", {{"a", "1", time(5)}, {"b", "1", time(5)}}}),
             Verdict::kConflict);
@@ -163,28 +163,28 @@ TEST_F(TransactionsTest, TheFirstDecisionCounts) {
 
 // A client that got no reply sends its operation again, and another node carries it out as well.
 TEST_F(TransactionsTest, OfAllRunsOfAnOperationOneCounts) {
-  const OperationId asked = id(), first = prepared({"a"});
-  EXPECT_EQ(apply(decide_command(first, "a", time(10), "note", asked)).version, time(10));
-  hear(20);
+  const OperationId requested = id(), first = prepared({"a"});
+  EXPECT_EQ(apply(decide_command(first, "a", time(10), "note", requested)).version, time(10));
+  observe(20);
   put("b", "newer");
   const OperationId second = prepared({"a", "b"});
-  const Reply told = apply(decide_command(second, "a", time(30), "another note", asked));
-  EXPECT_EQ(told.outcome, Outcome::kDone);
-  EXPECT_EQ(told.version, time(10));
-  EXPECT_EQ(told.body, "note");
-  EXPECT_TRUE(told.replayed);
+  const Reply reported = apply(decide_command(second, "a", time(30), "another note", requested));
+  EXPECT_EQ(reported.outcome, Outcome::kDone);
+  EXPECT_EQ(reported.version, time(10));
+  EXPECT_EQ(reported.body, "note");
+  EXPECT_TRUE(reported.replayed);
   EXPECT_EQ(value("a") + value("b"), "new anewer");
   EXPECT_EQ(intents(), 0u);
-  EXPECT_EQ(apply(commit_command(asked, "a", {.writes = {{"a", "again"}}})).version, time(10))
+  EXPECT_EQ(apply(commit_command(requested, "a", {.writes = {{"a", "again"}}})).version, time(10))
       << "in one entry it is the same operation";
 }
 
 TEST_F(TransactionsTest, ARunThatOthersHaveAbortedEndsItsOperation) {
-  const OperationId asked = id(), run = prepared({"a"});
+  const OperationId requested = id(), run = prepared({"a"});
   EXPECT_EQ(apply(decide_command(run, "a", {})).outcome, Outcome::kNotSet);
-  EXPECT_EQ(apply(decide_command(run, "a", time(10), {}, asked)).outcome, Outcome::kNotSet);
+  EXPECT_EQ(apply(decide_command(run, "a", time(10), {}, requested)).outcome, Outcome::kNotSet);
   const OperationId later = prepared({"a"});
-  EXPECT_EQ(apply(decide_command(later, "a", time(20), {}, asked)).outcome, Outcome::kNotSet)
+  EXPECT_EQ(apply(decide_command(later, "a", time(20), {}, requested)).outcome, Outcome::kNotSet)
       << "its client was told that it is not committed";
   EXPECT_EQ(value("a"), "(none)");
   EXPECT_EQ(intents(), 0u);
@@ -226,7 +226,7 @@ TEST_F(TransactionsTest, TheAnchorReportsTheTransactionsState) {
 // --- checks of what was read ---
 
 TEST_F(TransactionsTest, ACheckValidatesReadsAtATimestamp) {
-  hear(10);
+  observe(10);
   put("x", "1");
   put("b/1", "1");
   const OperationId its = id();
@@ -246,7 +246,7 @@ TEST_F(TransactionsTest, ACheckValidatesReadsAtATimestamp) {
 }
 
 TEST_F(TransactionsTest, ACheckPassesOverItsOwnIntentsAndMeetsThoseOfOthers) {
-  hear(10);
+  observe(10);
   const OperationId its = prepared({"b/1"});
   const std::vector<TxnRead> reads{bucket_read("b", time(5))};
   EXPECT_FALSE(ask(check_query(its, reads, time(20))).obstacle);
@@ -341,9 +341,9 @@ TEST_F(TransactionsExpiry, CountsFromTheEntryThatWritesTheKey) {
 
 // Of a key that was forgotten there is no version left that a later one could be compared with.
 TEST_F(TransactionsExpiry, AReadOfAKeyThatWasForgottenSinceIsRefused) {
-  hear(10);
+  observe(10);
   put("x", "1");
-  hear(20);
+  observe(20);
   remove("x");
   const uint64_t later = 1001 + Limits().forget_after_ms;
   apply({.kind = kExpire, .body = expiry_of({position_of("x")}, time(30))}, later);

@@ -38,23 +38,23 @@ Step txn(std::vector<Step> then, std::vector<Step> otherwise = {}) {
 struct Keyspace : testing::Test {
   Keyspace() { ask({kCreate}); }
 
-  Reply page(const Request& asked) {
-    const auto kind = partition::CommandKind(kind_of(asked));
+  Reply page(const Request& request) {
+    const auto kind = partition::CommandKind(kind_of(request));
     if (kind != partition::kKeyspaceWrite)
       return *decode_reply(
-          partition::read(replica.machine(), {.kind = kind, .key = key, .body = encode(asked)})
+          partition::read(replica.machine(), {.kind = kind, .key = key, .body = encode(request)})
               .value()
               .body);
     return *decode_reply(
-        stage({.kind = kind, .operation = {7, ++sequence}, .key = key, .body = encode(asked)})
+        stage({.kind = kind, .operation = {7, ++sequence}, .key = key, .body = encode(request)})
             .body);
   }
   partition::Reply stage(const partition::Command& command) {
     return replica.stage(command, LogTime(now_ms), level);
   }
-  Reply ask(Request asked) {
-    for (Pages pages(std::move(asked));;)
-      if (auto whole = pages.add(page(pages.ask()))) return *whole;
+  Reply ask(Request request) {
+    for (Pages pages(std::move(request));;)
+      if (auto whole = pages.add(page(pages.request()))) return *whole;
   }
   Reply run(Step step) { return ask({.step = std::move(step)}); }
   // Does a leader's part in expiry.
@@ -244,10 +244,10 @@ TEST_F(Keyspace, JoinsPagesOfOneRevision) {
       run(range(kEveryKey, {.limit = 1, .order = Field::kCreated, .descending = true})).step;
   EXPECT_EQ(youngest.pairs.at(0).created, youngest.revision);
   Pages pages({.step = range(kEveryKey, {.limit = kPageRecords + 1})});
-  ASSERT_FALSE(pages.add(page(pages.ask())));
+  ASSERT_FALSE(pages.add(page(pages.request())));
   const int64_t deleted_at = run(erase(kEveryKey)).status.revision;
-  ASSERT_FALSE(pages.add(page(pages.ask())));
-  const StepReply whole = pages.add(page(pages.ask())).value().step;
+  ASSERT_FALSE(pages.add(page(pages.request())));
+  const StepReply whole = pages.add(page(pages.request())).value().step;
   EXPECT_EQ(whole.pairs.size(), kPageRecords + 1);
   EXPECT_EQ(whole.count, int64_t(2 * kPageRecords + 1));
   EXPECT_TRUE(whole.more);

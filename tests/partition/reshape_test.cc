@@ -16,7 +16,7 @@
 namespace kahuna::partition {
 namespace {
 
-class Reshapes : public testing::Test {
+class SplitMerge : public testing::Test {
  protected:
   Result<Reply> offer(StateMachine& state, const Command& command, uint64_t now = 0) {
     return state.apply({.index = std::max(state.applied().index, raft::kFoundingBase.index).next(),
@@ -62,7 +62,7 @@ class Reshapes : public testing::Test {
   SemanticLevel level_ = kReshapeLevel;
 };
 
-TEST_F(Reshapes, SplitGivesTheChildItsKeysAndAllReplies) {
+TEST_F(SplitMerge, SplitGivesTheChildItsKeysAndAllReplies) {
   ASSERT_TRUE(offer(left(), set_command("b/a", "left", 1)));
   ASSERT_TRUE(offer(left(), set_command("b/m", "right", 2)));
   StateMachine child = split_at("b/m", 2);
@@ -74,14 +74,14 @@ TEST_F(Reshapes, SplitGivesTheChildItsKeysAndAllReplies) {
   EXPECT_EQ(reopened(1).digest().value(), left().digest().value());
 }
 
-TEST_F(Reshapes, SplitThatArrivesAgainChangesNothing) {
+TEST_F(SplitMerge, SplitThatArrivesAgainChangesNothing) {
   split_at("b/m", 2);
   EXPECT_EQ(run(left(), split_command({1, PartitionId(2), boundary_before("b/c")})).outcome,
             Outcome::kNotSet);
   EXPECT_EQ(left().descriptor().end, boundary_before("b/m"));
 }
 
-TEST_F(Reshapes, EntryWaitsWhileItsRangeIsHeld) {
+TEST_F(SplitMerge, EntryWaitsWhileItsRangeIsHeld) {
   left().confirm_before_range_changes([](const Descriptor&) { return false; });
   const Hash128 before = left().digest().value();
   EXPECT_EQ(
@@ -90,7 +90,7 @@ TEST_F(Reshapes, EntryWaitsWhileItsRangeIsHeld) {
   EXPECT_EQ(left().digest().value(), before);
 }
 
-TEST_F(Reshapes, MergeBringsHistoryAndTheTimeThatIsLeft) {
+TEST_F(SplitMerge, MergeBringsHistoryAndTheTimeThatIsLeft) {
   run(left(), set_command("b/m", "first", 1));
   StateMachine right = split_at("b/m", 2);
   run(right, set_command("b/m", "second", 2), 100);
@@ -110,7 +110,7 @@ TEST_F(Reshapes, MergeBringsHistoryAndTheTimeThatIsLeft) {
   EXPECT_EQ(reopened(1).digest().value(), left().digest().value());
 }
 
-TEST_F(Reshapes, IdentityOfAnExpiringKeyOutlastsSplitsAndMerges) {
+TEST_F(SplitMerge, IdentityOfAnExpiringKeyOutlastsSplitsAndMerges) {
   // The row of this merge has the format of level 4.
   StateMachine old = split_at("b/x", 9);
   merge(old, freeze(old));
@@ -141,7 +141,7 @@ TEST_F(Reshapes, IdentityOfAnExpiringKeyOutlastsSplitsAndMerges) {
   EXPECT_NE(identity(reopened(1)), first);
 }
 
-TEST_F(Reshapes, ChainsOfSplitsAndMergesKeepAllReplies) {
+TEST_F(SplitMerge, ChainsOfSplitsAndMergesKeepAllReplies) {
   level_ = kMergedOperationsLevel;
   std::vector<std::pair<Command, Reply>> done;
   const auto write = [&](StateMachine& state, const std::string& key) {
@@ -197,17 +197,17 @@ TEST(SharedOperation, KeepsItsHigherStampInAMerge) {
   EXPECT_TRUE(table.find(1, 1).has_value());
 }
 
-TEST_F(Reshapes, MergeIsRememberedThroughLaterSplits) {
+TEST_F(SplitMerge, MergeIsRememberedThroughLaterSplits) {
   StateMachine right = split_at("b/m", 2);
   const Command absorb = freeze(right);
   merge(right, absorb);
-  StateMachine heir = split_at("b/c", 3);
+  StateMachine successor = split_at("b/c", 3);
   EXPECT_EQ(run(left(), absorb).outcome, Outcome::kOutOfRange);
-  EXPECT_EQ(run(heir, absorb).outcome, Outcome::kDone);
-  EXPECT_EQ(heir.reshaped(), nullptr);
+  EXPECT_EQ(run(successor, absorb).outcome, Outcome::kDone);
+  EXPECT_EQ(successor.reshaped(), nullptr);
 }
 
-TEST_F(Reshapes, CancelledMergeRefusesTheContentOfAnotherLeader) {
+TEST_F(SplitMerge, CancelledMergeRefusesTheContentOfAnotherLeader) {
   StateMachine right = split_at("b/m", 2);
   const uint64_t generation = left().descriptor().generation;
   EXPECT_EQ(run(left(), freeze(right, /*bytes_max=*/1)).outcome, Outcome::kNotSet);
@@ -220,7 +220,7 @@ TEST_F(Reshapes, CancelledMergeRefusesTheContentOfAnotherLeader) {
       << "it ends no later freeze";
 }
 
-TEST_F(Reshapes, MiddleOfOneBucketHalvesItsKeys) {
+TEST_F(SplitMerge, MiddleOfOneBucketHalvesItsKeys) {
   run(left(), set_command("users/1000", "x", 1));
   EXPECT_EQ(middle_of_bytes(store_.engine(), left().descriptor()).value(), "");
   for (uint64_t i = 1001; i < 1200; ++i)

@@ -49,7 +49,7 @@ class SequenceTest : public testing::Test {
   Reply ask(uint8_t kind, std::string body, uint64_t now = 0) {
     return replica_->stage({.kind = CommandKind(kind),
                             .operation = {.client = 7, .sequence = ++sequence_},
-                            .heard = heard_,
+                            .heard = observed_,
                             .key = std::string(kSequencePrefix) + "s",
                             .body = std::move(body)},
                            LogTime(now), kBodiesLevel);
@@ -60,7 +60,7 @@ class SequenceTest : public testing::Test {
     return values ? values->first : INT64_MIN;
   }
   std::optional<TestReplica> replica_{std::in_place};
-  Timestamp heard_;
+  Timestamp observed_;
   uint64_t sequence_ = 0;
 };
 
@@ -86,10 +86,10 @@ TEST_F(SequenceTest, IgnoresTheIdempotencyKeysOfAForgottenSequence) {
   ask(35, write_sequence({}));
   EXPECT_EQ(next("a"), 1);
   ask(38, {});
-  heard_ = Timestamp(uint64_t{1} << 30);
+  observed_ = Timestamp(uint64_t{1} << 30);
   replica_->write();
   const std::string position = position_of(std::string(kSequencePrefix) + "s");
-  replica_->stage({.kind = kExpire, .body = expiry_of({position}, heard_)}, LogTime(100),
+  replica_->stage({.kind = kExpire, .body = expiry_of({position}, observed_)}, LogTime(100),
                   kBodiesLevel);
   ASSERT_EQ(ask(35, write_sequence({.next = 5}), 100).revision, Revision(0));
   EXPECT_EQ(next("a", 100), 5);

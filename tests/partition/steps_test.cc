@@ -12,20 +12,20 @@ class TransactionsSteps : public TransactionsTest {
  protected:
   using Of = Condition::Of;
   using Relation = Condition::Relation;
-  struct Told {
+  struct Reported {
     bool held = false;
     std::vector<const txn::Found*> steps;
     std::string body;
   };
-  std::unique_ptr<Told> carry_out(const TxnCommit& transaction) {
-    auto result = std::make_unique<Told>();
+  std::unique_ptr<Reported> carry_out(const TxnCommit& transaction) {
+    auto result = std::make_unique<Reported>();
     const Reply reply = commit(transaction);
     EXPECT_EQ(reply.outcome, Outcome::kDone);
     result->body = reply.body;
     read_results(*result);
     return result;
   }
-  static void read_results(Told& result) {
+  static void read_results(Reported& result) {
     const auto* results = flatbuffers::GetRoot<txn::Results>(result.body.data());
     result.held = results->held();
     if (results->results())
@@ -47,9 +47,9 @@ class TransactionsSteps : public TransactionsTest {
 };
 
 TEST_F(TransactionsSteps, ConditionsCompareAsEtcdDoes) {
-  hear(10);
+  observe(10);
   put("k", "b");
-  hear(20);
+  observe(20);
   put("k", "b");
   put("k", "m");
   const auto number = [](Timestamp of) { return static_cast<int64_t>(of.value()); };
@@ -75,7 +75,7 @@ TEST_F(TransactionsSteps, AnAbsentKeyHasOnlyZeroesAndNoValue) {
       EXPECT_EQ(relations({key, of, {}, 0}), "=") << key << static_cast<int>(of);
     EXPECT_EQ(relations({key, Of::kRevision, {}, -1}), "=") << key;
   }
-  hear(10);
+  observe(10);
   put("gone", "back");
   EXPECT_EQ(relations({"gone", Of::kWrites, {}, 1}), "=") << "it begins anew";
   EXPECT_EQ(relations({"gone", Of::kRevision, {}, 2}), "=") << "its revisions do not";
@@ -101,7 +101,7 @@ TEST_F(TransactionsSteps, AllConditionsMustHold) {
 TEST_F(TransactionsSteps, StepsSeeTheEffectsOfEarlierSteps) {
   put("a", "old");
   put("b", "old");
-  hear(10);
+  observe(10);
   const auto result = carry_out({.then = {{Step::What::kGet, "a"},
                                           {Step::What::kPut, "a", "new"},
                                           {Step::What::kGet, "a"},
@@ -128,7 +128,7 @@ TEST_F(TransactionsSteps, AReplayReportsTheBranchButNotTheReads) {
   EXPECT_EQ(apply(command).outcome, Outcome::kDone);
   const Reply again = apply(command);
   EXPECT_TRUE(again.replayed);
-  Told result;
+  Reported result;
   result.body = again.body;
   read_results(result);
   EXPECT_TRUE(result.held) << "the condition holds no more";

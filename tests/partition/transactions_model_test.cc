@@ -47,7 +47,7 @@ class SerialModel {
     Timestamp version;
     int64_t revision = -1;
   };
-  struct Told {
+  struct Reported {
     Outcome outcome = Outcome::kDone;
     Timestamp version = {};
     Verdict verdict = Verdict::kUndecided;  // of a Prepare
@@ -57,13 +57,13 @@ class SerialModel {
     std::optional<std::string> value;
   };
 
-  Told write(const std::string& key, const std::optional<std::string>& value, Timestamp now) {
+  Reported write(const std::string& key, const std::optional<std::string>& value, Timestamp now) {
     if (intents.contains(key)) return {Outcome::kBlocked};
     const bool is_there = keys[key].value.has_value();
     put(key, value, now);
     return {value || is_there ? Outcome::kDone : Outcome::kNotFound};
   }
-  Told commit(const Planned& txn, Timestamp now) {
+  Reported commit(const Planned& txn, Timestamp now) {
     if (const auto known = outcomes.find(name_of(txn.id)); known != outcomes.end())
       return known->second;
     if (records.contains(name_of(txn.id))) return {Outcome::kBlocked};
@@ -82,13 +82,15 @@ class SerialModel {
     if (blocked) return {Outcome::kBlocked};
     if (!changed)
       for (const TxnWrite& write : txn.writes) put(write.key, write.value, now);
-    return outcomes[name_of(txn.id)] = changed ? Told{Outcome::kNotSet} : Told{Outcome::kDone, now};
+    return outcomes[name_of(txn.id)] =
+               changed ? Reported{Outcome::kNotSet} : Reported{Outcome::kDone, now};
   }
-  Told prepare(const Planned& txn, size_t count) {
+  Reported prepare(const Planned& txn, size_t count) {
     if (const auto known = outcomes.find(name_of(txn.id)); known != outcomes.end()) {
-      Told told = known->second;
-      told.verdict = told.outcome == Outcome::kDone ? Verdict::kCommitted : Verdict::kAborted;
-      return told;
+      Reported reported = known->second;
+      reported.verdict =
+          reported.outcome == Outcome::kDone ? Verdict::kCommitted : Verdict::kAborted;
+      return reported;
     }
     bool conflict = false;
     for (size_t i = 0; i < count; ++i) {
@@ -105,13 +107,13 @@ class SerialModel {
     if (txn.is_anchored_here) records.try_emplace(name_of(txn.id), false);
     return {.verdict = Verdict::kPrepared};
   }
-  Told decide(const Planned& txn, Timestamp commit) {
+  Reported decide(const Planned& txn, Timestamp commit) {
     const TransactionName name = name_of(txn.id);
     if (const auto known = outcomes.find(name); known != outcomes.end()) return known->second;
     if (!records.contains(name)) return outcomes[name] = {Outcome::kNotSet};
     records[name] = true;
     settle(txn, commit);
-    return outcomes[name] = commit ? Told{Outcome::kDone, commit} : Told{Outcome::kNotSet};
+    return outcomes[name] = commit ? Reported{Outcome::kDone, commit} : Reported{Outcome::kNotSet};
   }
   void settle(const Planned& txn, Timestamp commit) {
     for (const TxnWrite& write : txn.writes) {
@@ -136,7 +138,7 @@ class SerialModel {
   std::map<std::string, Key> keys;
   std::map<std::string, Intent> intents;
   std::map<TransactionName, bool> records;  // whether they are decided
-  std::map<TransactionName, Told> outcomes;
+  std::map<TransactionName, Reported> outcomes;
 
  private:
   void put(const std::string& name, const std::optional<std::string>& value, Timestamp version) {
@@ -268,7 +270,7 @@ class TransactionsModel {
     apply(settle_command({{txn.id, commit, txn.keys()}}), {.outcome = Outcome::kDone});
   }
 
-  void apply(Command command, const SerialModel::Told& expected) {
+  void apply(Command command, const SerialModel::Reported& expected) {
     command.heard = now_;
     const Payload payload = encode(command, LogTime(1000));
     for (auto& replica : replicas_) {

@@ -10,7 +10,7 @@ namespace {
 
 TEST_F(TransactionsTest, ACommitWritesEverythingAtOneVersion) {
   put("c", "old");
-  hear(5);
+  observe(5);
   const Reply reply =
       commit({.writes = {{"a", "1"}, {"b", "2"}, {"c", std::nullopt}, {"d", std::nullopt}}});
   EXPECT_EQ(reply.outcome, Outcome::kDone);
@@ -23,14 +23,14 @@ TEST_F(TransactionsTest, ACommitWritesEverythingAtOneVersion) {
 }
 
 TEST_F(TransactionsTest, ACommitIsRefusedWhenItsReadsWereOverwritten) {
-  hear(10);
+  observe(10);
   put("x", "1");
   EXPECT_EQ(commit({.reads = {key_read("x", time(10))}, .writes = {{"a", "1"}}}).outcome,
             Outcome::kNotSet);
   EXPECT_FALSE(replica_->get("a"));
   EXPECT_EQ(commit({.reads = {key_read("x", time(11))}, .writes = {{"a", "1"}}}).outcome,
             Outcome::kDone);
-  hear(20);
+  observe(20);
   remove("x");
   EXPECT_EQ(commit({.reads = {key_read("x", time(20))}, .writes = {{"a", "2"}}}).outcome,
             Outcome::kNotSet)
@@ -39,7 +39,7 @@ TEST_F(TransactionsTest, ACommitIsRefusedWhenItsReadsWereOverwritten) {
 }
 
 TEST_F(TransactionsTest, ConflictNamesItsKey) {
-  hear(10);
+  observe(10);
   put("x", "1");
   EXPECT_EQ(conflict_in(commit({.reads = {key_read("x", time(10))}, .writes = {{"a", "1"}}}).body),
             "x");
@@ -48,7 +48,7 @@ TEST_F(TransactionsTest, ConflictNamesItsKey) {
 
 TEST_F(TransactionsTest, RepeatedWritesKeepTheirRevisionsInCommitsAndIntents) {
   const auto at_level_10 = [&](Command command) {
-    command.heard = heard_;
+    command.heard = observed_;
     const Outcome outcome = replica_->stage(command, LogTime(1000), kQueueLevel).outcome;
     replica_->write();
     replica_->reopen();
@@ -61,7 +61,7 @@ TEST_F(TransactionsTest, RepeatedWritesKeepTheirRevisionsInCommitsAndIntents) {
   const OperationId old = prepared({"b"}), its = id();
   EXPECT_EQ(at_level_10(commit_command(id(), "a", {.writes = writes})), Outcome::kDone);
   EXPECT_EQ(at_level_10(prepare_command(its, {"a", writes, {"a"}})), Outcome::kDone);
-  hear(6);
+  observe(6);
   at_level_10(settle_command({{its, time(6), {"a"}}, {old, time(6), {"b"}}}));
   EXPECT_EQ(value("b"), "new b") << "an intent of the earlier format";
   std::string history;
@@ -72,7 +72,7 @@ TEST_F(TransactionsTest, RepeatedWritesKeepTheirRevisionsInCommitsAndIntents) {
 }
 
 TEST_F(TransactionsTest, TheFirstToCommitWins) {
-  hear(10);
+  observe(10);
   put("x", "1");
   EXPECT_EQ(commit({.writes = {{"a", "1"}, {"x", "2", time(10)}}}).outcome, Outcome::kNotSet);
   EXPECT_FALSE(replica_->get("a")) << "all of it, or nothing";
@@ -98,10 +98,10 @@ TEST_F(TransactionsTest, ARevisionThatWasReadMustStillBeThere) {
 }
 
 TEST_F(TransactionsTest, ARangeThatWasReadHasNoPhantoms) {
-  hear(10);
+  observe(10);
   put("b/1", "v");
   put("b/3", "v");
-  hear(20);
+  observe(20);
   const auto rest_on_bucket = [&] {
     return commit({.reads = {bucket_read("b", time(20))}, .writes = {{"a", "1"}}}).outcome;
   };
@@ -114,9 +114,9 @@ TEST_F(TransactionsTest, ARangeThatWasReadHasNoPhantoms) {
 }
 
 TEST_F(TransactionsTest, AKeyThatGoesFromARangeCountsLikeANewOne) {
-  hear(10);
+  observe(10);
   put("b/1", "v");
-  hear(20);
+  observe(20);
   remove("b/1");
   EXPECT_EQ(commit({.reads = {bucket_read("b", time(20))}, .writes = {{"a", "1"}}}).outcome,
             Outcome::kNotSet);
@@ -145,7 +145,7 @@ TEST_F(TransactionsTest, ASumStandsForTheKeysOfARangeAndTheirRevisions) {
 // Every replica would look at all of them while it applies the entry: a coordinator does it instead.
 TEST_F(TransactionsTest, ACommitThatRestsOnVeryManyKeysIsLeftToACoordinator) {
   for (int i = 0; i < 4200; ++i) put("b/" + std::to_string(i), "v");
-  hear(10);
+  observe(10);
   const OperationId its = id();
   const auto attempt = [&](const TxnRead& read) {
     return apply(commit_command(its, "a", {.reads = {read}, .writes = {{"a", "1"}}}));
@@ -183,7 +183,7 @@ TEST_F(TransactionsTest, AKnownOutcomeComesBeforeIntentsAndVersions) {
       id(), "a", {.reads = {key_read("x", time(1))}, .writes = {{"a", "1", time(1)}}});
   const Reply first = apply(command);
   EXPECT_EQ(first.outcome, Outcome::kDone);
-  hear(10);
+  observe(10);
   put("x", "newer");
   prepared({"a"});
   const Reply again = apply(command);
@@ -203,7 +203,7 @@ TEST_F(TransactionsTest, TooOldComesBeforeIntents) {
 
 TEST_F(TransactionsTest, IntentsComeBeforeVersions) {
   put("a", "old");
-  hear(10);
+  observe(10);
   put("x", "newer");
   const OperationId other = prepared({"a", "y"}, time(3));
   const Command command = commit_command(
@@ -243,7 +243,7 @@ TEST_F(TransactionsTest, TheSameCommitTakesEffectOnce) {
 }
 
 TEST_F(TransactionsTest, ARefusalIsFinal) {
-  hear(10);
+  observe(10);
   put("x", "1");
   const OperationId its = id();
   apply(commit_command(its, "a", {.reads = {key_read("x", time(1))}, .writes = {{"a", "1"}}}));
@@ -269,14 +269,14 @@ TEST_F(TransactionsTest, ACommitBelowTheFloorIsTooOld) {
 
 // Both may be given the same time, when they asked for it together.
 TEST_F(TransactionsTest, OneOfTwoRunsCountsAndIsReported) {
-  const OperationId asked = id(), first = prepared({"a", "b"}), second = prepared({"c"});
-  const Reply counts = apply(decide_command(first, "a", time(10), {}, asked));
-  const Reply does_not = apply(decide_command(second, "c", time(10), {}, asked));
+  const OperationId requested = id(), first = prepared({"a", "b"}), second = prepared({"c"});
+  const Reply counts = apply(decide_command(first, "a", time(10), {}, requested));
+  const Reply does_not = apply(decide_command(second, "c", time(10), {}, requested));
   EXPECT_EQ(counts.revision, kThisRun);
   EXPECT_EQ(does_not.outcome, Outcome::kDone);
   EXPECT_EQ(does_not.version, counts.version);
   EXPECT_NE(does_not.revision, kThisRun);
-  EXPECT_EQ(apply(decide_command(first, "a", time(10), {}, asked)).revision, kThisRun);
+  EXPECT_EQ(apply(decide_command(first, "a", time(10), {}, requested)).revision, kThisRun);
   EXPECT_EQ(value("b"), "new b");
   EXPECT_EQ(value("c"), "(none)");
   EXPECT_EQ(intents(), 0u);

@@ -170,8 +170,8 @@ inline Command decide_command(const OperationId& id, std::string anchor, Timesta
   std::string body = make_body([&](auto& builder) {
     flatbuffers::Offset<flatbuffers::Vector<uint8_t>> its;
     if (!note.empty()) its = txn_body::bytes(builder, note);
-    const txn::Id asked = txn_body::id(of);
-    return txn::CreateDecide(builder, commit.value(), its, of.client != 0 ? &asked : nullptr);
+    const txn::Id requested = txn_body::id(of);
+    return txn::CreateDecide(builder, commit.value(), its, of.client != 0 ? &requested : nullptr);
   });
   return {.kind = kDecide, .operation = id, .key = std::move(anchor), .body = std::move(body)};
 }

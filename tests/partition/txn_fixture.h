@@ -36,9 +36,9 @@ class TransactionsTest : public testing::Test {
   OperationId id() {
     return {.client = 7, .sequence = ++sequence_, .birth = machine().last_stamp()};
   }
-  void hear(uint64_t n) { heard_ = std::max(heard_, time(n)); }
+  void observe(uint64_t n) { observed_ = std::max(observed_, time(n)); }
   Reply apply(Command command, uint64_t now = 1000) {
-    command.heard = heard_;
+    command.heard = observed_;
     return replica_->stage(command, LogTime(now), SemanticLevel(3));
   }
 
@@ -67,7 +67,7 @@ class TransactionsTest : public testing::Test {
     const OperationId its = id();
     std::vector<TxnWrite> writes;
     for (const std::string& key : keys)
-      writes.push_back({key, "new " + key, Timestamp(heard_.value() + 2)});
+      writes.push_back({key, "new " + key, Timestamp(observed_.value() + 2)});
     EXPECT_EQ(prepare(its, {keys[0], writes, keys, age}), Verdict::kPrepared);
     return its;
   }
@@ -82,7 +82,7 @@ class TransactionsTest : public testing::Test {
   size_t intents() { return machine().transactions().intents().size(); }
 
   std::unique_ptr<TestReplica> replica_ = std::make_unique<TestReplica>();
-  Timestamp heard_ = time(0);
+  Timestamp observed_ = time(0);
   uint64_t sequence_ = 0;
 };
 

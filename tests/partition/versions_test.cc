@@ -47,7 +47,7 @@ class Versions {
   }
 
   void write() {
-    heard_ += 2 * *rc::gen::inRange<uint64_t>(0, 3);
+    observed_ += 2 * *rc::gen::inRange<uint64_t>(0, 3);
     const std::string& key = *rc::gen::elementOf(names());
     std::vector<Written>& versions = past_[key];
     const bool alive = !versions.empty() && versions.back().value;
@@ -55,7 +55,7 @@ class Versions {
     Command command = *rc::gen::inRange(0, 4) == 0
                           ? delete_command(key, sequence_)
                           : set_command(key, std::to_string(sequence_), sequence_);
-    command.heard = Timestamp(heard_);
+    command.heard = Timestamp(observed_);
     const Reply reply = replica_.stage(command, {}, kBodiesLevel);
     if (command.kind == CommandKind::kDelete) {
       RC_ASSERT(reply.outcome == (alive ? Outcome::kDone : Outcome::kNotFound));
@@ -65,7 +65,7 @@ class Versions {
       versions.push_back({reply.version, reply.revision, command.value});
     }
     RC_ASSERT(reply.version.value() % 2 == 1u);
-    RC_ASSERT(reply.version >= Timestamp(heard_));
+    RC_ASSERT(reply.version >= Timestamp(observed_));
   }
 
   // The engine may drop what no snapshot from the horizon on shows.
@@ -77,7 +77,7 @@ class Versions {
         replica_.reopen();
         break;
       case 2:
-        horizon_ = std::max(horizon_, heard_ - 2 * *rc::gen::inRange<uint64_t>(0, 10));
+        horizon_ = std::max(horizon_, observed_ - 2 * *rc::gen::inRange<uint64_t>(0, 10));
         keep();
         break;
       default: break;
@@ -85,7 +85,7 @@ class Versions {
   }
 
   void check() {
-    const Timestamp time(*rc::gen::inRange<uint64_t>(horizon_, heard_ + 4) & ~uint64_t{1});
+    const Timestamp time(*rc::gen::inRange<uint64_t>(horizon_, observed_ + 4) & ~uint64_t{1});
     for (const std::string& key : names()) {
       const Written* expected = at(past_[key], time);
       const auto found = replica_.machine().get(key, time);
@@ -188,7 +188,7 @@ class Versions {
   TestReplica replica_;
   const uint32_t revisions_;
   Past past_;
-  uint64_t heard_ = kStart, horizon_ = kStart, sequence_ = 0;
+  uint64_t observed_ = kStart, horizon_ = kStart, sequence_ = 0;
 };
 
 TEST(Versions, ThePastIsAsItWas) {
@@ -212,11 +212,11 @@ TEST(Versions, ReplicasAgreeOnExpiredAndForgottenKeys) {
                         .forget_after_ms = 20};
     TestReplica one(whole_space(), limits), other(whole_space(), limits);
     one.engine().keep({.revisions = limits.revisions});
-    uint64_t now = 1000, heard = kStart;
+    uint64_t now = 1000, observed = kStart;
     const int steps = *rc::gen::inRange(1, 120);
     for (int i = 1; i <= steps; ++i) {
       now += *rc::gen::inRange<uint64_t>(0, 20);
-      heard += 2 * *rc::gen::inRange<uint64_t>(0, 2);
+      observed += 2 * *rc::gen::inRange<uint64_t>(0, 2);
       const std::string& key = *rc::gen::elementOf(names());
       Command command;
       switch (*rc::gen::inRange(0, 5)) {
@@ -233,11 +233,11 @@ TEST(Versions, ReplicasAgreeOnExpiredAndForgottenKeys) {
           RC_ASSERT(due.has_value());
           std::vector<std::string> positions;
           for (const Mortal& each : *due) positions.push_back(each.position);
-          const Timestamp horizon(heard - 2 * *rc::gen::inRange<uint64_t>(0, 4));
+          const Timestamp horizon(observed - 2 * *rc::gen::inRange<uint64_t>(0, 4));
           command = {.kind = kExpire, .body = expiry_of(positions, horizon)};
         }
       }
-      command.heard = Timestamp(heard);
+      command.heard = Timestamp(observed);
       const Payload payload = encode(command, LogTime(now));
       const Reply reply = one.stage_payload(payload, kBodiesLevel);
       const Reply same = other.stage_payload(payload, kBodiesLevel);

@@ -54,12 +54,12 @@ TEST(RaftInvariants, R12TheConfigurationInForceIsTheOneCommittedBelowTheLog) {
 }
 
 TEST(RaftInvariants, R15ATransferCandidateWasChosenByTheLeader) {
-  Message told;
-  told.kind = MessageKind::kTimeoutNow;
-  told.group = Solo::kGroup;
-  told.from = Solo::id(1);
-  told.to = Solo::id(2);
-  told.term = Term(4);
+  Message transfer;
+  transfer.kind = MessageKind::kTimeoutNow;
+  transfer.group = Solo::kGroup;
+  transfer.from = Solo::id(1);
+  transfer.to = Solo::id(2);
+  transfer.term = Term(4);
   Message asks;
   asks.kind = MessageKind::kVote;
   asks.group = Solo::kGroup;
@@ -72,7 +72,7 @@ TEST(RaftInvariants, R15ATransferCandidateWasChosenByTheLeader) {
     expect_violation(checker.sent(asks), "R15");
   }
   InvariantChecker checker;
-  EXPECT_EQ(checker.sent(told), std::nullopt);
+  EXPECT_EQ(checker.sent(transfer), std::nullopt);
   EXPECT_EQ(checker.sent(asks), std::nullopt);
   asks.from = Solo::id(3);  // another, ...
   expect_violation(checker.sent(asks), "R15");

@@ -17,11 +17,11 @@ class Verbs : public ::testing::TestWithParam<std::string> {
     ASSERT_TRUE(cluster_.await_ready()) << cluster_.log(0);
   }
   // What a verb prints, if it exits as expected.
-  std::string run(std::vector<std::string> words, int status = 0) const {
-    words.insert(words.end(), {"--endpoints", cluster_.endpoints()});
-    const Ran ran = run_kahuna(words, "", client_);
+  std::string run(std::vector<std::string> arguments, int status = 0) const {
+    arguments.insert(arguments.end(), {"--endpoints", cluster_.endpoints()});
+    const Ran ran = run_kahuna(arguments, "", client_);
     if (ran.status == status) return ran.out;
-    return words[0] + " exits with " + std::to_string(ran.status) + ": " + ran.out + ran.err;
+    return arguments[0] + " exits with " + std::to_string(ran.status) + ": " + ran.out + ran.err;
   }
   void expect_verbs_work() const {
     // In many partitions, so that some leader is not the server that is asked first.

@@ -15,7 +15,7 @@ namespace kahuna::script::testing {
 // On no keys at all: what a script returns, a line an item, or its error.
 inline std::string answer(std::string_view text, const std::vector<Parameter>& parameters = {}) {
   MemoryStore store;
-  return told(run(store, text, parameters));
+  return outcome_text(run(store, text, parameters));
 }
 
 inline std::string shown(std::string_view script) {
@@ -34,7 +34,7 @@ inline void expect(std::initializer_list<Case> cases) {
 inline void expect_in_turn(std::initializer_list<Case> cases) {
   MemoryStore store;
   for (const Case& each : cases)
-    EXPECT_EQ(told(run(store, each.script)), each.answer) << shown(each.script);
+    EXPECT_EQ(outcome_text(run(store, each.script)), each.answer) << shown(each.script);
 }
 
 inline std::string repeated(std::string_view text, size_t times) {

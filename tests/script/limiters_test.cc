@@ -5,12 +5,12 @@ namespace kahuna::script {
 namespace {
 
 using testing::MemoryStore;
+using testing::outcome_text;
 using testing::run;
-using testing::told;
 
 std::string ask(MemoryStore& store, std::string_view script,
                 const std::vector<Parameter>& parameters) {
-  return told(run(store, script, parameters));
+  return outcome_text(run(store, script, parameters));
 }
 
 TEST(ScriptLimiters, FixedWindow) {

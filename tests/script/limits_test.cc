@@ -13,9 +13,9 @@ namespace {
 using testing::answer;
 using testing::expect;
 using testing::MemoryStore;
+using testing::outcome_text;
 using testing::repeated;
 using testing::run;
-using testing::told;
 
 const std::string kTooManySteps = "The script takes more than 10000000 steps at line 1";
 // Texts of 2^20 characters, and one more.
@@ -119,8 +119,9 @@ TEST(ScriptLimits, BoundAnswers) {
   const std::string value(kValueBytesMax, 'v');
   for (const std::string key : {"b/1", "b/2", "b/3", "b/4", "b/5", "b/6", "b/7"})
     run(store, "set @k @v", {{"@k", key}, {"@v", value}});
-  EXPECT_EQ(told(run(store, "get by bucket b")), "A script returns at most 7 MiB at line 1");
-  EXPECT_EQ(told(run(store, "let all = get by bucket b return count(all)")), "7");
+  EXPECT_EQ(outcome_text(run(store, "get by bucket b")),
+            "A script returns at most 7 MiB at line 1");
+  EXPECT_EQ(outcome_text(run(store, "let all = get by bucket b return count(all)")), "7");
   EXPECT_EQ(run(store, "return 1..100000").items.size(), 100'000u);
   EXPECT_LT(answer(kLong + "throw s").size(), 70'000u);
 }
@@ -187,7 +188,7 @@ TEST(ScriptLimits, LeaveLittleOnTheStack) {
       const std::vector<Parameter> none;
       Machine machine(**program, none, workspace, memory);
       const auto outcome = machine.run();
-      if (!answers[i].empty()) EXPECT_EQ(told(*outcome), answers[i]);
+      if (!answers[i].empty()) EXPECT_EQ(outcome_text(*outcome), answers[i]);
     });
   }
   const std::string too_deep = "Arrays and objects nest at most 64 deep at line 1";

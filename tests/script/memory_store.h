@@ -141,7 +141,7 @@ inline std::string_view name_of(Kind kind) {
 }
 
 // What a script returns, a line an item; of a failure: its reason.
-inline std::string told(const Outcome& outcome) {
+inline std::string outcome_text(const Outcome& outcome) {
   if (is_failure(outcome.kind)) return outcome.reason;
   std::string text;
   for (const Item& item : outcome.items)

@@ -68,7 +68,7 @@ TEST(ScriptPage, ExamplesAnswerAsItSays) {
   for (const Example& each : all) {
     if (std::exchange(section, each.section) != each.section) store = testing::MemoryStore();
     const Outcome outcome = testing::run(store, each.script, parameters_of(each.script));
-    EXPECT_EQ(testing::told(outcome), each.answer) << "line " << each.line;
+    EXPECT_EQ(testing::outcome_text(outcome), each.answer) << "line " << each.line;
   }
   EXPECT_GT(all.size(), 10u);
 }

@@ -110,7 +110,7 @@ class Model {
                       key = " '" + name + "' ";
     const auto found = keys_.find(place);
     const bool exists = found != keys_.end();
-    const auto told = [&](std::string_view word, bool did) {
+    const auto expect_flag = [&](std::string_view word, bool did) {
       answers_.push_back(did ? "yes" : "no");
       return " let did = 'yes' if not " + std::string(word) +
              " then let did = 'no' end let log = append(log, did)\n";
@@ -124,11 +124,11 @@ class Model {
       }
       case 2:
         if (!exists) keys_[place] = {number, 0, 0};
-        return e + "set" + key + number + " nx" + told("set", !exists);
+        return e + "set" + key + number + " nx" + expect_flag("set", !exists);
       case 3: {
         const bool holds = exists && found->second.value == "0";
         if (holds) found->second = {number, 0, 0};
-        return e + "set" + key + number + " xx cmp 0" + told("set", holds);
+        return e + "set" + key + number + " xx cmp 0" + expect_flag("set", holds);
       }
       case 4: {
         if (!exists) keys_[place] = {"0", 0, 0};
@@ -139,12 +139,12 @@ class Model {
       }
       case 5: {
         if (exists) keys_.erase(found);
-        return e + "delete" + key + told("deleted", exists);
+        return e + "delete" + key + expect_flag("deleted", exists);
       }
       case 6: {
         const int64_t ttl_ms = (amount & 1) != 0 ? 0 : 2'000'000 + (amount & 0xff);
         if (exists) found->second.ttl_ms = ttl_ms;
-        return e + "extend" + key + std::to_string(ttl_ms) + told("extended", exists);
+        return e + "extend" + key + std::to_string(ttl_ms) + expect_flag("extended", exists);
       }
       case 7:
         answers_.push_back(exists ? found->second.value : "");

@@ -56,13 +56,13 @@ class EtcdChecker : public testing::Test {
   }
 
   void passes() const {
-    const Judgement judgement = check_transcript(transcript);
-    EXPECT_EQ(judgement.finding, Finding::kOk) << judgement.text;
+    const Judgement result = check_transcript(transcript);
+    EXPECT_EQ(result.finding, Finding::kOk) << result.text;
   }
   void fails(std::string_view reason) const {
-    const Judgement judgement = check_transcript(transcript);
-    EXPECT_EQ(judgement.finding, Finding::kViolation) << reason;
-    EXPECT_TRUE(judgement.text.contains(reason)) << judgement.text;
+    const Judgement result = check_transcript(transcript);
+    EXPECT_EQ(result.finding, Finding::kViolation) << reason;
+    EXPECT_TRUE(result.text.contains(reason)) << result.text;
   }
 
   Transcript transcript;

@@ -40,10 +40,10 @@ TEST(RandomTransactions, OfCorrectStoresAreAccepted) {
       const History history = TransactionStore(store).run(moves_of(seed));
       for (const Isolation level : kAllLevels) {
         if (!implies(store, level)) continue;
-        const Judgement judgement = check_isolation(history, {.level = level});
-        ASSERT_EQ(judgement.finding, Finding::kOk)
+        const Judgement result = check_isolation(history, {.level = level});
+        ASSERT_EQ(result.finding, Finding::kOk)
             << name_of(store) << " checked as " << name_of(level) << ", seed " << seed << "\n"
-            << judgement.kind << ": " << judgement.text << "\n"
+            << result.kind << ": " << result.text << "\n"
             << history.to_json_lines();
       }
     }
@@ -124,14 +124,14 @@ TEST(RandomTransactions, GetTheVerdictOfASearchThroughAllOrders) {
     for (const Isolation level : kAllLevels) {
       IsolationOracle oracle(history, level);
       if (level == Isolation::kReadCommitted || oracle.size() > 6) continue;
-      const Judgement judgement = check_isolation(history, {.level = level});
-      const bool accepted = judgement.finding == Finding::kOk, right = oracle.explains();
+      const Judgement result = check_isolation(history, {.level = level});
+      const bool accepted = result.finding == Finding::kOk, right = oracle.explains();
       refused += !accepted;
       // Snapshots: two that overlap may both have appended to a key that nobody reads.
       const bool may_miss = level == Isolation::kSnapshot || level == Isolation::kStrongSnapshot;
       if (accepted && !right && may_miss && ++missed < 5) continue;
       ASSERT_EQ(accepted, right) << name_of(level) << ", seed " << seed << "\n"
-                                 << judgement.text << "\n"
+                                 << result.text << "\n"
                                  << history.to_json_lines();
     }
   }

@@ -13,10 +13,10 @@ constexpr Isolation kLevels[] = {Isolation::kStrictSerializable, Isolation::kSer
                                  Isolation::kReadCommitted};
 
 std::string found(const History& history, Isolation level) {
-  const Judgement judgement = check_isolation(history, {.level = level});
-  if (judgement.finding == Finding::kUndecided) return "undecided";
-  EXPECT_EQ(judgement.finding == Finding::kViolation, !judgement.kind.empty());
-  return judgement.kind;
+  const Judgement result = check_isolation(history, {.level = level});
+  if (result.finding == Finding::kUndecided) return "undecided";
+  EXPECT_EQ(result.finding == Finding::kViolation, !result.kind.empty());
+  return result.kind;
 }
 
 // `kind` at these levels, and nothing at the others.

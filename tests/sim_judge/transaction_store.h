@@ -127,8 +127,8 @@ class TransactionStore {
       case Action::kAbort: return end(open, ErrorCode::kUnavailable);
       case Action::kVanish: ghosts_.push_back(open); return end(open, ErrorCode::kUnknown);
       case Action::kLose: {
-        Open unheard = open;  // the client does not learn what it reads
-        apply(unheard);
+        Open unanswered = open;  // the client does not learn what it reads
+        apply(unanswered);
         return end(open, ErrorCode::kUnknown);
       }
     }

@@ -188,8 +188,8 @@ class Crowd {
       for (int i = *rc::gen::inRange(1, 5); i > 0; --i) {
         const char from = *rc::gen::inRange('a', 'f');
         const char to = static_cast<char>(from + *rc::gen::inRange(1, 4));
-        member.wishes.push_back(lock_request(age, std::string(1, from), std::string(1, to),
-                                             *rc::gen::inRange(0, 3) > 0));
+        member.requests.push_back(lock_request(age, std::string(1, from), std::string(1, to),
+                                               *rc::gen::inRange(0, 3) > 0));
       }
       members_.push_back(std::move(member));
     }
@@ -218,23 +218,23 @@ class Crowd {
     // It has been the oldest all the time: nobody has taken anything from it.
     if (oldest->age() != Timestamp(1)) return;
     for (size_t i = 0; i < oldest->next; ++i) {
-      const LockRange& held = oldest->wishes[i].ranges[0];
+      const LockRange& held = oldest->requests[i].ranges[0];
       RC_ASSERT(!table_.check(plain_write(held.from, held.to), kNow).is_granted());
     }
   }
 
  private:
   struct Member {
-    std::vector<LockRequest> wishes;
+    std::vector<LockRequest> requests;
     size_t next = 0;
     bool waits = false, ended = false;
-    Timestamp age() const { return wishes[0].terms.age; }
+    Timestamp age() const { return requests[0].terms.age; }
   };
 
   void go_on(size_t place) {
     Member& member = members_[place];
-    const bool locks = member.next < member.wishes.size();
-    const LockRequest wanted = locks ? member.wishes[member.next] : as_write(member.wishes[0]);
+    const bool locks = member.next < member.requests.size();
+    const LockRequest wanted = locks ? member.requests[member.next] : as_write(member.requests[0]);
     if (const auto decision = table_.lock(wanted, kNow); decision.is_granted()) {
       advance(member);
     } else {
@@ -249,12 +249,12 @@ class Crowd {
       }
   }
   void advance(Member& member) {
-    if (member.next < member.wishes.size()) {
+    if (member.next < member.requests.size()) {
       ++member.next;
       return;
     }
     member.ended = true;
-    table_.release(member.wishes[0].terms.owner);
+    table_.release(member.requests[0].terms.owner);
   }
 
   std::vector<Member> members_;

@@ -90,9 +90,9 @@ class RedisClient final : public PointClient {
     }
     return sent_++;
   }
-  void write(std::initializer_list<std::string_view> words) {
-    output() += "*" + std::to_string(words.size()) + "\r\n";
-    for (const std::string_view word : words) {
+  void write(std::initializer_list<std::string_view> arguments) {
+    output() += "*" + std::to_string(arguments.size()) + "\r\n";
+    for (const std::string_view word : arguments) {
       output() += "$" + std::to_string(word.size()) + "\r\n";
       output() += word;
       output() += "\r\n";

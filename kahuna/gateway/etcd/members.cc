@@ -28,19 +28,19 @@ std::string url_in(const std::string& notice, const Address& of_node, uint16_t k
   return scheme + "://" + to_string(address);
 }
 
-void with_roster(Call& call, void (*then)(Call&, const node::Roster&)) {
+void with_member_list(Call& call, void (*then)(Call&, const node::Roster&)) {
   call.context.service.collect_status(
       [weak = call.weak_from_this(), then](const node::NodeStatus& status) {
-        node::Roster roster = status.roster;
-        std::erase_if(roster.members,
+        node::Roster member_list = status.roster;
+        std::erase_if(member_list.members,
                       [](const auto& each) { return each.state == node::MemberState::kRemoved; });
-        if (const CallPtr self = weak.lock()) then(*self, roster);
+        if (const CallPtr self = weak.lock()) then(*self, member_list);
       });
 }
 
-void send_members(Call& call, const node::Roster& roster, bool knows_term) {
+void send_members(Call& call, const node::Roster& member_list, bool knows_term) {
   Writer all;
-  for (const node::RosterMember& member : roster.members)
+  for (const node::RosterMember& member : member_list.members)
     all.message(etcdpb::Members::kMembers,
                 Writer()
                     .number(etcdpb::Member::kId, int64_t(member.node.value()))
@@ -53,20 +53,20 @@ void send_members(Call& call, const node::Roster& roster, bool knows_term) {
   knows_term ? call.reply(0, all.take()) : call.reply_without_term(all.take());
 }
 
-void collect_notices(Call& call, const node::Roster& roster) {
+void collect_notices(Call& call, const node::Roster& member_list) {
   struct Collection {
     CallPtr call;
-    node::Roster roster;
+    node::Roster member_list;
     size_t left = 1;
     bool knows_term = false;
     void count_down() {
-      if (--left == 0) send_members(*call, roster, knows_term);
+      if (--left == 0) send_members(*call, member_list, knows_term);
     }
   };
-  const auto all = std::make_shared<Collection>(Collection{call.shared_from_this(), roster});
+  const auto all = std::make_shared<Collection>(Collection{call.shared_from_this(), member_list});
   ServerContext& context = call.context;
   context.notices[context.self] = context.service.frontends().notices[kNoticeName];
-  for (const node::RosterMember& member : roster.members) {
+  for (const node::RosterMember& member : member_list.members) {
     if (member.node == context.self) continue;
     ++all->left;
     node::Request request{
@@ -112,9 +112,9 @@ void send_status(Call& call, bool has_leader) {
                  .take());
 }
 
-void move_to_member(Call& call, const node::Roster& roster) {
-  const node::RosterMember* target =
-      node::find_member(roster, NodeId(Fields(call.request).number(etcdpb::MoveLeader::kTargetId)));
+void move_to_member(Call& call, const node::Roster& member_list) {
+  const node::RosterMember* target = node::find_member(
+      member_list, NodeId(Fields(call.request).number(etcdpb::MoveLeader::kTargetId)));
   if (!target) return call.fail({Code::kFailedPrecondition, "etcdserver: bad leader transferee"});
   // Other keyspaces and native keys share the partition.
   if (!call.caller && call.context.service.gate().has_users()) return call.fail(kPermissionDenied);
@@ -144,7 +144,7 @@ void announce(ServerContext& context, const Address& listens) {
 }
 
 void list_members(Call& call) {
-  with_roster(call, collect_notices);
+  with_member_list(call, collect_notices);
 }
 
 void show_status(Call& call) {
@@ -156,7 +156,7 @@ void show_status(Call& call) {
 }
 
 void move_leader(Call& call) {
-  with_roster(call, move_to_member);
+  with_member_list(call, move_to_member);
 }
 
 void serve_alarm(Call& call) {

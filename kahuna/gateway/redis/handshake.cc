@@ -196,13 +196,13 @@ Reply command(Args args, Client& client) {
     return Reply::list(std::move(items));
   }
   if (is_keyword(args[1], "getkeys") && args.size() > 2) {
-    const Args asked = args.subspan(2);
-    const Command* found = client.context.commands.find(asked[0]);
+    const Args requested = args.subspan(2);
+    const Command* found = client.context.commands.find(requested[0]);
     if (!found) return Reply::error("ERR Invalid command specified");
     if (found->keys.first == 0) return Reply::error("ERR The command has no key arguments");
-    if (!found->takes(asked.size()))
+    if (!found->takes(requested.size()))
       return Reply::error("ERR Invalid number of arguments specified for command");
-    each_key(*found, asked, [&](std::string_view key) { items.push_back(text(key)); });
+    each_key(*found, requested, [&](std::string_view key) { items.push_back(text(key)); });
     return Reply::list(std::move(items));
   }
   return other_subcommand(

@@ -76,20 +76,20 @@ void NodeClient::ask(client::Request request, Done<client::Reply> done) {
   const Time deadline =
       std::min(settings.deadline,
                backend_.host.clock->now() + request.timeout.value_or(kTimeout) + request.waits);
-  node::Request asked = node::request_of(std::move(request));
-  asked.ephemeral = settings.ephemeral;
-  asked.caller = settings.caller;
-  asked.command.heard = std::max(heard_, backend_.service.view().marks().version);
+  node::Request sent = node::request_of(std::move(request));
+  sent.ephemeral = settings.ephemeral;
+  sent.caller = settings.caller;
+  sent.command.heard = std::max(observed_, backend_.service.view().marks().version);
   if (writes && settings.operation && !MUTANT(request_id_is_ignored)) {
-    asked.command.operation = *settings.operation;
-    asked.command.watermark = settings.operation->birth;
-    asked.again = true;  // the node cannot know whether this is the first attempt
+    sent.command.operation = *settings.operation;
+    sent.command.watermark = settings.operation->birth;
+    sent.again = true;  // the node cannot know whether this is the first attempt
     ++settings.operation->sequence;
   } else if (writes) {
-    asked.command.operation = backend_.ids.next(watermark());
+    sent.command.operation = backend_.ids.next(watermark());
   }
-  if (waits && asked.kind() == partition::kLock)
-    withdrawal_ = std::make_unique<node::Request>(node::withdrawal_of(asked));
+  if (waits && sent.kind() == partition::kLock)
+    withdrawal_ = std::make_unique<node::Request>(node::withdrawal_of(sent));
 
   auto on_response = [this, is_alive = alive(),
                       done = std::move(done)](node::Response&& response) mutable {
@@ -100,7 +100,7 @@ void NodeClient::ask(client::Request request, Done<client::Reply> done) {
   };
   ++open_requests_;
   is_asking_ = true;
-  backend_.router.send(std::move(asked), deadline, std::move(on_response), settings.charge);
+  backend_.router.send(std::move(sent), deadline, std::move(on_response), settings.charge);
   is_asking_ = false;
 }
 

@@ -56,7 +56,7 @@ class NodeClient final : public client::Client {
   uint64_t draw() override;
   Watermark watermark() const override { return backend_.service.view().watermark(); }
   // Later writes are ordered after that timestamp.
-  void hear(Timestamp time) { heard_ = std::max(heard_, time); }
+  void hear(Timestamp time) { observed_ = std::max(observed_, time); }
   // Takes the latest request for a lock out of the lock's queue, and sends nothing more.
   void withdraw();
   // Waits until every request has its reply. By NC3, a call that ends earlier may lose requests.
@@ -89,7 +89,7 @@ class NodeClient final : public client::Client {
   void complete_later(Done<client::Reply> done, Result<client::Reply> reply);
 
   Backend& backend_;
-  Timestamp heard_;
+  Timestamp observed_;
   uint64_t draws_ = 0;
   size_t open_requests_ = 0;
   Callback<void()> on_idle_;

@@ -100,8 +100,8 @@ Result<> on_read(Caller& caller, const Request& request) {
 }
 
 Result<> on_near_read(Caller& caller, const Request& request) {
-  ASSIGN_OR_RETURN(const auto near, body_of<txn::Near>(request));
-  for (const txn::Read* read : all(near->earlier()))
+  ASSIGN_OR_RETURN(const auto local_read, body_of<txn::Near>(request));
+  for (const txn::Read* read : all(local_read->earlier()))
     RETURN_IF_ERROR(on_positions(caller, Right::kRead, *read));
   return on_read(caller, request);
 }

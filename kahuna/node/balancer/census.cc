@@ -29,11 +29,12 @@ bool Census::take(NodeId leader, Shape shape) {
   const Shape& old = its.shape;
   if (std::pair(shape.term, shape.applied) < std::pair(old.term, old.applied)) return false;
   const Time now = clock_.now(), calm = now + policy_.pace * kCalmPaces;
-  const bool is_elected = shape.term != old.term, is_reshaped = shape.descriptor != old.descriptor;
+  const bool is_elected = shape.term != old.term,
+             has_changed_range = shape.descriptor != old.descriptor;
   const bool has_moved = old.term && shape.configuration != old.configuration;
   if (is_elected) its.leader_calm_at = calm;
   if (has_moved) its.replicas_calm_at = calm;
-  if (is_reshaped) {
+  if (has_changed_range) {
     its.child = {};
     its.requests_per_second = 0;
     its.next_request_at = {};
@@ -41,8 +42,8 @@ bool Census::take(NodeId leader, Shape shape) {
     if (shape.descriptor.generation > 1)
       its.replicas_calm_at = std::max(its.replicas_calm_at, now + policy_.pace * (kCalmPaces / 10));
   }
-  if (is_elected || is_reshaped || shape.requests > old.requests) its.used_at = now;
-  const bool restarts_count = is_elected || is_reshaped || shape.requests < its.counted;
+  if (is_elected || has_changed_range || shape.requests > old.requests) its.used_at = now;
+  const bool restarts_count = is_elected || has_changed_range || shape.requests < its.counted;
   if (restarts_count || has_passed(its.counted_at, kRatePaces)) {
     if (!restarts_count)
       its.requests_per_second =
@@ -50,18 +51,18 @@ bool Census::take(NodeId leader, Shape shape) {
     its.counted = shape.requests;
     its.counted_at = now;
   }
-  const bool changed = is_elected || is_reshaped || has_moved || shape.settled != old.settled ||
-                       shape.frozen != old.frozen;
+  const bool changed = is_elected || has_changed_range || has_moved ||
+                       shape.settled != old.settled || shape.frozen != old.frozen;
   its.leader = leader;
   its.shape = std::move(shape);
   return changed;
 }
 
-bool Census::update_members(const Roster& roster, const std::vector<NodeId>& up) {
-  bool changed = roster_.members.empty() || roster_.revision != roster.revision;
-  if (changed) roster_ = roster;
-  std::erase_if(members_, [&](const auto& each) { return !find_member(roster, each.first); });
-  for (const RosterMember& each : roster.members) {
+bool Census::update_members(const Roster& member_list, const std::vector<NodeId>& up) {
+  bool changed = member_list_.members.empty() || member_list_.revision != member_list.revision;
+  if (changed) member_list_ = member_list;
+  std::erase_if(members_, [&](const auto& each) { return !find_member(member_list, each.first); });
+  for (const RosterMember& each : member_list.members) {
     MemberStatus& member =
         members_.try_emplace(each.node, MemberStatus{.since = clock_.now()}).first->second;
     if (member.up == placement::has(up, each.node)) continue;
@@ -81,7 +82,7 @@ void Census::forget_absorbed() {
 
 std::vector<NodeId> Census::unreported() const {
   std::vector<NodeId> nodes;
-  for (const RosterMember& each : roster_.members)
+  for (const RosterMember& each : member_list_.members)
     if (each.state != MemberState::kRemoved && is_up(each.node) &&
         !members_.at(each.node).has_reported)
       nodes.push_back(each.node);
@@ -132,7 +133,7 @@ placement::Partition Census::partition_of(PartitionId id, const Orders& orders) 
   placement::Partition its{.id = id,
                            .factor = orders.factor_of(record),
                            .recorded = record.replicas,
-                           .wanted = nodes_of(wanted_by(roster_, id, record.replicas).voters)};
+                           .wanted = nodes_of(wanted_by(member_list_, id, record.replicas).voters)};
   std::ranges::sort(its.recorded);
   Observation* seen = find(id);
   if (!seen) return its;
@@ -154,7 +155,7 @@ placement::Partition Census::partition_of(PartitionId id, const Orders& orders) 
 
 placement::View Census::view(const Orders& orders, size_t founded) {
   placement::View view{.room = room()};
-  for (const RosterMember& each : roster_.members)
+  for (const RosterMember& each : member_list_.members)
     if (each.state == MemberState::kVoter) view.members.push_back(member_of(each, orders));
   const WallTime wall = clock_.wall();
   view.partitions.reserve(map_.recorded().size());
@@ -173,9 +174,9 @@ placement::View Census::view(const Orders& orders, size_t founded) {
 std::vector<std::string> Census::names_of(const placement::Nodes& nodes) const {
   std::vector<std::string> names;
   for (const NodeId node : nodes) {
-    const RosterMember* member = find_member(roster_, node);
-    const bool has_name =
-        member && (member->state != MemberState::kRemoved || !find_member(roster_, member->name));
+    const RosterMember* member = find_member(member_list_, node);
+    const bool has_name = member && (member->state != MemberState::kRemoved ||
+                                     !find_member(member_list_, member->name));
     names.push_back(has_name ? member->name : std::to_string(node.value()));
   }
   std::ranges::sort(names);
@@ -185,7 +186,7 @@ std::vector<std::string> Census::names_of(const placement::Nodes& nodes) const {
 std::string Census::survey(const Orders& orders, const std::string& cursor) {
   constexpr size_t kPageBytes = size_t{256} << 10, kRowBytes = 512;
   placement::Survey page{.factor = uint32_t(orders.factor), .balances = policy_.balances};
-  for (const RosterMember& each : roster_.members)
+  for (const RosterMember& each : member_list_.members)
     if (each.state != MemberState::kRemoved)
       page.members.push_back({each.name, to_string(each.address),
                               members_.at(each.node).condition.zone, is_up(each.node),

@@ -45,7 +45,7 @@ class Census {
 
   // Both return whether more than bytes and requests has changed. `up` includes this node.
   bool take(Report report);
-  bool update_members(const Roster& roster, const std::vector<NodeId>& up);
+  bool update_members(const Roster& member_list, const std::vector<NodeId>& up);
   void forget_absorbed();
 
   // The members that are up and have sent no full report since they came up.
@@ -77,7 +77,7 @@ class Census {
   Clock& clock_;
   const placement::Policy& policy_;
   const PartitionMap& map_;
-  Roster roster_;
+  Roster member_list_;
   std::map<NodeId, MemberStatus> members_;  // one for each member
   std::map<PartitionId, Observation> observations_;
 };

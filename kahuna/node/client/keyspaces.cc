@@ -22,7 +22,7 @@ void Keyspaces::send(std::string_view name, keyspace::Request operation, Done do
 }
 
 void Keyspaces::read_page(std::unique_ptr<Pending> pending) {
-  const keyspace::Request& operation = pending->pages.ask();
+  const keyspace::Request& operation = pending->pages.request();
   const uint8_t kind = keyspace::kind_of(operation);
   Request request{.command = {.kind = partition::CommandKind(kind),
                               .key = pending->key,

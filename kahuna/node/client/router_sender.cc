@@ -34,38 +34,38 @@ Result<txn::Reply> reply_of(Response&& response) {
 }
 
 Request request_of(txn::Request request) {
-  Request asked;
-  asked.command.kind = partition::CommandKind(request.kind);
-  asked.command.key = std::move(request.key);
-  asked.command.value = std::move(request.value);
-  asked.command.body = std::move(request.body);
-  asked.command.conditions = {.if_exists = request.conditions.if_exists,
-                              .if_absent = request.conditions.if_absent,
-                              .if_value = std::move(request.conditions.if_value),
-                              .if_revision = request.conditions.if_revision};
-  asked.cursor = std::move(request.cursor);
-  asked.limit = request.limit;
-  asked.at = request.at;
-  asked.age = request.age;
-  return asked;
+  Request sent;
+  sent.command.kind = partition::CommandKind(request.kind);
+  sent.command.key = std::move(request.key);
+  sent.command.value = std::move(request.value);
+  sent.command.body = std::move(request.body);
+  sent.command.conditions = {.if_exists = request.conditions.if_exists,
+                             .if_absent = request.conditions.if_absent,
+                             .if_value = std::move(request.conditions.if_value),
+                             .if_revision = request.conditions.if_revision};
+  sent.cursor = std::move(request.cursor);
+  sent.limit = request.limit;
+  sent.at = request.at;
+  sent.age = request.age;
+  return sent;
 }
 
 void RouterSender::ask(txn::Request request, Callback<void(Result<txn::Reply>)> done) {
   const bool writes = request.writes;
-  Request asked = request_of(std::move(request));
+  Request sent = request_of(std::move(request));
   const bool takes_numbers =
-      asked.command.kind == partition::kSequenceNext || MUTANT(script_runs_under_new_ids);
-  if (writes) asked.command.operation = takes_numbers || has_own_ids_ ? own_() : operation_;
-  asked.command.heard = heard_;
-  if (writes && is_impatient_) asked.age = kNoWait;
-  asked.ephemeral = ephemeral_;
-  asked.hides_versions = true;
-  asked.own =
+      sent.command.kind == partition::kSequenceNext || MUTANT(script_runs_under_new_ids);
+  if (writes) sent.command.operation = takes_numbers || has_own_ids_ ? own_() : operation_;
+  sent.command.heard = observed_;
+  if (writes && is_impatient_) sent.age = kNoWait;
+  sent.ephemeral = ephemeral_;
+  sent.hides_versions = true;
+  sent.own =
       !takes_numbers;  // a request of its own would not find the numbers that its leader holds
   auto on_response = [done = std::move(done)](Response&& response) mutable {
     done(reply_of(std::move(response)));
   };
-  router_.send(std::move(asked), deadline_, std::move(on_response), charge);
+  router_.send(std::move(sent), deadline_, std::move(on_response), charge);
 }
 
 }  // namespace kahuna::node

@@ -19,19 +19,19 @@ class RouterSender final : public txn::Asks {
   // `operation`: the client's id, which every write carries. `own`: the ids for sequence values, which each
   // attempt takes again. Requests end at the deadline. `router` outlives this.
   RouterSender(Router& router, RandomStream random, OperationId operation,
-               std::function<OperationId()> own, Timestamp heard, Time deadline, bool ephemeral)
+               std::function<OperationId()> own, Timestamp observed, Time deadline, bool ephemeral)
       : router_(router),
         random_(random),
         operation_(operation),
         own_(std::move(own)),
-        heard_(heard),
+        observed_(observed),
         deadline_(deadline),
         ephemeral_(ephemeral) {}
 
   void ask(txn::Request request, Callback<void(Result<txn::Reply>)> done) override;
   uint64_t draw() override { return random_.next(); }
   // Later writes are ordered after that timestamp.
-  void hear(Timestamp time) { heard_ = std::max(heard_, time); }
+  void hear(Timestamp time) { observed_ = std::max(observed_, time); }
   void extend_deadline(Time until) { deadline_ = std::max(deadline_, until); }
   // From now on a write that meets a lock is refused, and does not wait (request.h, kNoWait).
   void refuse_to_wait() { is_impatient_ = true; }
@@ -45,7 +45,7 @@ class RouterSender final : public txn::Asks {
   RandomStream random_;
   const OperationId operation_;
   const std::function<OperationId()> own_;
-  Timestamp heard_;
+  Timestamp observed_;
   Time deadline_;
   const bool ephemeral_;
   bool is_impatient_ = false, has_own_ids_ = false;

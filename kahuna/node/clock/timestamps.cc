@@ -16,8 +16,8 @@ void Timestamps::request_after_election(Done done) {
   enqueue({std::move(done), Time::max(), !MUTANT(election_not_reported)});
 }
 
-void Timestamps::enqueue(Asker asker) {
-  waiting_.push_back(std::move(asker));
+void Timestamps::enqueue(Waiter waiter) {
+  waiting_.push_back(std::move(waiter));
   if (!timer_.is_pending() && in_flight_.size() < kInFlightMax) attempt();
 }
 
@@ -79,13 +79,13 @@ void Timestamps::look_again() {
 
 void Timestamps::attempt() {
   std::erase_if(waiting_,
-                [now = host_.clock->now()](const Asker& asker) { return asker.until < now; });
+                [now = host_.clock->now()](const Waiter& waiter) { return waiter.until < now; });
   if (waiting_.empty()) return;
   const uint64_t question = ++last_request_;
   in_flight_[question].swap(waiting_);
   Request request;
   request.command.kind = kTimestampRequest;
-  if (std::ranges::any_of(in_flight_[question], &Asker::after_election))
+  if (std::ranges::any_of(in_flight_[question], &Waiter::after_election))
     request.limit = kAfterElection;
   // The way to meta's leader may take longer than the first timeout, such as through a relay.
   constexpr uint64_t kDoublingsMax = 3;
@@ -100,10 +100,10 @@ void Timestamps::attempt() {
 }
 
 void Timestamps::on_answer(uint64_t question, const Response& response) {
-  std::vector<Asker> askers = std::move(in_flight_.extract(question).mapped());
+  std::vector<Waiter> waiters = std::move(in_flight_.extract(question).mapped());
   if (!response.ok() || response.version.value() == 0) {
-    waiting_.insert(waiting_.begin(), std::make_move_iterator(askers.begin()),
-                    std::make_move_iterator(askers.end()));
+    waiting_.insert(waiting_.begin(), std::make_move_iterator(waiters.begin()),
+                    std::make_move_iterator(waiters.end()));
     ++failures_;
     if (!timer_.is_pending()) timer_.start_after(backoff_.next(), [this] { attempt(); });
     return;
@@ -114,7 +114,7 @@ void Timestamps::on_answer(uint64_t question, const Response& response) {
   if (response.at) service_.observe_span({.after = response.at, .until = response.version});
   freshness_->stale_at = host_.clock->now() + kStale;
   if (!waiting_.empty() && !timer_.is_pending()) attempt();
-  for (Asker& asker : askers) asker.done(response.version);
+  for (Waiter& waiter : waiters) waiter.done(response.version);
 }
 
 }  // namespace kahuna::node

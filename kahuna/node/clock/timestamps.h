@@ -79,16 +79,16 @@ class Timestamps final : public TimeSource {
   const std::function<bool()> has_timeline_;
   const Duration keep_fresh_;
   RandomStream random_;
-  struct Asker {
+  struct Waiter {
     Done done;
     Time until;
     bool after_election = false;
   };
-  void enqueue(Asker asker);
-  std::vector<Asker> waiting_;
-  std::map<uint64_t, std::vector<Asker>> in_flight_;  // by request number
-  uint64_t last_request_ = 0;                         // the last one
-  size_t failures_ = 0;                               // since the last answer
+  void enqueue(Waiter waiter);
+  std::vector<Waiter> waiting_;
+  std::map<uint64_t, std::vector<Waiter>> in_flight_;  // by request number
+  uint64_t last_request_ = 0;                          // the last one
+  size_t failures_ = 0;                                // since the last answer
   Backoff backoff_{kPauseMin, kPauseMax};
   std::shared_ptr<Freshness> freshness_ = std::make_shared<Freshness>();
   Time fresh_until_;            // writes request no timestamp before

@@ -67,10 +67,10 @@ void PartitionMap::take(std::string_view key, std::string_view value,
 
   const partition::Descriptor& described = record.descriptor;
   const size_t first = changed.size();
-  for (const auto* near = &recorded_.owner_of(described.start);;
-       near = &recorded_.owner_of(near->end)) {
-    if (near->id != described.id) changed.push_back(near->id);
-    if (near->end.empty() || !described.contains(near->end)) break;
+  for (const auto* neighbour = &recorded_.owner_of(described.start);;
+       neighbour = &recorded_.owner_of(neighbour->end)) {
+    if (neighbour->id != described.id) changed.push_back(neighbour->id);
+    if (neighbour->end.empty() || !described.contains(neighbour->end)) break;
   }
   if (recorded_.learn(described)) SOMETIMES(node_learns_of_another_map);
   map_.learn(described);

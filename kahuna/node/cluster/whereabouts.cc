@@ -39,9 +39,9 @@ const Whereabouts::Advertised* Whereabouts::unrecorded(const RosterMember& membe
   return at->second.address == member.address ? nullptr : &at->second;
 }
 
-std::vector<RosterMember> Whereabouts::moves(const Roster& roster) const {
+std::vector<RosterMember> Whereabouts::moves(const Roster& member_list) const {
   std::vector<RosterMember> all;
-  for (const RosterMember& member : roster.members) {
+  for (const RosterMember& member : member_list.members) {
     const Advertised* entry = member.state == MemberState::kRemoved ? nullptr : unrecorded(member);
     if (!entry || !entry->found) continue;
     all.push_back(member);

@@ -30,8 +30,8 @@ class Whereabouts {
   // Drops the address of a later boot than that one: it came from a copy of the member.
   void forget_after(NodeId node, uint64_t boot);
 
-  // The members that were found at another address than `roster` has, with that address and boot.
-  std::vector<RosterMember> moves(const Roster& roster) const;
+  // The members that were found at another address than `member_list` has, with that address and boot.
+  std::vector<RosterMember> moves(const Roster& member_list) const;
   // The addresses to dial, the likeliest first; never empty. `configured` comes from this node's flags, or is null.
   std::vector<Address> places(const RosterMember& member, const Address* configured) const;
   // The address to name to others; `configured` as above.

@@ -16,9 +16,9 @@ void MainLoopOutlet::send_frame(NodeId peer, ByteView frame) {
 }
 
 void MainLoopOutlet::ask_write(std::shared_ptr<const engine::WriteBatch> write) {
-  ToHome& home = batch();
-  CHECK(home.write == nullptr);
-  home.write = std::move(write);
+  ToHome& outgoing = batch();
+  CHECK(outgoing.write == nullptr);
+  outgoing.write = std::move(write);
 }
 
 }  // namespace kahuna::node

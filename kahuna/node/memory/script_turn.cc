@@ -43,7 +43,7 @@ class TurnStore final : public script::Store {
         budget_(turn.budget),
         now_(now),
         wall_ms_(turn.wall.nanos() / 1'000'000),
-        heard_(std::max(turn.heard, state.last_version())),
+        observed_(std::max(turn.heard, state.last_version())),
         records_reads_(records_reads) {}
 
   Result<Seen> read(bool, const std::string& key, const Past& past) override {
@@ -117,11 +117,11 @@ class TurnStore final : public script::Store {
     return {};
   }
   void set_time(script::RunContext& around) override {
-    const auto heard_ms = static_cast<int64_t>(txn::millis_of(heard_));
+    const auto observed_ms = static_cast<int64_t>(txn::millis_of(observed_));
     around.now_ms = wall_ms_;
-    around.cluster_ms = std::max(heard_ms, wall_ms_);
+    around.cluster_ms = std::max(observed_ms, wall_ms_);
     around.cluster_counter =
-        heard_ms >= wall_ms_ ? static_cast<int64_t>(heard_.value() & 0xffff) : 0;
+        observed_ms >= wall_ms_ ? static_cast<int64_t>(observed_.value() & 0xffff) : 0;
   }
   bool was_too_long() const { return too_long_; }
   const std::vector<Reading>& readings() const { return readings_; }
@@ -146,7 +146,7 @@ class TurnStore final : public script::Store {
   WorkBudget& budget_;
   const LogTime now_;
   const int64_t wall_ms_;
-  const Timestamp heard_;
+  const Timestamp observed_;
   const bool records_reads_;
   std::vector<Reading> readings_;
   size_t ranges_ = 0;

@@ -37,7 +37,7 @@ std::optional<Hello> probe_hello(Suspend s, Host& host, const Address& address,
   std::unique_ptr<codec::FrameConnection> connection;
   Timer timer(*host.clock);
   Lifetime lifetime;
-  const auto greet = [&](Result<std::unique_ptr<Stream>> stream) {
+  const auto send_hello = [&](Result<std::unique_ptr<Stream>> stream) {
     if (!stream) return probe.finish(std::nullopt);
     connection = std::make_unique<codec::FrameConnection>(*host.scheduler, std::move(*stream),
                                                           probe, codec::FrameConnection::Options{});
@@ -46,7 +46,7 @@ std::optional<Hello> probe_hello(Suspend s, Host& host, const Address& address,
   return await<std::optional<Hello>>(s, [&](auto done) {
     probe.done = std::move(done);
     timer.start_after(kHelloProbeTimeout, [&] { probe.finish(std::nullopt); });
-    host.network->connect(address, kHelloProbeTimeout, lifetime.guard(greet));
+    host.network->connect(address, kHelloProbeTimeout, lifetime.guard(send_hello));
   });
 }
 

@@ -78,9 +78,9 @@ Result<> Peers::validate(const Hello& hello) const {
                                 [&](const Founder& f) { return f.name == hello.name; }))
     return fail(ErrorCode::kWrongCluster,
                 "node '" + hello.name + "' is not among this node's --founders");
-  Result<> judged = registry_.judge(hello.node, hello.name, hello.boots);
+  Result<> validated = registry_.judge(hello.node, hello.name, hello.boots);
   const BootCounters ended = BootCounters::decode(hello.progress).ended(hello.node);
-  if (!progress_.published().disproves(ended, hello.node)) return judged;
+  if (!progress_.published().disproves(ended, hello.node)) return validated;
   SOMETIMES(copy_of_a_running_node_refused);
   return fail(earlier_copy(hello.name));
 }

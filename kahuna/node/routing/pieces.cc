@@ -49,8 +49,8 @@ bool is_in_transaction(const Request& scan) {
 }
 
 struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
-  ScanInPieces(Service& its_service, Request asked, Callback<void(Response&&)> told)
-      : service(its_service), request(std::move(asked)), done(std::move(told)) {
+  ScanInPieces(Service& its_service, Request sent, Callback<void(Response&&)> on_response)
+      : service(its_service), request(std::move(sent)), done(std::move(on_response)) {
     if (const auto bounds = bounds_of(request)) {
       descending = (*bounds)->descending();
       only = (*bounds)->only();
@@ -89,7 +89,7 @@ struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
     return piece;
   }
 
-  void ask() {
+  void send_next() {
     if (is_abandoned()) return done({.error = abandoned_read()});
     const PositionRange range = cut_piece();
     Request piece{.command = {.kind = partition::kRange, .key = request.command.key},
@@ -128,7 +128,7 @@ struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
     page.count += (*counted)->count();
     page.cursor = std::move(piece.page->cursor);
     const bool goes_on = left.start < left.end && !MUTANT(scan_ends_at_a_boundary);
-    page.cursor.empty() && goes_on ? ask() : finish();
+    page.cursor.empty() && goes_on ? send_next() : finish();
   }
 
   // The positions that the page shows.
@@ -170,7 +170,7 @@ struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
     left = reach_of(request);
     page = {};
     bytes = 0;
-    ask();
+    send_next();
   }
 
   void answer() {
@@ -247,7 +247,7 @@ void send_in_pieces(Service& service, Request request, Callback<bool()> is_aband
   if (partition::properties_of(request.kind()).scans) {
     const auto scan = std::make_shared<ScanInPieces>(service, std::move(request), std::move(done));
     scan->is_abandoned = std::move(is_abandoned);
-    return scan->ask();
+    return scan->send_next();
   }
   PositionRange range = reach_of(request);
   lock_in_pieces(service, std::move(request), std::move(range), std::move(done));

@@ -224,10 +224,10 @@ void ScriptStore::set_time(script::RunContext& around) {
   around.now_ms = now_ms();
   const Timestamp heard = world_.heard();
   // Between two observed timestamps the node's own clock advances the time.
-  const auto heard_ms = static_cast<int64_t>(txn::millis_of(heard));
-  around.cluster_ms = std::max(heard_ms, around.now_ms);
+  const auto observed_ms = static_cast<int64_t>(txn::millis_of(heard));
+  around.cluster_ms = std::max(observed_ms, around.now_ms);
   around.cluster_counter =
-      around.cluster_ms == heard_ms ? static_cast<int64_t>(heard.value() & 0xffff) : 0;
+      around.cluster_ms == observed_ms ? static_cast<int64_t>(heard.value() & 0xffff) : 0;
 }
 
 }  // namespace kahuna::node

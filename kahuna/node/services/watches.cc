@@ -80,7 +80,7 @@ struct Watches::Poll {
   struct Search {
     NodeId node;  // none: this one
     std::set<NodeId> tried = {};
-    bool dropped = false, has_gap = false, unheard = false;
+    bool dropped = false, has_gap = false, is_behind = false;
   };
 
   WatchQuery query;  // without parts
@@ -112,19 +112,19 @@ struct Watches::Poll {
         missing[partition] = {partition.value(), watch::Lack::Behind, false};
       return;
     }
-    const watch::Events& told = **read;
+    const watch::Events& reported = **read;
     if (bytes > 0 && bytes + body.size() > kWatchBytesMax) return;  // WCH2
-    for (const auto& [partition, index] : position_map(told.positions())) {
+    for (const auto& [partition, index] : position_map(reported.positions())) {
       if (index <= query.positions[partition]) continue;
       query.positions[partition] = index;
       // Replicas that did not go back far enough may do so now.
       if (const auto search = searches.find(partition); search != searches.end())
         search->second = {leg.node};
     }
-    for (const watch::Position* each : *told.needs()) needs.push_back(*each);
-    for (const watch::Missing* each : *told.missing())
+    for (const watch::Position* each : *reported.needs()) needs.push_back(*each);
+    for (const watch::Missing* each : *reported.missing())
       missing[PartitionId(each->partition())] = *each;
-    if (told.events()->size() == 0) return;
+    if (reported.events()->size() == 0) return;
     bytes += body.size();
     answers.push_back(std::move(body));
   }
@@ -413,16 +413,17 @@ void Watches::send_leg(const Shared& poll, size_t number, Duration wait) {
   if (leg.node) {
     SOMETIMES(watch_goes_on_elsewhere);
     const auto parts = position_list(leg.parts);
-    return service_.send_via(
-        leg.node, leg_request(poll->query, round, &parts, wait),
-        [this, round, number](Response&& told) { on_leg(round, number, std::move(told.body)); });
+    return service_.send_via(leg.node, leg_request(poll->query, round, &parts, wait),
+                             [this, round, number](Response&& reported) {
+                               on_leg(round, number, std::move(reported.body));
+                             });
   }
   WatchQuery query = poll->query;
   query.wait = wait;
   for (const auto& [partition, needed] : leg.parts)
     query.parts[partition] = {needed, is_led(partition)};
-  shards_.watch(leg.loop, round, std::move(query), [this, round, number](WatchAnswer told) {
-    on_leg(round, number, std::move(told.body));
+  shards_.watch(leg.loop, round, std::move(query), [this, round, number](WatchAnswer reported) {
+    on_leg(round, number, std::move(reported.body));
   });
 }
 
@@ -472,7 +473,7 @@ void Watches::end_round(const Shared& poll) {
       const Poll::Search& search = poll->searches[partition];
       const bool is_nowhere =
           needed ? static_cast<bool>(shards_.leader_of(kMetaPartition)) : search.has_gap;
-      return poll->give_up(!search.unheard &&
+      return poll->give_up(!search.is_behind &&
                            (search.dropped || (is_nowhere && (MUTANT(watch_awaits_no_member) ||
                                                               !awaits_a_member()))));
     }
@@ -497,7 +498,7 @@ bool Watches::turn_elsewhere(Poll& poll, PartitionId partition) {
   const watch::Missing& missing = poll.missing.at(partition);
   const watch::Lack lack = missing.lack();
   (missing.is_gap() ? search.has_gap : search.dropped) |= lack == watch::Lack::Dropped;
-  search.unheard |= lack == watch::Lack::Behind;
+  search.is_behind |= lack == watch::Lack::Behind;
   search.tried.insert(search.node);
   if (search.node && lack != watch::Lack::Dropped)
     service_.note_answer(partition, search.node, {.error = {ErrorCode::kNotLeader, {}}});

@@ -55,7 +55,7 @@ struct Coordinator::Work {
   OperationId id;  // of this run
   OperationId of;  // the client's
   std::string anchor;
-  Timestamp age, heard;
+  Timestamp age, observed;
   Time deadline;
   uint64_t session = 0;
   bool records_outcome = false;  // its outcome is stored although it writes nothing
@@ -99,7 +99,7 @@ struct Coordinator::Work {
     });
     Request request =
         txn_request(partition::kPrepare, id, has_anchor ? anchor : part.front()->key, body);
-    request.command.heard = MUTANT(prepare_hears_the_age_only) ? age : heard;
+    request.command.heard = MUTANT(prepare_hears_the_age_only) ? age : observed;
     if (no_wait) request.age = kNoWait;
     request.regroups = true;
     return request;
@@ -136,7 +136,7 @@ Result<> Coordinator::read(const Request& request, Work& work) {
   work.id = ids_.next(service_.view().watermark());
   work.anchor = command.key;
   work.age = Timestamp((*body)->age());
-  work.heard = command.heard;
+  work.observed = command.heard;
   work.no_wait = request.age == kNoWait;
   work.session = (*body)->session();
   work.records_outcome = (*body)->records_outcome();
@@ -258,7 +258,7 @@ Result<> Coordinator::begin(Suspend s, Work& work) {
   if (!work.age) work.age = locks_.new_age();
   for (Work::Write& write : work.writes)
     if (is_blind(write)) write.at = *now;
-  work.heard = std::max(work.heard, *now);
+  work.observed = std::max(work.observed, *now);
   return {};
 }
 

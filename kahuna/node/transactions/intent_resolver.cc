@@ -61,7 +61,7 @@ void IntentResolver::send(PartitionId partition) {
                           std::make_move_iterator(end));
   queue.parts.erase(queue.parts.begin(), end);
   if (count > 1) SOMETIMES(transactions_are_settled_together);
-  Timestamp heard;
+  Timestamp observed;
   const std::string body = make_body([&](auto& builder) {
     std::vector<flatbuffers::Offset<txn::Settled>> all;
     for (const Part& part : parts) {
@@ -74,12 +74,12 @@ void IntentResolver::send(PartitionId partition) {
       const auto list = builder.CreateVector(keys);
       const txn::Id name = txn_id_of(part.txn->id);
       all.push_back(txn::CreateSettled(builder, &name, part.txn->commit.value(), list));
-      heard = std::max(heard, part.txn->commit);
+      observed = std::max(observed, part.txn->commit);
     }
     return txn::CreateSettle(builder, builder.CreateVector(all));
   });
   Request request = txn_request(partition::kSettle, parts[0].txn->id, parts[0].keys[0], body);
-  request.command.heard = heard;
+  request.command.heard = observed;
   request.regroups = true;
   router_.send(std::move(request), host_.clock->now() + kTimeout,
                [this, partition, parts = std::move(parts)](Response&& response) {

@@ -212,19 +212,19 @@ void Batch::abort_expired() {
 
 // RUN3. A commit is refused if the anchor has one of its receipts, or may have had it.
 Result<> Batch::find_earlier_runs() {
-  Units asked;
+  Units requested;
   std::vector<Request> requests;
   for (const auto& unit : units_) {
     if (unit->receipt.client == 0 || !has_receipts() || !std::exchange(unit->may_have_run, false))
       continue;
     const txn::Id id = txn_id_of(unit->receipt);
-    asked.push_back(unit);
+    requested.push_back(unit);
     requests.push_back(
         txn_request(partition::kTxnShow, unit->receipt, anchor_,
                     make_body([&](auto& builder) { return txn::CreateShow(builder, &id); })));
   }
-  if (asked.empty()) return {};
-  auto next = asked.begin();
+  if (requested.empty()) return {};
+  auto next = requested.begin();
   for (const Response& response : runner_.router_.call_all(s, std::move(requests), deadline_)) {
     TxnUnit& unit = **next++;
     if (!response.ok()) return fail(response.error);

@@ -19,8 +19,8 @@ constexpr std::string_view kDumpedUsersKey = "__kahuna:users",
 // The work for a record beside its bytes, so that a page of small records takes no longer than others.
 constexpr size_t kDumpedRecordBytes = 64;
 
-PositionRange dumped_range(const Descriptor& descriptor, const DumpRequest& ask) {
-  if (descriptor.id != PartitionId(0)) return {ask.from, descriptor.end};
+PositionRange dumped_range(const Descriptor& descriptor, const DumpRequest& request) {
+  if (descriptor.id != PartitionId(0)) return {request.from, descriptor.end};
   PositionRange users{position_of(kDumpedQuotasKey), position_of(kDumpedUsersKey)};
   users.end.back() = '\x02';
   return users;
@@ -43,22 +43,23 @@ class DumpedRows {
 };
 
 // Adds the earlier versions to a page of changes. The page may end sooner then, even inside a position.
-Result<> add_history(DumpPage& page, const DumpRequest& ask,
+Result<> add_history(DumpPage& page, const DumpRequest& request,
                      const std::function<Result<Head>(const std::string&, Timestamp)>& head_at) {
   ASSIGN_OR_RETURN(const DumpPage::Records newest, page.records());
   DumpedRows rows;
   for (const auto& [view, record] : newest) {
     const std::string position(view);
-    Timestamp below = ask.below && position == ask.from ? ask.below : record.version.next();
-    while (below > ask.since || below > record.version) {
-      if (rows.bytes().size() >= ask.bytes) {
+    Timestamp below =
+        request.below && position == request.from ? request.below : record.version.next();
+    while (below > request.since || below > record.version) {
+      if (rows.bytes().size() >= request.bytes) {
         page.next = position;
         page.below = below;
         break;
       }
       ASSIGN_OR_RETURN(const Head head, head_at(position, below.prev()));
       if (head.revision.value() < 0 ||
-          (head.version <= ask.since && head.version != record.version))
+          (head.version <= request.since && head.version != record.version))
         break;
       rows.add(position, head);
       below = head.version;
@@ -84,28 +85,29 @@ std::string encode_dump_page(const DumpPage& page) {
 
 }  // namespace
 
-std::string encode_dump_request(const DumpRequest& ask) {
+std::string encode_dump_request(const DumpRequest& request) {
   return make_body([&](auto& builder) {
-    return dump::CreateAsk(builder, bytes_in(builder, ask.from), ask.below.value(),
-                           ask.since.value(), ask.history, ask.bytes);
+    return dump::CreateAsk(builder, bytes_in(builder, request.from), request.below.value(),
+                           request.since.value(), request.history, request.bytes);
   });
 }
 
 std::optional<DumpRequest> decode_dump_request(std::string_view body) {
   const auto table = Body<dump::Ask>::read(body);
   if (!table) return std::nullopt;
-  const dump::Ask& ask = **table;
-  if (view_of(ask.from()).size() > 8 * kKeyBytesMax) return std::nullopt;
-  return DumpRequest{text_of(ask.from()), Timestamp(ask.below()), Timestamp(ask.since()),
-                     ask.history(), std::clamp(ask.bytes(), 1u, kDumpBytesMax)};
+  const dump::Ask& request = **table;
+  if (view_of(request.from()).size() > 8 * kKeyBytesMax) return std::nullopt;
+  return DumpRequest{text_of(request.from()), Timestamp(request.below()),
+                     Timestamp(request.since()), request.history(),
+                     std::clamp(request.bytes(), 1u, kDumpBytesMax)};
 }
 
 bool is_record_of_users(std::string_view position) {
   return position < user_positions() && key_of(position) == kDumpedUsersKey;
 }
 
-std::string dump_key(const DumpRequest& ask) {
-  const std::string key = key_of(ask.from);
+std::string dump_key(const DumpRequest& request) {
+  const std::string key = key_of(request.from);
   return validate_key(key) ? key : "backup";
 }
 
@@ -140,12 +142,12 @@ Result<DumpPage::Records> DumpPage::records() const {
   return found;
 }
 
-Result<DumpPage> dump_page(StateMachine& machine, const DumpRequest& ask, Timestamp at) {
+Result<DumpPage> dump_page(StateMachine& machine, const DumpRequest& request, Timestamp at) {
   auto& state = *machine.state_;
-  DumpPage page{.from = ask.from,
+  DumpPage page{.from = request.from,
                 .next = state.descriptor.end,
-                .is_whole = !ask.since || state.purged > ask.since ||
-                            (!ask.history && FAULT_POINT(backup_page_is_whole)),
+                .is_whole = !request.since || state.purged > request.since ||
+                            (!request.history && FAULT_POINT(backup_page_is_whole)),
                 .log_time = state.log_time,
                 .first_token = state.first_token,
                 .ephemeral_begins = state.ephemeral_begins,
@@ -156,35 +158,36 @@ Result<DumpPage> dump_page(StateMachine& machine, const DumpRequest& ask, Timest
       if (const std::string key = key_of(position);
           key != kDumpedUsersKey && key != kDumpedQuotasKey)
         return true;
-    } else if (page.read_bytes >= ask.bytes) {
+    } else if (page.read_bytes >= request.bytes) {
       page.next = position;
       return false;
     }
     page.read_bytes += kDumpedRecordBytes + position.size() + head.value.size();
     if (!head.alive && !page.is_whole && MUTANT(incremental_backup_lacks_deletions)) return true;
     const bool is_wanted =
-        page.is_whole || head.version > ask.since || (head.alive && head.fields.deadline);
+        page.is_whole || head.version > request.since || (head.alive && head.fields.deadline);
     if (is_wanted && head.revision.value() >= 0) rows.add(position, head);
     return true;
   };
   RETURN_IF_ERROR(visit_records(state.engine, state.heads,
-                                {.range = dumped_range(state.descriptor, ask), .at = at}, take));
+                                {.range = dumped_range(state.descriptor, request), .at = at},
+                                take));
   page.rows = rows.bytes();
-  if (!ask.history || page.is_whole) return page;
-  RETURN_IF_ERROR(add_history(page, ask, [&](const std::string& position, Timestamp then) {
+  if (!request.history || page.is_whole) return page;
+  RETURN_IF_ERROR(add_history(page, request, [&](const std::string& position, Timestamp then) {
     return state.head_at(position, then);
   }));
   // After the rows, since another loop may have dropped versions meanwhile.
-  page.has_history = std::max(state.horizon, state.engine.kept().horizon) <= ask.since;
+  page.has_history = std::max(state.horizon, state.engine.kept().horizon) <= request.since;
   return page;
 }
 
 Result<Answer> read_dump(StateMachine& state, const Query& query) {
-  const std::optional<DumpRequest> ask = decode_dump_request(query.body);
-  if (!ask) return fail(ErrorCode::kInvalid, "the request's body is malformed");
-  if (!state.descriptor().contains(ask->from))
+  const std::optional<DumpRequest> request = decode_dump_request(query.body);
+  if (!request) return fail(ErrorCode::kInvalid, "the request's body is malformed");
+  if (!state.descriptor().contains(request->from))
     return fail(ErrorCode::kWrongPartition, "the position belongs to another partition");
-  ASSIGN_OR_RETURN(DumpPage page, dump_page(state, *ask, query.at));
+  ASSIGN_OR_RETURN(DumpPage page, dump_page(state, *request, query.at));
   Answer answer;
   const PositionRange range{page.from, page.below ? page.next + '\0' : page.next};
   const auto* intent = state.transactions().blocker_of(range, query.at);

@@ -116,9 +116,10 @@ class ChangingRecords final : public PlacedRecords<keyspace::MutableRecords> {
   Change& change_;
 };
 
-keyspace::Refusal refusal_of(const std::optional<keyspace::Request>& ask, CommandKind kind) {
-  if (!ask || CommandKind(keyspace::kind_of(*ask)) != kind) return keyspace::Refusal::kMalformed;
-  return keyspace::check(*ask);
+keyspace::Refusal refusal_of(const std::optional<keyspace::Request>& request, CommandKind kind) {
+  if (!request || CommandKind(keyspace::kind_of(*request)) != kind)
+    return keyspace::Refusal::kMalformed;
+  return keyspace::check(*request);
 }
 
 }  // namespace
@@ -131,30 +132,30 @@ Result<> validate_keyspace(const CommandView& command) {
 }
 
 Result<Reply> apply_keyspace(const CommandView& command, Change& change) {
-  auto ask = keyspace::decode_request(command.body);
-  keyspace::Reply reply{refusal_of(ask, command.kind)};
-  if (ask && ask->what == keyspace::Request::What::kLoad && change.level() < kLoadLevel)
+  auto request = keyspace::decode_request(command.body);
+  keyspace::Reply reply{refusal_of(request, command.kind)};
+  if (request && request->what == keyspace::Request::What::kLoad && change.level() < kLoadLevel)
     reply.refusal = keyspace::Refusal::kMalformed;
   if (reply.refusal != keyspace::Refusal::kNone) return Reply{.body = keyspace::encode(reply)};
   // The old cluster may have had a keyspace of this name that the backup lacks.
-  if (ask->what == keyspace::Request::What::kCreate && change.is_restored())
-    ask->revision = std::max(ask->revision, revision_floor_at(change.version()));
+  if (request->what == keyspace::Request::What::kCreate && change.is_restored())
+    request->revision = std::max(request->revision, revision_floor_at(change.version()));
   ChangingRecords records(change, change.position());
   const OperationId& id = command.operation;
   const bool is_once =
-      ask->what != keyspace::Request::What::kRenew && !MUTANT(keyspace_executes_repeats);
+      request->what != keyspace::Request::What::kRenew && !MUTANT(keyspace_executes_repeats);
   const auto executed = is_once ? change.executed(id) : std::nullopt;
   if (executed) {
     // Another size: the client has used the id for another kind of command.
     if (executed->body.size() != sizeof(keyspace::Receipt))
       return Reply{.outcome = Outcome::kRefused};
-    reply = keyspace::repeat(records, *ask,
+    reply = keyspace::repeat(records, *request,
                              keyspace::stored_as<keyspace::Receipt>(executed->body, records));
   } else {
     if (is_once && change.is_too_old(id)) return Reply{.outcome = Outcome::kTooOld};
     keyspace::Receipt receipt;
     const uint64_t nonce = hash64(as_bytes(command.key), id.client + change.stamp().value());
-    reply = keyspace::execute(records, *ask, {change.term(), change.level(), nonce}, receipt);
+    reply = keyspace::execute(records, *request, {change.term(), change.level(), nonce}, receipt);
     if (is_once) change.remember({.body = std::string(keyspace::stored_bytes(receipt))});
   }
   RETURN_IF_ERROR(Result<>(records.outcome()));
@@ -164,19 +165,19 @@ Result<Reply> apply_keyspace(const CommandView& command, Change& change) {
 }
 
 void prefetch_keyspace(const CommandView& command, StateMachine& state) {
-  const auto ask = keyspace::decode_request(command.body);
-  if (refusal_of(ask, command.kind) != keyspace::Refusal::kNone) return;
+  const auto request = keyspace::decode_request(command.body);
+  if (refusal_of(request, command.kind) != keyspace::Refusal::kNone) return;
   AppliedRecords records(state, command.key, {});
-  keyspace::prefetch(records, *ask);
+  keyspace::prefetch(records, *request);
 }
 
 Result<Answer> read_keyspace(StateMachine& state, const Query& query) {
   if (query.at != kLatest)
     return fail(ErrorCode::kInvalid, "a keyspace is read by revision, not by time");
-  const auto ask = keyspace::decode_request(query.body);
-  keyspace::Reply reply{refusal_of(ask, query.kind)};
+  const auto request = keyspace::decode_request(query.body);
+  keyspace::Reply reply{refusal_of(request, query.kind)};
   AppliedRecords records(state, query.key, query.now);
-  if (reply.refusal == keyspace::Refusal::kNone) reply = keyspace::read(records, *ask);
+  if (reply.refusal == keyspace::Refusal::kNone) reply = keyspace::read(records, *request);
   RETURN_IF_ERROR(Result<>(records.outcome()));
   return Answer{.body = keyspace::encode(reply)};
 }

@@ -24,10 +24,10 @@ std::unexpected<Error> too_wide() {
 }  // namespace
 
 bool earlier_reads_lie_in(const Descriptor& partition, std::string_view body) {
-  const auto near = Body<txn::Near>::read(body);
-  return !near || std::ranges::all_of(all((*near)->earlier()), [&](const txn::Read* read) {
-    return has_read(partition, *read);
-  });
+  const auto local_read = Body<txn::Near>::read(body);
+  return !local_read ||
+         std::ranges::all_of(all((*local_read)->earlier()),
+                             [&](const txn::Read* read) { return has_read(partition, *read); });
 }
 
 std::optional<std::vector<std::string>> keys_checked(const Query& query) {

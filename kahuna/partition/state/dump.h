@@ -22,10 +22,10 @@ struct DumpRequest {
   bool history = false;            // every version after `since`, and not just the newest
   uint32_t bytes = kDumpBytesMax;  // the page ends with the record that passes this
 };
-std::string encode_dump_request(const DumpRequest& ask);
+std::string encode_dump_request(const DumpRequest& request);
 std::optional<DumpRequest> decode_dump_request(std::string_view body);
 // The key of the request. It only routes a client to the right node.
-std::string dump_key(const DumpRequest& ask);
+std::string dump_key(const DumpRequest& request);
 
 struct DumpPage {
   std::string from = {}, next = {};  // `next` is empty in the last page
@@ -50,7 +50,7 @@ Result<DumpPage> decode_dump_page(std::string_view body);
 bool is_record_of_users(std::string_view position);
 
 // Ignores intents, and leaves `log_time` at the applied one. The partition owns `ask.from`.
-Result<DumpPage> dump_page(StateMachine& state, const DumpRequest& ask, Timestamp at);
+Result<DumpPage> dump_page(StateMachine& state, const DumpRequest& request, Timestamp at);
 Result<Answer> read_dump(StateMachine& state, const Query& query);
 
 }  // namespace kahuna::partition

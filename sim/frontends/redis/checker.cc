@@ -283,14 +283,14 @@ class SessionChecker {
 }  // namespace
 
 Judgement check_replies(const Transcript& transcript) {
-  Judgement judgement;
+  Judgement result;
   for (const Session& session : transcript.sessions) {
     SessionChecker checker;
     if (std::optional<std::string> text = checker.check(session))
       return {Finding::kViolation, "redis", *std::move(text)};
-    judgement.checked += checker.compared();
+    result.checked += checker.compared();
   }
-  return judgement;
+  return result;
 }
 
 }  // namespace kahuna::sim::redis

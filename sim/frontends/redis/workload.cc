@@ -106,8 +106,7 @@ class RedisFamily final : public Family {
     if (!transcript) return {};
     if (!transcript->wrong_replies.empty()) return violation(transcript->wrong_replies[0]);
     for (const auto checker : {check_replies, check_limiter, check_queues, check_channels})
-      if (Judgement judgement = checker(*transcript); judgement.finding != Finding::kOk)
-        return judgement;
+      if (Judgement result = checker(*transcript); result.finding != Finding::kOk) return result;
     return check_lists(history);
   }
 };

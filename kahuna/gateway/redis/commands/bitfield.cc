@@ -41,9 +41,9 @@ struct FieldOperation {
   }
 };
 
-// `words` are the type, the offset and, except for GET, the operand.
-std::optional<Reply> read_field(Args words, FieldOperation& operation) {
-  const std::string_view type = words[0];
+// `arguments` are the type, the offset and, except for GET, the operand.
+std::optional<Reply> read_field(Args arguments, FieldOperation& operation) {
+  const std::string_view type = arguments[0];
   operation.is_signed = type.starts_with('i') || type.starts_with('I');
   const bool is_typed = operation.is_signed || type.starts_with('u') || type.starts_with('U');
   operation.bits = is_typed ? read_integer(type.substr(1)).value_or(0) : 0;
@@ -51,13 +51,13 @@ std::optional<Reply> read_field(Args words, FieldOperation& operation) {
     return Reply::error(
         "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but "
         "i64 is.");
-  const bool counts_fields = words[1].starts_with('#');
-  const Wide offset = Wide{read_integer(words[1].substr(counts_fields ? 1 : 0)).value_or(-1)} *
+  const bool counts_fields = arguments[1].starts_with('#');
+  const Wide offset = Wide{read_integer(arguments[1].substr(counts_fields ? 1 : 0)).value_or(-1)} *
                       (counts_fields ? operation.bits : 1);
   if (offset < 0 || offset > UINT32_MAX)
     return Reply::error("ERR bit offset is not an integer or out of range");
   operation.offset = static_cast<int64_t>(offset);
-  const std::optional<int64_t> operand = words.size() > 2 ? read_integer(words[2]) : 0;
+  const std::optional<int64_t> operand = arguments.size() > 2 ? read_integer(arguments[2]) : 0;
   if (!operand) return not_an_integer();
   operation.operand = *operand;
   return std::nullopt;
@@ -76,13 +76,13 @@ std::optional<Reply> read_operations(Args rest, std::vector<FieldOperation>& ope
       rest = rest.subspan(2);
       continue;
     }
-    const size_t words = verb == "get" ? 2 : 3;
-    if ((verb != "get" && verb != "set" && verb != "incrby") || rest.size() <= words)
+    const size_t arguments = verb == "get" ? 2 : 3;
+    if ((verb != "get" && verb != "set" && verb != "incrby") || rest.size() <= arguments)
       return syntax_error();
     FieldOperation& operation = operations.emplace_back(FieldOperation{.overflow = overflow});
     if (verb != "get") operation.verb = verb == "set" ? FieldVerb::kSet : FieldVerb::kIncrement;
-    if (auto refusal = read_field(rest.subspan(1, words), operation)) return refusal;
-    rest = rest.subspan(1 + words);
+    if (auto refusal = read_field(rest.subspan(1, arguments), operation)) return refusal;
+    rest = rest.subspan(1 + arguments);
   }
   return std::nullopt;
 }
