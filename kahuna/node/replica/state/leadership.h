@@ -1,6 +1,6 @@
 // The state of one term in which a replica leads. Groups::process_group makes it at the end of the turn
 // of the election, and destroys it at the end of the turn in which leadership is lost. So every field
-// starts each term with its default.
+// starts each term anew, and is reset within it only where its comment says so.
 #pragma once
 
 #include <deque>
@@ -33,49 +33,50 @@ struct Proposals {
     Token token = 0;
   };
   std::deque<Write> writes;  // proposed and not applied, ascending by index
-  LastWrites last_writes;
-  LogTime last_stamp;  // the greatest in the log
+  LastWrites last_writes;    // starts at the end of the log; each proposal adds to it
+  LogTime last_stamp;        // the log time of the election, then of the last command or stamp
 
   uint64_t timestamp_request = 0;  // the one that followed the election; 0: none yet
-  bool has_timestamp = false;      // that request was answered
-  std::vector<Held> held;          // wait for that answer, in order
+  bool has_timestamp = false;      // that request was answered, or meta has read its window
+  std::vector<Held> held;          // wait for `has_timestamp`, in order
 
-  CertainVersions certain;
-  bool is_uncertified = false;  // the group is in Proposer::uncertified_
-  ReadBarriers barriers;
-  std::vector<Held> barred;  // wait behind the barriers, in order
+  CertainVersions certain;      // reset by a change of the range
+  bool is_uncertified = false;  // from certify_soon() until its timestamp is requested
+  ReadBarriers barriers;        // each until it expires or a command passes it; reset on overload
+  std::vector<Held> barred;     // wait behind the barriers, in order
 
   ShownVersions shown;
-  Timestamp drawn;                // no proposed command draws a higher version
+  Timestamp drawn;                // no proposed command draws a higher version; never falls
   std::vector<Held> unversioned;  // wait for a new version, in order
 };
 
 struct Deadlines {
-  Expiry expiry;
-  Time expires_at = Time::max();  // of the next expiry or stamp
-  Time expiry_turn;               // by ExpiryPace
+  Expiry expiry;  // reloaded after a merge, an unfreeze, a refusal or a partial load
+  Time expires_at = Time::max();  // of the next expiry, stamp or retry; set anew after each step
+  Time expiry_turn;  // no expiry is scheduled before then; each one sets it by ExpiryPace
 };
 
+// EphemeralStores::close() resets all but `shown` and `begins_outdated`. It runs at the end of the
+// term, and when a begin entry is refused or overtaken by a freeze.
 struct EphemeralState {
   struct Transfer {
     std::vector<std::string> parts;  // of the store, for the next leader
-    size_t proposed = 0;
-    Callback<void()> then;  // runs once the parts are in the log
-    bool given = false;     // `then` has run
+    size_t proposed = 0;             // how many of them
+    Callback<void()> then;           // taken and run once the parts are applied, or on a failure
+    bool given = false;              // `then` has run, or there was none
   };
-  std::unique_ptr<Ephemeral>
-      store;  // null until the first request, and after a change of the range
+  std::unique_ptr<Ephemeral> store;  // from an applied begin entry until the range changes
   ShownVersions shown;
   std::vector<std::pair<ReadRequest, Callback<void(Result<ReadAnswer>)>>> requests;  // that wait
-  std::optional<Transfer> transfer;
-  std::optional<Time> begins;  // a begin entry was proposed then, and is not applied yet
-  Index
-      begins_outdated;  // begins up to here were proposed before the store was last logged or dropped
+  std::optional<Transfer> transfer;  // from logging the store until it resumes or the range changes
+  std::optional<Time> begins;  // a begin entry was proposed then; until it is applied, or close()
+  Index begins_outdated;  // begins up to here are ignored; set when the store is logged or closed
 
   // The entry that opens the store consumes the logged copy, so leadership must stay meanwhile.
   bool is_opening() const { return begins && !store; }
 };
 
+// A split without a boundary gets one in `command` before it is proposed.
 struct SplitOrMerge {
   enum class Phase : uint8_t {
     kAnnounced,  // the followers save their states
@@ -85,15 +86,15 @@ struct SplitOrMerge {
   };
   partition::Command command;
   Token token = 0;
-  Phase phase = Phase::kSaving;
-  uint8_t misses = 0;  // DiskReads
-  Index at = {};       // of its entry, once it is proposed
+  Phase phase = Phase::kSaving;  // kAnnounced and kFetching return to kSaving
+  uint8_t misses = 0;            // DiskReads counts them, and resets them when a read succeeds
+  Index at = {};                 // of its entry, once it is proposed
 };
 
 struct Leadership {
   const Term term;
-  const partition::LogClock clock;
-  const SemanticLevel log_level;  // the highest in the log at the election
+  const partition::LogClock clock;  // starts at the greatest log time of the log and the state
+  const SemanticLevel log_level;  // the highest of the entries that were unapplied at the election
 
   Owned<class Groups, bool> serves;  // Replica::can_serve() after the last step
   Owned<class GroupTable, Stages> stages;
@@ -102,9 +103,10 @@ struct Leadership {
   Owned<class ReadIndex, Timestamp> confirmed;
   Owned<class Maintenance, Deadlines> deadlines;
   Owned<class EphemeralStores, EphemeralState> ephemeral;
-  // From the request until its entry is applied or refused.
+  // From the request until it is refused or its entry is applied.
   Owned<class SplitMerge, std::optional<SplitOrMerge>> split_or_merge;
-  // The group was quiet, and was woken then for a change of members. Reset before the next step.
+  // The group was quiet, and was woken then for a change of members. Reset when the
+  // Reconfigurer finds it quiet again, or an election timeout later.
   Owned<class Reconfigurer, std::optional<Time>> woken_to_move;
 };
 

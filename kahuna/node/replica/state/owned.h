@@ -1,4 +1,4 @@
-// A field that every part may read, and only `Owner` may write.
+// A field that every part may read, and only `Owner` may write. A pointer's target is not guarded.
 #pragma once
 
 #include <memory>
