@@ -17,7 +17,7 @@ TABLES = {
     "locks": "Acquire Granted Owner Holder Held",
     "leases": "Grant Attach Attached Show Key=LeaseKey Shown",
     "sequences": "Sequence Alter Next Values",
-    "txn": "Read=TxnRead Write Condition Step Transaction Found Results Near Checked Key Confirm Queue Claim Claims",
+    "txn": "Read=TxnRead Write Condition Step Transaction Found Results LocalRead Checked Key Confirm Queue Claim Claims",
     "watch": "Watch Event Events",
     "scripts": "Parameter Run Value Ran",
 }

@@ -13,8 +13,8 @@ inline constexpr SemanticLevel kCurrentSemanticLevel{10};  // the highest that t
 
 // Commands and replies have bodies, versions are timestamps, and records have further fields.
 inline constexpr SemanticLevel kBodiesLevel{3};
-inline constexpr SemanticLevel kReshapeLevel{4};   // partitions split, merge and move
-inline constexpr SemanticLevel kKeyspaceLevel{5};  // keyspaces for the clients of etcd
+inline constexpr SemanticLevel kSplitMergeLevel{4};  // partitions split, merge and move
+inline constexpr SemanticLevel kKeyspaceLevel{5};    // keyspaces for the clients of etcd
 
 inline constexpr SemanticLevel kConfirmLevel{6};       // leaders mark uncertain reads
 inline constexpr SemanticLevel kForgottenRowLevel{6};  // a hand-over carries the forgotten names

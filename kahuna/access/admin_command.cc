@@ -98,16 +98,17 @@ std::string encode(const AdminCommand& command) {
   return make_body([&](auto& builder) {
     const auto name = builder.CreateString(command.name), item = builder.CreateString(command.item),
                secret = builder.CreateString(command.secret);
-    return users::CreateWish(builder, static_cast<uint8_t>(command.what), name, item, secret,
-                             static_cast<uint8_t>(command.right), command.revision.value());
+    return users::CreateAdminCommand(builder, static_cast<uint8_t>(command.what), name, item,
+                                     secret, static_cast<uint8_t>(command.right),
+                                     command.revision.value());
   });
 }
 
 Result<AdminCommand> decode_admin_command(std::string_view bytes) {
-  const auto body = Body<users::Wish>::read(bytes);
+  const auto body = Body<users::AdminCommand>::read(bytes);
   if (!body || What((*body)->what()) > What::kCompare || Right((*body)->right()) > Right::kAdmin)
     return fail(ErrorCode::kInvalid, "the request's body is malformed");
-  const users::Wish& sent = **body;
+  const users::AdminCommand& sent = **body;
   return AdminCommand{.what = What(sent.what()),
                       .name = flatbuffers::GetString(sent.name()),
                       .item = flatbuffers::GetString(sent.item()),

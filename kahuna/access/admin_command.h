@@ -7,7 +7,7 @@
 
 namespace kahuna::access {
 
-inline constexpr uint8_t kWishKind = 70;  // among the kinds of requests
+inline constexpr uint8_t kAdminCommandKind = 70;  // among the kinds of requests
 
 struct AdminCommand {
   // The numbers are part of the protocol.

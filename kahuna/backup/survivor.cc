@@ -90,9 +90,9 @@ Result<> Survivor::replay(const partition::Descriptor& descriptor) {
         entry.kind == raft::EntryKind::kBase)
       break;
     RETURN_IF_ERROR(state.apply(entry));
-    if (!state.reshaped()) continue;
+    if (!state.range_change()) continue;
     RETURN_IF_ERROR(save(state));
-    if (state.reshaped()->is_split) RETURN_IF_ERROR(replay(state.reshaped()->right));
+    if (state.range_change()->is_split) RETURN_IF_ERROR(replay(state.range_change()->right));
   }
   if (!state.applied().index) return {};  // the node never had this partition
   RETURN_IF_ERROR(save(state));

@@ -66,7 +66,7 @@ struct ExistsReply {
   Revision revision;
 };
 
-class Client : public txn::Asks {
+class Client : public txn::RequestSender {
  public:
   static std::unique_ptr<Client> create(Host& host, Options options);
   // The destructor drops the callbacks of operations in flight: call close() first to be told. A

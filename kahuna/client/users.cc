@@ -9,7 +9,7 @@ constexpr int kUserCommandAttemptsMax = 64;
 void send_user_command(Client& client, const std::string& body, int attempts,
                        Callback<void(Result<>)> done) {
   client.ask(
-      {.kind = access::kWishKind, .writes = true, .body = body},
+      {.kind = access::kAdminCommandKind, .writes = true, .body = body},
       [&client, body, attempts, done = std::move(done)](Result<Reply> reply) mutable {
         if (!reply) return done(fail(std::move(reply.error())));
         if (reply->done) return done({});
@@ -21,7 +21,7 @@ void send_user_command(Client& client, const std::string& body, int attempts,
 }  // namespace
 
 void list_users(Client& client, Callback<void(Result<access::Users>)> done) {
-  client.ask({.kind = access::kWishKind, .body = access::encode(access::AdminCommand())},
+  client.ask({.kind = access::kAdminCommandKind, .body = access::encode(access::AdminCommand())},
              [done = std::move(done)](Result<Reply> reply) mutable {
                if (!reply) return done(fail(std::move(reply.error())));
                std::optional<access::Users> users = access::decode_users(reply->body);

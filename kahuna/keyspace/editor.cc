@@ -60,7 +60,7 @@ void Editor::commit(const std::vector<Pair>& changes) {
   size_t sharers = 0;  // of `place`
   for (size_t i = 0; i < changes.size(); ++i) {
     const bool is_last = i + 1 == changes.size();
-    write_change(changes[i], place, is_last || MUTANT(keyspace_tells_one_event_a_revision));
+    write_change(changes[i], place, is_last || MUTANT(keyspace_one_event_per_revision));
     if (!is_last && is_shared(place) && ++sharers < kSharersMax &&
         changes[i].key < changes[i + 1].key)
       continue;

@@ -56,7 +56,7 @@ void flatten(Builder& b, const StepReply& reply, std::vector<Offset<tables::Step
 // Reads the tree of steps from their list.
 class StepReader {
  public:
-  StepReader(const tables::Ask& request, size_t bytes)
+  StepReader(const tables::Request& request, size_t bytes)
       : list_(request.steps()), bytes_left_(int64_t(bytes)) {}
 
   bool read(Step& step, size_t depth = 0) {
@@ -123,14 +123,15 @@ std::string encode(const Request& request) {
   const auto loaded = list_in(b, request.loaded, [](Builder& to, const Loaded& each) {
     return tables::CreateLoaded(to, pair_in(to, each.pair), each.order);
   });
-  return finished(b, tables::CreateAsk(b, uint8_t(request.what), steps, request.revision, leases,
-                                       request.seconds, bytes_in(b, request.cursor), loaded));
+  return finished(b,
+                  tables::CreateRequest(b, uint8_t(request.what), steps, request.revision, leases,
+                                        request.seconds, bytes_in(b, request.cursor), loaded));
 }
 
 std::optional<Request> decode_request(std::string_view body) {
-  const auto table = Body<tables::Ask>::read(body);
+  const auto table = Body<tables::Request>::read(body);
   if (!table) return std::nullopt;
-  const tables::Ask& t = **table;
+  const tables::Request& t = **table;
   Request request{.what = Request::What(t.what()),
                   .revision = t.revision(),
                   .seconds = t.seconds(),

@@ -228,8 +228,8 @@ void Protection::audit(const node::AuditLine& line) {
   const std::string text = cli::log_line(host_.clock->wall(), cli::Level::kInfo, "audit",
                                          {{"action", std::string(line.action)},
                                           {"user", line.user},
-                                          {"protocol", std::string(line.door)},
-                                          {"door", std::string(line.door)},
+                                          {"protocol", std::string(line.protocol)},
+                                          {"door", std::string(line.protocol)},
                                           {"from", line.from},
                                           {"text", line.text}}) +
                            "\n";

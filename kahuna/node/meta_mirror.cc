@@ -41,13 +41,13 @@ void MetaMirror::set_active(bool is_active) {
 
 Response MetaMirror::serve(const Request& request) const {
   std::string body = make_body([&](auto& builder) {
-    std::vector<flatbuffers::Offset<reshape::Range>> ranges;
+    std::vector<flatbuffers::Offset<split_merge::Range>> ranges;
     for (const partition::Descriptor& each : map_.recorded())
       if (const partition::Descriptor* learned = map_.recorded().learned(each.id))
         ranges.push_back(partition::range_in(builder, *learned));
     const auto users = bytes_in(builder, access::encode(directory_.users()));
-    return reshape::CreateMetaCopy(builder, builder.CreateVector(ranges), users,
-                                   directory_.revision().value());
+    return split_merge::CreateMetaCopy(builder, builder.CreateVector(ranges), users,
+                                       directory_.revision().value());
   });
   if (digest_of_copy(body) == request.command.key) return {.answer = Answer::kDone};
   return {.answer = Answer::kFound, .body = std::move(body)};
@@ -68,12 +68,12 @@ void MetaMirror::request() {
 }
 
 void MetaMirror::take(std::string_view body) {
-  const auto copy = Body<reshape::MetaCopy>::read(body);
+  const auto copy = Body<split_merge::MetaCopy>::read(body);
   if (!copy) return;
   SOMETIMES(stalled_node_copies_meta);
   digest_ = digest_of_copy(body);
   bool has_changed = false;
-  for (const reshape::Range* range : all((*copy)->ranges()))
+  for (const split_merge::Range* range : all((*copy)->ranges()))
     has_changed |= map_.learn(partition::descriptor_of(*range));
   if (has_changed) on_map_();
   const Revision revision((*copy)->users_revision());

@@ -37,7 +37,7 @@ Result<> NodeImpl::open_engine(Suspend s) {
     why = opened.error().text;
     RETURN_IF_ERROR(note_damaged_engine(s, *host_.disk));
   }
-  SOMETIMES(engine_set_up_anew);
+  SOMETIMES(engine_is_rebuilt);
   std::vector<partition::Descriptor> partitions;
   if (const auto& founding = identity_->founding())
     partitions = partition::founding_descriptors(founding->partitions);

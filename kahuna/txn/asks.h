@@ -88,13 +88,14 @@ struct Reply {
   Timestamp age;  // of a transaction that has queued
 };
 
-class Asks {
+class RequestSender {
  public:
-  virtual ~Asks() = default;
+  virtual ~RequestSender() = default;
   // `done` runs once, and never inside this call.
   virtual void ask(Request request, Callback<void(Result<Reply>)> done) = 0;
   // A random number.
   virtual uint64_t draw() { return 0; }
 };
+using Asks = RequestSender;  // the former name, for released programs
 
 }  // namespace kahuna::txn

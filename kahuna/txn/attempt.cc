@@ -5,8 +5,8 @@
 
 namespace kahuna::txn {
 
-Attempt::Attempt(Asks& asks, TransactionOptions options, Timestamp age, Restart restart)
-    : state_(std::make_shared<State>(asks, std::move(options), age, std::move(restart))) {}
+Attempt::Attempt(RequestSender& sender, TransactionOptions options, Timestamp age, Restart restart)
+    : state_(std::make_shared<State>(sender, std::move(options), age, std::move(restart))) {}
 Attempt::~Attempt() = default;
 Attempt::Attempt(Attempt&&) noexcept = default;
 
@@ -254,8 +254,8 @@ void Attempt::commit(CommitAs how, Callback<void(Result<std::optional<Committed>
                   .body = state.body(how),
                   .timeout = state.options.timeout};
   if (state.options.restarts) request.timeout = std::max(*request.timeout, kCommitTimeoutMin);
-  state.asks.ask(std::move(request), [its = state_,
-                                      done = std::move(done)](Result<Reply> reply) mutable {
+  state.sender.ask(std::move(request), [its = state_,
+                                        done = std::move(done)](Result<Reply> reply) mutable {
     // The commit released the locks where it wrote.
     if (reply && reply->done) {
       std::erase_if(its->locked, [&](const std::string& key) { return its->writes.contains(key); });

@@ -94,8 +94,9 @@ struct ReadSet {
 // One attempt at a transaction: its reads and its buffered writes.
 class Attempt {
  public:
-  // `age`: that of the first attempt. `asks` outlives it, or receives no further call.
-  Attempt(Asks& asks, TransactionOptions options, Timestamp age = {}, Restart restart = {});
+  // `age`: that of the first attempt. `sender` outlives it, or receives no further call.
+  Attempt(RequestSender& sender, TransactionOptions options, Timestamp age = {},
+          Restart restart = {});
   ~Attempt();
   Attempt(Attempt&&) noexcept;
 

@@ -6,7 +6,7 @@ namespace kahuna::txn {
 void Attempt::State::send_read(Request request, Callback<void(Result<Reply>)> done) {
   // A read with an age aborts younger transactions. Only explicit locks need that against deadlock.
   if (!takes_automatic_locks()) request.age = age;
-  if (!options.queues) return asks.ask(std::move(request), std::move(done));
+  if (!options.queues) return sender.ask(std::move(request), std::move(done));
   std::optional<std::set<Range>> earlier = add_queue(request);
   ++reads_open;
   auto on_reply = [self = shared_from_this(), key = request.key, earlier = std::move(earlier),
@@ -21,7 +21,7 @@ void Attempt::State::send_read(Request request, Callback<void(Result<Reply>)> do
     Result<> queued = self->on_queued(key, *reply, may_move);
     queued ? done(std::move(reply)) : done(fail(std::move(queued.error())));
   };
-  asks.ask(std::move(request), std::move(on_reply));
+  sender.ask(std::move(request), std::move(on_reply));
 }
 
 std::optional<std::set<Attempt::State::Range>> Attempt::State::add_queue(Request& request) const {
@@ -89,7 +89,7 @@ Request Attempt::State::claims_request(bool releases) const {
 
 void Attempt::State::release_claims() {
   if (std::ranges::none_of(claims, [](const auto& each) { return each.second.held; })) return;
-  asks.ask(claims_request(/*releases=*/true), [](const Result<Reply>&) {});
+  sender.ask(claims_request(/*releases=*/true), [](const Result<Reply>&) {});
   for (auto& [range, claim] : claims) claim.held = false;
 }
 
@@ -135,7 +135,7 @@ void Attempt::claim(Callback<void(Result<ContendedKeys>)> done) {
         if (!each->to()) keys.push_back(partition::key_of(view_of(each->from())));
     done(std::move(keys));
   };
-  state_->asks.ask(state_->claims_request(/*releases=*/false), std::move(on_reply));
+  state_->sender.ask(state_->claims_request(/*releases=*/false), std::move(on_reply));
 }
 
 }  // namespace kahuna::txn

@@ -75,7 +75,7 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
       };
       if (!state->is_single_partition()) return state->ask(std::move(request), std::move(on_reply));
       request.timeout = state->options.timeout;
-      state->asks.ask(std::move(request), std::move(on_reply));
+      state->sender.ask(std::move(request), std::move(on_reply));
     }
     static void finish(const std::shared_ptr<State>& its_state,
                        const std::shared_ptr<Scan>& its_scan) {

@@ -24,7 +24,7 @@ inline constexpr uint8_t kRead = uint8_t(wire::RequestKind::Read),
                          kCommit = uint8_t(wire::RequestKind::Commit),
                          kLock = uint8_t(wire::RequestKind::TxnLock),
                          kUnlock = uint8_t(wire::RequestKind::TxnUnlock),
-                         kReadNear = uint8_t(wire::RequestKind::TxnRead),
+                         kReadLocal = uint8_t(wire::RequestKind::TxnRead),
                          kConfirm = uint8_t(wire::RequestKind::TxnConfirm),
                          kTimestamp = uint8_t(wire::RequestKind::Timestamp);
 inline constexpr size_t kSinglePartitionReadsMax = 256;  // each names those before it
@@ -66,7 +66,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     uint8_t keeps = 0;  // partition::Keeps
     uint64_t unit = 0;  // calls of keep_writes() before it
   };
-  Asks& asks;
+  RequestSender& sender;
   const TransactionOptions options;
   Timestamp age;
   Timestamp at;  // of the next reads; 0: a new time
@@ -95,8 +95,8 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   std::string anchor;  // the first key written
   size_t bytes = 0;    // written
 
-  State(Asks& a, TransactionOptions o, Timestamp its_age, Restart its_restart)
-      : asks(a),
+  State(RequestSender& a, TransactionOptions o, Timestamp its_age, Restart its_restart)
+      : sender(a),
         options(std::move(o)),
         age(its_age),
         at(its_restart.at),
@@ -120,10 +120,10 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   }
   void unlock() {
     for (const std::string& key : std::exchange(locked, {}))
-      asks.ask(lock_request(kUnlock, key, partition::position_of(key), {}, {}),
-               [](Result<Reply>) {});
+      sender.ask(lock_request(kUnlock, key, partition::position_of(key), {}, {}),
+                 [](Result<Reply>) {});
     for (const auto& [range, key] : std::exchange(locked_ranges, {}))
-      asks.ask(lock_request(kUnlock, key, range.first, range.second, {}), [](Result<Reply>) {});
+      sender.ask(lock_request(kUnlock, key, range.first, range.second, {}), [](Result<Reply>) {});
   }
 
   Request lock_request(uint8_t kind, const std::string& key, const std::string& from,
@@ -139,33 +139,34 @@ struct Attempt::State : std::enable_shared_from_this<State> {
             Callback<void(Result<>)> done) {
     // The oldest transaction wins, so a lock needs an age.
     if (!age) {
-      asks.ask({.kind = kTimestamp, .timeout = options.timeout},
-               [self = shared_from_this(), key, from, to, how,
-                done = std::move(done)](Result<Reply> now) mutable {
-                 if (!now) return done(fail(std::move(now.error())));
-                 if (!now->version) return done(strange());
-                 self->assign_age(now->version);
-                 self->lock(key, from, to, how, std::move(done));
-               });
+      sender.ask({.kind = kTimestamp, .timeout = options.timeout},
+                 [self = shared_from_this(), key, from, to, how,
+                  done = std::move(done)](Result<Reply> now) mutable {
+                   if (!now) return done(fail(std::move(now.error())));
+                   if (!now->version) return done(strange());
+                   self->assign_age(now->version);
+                   self->lock(key, from, to, how, std::move(done));
+                 });
       return;
     }
-    if (session == 0) session = asks.draw() | 1;
+    if (session == 0) session = sender.draw() | 1;
     // Some partitions of a range may grant the lock although the request fails.
     if (!to.empty()) locked_ranges.try_emplace({from, to}, key);
-    asks.ask(lock_request(kLock, key, from, to, how),
-             [self = shared_from_this(), key, done = std::move(done)](Result<Reply> reply) mutable {
-               // Whatever became of the lock, the transaction has changed nothing.
-               if (!reply && did_it_happen(reply.error().code) == Happened::kUnknown)
-                 reply.error().code = ErrorCode::kUnavailable;
-               if (!reply) return done(fail(std::move(reply.error())));
-               if (!reply->done) {  // it does not wait
-                 self->has_conflict = true;
-                 return done(conflict_error());
-               }
-               self->locked.push_back(key);
-               self->on_locked();
-               done({});
-             });
+    sender.ask(
+        lock_request(kLock, key, from, to, how),
+        [self = shared_from_this(), key, done = std::move(done)](Result<Reply> reply) mutable {
+          // Whatever became of the lock, the transaction has changed nothing.
+          if (!reply && did_it_happen(reply.error().code) == Happened::kUnknown)
+            reply.error().code = ErrorCode::kUnavailable;
+          if (!reply) return done(fail(std::move(reply.error())));
+          if (!reply->done) {  // it does not wait
+            self->has_conflict = true;
+            return done(conflict_error());
+          }
+          self->locked.push_back(key);
+          self->on_locked();
+          done({});
+        });
   }
   // Later reads are as new as the lock.
   void on_locked() {
@@ -240,8 +241,8 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     Request request{.kind = kConfirm, .key = std::move(key), .timeout = options.timeout};
     request.body = confirm_body({}, restart.certain, restart.failures);
     awaits_timestamp = true;
-    asks.ask(std::move(request), [pending = Pending{shared_from_this(), TimeClaim(this)},
-                                  locks = locks_taken](const Result<Reply>& reply) mutable {
+    sender.ask(std::move(request), [pending = Pending{shared_from_this(), TimeClaim(this)},
+                                    locks = locks_taken](const Result<Reply>& reply) mutable {
       State* self = pending.claim.release();
       const Timestamp certain_at = reply ? reply->version : Timestamp();
       if (!certain_at) self->restart.certain.clear();
@@ -262,7 +263,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   // Many transactions begin at one moment, but their ages must differ.
   void assign_age(Timestamp now) {
     constexpr uint64_t kTie = 0xffff;
-    if (!age && now) age = Timestamp((now.value() & ~kTie) | (asks.draw() & kTie));
+    if (!age && now) age = Timestamp((now.value() & ~kTie) | (sender.draw() & kTie));
   }
   void begin(Timestamp now, uint64_t locks_before) {
     if (locks_before == locks_taken) at = now;  // otherwise it may be older than a lock
@@ -319,9 +320,9 @@ struct Attempt::State : std::enable_shared_from_this<State> {
                        "a single-bucket transaction reads " +
                            std::to_string(kSinglePartitionReadsMax) +
                            " times at most; without naming a bucket it may read more"));
-    Request request{.kind = kReadNear, .key = key, .timeout = options.timeout};
+    Request request{.kind = kReadLocal, .key = key, .timeout = options.timeout};
     request.body = make_body([&](auto& builder) {
-      return CreateNear(builder, names_earlier ? put_reads(builder) : 0, checks_only);
+      return CreateLocalRead(builder, names_earlier ? put_reads(builder) : 0, checks_only);
     });
     request.limit = checks_only ? 1 : 0;  // its leader confirms that it leads
     send_read(std::move(request),
@@ -348,8 +349,8 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     Request request{.kind = kConfirm, .key = first_read, .timeout = options.timeout, .age = age};
     request.body =
         confirm_body(at_first(), failed.certain, options.runs_once ? 0 : failed.failures);
-    asks.ask(std::move(request), [self = shared_from_this(), failed = std::move(failed),
-                                  done = std::move(done)](Result<Reply> reply) mutable {
+    sender.ask(std::move(request), [self = shared_from_this(), failed = std::move(failed),
+                                    done = std::move(done)](Result<Reply> reply) mutable {
       self->release();
       if (!reply) return done(fail(std::move(reply.error())));
       if (reply->done) return done(Committed{.version = self->at_first()});

@@ -8,12 +8,12 @@
 
 namespace kahuna::txn {
 
-Result<std::optional<Revision>> find_hold(Suspend s, Asks& asks, std::string_view lock,
+Result<std::optional<Revision>> find_hold(Suspend s, RequestSender& sender, std::string_view lock,
                                           Revision token) {
   const auto show = [&](auto done) {
-    asks.ask({.kind = static_cast<uint8_t>(wire::RequestKind::LockShow),
-              .key = std::string(partition::kLockPrefix).append(lock)},
-             std::move(done));
+    sender.ask({.kind = static_cast<uint8_t>(wire::RequestKind::LockShow),
+                .key = std::string(partition::kLockPrefix).append(lock)},
+               std::move(done));
   };
   ASSIGN_OR_RETURN(const Reply reply, await<Result<Reply>>(s, show));
   const auto held = Body<locks::Held>::read(reply.body);

@@ -10,7 +10,7 @@
 namespace kahuna::txn {
 
 // The lock's newest token, if a holder has `token`. nullopt: there is no such hold.
-Result<std::optional<Revision>> find_hold(Suspend s, Asks& asks, std::string_view lock,
+Result<std::optional<Revision>> find_hold(Suspend s, RequestSender& sender, std::string_view lock,
                                           Revision token);
 
 }  // namespace kahuna::txn

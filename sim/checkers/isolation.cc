@@ -109,14 +109,14 @@ class IsolationChecker {
                       .real_time = (bit(level_) & kTimed) != 0} {}
 
   Judgement check() {
-    judgement_ = order_.judgement();
-    if (judgement_.finding != Finding::kOk) return permitted();
+    result_ = order_.check_result();
+    if (result_.finding != Finding::kOk) return permitted();
     const DependencyGraph graph = dependencies_of(history_, order_, dependencies_);
     const auto last = std::find_if(kClasses.rbegin(), kClasses.rend(), [&](const CycleClass& each) {
       return (each.levels & bit(level_)) != 0;
     });
     const size_t tangles = CycleSearch(graph, last->rules).tangles();
-    if (tangles == 0) return judgement_;
+    if (tangles == 0) return result_;
     for (const CycleClass& each : kClasses) {
       if ((each.levels & bit(level_)) == 0) continue;
       CycleSearch search(graph, each.rules);
@@ -124,17 +124,17 @@ class IsolationChecker {
       report(find_cycle(search, each.rules), tangles);
       break;
     }
-    return judgement_;
+    return result_;
   }
 
  private:
   // Updates may get lost where only committed reads are promised.
   Judgement permitted() {
-    if (judgement_.kind != kLostUpdate || level_ != Isolation::kReadCommitted) return judgement_;
-    judgement_.finding = Finding::kUndecided;
-    judgement_.undecided = 1;
-    judgement_.kind = "";
-    return judgement_;
+    if (result_.kind != kLostUpdate || level_ != Isolation::kReadCommitted) return result_;
+    result_.finding = Finding::kUndecided;
+    result_.undecided = 1;
+    result_.kind = "";
+    return result_;
   }
 
   Cycle find_cycle(CycleSearch& search, WayRules rules) const {
@@ -189,13 +189,13 @@ class IsolationChecker {
 
   void report(const Cycle& cycle, size_t tangles) {
     const Anomaly anomaly = anomaly_of(cycle);
-    judgement_.finding = Finding::kViolation;
-    judgement_.kind = anomaly.kind;
-    judgement_.text = fmt::format("{}: these {} transactions fit in no order", anomaly.name,
-                                  cycle.witnesses.size()) +
-                      text_of(history_, cycle);
+    result_.finding = Finding::kViolation;
+    result_.kind = anomaly.kind;
+    result_.text = fmt::format("{}: these {} transactions fit in no order", anomaly.name,
+                               cycle.witnesses.size()) +
+                   text_of(history_, cycle);
     if (tangles > 1)
-      judgement_.text +=
+      result_.text +=
           fmt::format("\n  and {} more groups of transactions fit in none", tangles - 1);
   }
 
@@ -203,7 +203,7 @@ class IsolationChecker {
   const Isolation level_;
   const VersionOrder order_;
   const DependencyOptions dependencies_;
-  Judgement judgement_;
+  Judgement result_;
 };
 
 }  // namespace

@@ -40,7 +40,7 @@ VersionOrder::VersionOrder(const History& history, const FamilyDescription* fami
       longest_(history.names().size()),
       own_(history.names().size(), kNone) {
   collect(family);
-  judgement_.checked = count();
+  result_.checked = count();
   AppendIndex appends(accesses_);
   if (!index(appends)) return;
   for (uint32_t t = 0; t < count(); ++t)
@@ -96,8 +96,8 @@ bool VersionOrder::index(AppendIndex& appends) {
                             access.value, history_.text(access.key)),
                 std::array{accesses_[slot].transaction, access.transaction},
                 std::array{Spot{access.key, access.value}});
-      judgement_.finding = Finding::kUndecided;
-      judgement_.undecided = 1;
+      result_.finding = Finding::kUndecided;
+      result_.undecided = 1;
       return false;
     }
   }
@@ -266,11 +266,11 @@ bool VersionOrder::check_own(uint32_t transaction) {
 
 bool VersionOrder::violation(const char* kind, std::string text,
                              std::span<const uint32_t> transactions, std::span<const Spot> spots) {
-  judgement_.finding = Finding::kViolation;
-  judgement_.kind = kind;
-  judgement_.text = std::move(text);
+  result_.finding = Finding::kViolation;
+  result_.kind = kind;
+  result_.text = std::move(text);
   for (const uint32_t transaction : transactions)
-    judgement_.text +=
+    result_.text +=
         "\n  " + transaction_text(history_, transactions_[transaction].operation, spots);
   return false;
 }

@@ -2,7 +2,7 @@
 //
 // Values are only ever added to the end of a list. So the longest read of a key gives the order of
 // its values, and the number of values is enough to describe every other read. Anomalies that show
-// without a look at how transactions depend on each other are found on the way: judgement().
+// without a look at how transactions depend on each other are found on the way: check_result().
 //
 //   V1 a transaction of unknown outcome took effect exactly if one that did has read a value of it;
 //   V2 values that no read shows come after those that reads show, in an unknown order.
@@ -50,7 +50,7 @@ class VersionOrder {
   // Null: all families, and transactions without one.
   VersionOrder(const History& history, const FamilyDescription* family);
 
-  const Judgement& judgement() const { return judgement_; }
+  const Judgement& check_result() const { return result_; }
 
   // In the order of their invocations.
   const std::vector<Transaction>& transactions() const { return transactions_; }
@@ -81,9 +81,9 @@ class VersionOrder {
 
   void collect(const FamilyDescription* family);
   void take_effect(uint32_t transaction);
-  // The append that `reader` shows; kNone: the read is an anomaly, and judgement() is complete.
+  // The append that `reader` shows; kNone: the read is an anomaly, and check_result() is complete.
   uint32_t append_of(const Access& reader, ValueId value, const AppendIndex& appends);
-  // These return false when judgement() is complete.
+  // These return false when check_result() is complete.
   bool index(AppendIndex& appends);
   bool read(uint32_t transaction, const AppendIndex& appends);
   bool read(Access& access, std::span<const ValueId> seen, const AppendIndex& appends);
@@ -102,7 +102,7 @@ class VersionOrder {
   std::vector<Longest> longest_;              // by key
   std::vector<uint32_t> own_;    // by key: the last append of the transaction being looked at
   std::vector<uint32_t> ready_;  // took effect; their reads are looked at in this order
-  Judgement judgement_;
+  Judgement result_;
 };
 
 }  // namespace kahuna::sim

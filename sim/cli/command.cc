@@ -127,7 +127,7 @@ int run_one(const CommandOptions& options) {
 int check_file(const std::string& path) {
   const auto history = read_history(path);
   if (!history) return usage_error(history.error().text);
-  const HistoryJudgement judgement = check_history(*history, Isolation::kStrictSerializable);
+  const HistoryCheck judgement = check_history(*history, Isolation::kStrictSerializable);
   const Judgement &operations = judgement.of_operations, &transactions = judgement.of_transactions;
   console::print("{}{} ops={} checked={} undecided={}\n", judgement.text(),
                  verdict_of(judgement.finding()), history->counts().invoked,

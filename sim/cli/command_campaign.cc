@@ -89,9 +89,9 @@ class Campaign {
     events_ += report.events;
     operations_ += report.operations;
     fault_count_ += report.fault_count;
-    reshapes_.splits += report.reshapes.splits;
-    reshapes_.merges += report.reshapes.merges;
-    reshapes_.moves += report.reshapes.moves;
+    reshapes_.splits += report.repartitions.splits;
+    reshapes_.merges += report.repartitions.merges;
+    reshapes_.moves += report.repartitions.moves;
     for (const FaultCount& fault : report.faults) {
       declared_[fault.kind] += fault.declared;
       fired_[fault.kind] += fault.fired > 0;
@@ -191,7 +191,7 @@ class Campaign {
   bool usage_ = false;
   uint64_t seeds_ = 0, violations_ = 0, unknown_ = 0;
   uint64_t events_ = 0, operations_ = 0, fault_count_ = 0;
-  ReshapeCounts reshapes_;
+  RepartitionCounts reshapes_;
   double simulated_s_ = 0, wall_s_ = 0, cpu_s_ = 0;
   std::map<std::string, uint64_t> declared_, fired_, probes_;
   console::Pace pace_;

@@ -120,7 +120,7 @@ const char* summary_of(Finding finding) {
   return "";
 }
 
-void print_text(const HistoryJudgement& result, Isolation level) {
+void print_text(const HistoryCheck& result, Isolation level) {
   if (result.operations > 0)
     console::print("{} operations: {}\n", result.operations,
                    summary_of(result.of_operations.finding));
@@ -134,7 +134,7 @@ void print_text(const HistoryJudgement& result, Isolation level) {
   console::print("{}{}\n", result.text(), verdict_of(result.finding()));
 }
 
-void print_json(const HistoryJudgement& result, Isolation level) {
+void print_json(const HistoryCheck& result, Isolation level) {
   std::string verdict = verdict_of(result.finding());
   std::transform(verdict.begin(), verdict.end(), verdict.begin(),
                  [](char c) { return static_cast<char>(c | 0x20); });
@@ -156,14 +156,14 @@ void print_json(const HistoryJudgement& result, Isolation level) {
 
 }  // namespace
 
-Finding HistoryJudgement::finding() const {
+Finding HistoryCheck::finding() const {
   for (const Finding worst : {Finding::kViolation, Finding::kUndecided})
     if (of_operations.finding == worst || of_transactions.finding == worst) return worst;
   const bool has_only_others = others > 0 && operations + transactions == 0;
   return has_only_others ? Finding::kUndecided : Finding::kOk;
 }
 
-std::string HistoryJudgement::text() const {
+std::string HistoryCheck::text() const {
   std::string text;
   for (const Judgement* each : {&of_operations, &of_transactions}) {
     if (each->text.empty()) continue;
@@ -177,8 +177,8 @@ std::string HistoryJudgement::text() const {
   return text;
 }
 
-HistoryJudgement check_history(const History& history, Isolation level) {
-  HistoryJudgement result;
+HistoryCheck check_history(const History& history, Isolation level) {
+  HistoryCheck result;
   for (const Operation& op : history.operations())
     ++(op.is_transaction() ? result.transactions
        : op.is_register()  ? result.operations
@@ -228,7 +228,7 @@ int run_check_command(int argc, char** argv) {
   }
   const auto history = read_history(options->file);
   if (!history) return refuse(history.error(), json);
-  const HistoryJudgement result = check_history(*history, options->level);
+  const HistoryCheck result = check_history(*history, options->level);
   if (result.finding() == Finding::kViolation && times_contradict_lines(*history))
     console::print_error(
         "kahuna check: warning: the order of the lines counts, and the field \"time\" gives "

@@ -10,7 +10,7 @@
 namespace kahuna::sim {
 
 // The result for one history. The checkers of families need more than a file.
-struct HistoryJudgement {
+struct HistoryCheck {
   uint64_t operations = 0, transactions = 0, others = 0;  // others: not checked
   Judgement of_operations, of_transactions;
 
@@ -18,7 +18,7 @@ struct HistoryJudgement {
   // The violations and open questions, for people: "", or whole lines.
   std::string text() const;
 };
-HistoryJudgement check_history(const History& history, Isolation level);
+HistoryCheck check_history(const History& history, Isolation level);
 
 // "-" is standard input. Errors name the file, and the line.
 Result<History> read_history(const std::string& path);

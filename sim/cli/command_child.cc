@@ -80,9 +80,9 @@ bool parse_last_line(const std::string& text, ChildReport& report) {
   report.events = std::strtoull(fields["events"].c_str(), nullptr, 10);
   report.operations = std::strtoull(fields["ops"].c_str(), nullptr, 10);
   report.fault_count = std::strtoull(fields["faults"].c_str(), nullptr, 10);
-  report.reshapes.splits = std::strtoull(fields["splits"].c_str(), nullptr, 10);
-  report.reshapes.merges = std::strtoull(fields["merges"].c_str(), nullptr, 10);
-  report.reshapes.moves = std::strtoull(fields["moves"].c_str(), nullptr, 10);
+  report.repartitions.splits = std::strtoull(fields["splits"].c_str(), nullptr, 10);
+  report.repartitions.merges = std::strtoull(fields["merges"].c_str(), nullptr, 10);
+  report.repartitions.moves = std::strtoull(fields["moves"].c_str(), nullptr, 10);
   report.simulated_s = std::strtod(fields["sim"].c_str(), nullptr);
   report.wall_s = std::strtod(fields["wall"].c_str(), nullptr);
   report.last_line = text;

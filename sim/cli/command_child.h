@@ -17,7 +17,7 @@ struct ChildReport {
   std::string last_line;  // "" when it died
   std::string hash;
   uint64_t events = 0, operations = 0, fault_count = 0;
-  ReshapeCounts reshapes;
+  RepartitionCounts repartitions;
   double simulated_s = 0, wall_s = 0;
   std::vector<FaultCount> faults;
   std::vector<Work> work;

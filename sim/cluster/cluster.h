@@ -24,7 +24,7 @@ class Cluster final : private Nodes::Supervisor {
   void start();
   void run_clients() { clients.run(inspector.keys_in(observers.lineage().living())); }
   void calm_down();  // ends the first phase
-  bool reshapes() const { return options_.reshapes.on; }
+  bool repartitions() const { return options_.repartitions.on; }
   // Ends all nodes and empties the disks of the founders, on which `write` then makes the directories
   // of a new cluster. No checker looks inside that cluster. False: `write` has failed.
   bool refound(const std::vector<size_t>& founders, const std::function<bool()>& write);

@@ -135,7 +135,7 @@ ClusterOptions draw_cluster(Spec& spec) {
   o.founding_takes =
       spec.duration_log("founding-takes", Duration::millis(4), Duration::millis(500));
   if (!disturbed) o.founding_crashes = 0;
-  if (spec.flag("short-checks", 30, 100)) o.judge_timeout = Duration::seconds(2);
+  if (spec.flag("short-checks", 30, 100)) o.check_timeout = Duration::seconds(2);
   if (spec.flag("stops-promptly", 0, 100)) o.stop_max = Duration::seconds(8);
   o.restart_max = spec.duration_log("restart-max", Duration::millis(60), Duration::seconds(5));
   o.older_programs = spec.pick("older-programs", {{0, 85}, {1, 10}, {2, 5}});
@@ -159,8 +159,8 @@ ClusterOptions draw_cluster(Spec& spec) {
   return o;
 }
 
-ReshapeOptions draw_reshapes(Spec& spec, bool by_default) {
-  ReshapeOptions o;
+RepartitionOptions draw_repartitions(Spec& spec, bool by_default) {
+  RepartitionOptions o;
   o.on = spec.flag("repartitions", by_default, 1);
   o.replicas = spec.pick("replicas", {{3, 55}, {0, 20}, {2, 13}, {1, 12}});
   o.thin = spec.flag("thin-partitions", 20, 100) || o.replicas == 1 || o.replicas == 2;
@@ -178,7 +178,7 @@ ReshapeOptions draw_reshapes(Spec& spec, bool by_default) {
       spec.pick("merge-bytes-max", {{4'000, 20}, {30'000, 30}, {240'000, 50}}),
       partition::kValueBytesMax);
   o.crashes = spec.pick("crash-repartitioning", {{0, 40}, {2, 30}, {6, 30}});
-  return o.on ? o : ReshapeOptions();
+  return o.on ? o : RepartitionOptions();
 }
 
 void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOptions& world) {
@@ -192,7 +192,7 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
   constexpr size_t kTransactionBytes = 1024;  // a node takes a transaction of two values' size
   const uint64_t largest_value = std::max(workload.value_bytes_max, workload.request_bytes_min);
   options.value_bytes_max =
-      std::max({largest_value, kTransactionBytes, options.reshapes.content_bytes_max});
+      std::max({largest_value, kTransactionBytes, options.repartitions.content_bytes_max});
   constexpr size_t kSessionBytes = 8000;
   if (http::is_drawn(workload))
     options.value_bytes_max = std::max(options.value_bytes_max, kSessionBytes);
@@ -224,7 +224,7 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
   options.snapshot_part_bytes = std::max<size_t>(
       options.snapshot_part_bytes, state / (round_trips * node::kSnapshotPartsInFlight));
   // One round of heartbeats to everybody fits, or the same would be left out for ever.
-  const size_t groups = options.groups + (options.reshapes.on ? keys : 0);
+  const size_t groups = options.groups + (options.repartitions.on ? keys : 0);
   options.loop_frame_bytes = std::max(options.loop_frame_bytes, groups * options.nodes * 200);
   // A small log takes several of the largest commands, and so nodes do not make it larger
   // (node::fitted()).
@@ -250,15 +250,15 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
   raft.quiesce_after = raft.quiesce_after * stretch;
   options.sign_of_life_interval = options.sign_of_life_interval * stretch;
   options.quiet_probe_interval = options.quiet_probe_interval * stretch;
-  options.reshapes.policy.pace = std::max(options.reshapes.policy.pace, slow);
+  options.repartitions.policy.pace = std::max(options.repartitions.policy.pace, slow);
   options.slow_disk.after = options.slow_disk.after * stretch;
   options.slow_disk.wait_min = options.slow_disk.wait_min * stretch;
   // The largest request names a value to set and one to compare.
   workload.unsent_bytes_max =
       std::max(workload.unsent_bytes_max, 2 * workload.value_bytes_max + 4096);
   workload.timeout = std::max(workload.timeout, slow * 6 + held * 2);
-  if (options.judge_timeout.nanos() > 0)
-    options.judge_timeout = std::max(options.judge_timeout, slow * 6);
+  if (options.check_timeout.nanos() > 0)
+    options.check_timeout = std::max(options.check_timeout, slow * 6);
   workload.attempt_timeout = std::max(workload.attempt_timeout, slow * 3 + held);
   // Three signs of life stay away, and then a quiet leader finds that it has no majority.
   workload.cut_off_detection = options.sign_of_life_interval * 4 + raft.election_timeout_max * 2;
@@ -270,8 +270,8 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
       .revisions = options.revisions,
       .retention = options.retention,
       .forget_after = options.forget_after,
-      .reshapes = options.reshapes.on,
-      .has_single_replicas = options.reshapes.replicas == 1,
+      .repartitions = options.repartitions.on,
+      .has_single_replicas = options.repartitions.replicas == 1,
       .evicts_ephemeral_keys = options.ephemeral_bytes < ClusterOptions().ephemeral_bytes,
       .drops_operation_records = options.operation_records_max < partition::kOperationRecordsMax,
       .refuses_sessions = options.sessions_spare > 0};
@@ -326,9 +326,10 @@ node::Options Cluster::node_options(size_t node) {
     o.join.clear();
   }
   o.partitions = options_.groups;
-  if (options_.older_programs == 0) o.replicas = options_.reshapes.replicas;
-  o.placement = options_.reshapes.policy;
-  if (options_.reshapes.zones > 0) o.zone = "z" + std::to_string(node % options_.reshapes.zones);
+  if (options_.older_programs == 0) o.replicas = options_.repartitions.replicas;
+  o.placement = options_.repartitions.policy;
+  if (options_.repartitions.zones > 0)
+    o.zone = "z" + std::to_string(node % options_.repartitions.zones);
   o.raft = options_.raft;
   o.raft.election_timeout_min = draw_election_timeout(node);
   o.journal.segment_bytes = options_.segment_bytes;

@@ -12,7 +12,7 @@ namespace kahuna::sim {
 enum class EngineKind : uint8_t { kMemory, kRocks };
 
 // Splits, merges and moves. As it stands here, all partitions stay as founded, on all nodes.
-struct ReshapeOptions {
+struct RepartitionOptions {
   bool on = false;
   size_t replicas = 0;  // of each partition, until a command changes it; 0: on all nodes
   bool thin = false;    // a partition may have one or two replicas, so no disk is harmed
@@ -21,10 +21,10 @@ struct ReshapeOptions {
   size_t content_bytes_max = 0;  // a partition of this size can still be merged
   size_t crashes = 0;            // so many aim at a Moment
 };
-ReshapeOptions draw_reshapes(Spec& spec, bool by_default);
+RepartitionOptions draw_repartitions(Spec& spec, bool by_default);
 
 struct ClusterOptions {
-  ReshapeOptions reshapes;
+  RepartitionOptions repartitions;
   size_t nodes = 3;
   size_t vacancies = 0;  // machines of these, the last, on which there is no member at first
   size_t groups = 1;     // user partitions
@@ -115,7 +115,7 @@ struct ClusterOptions {
   size_t deposed_lose_state = 0;
   // The checker has connections from the first phase, and waits for an operation no longer than this,
   // which is less than it waits for an attempt; zero = it connects in the second phase, patiently.
-  Duration judge_timeout;
+  Duration check_timeout;
   // How often a node searches its disk for damage by itself (zero: never), and how fast.
   Duration scrub_interval;
   // How long every snapshot can be read, and how many revisions of a key outlast that.

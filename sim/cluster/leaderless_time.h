@@ -26,7 +26,7 @@ class LeaderlessTime final : private ClusterListener {
     const uint64_t bit = uint64_t{1} << node;
     const bool has_changed = replica.can_serve() != ((nodes & bit) != 0);
     if (has_changed) nodes ^= bit;
-    if (has_changed || is_leaderless_ || cluster_.reshapes()) update();
+    if (has_changed || is_leaderless_ || cluster_.repartitions()) update();
   }
 
   void process(size_t node, bool) override {

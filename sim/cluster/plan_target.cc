@@ -50,7 +50,7 @@ bool PlanTarget::replace_member(RandomStream& dice, std::string& text) {
 }
 
 bool PlanTarget::reshape(RandomStream& dice, std::string& text) {
-  if (!options_.reshapes.on) return false;
+  if (!options_.repartitions.on) return false;
   const size_t node = dice.below(nodes_.size());
   text = draw_command(dice);
   return nodes_.send_command(node, text);
@@ -60,7 +60,7 @@ std::string PlanTarget::draw_command(RandomStream& dice) const {
   constexpr size_t kChildrenMax = 12;  // beyond them, merges replace splits
   const std::vector<PartitionId> living = lineage_.living();
   const uint64_t id = living[dice.between(1, living.size() - 1)].value();
-  const size_t fewest = options_.reshapes.thin ? 1 : Inspector::kSafeVoters;
+  const size_t fewest = options_.repartitions.thin ? 1 : Inspector::kSafeVoters;
   const size_t factor =
       dice.chance(2, 3) ? dice.between(fewest, Inspector::kSafeVoters) : dice.between(fewest, 5);
   std::vector<std::string> names;

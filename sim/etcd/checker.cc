@@ -44,16 +44,15 @@ class TranscriptChecker {
     if (const auto revision = first_revision_without_cause(past_))
       reject("revision", fmt::format("no request and no due lease explains revision {}\n  {}",
                                      *revision, text_of(past_.changes.at(*revision))));
-    if (judgement_.finding == Finding::kOk && !(has_checked_write_ && has_checked_event_))
-      judgement_ = {Finding::kUndecided, "vacuous", "no write or no event could be checked"};
-    judgement_.checked = transcript.calls.size();
-    return judgement_;
+    if (result_.finding == Finding::kOk && !(has_checked_write_ && has_checked_event_))
+      result_ = {Finding::kUndecided, "vacuous", "no write or no event could be checked"};
+    result_.checked = transcript.calls.size();
+    return result_;
   }
 
  private:
   void reject(const char* kind, std::string text) {
-    if (judgement_.finding == Finding::kOk)
-      judgement_ = {Finding::kViolation, kind, std::move(text)};
+    if (result_.finding == Finding::kOk) result_ = {Finding::kViolation, kind, std::move(text)};
   }
 
   // --- replies ---
@@ -286,7 +285,7 @@ class TranscriptChecker {
   }
 
   const KeyspaceHistory past_;
-  Judgement judgement_;
+  Judgement result_;
   std::vector<const Call*> hashes_;
   bool has_checked_write_ = false, has_checked_event_ = false;
 };

@@ -59,7 +59,7 @@ class KeyModel {
   void read_range();
   // Returns the version of the listing.
   Timestamp list();
-  void reshape();
+  void split_or_merge();
 
   // --- leases.cc ---
   void grant_lease();

@@ -166,13 +166,13 @@ void KeyModel::remove(const std::string& name) {
   std::string call = "delete " + name;
   const bool holds = draw_conditions(key, conditions, call) && key.alive;
   if (conditions.if_absent) return;
-  const Duration asked = test_.fastest_clock();
+  const Duration sent_at = test_.fastest_clock();
   const auto reply = test_.call<WriteReply>(call, [&](auto done) {
     client::remove_if(test_.client(), name, conditions, std::move(done));
   });
   test_.expect_equal(reply.done, holds, "whether a delete takes effect");
   if (!holds) return expect_unchanged(key, reply);
-  note_end(key, WatchEventKind::kDelete, asked);
+  note_end(key, WatchEventKind::kDelete, sent_at);
   test_.expect_equal(reply.revision.value(), key.revision, "the revision of a delete");
 }
 
@@ -193,13 +193,13 @@ void KeyModel::expire() {
     note_extension(key, ttl, reply.version);
   else
     note_put(name, {value, deadline, 0, reply.version, reply.revision.value()});
-  if (test_.random().chance(1, 3)) test_.reshape(name);
+  if (test_.random().chance(1, 3)) test_.split_or_merge(name);
   test_.await_end(deadline, [&] { return get(name).has_value(); });
-  note_end(key, WatchEventKind::kExpire, deadline.asked);
+  note_end(key, WatchEventKind::kExpire, deadline.sent_at);
 }
 
-void KeyModel::reshape() {
-  test_.reshape(bucket() + (test_.random().chance(1, 2) ? "/b" : "/c"));
+void KeyModel::split_or_merge() {
+  test_.split_or_merge(bucket() + (test_.random().chance(1, 2) ? "/b" : "/c"));
 }
 
 // --- reads ---
@@ -378,7 +378,7 @@ void test_keys(ModelTest& test) {
     else if (dice < 19)
       model.list();
     else
-      model.reshape();
+      model.split_or_merge();
   }
   // The deleted keys are forgotten meanwhile.
   if (test.limits().forget_after < Duration::seconds(5)) {

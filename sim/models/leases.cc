@@ -140,14 +140,14 @@ void KeyModel::end_lease() {
   auto& drawn = draw_lease();
   const uint64_t id = drawn.first;
   Lease& lease = drawn.second;
-  const Duration asked = test_.fastest_clock();
+  const Duration sent_at = test_.fastest_clock();
   // The deletions come from another client, so an earlier snapshot may show them.
   snapshot_.reset();
   if (lease.alive && test_.random().chance(1, 3)) {
     const Duration ttl = Duration::millis(static_cast<int64_t>(test_.random().between(1000, 1500)));
     test_.expect(renew_for(test_, id, ttl).has_value(), "a lease is renewed");
     const ModelTest::Deadline deadline = test_.deadline(ttl);
-    if (test_.random().chance(1, 2)) test_.reshape(client::lease_name(id));
+    if (test_.random().chance(1, 2)) test_.split_or_merge(client::lease_name(id));
     test_.await_end(deadline, [&] { return lease_info(test_, id).has_value(); });
   } else {
     const bool revoked = test_.call<bool>("revoke lease " + client::lease_name(id), [&](auto done) {
@@ -162,7 +162,7 @@ void KeyModel::end_lease() {
   for (auto& each : keys_) {
     if (each.second.lease != id) continue;
     test_.await_end(test_.deadline({}), [&] { return get(each.first).has_value(); });
-    note_end(each.second, client::Event::What::kDelete, asked);
+    note_end(each.second, client::Event::What::kDelete, sent_at);
   }
 }
 
@@ -190,7 +190,7 @@ void test_leases(ModelTest& test) {
     else if (dice < 21)
       model.read(model.draw_key());
     else
-      model.reshape();
+      model.split_or_merge();
   }
   if (test.random().chance(1, 2)) model.put_after_a_sweep();
   model.end_lease();

@@ -79,7 +79,8 @@ class LockModel {
 
   // The waiters move to the new partition, in any order.
   void split_under_waiters() {
-    if (waiters_.empty() || !test_.reshape(std::string(partition::kLockPrefix) + name_)) return;
+    if (waiters_.empty() || !test_.split_or_merge(std::string(partition::kLockPrefix) + name_))
+      return;
     unlock("");
     const auto is_answered = [](const Waiter& waiter) { return waiter.reply->has_value(); };
     test_.expect(test_.wait_for([&] { return std::ranges::any_of(waiters_, is_answered); },
@@ -243,7 +244,7 @@ class LockModel {
   // Neither a split, nor a key of the same name, nor a lack of memory changes a lock.
   void disturb() {
     // Waiters follow in a healed cluster. The balancer would move the child under them in each repeat.
-    if (!test_.is_healed()) test_.reshape(std::string(partition::kLockPrefix) + name_);
+    if (!test_.is_healed()) test_.split_or_merge(std::string(partition::kLockPrefix) + name_);
     const bool fills = test_.is_ephemeral() && test_.limits().evicts_ephemeral_keys;
     for (int i = 0; i < (fills ? 16 : 1); ++i) {
       const std::string key = i == 0 ? name_ : fmt::format("{}{}", name_, i);

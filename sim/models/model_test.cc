@@ -94,7 +94,7 @@ Timestamp ModelTest::timestamp() {
                          [&](auto done) { client::now(client(), {}, std::move(done)); });
 }
 
-std::optional<PartitionId> ModelTest::reshape(const std::string& key) {
+std::optional<PartitionId> ModelTest::split_or_merge(const std::string& key) {
   if (!going()) return std::nullopt;
   // A failed split or merge changes no reply, so the test goes on.
   if (child_ && random().chance(1, 3)) {
@@ -102,7 +102,7 @@ std::optional<PartitionId> ModelTest::reshape(const std::string& key) {
     log(fmt::format("merge partition {}", child->value()));
     (void)await<Result<>>(
         suspend_, [&](auto done) { client::merge_partition(client(), *child, std::move(done)); });
-  } else if (limits().reshapes && !is_ephemeral() && std::exchange(setup_.may_split, false)) {
+  } else if (limits().repartitions && !is_ephemeral() && std::exchange(setup_.may_split, false)) {
     log("split at " + key);
     const auto split = await<Result<PartitionId>>(
         suspend_, [&](auto done) { client::split_at(client(), key, std::move(done)); });
@@ -162,7 +162,7 @@ Duration ModelTest::draw_long_ttl() {
 }
 
 void ModelTest::expect_left(Duration left, const Deadline& deadline) {
-  const Duration least = deadline.ttl - (fastest_clock() - deadline.asked) - kLogTimeRounding;
+  const Duration least = deadline.ttl - (fastest_clock() - deadline.sent_at) - kLogTimeRounding;
   const Duration passed = call_began_ - deadline.answered;
   expect(left >= least && left <= deadline.ttl, "the time to live that is left",
          fmt::format("{} ms of {} ms, set {} ms before", left.millis(), deadline.ttl.millis(),
@@ -181,7 +181,7 @@ void ModelTest::await_end(const Deadline& deadline, const std::function<bool()>&
     if (now() > latest + kEndUnderFaultsMax) abandon();
     sleep(std::max(Duration::millis(50), (now() - deadline.answered) / 6));
   }
-  const Duration passed = fastest_clock() - deadline.asked;
+  const Duration passed = fastest_clock() - deadline.sent_at;
   expect(passed + kLogTimeRounding >= deadline.ttl, "no key, lease or lock ends early",
          fmt::format("after {} ms of {} ms", passed.millis(), deadline.ttl.millis()));
 }

@@ -42,7 +42,7 @@ class ModelTest {
   // A time to live, and the call that set it.
   struct Deadline {
     Duration ttl;
-    Duration asked;       // by fastest_clock()
+    Duration sent_at;     // by fastest_clock()
     Time answered;        // true time
     Duration leaderless;  // WorkloadState::leaderless when the call began
   };
@@ -97,7 +97,7 @@ class ModelTest {
   Timestamp timestamp();
   // Splits the partition at a stored key, or may merge the child of that split. Does so once each, and
   // only in runs whose partitions change. Returns the child of a split.
-  std::optional<PartitionId> reshape(const std::string& key);
+  std::optional<PartitionId> split_or_merge(const std::string& key);
   void log(std::string line);
 
   // --- expectations ---

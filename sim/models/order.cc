@@ -41,7 +41,7 @@ class OrderModel {
   // The bucket is split, and its halves have different leaders if a move succeeds.
   void read_pages() {
     const std::string earlier = test_.name() + "/a", later = test_.name() + "/b";
-    const auto child = test_.reshape(later);
+    const auto child = test_.split_or_merge(later);
     if (!child) return;
     const std::string node = fmt::format("n{}", test_.random().between(1, test_.limits().nodes));
     (void)test_.attempt<void>("move the child to " + node, [&](auto done) {

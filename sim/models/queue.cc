@@ -52,7 +52,7 @@ class QueueModel {
     test_.expect(!commit(txn), "a write among the deleted keys of a range is a conflict");
   }
 
-  void reshape() { test_.reshape(job(test_.random().below(added_))); }
+  void split_or_merge() { test_.split_or_merge(job(test_.random().below(added_))); }
 
  private:
   std::string job(uint64_t number) const { return fmt::format("{}/{:02}", test_.name(), number); }
@@ -73,7 +73,7 @@ void test_queue(ModelTest& test) {
   for (int round = 0; round < 10 && test.going(); ++round) {
     if (round < 6) model.add_jobs();
     model.take_jobs();
-    if (test.random().chance(1, 8)) model.reshape();
+    if (test.random().chance(1, 8)) model.split_or_merge();
   }
 }
 

@@ -272,7 +272,7 @@ void write_without_waiting(ModelTest& test) {
       const auto bytes = bytes_in(builder, text);
       scripts::RunBuilder run(builder);
       run.add_text(bytes);
-      run.add_impatient(true);
+      run.add_no_wait(true);
       return run.Finish();
     });
     const auto ran = kahuna::Body<scripts::Ran>::read(reply.body);
@@ -311,7 +311,7 @@ void KeyModel::read_after_script(const std::string& name, const std::optional<st
   else if (value)
     note_extension(key, {}, shown.version);
   else if (key.alive)
-    note_end(key, client::Event::What::kDelete, call.asked);
+    note_end(key, client::Event::What::kDelete, call.sent_at);
   key.deadline = deadline;
   expect_found(found, key);
   if (found && found->ttl && deadline) test_.expect_left(*found->ttl, *deadline);
@@ -325,7 +325,7 @@ void test_scripts(ModelTest& test) {
   for (int step = 0; step < 16 && test.going(); ++step) {
     if (step == 5) model.take_snapshot();
     if (test.random().chance(1, 10)) keys.put();
-    if (test.random().chance(1, 20)) keys.reshape();
+    if (test.random().chance(1, 20)) keys.split_or_merge();
     model.run();
   }
   keys.read_all();

@@ -41,7 +41,7 @@ class SequenceModel {
     else if (dice < 18)
       remove();
     else if (dice < 19)
-      test_.random().chance(1, 2) ? list() : reshape();
+      test_.random().chance(1, 2) ? list() : split_or_merge();
     else
       create();
   }
@@ -229,7 +229,7 @@ class SequenceModel {
                  "a listing shows each sequence once");
   }
 
-  void reshape() { test_.reshape(std::string(partition::kSequencePrefix) + name_); }
+  void split_or_merge() { test_.split_or_merge(std::string(partition::kSequencePrefix) + name_); }
 
   ModelTest& test_;
   const std::string name_;

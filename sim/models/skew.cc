@@ -106,7 +106,7 @@ class SkewModel {
 void test_skew(ModelTest& test) {
   SkewModel model(test);
   for (int round = 0; round < 16 && test.going(); ++round) {
-    if (round == 8) test.reshape(model.key(SkewModel::kKeys / 2));
+    if (round == 8) test.split_or_merge(model.key(SkewModel::kKeys / 2));
     model.race(round);
   }
 }

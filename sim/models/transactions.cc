@@ -103,10 +103,10 @@ void KeyModel::apply_steps(const std::vector<client::Step>& steps, const client:
     }
     if (step.what != StepKind::kGet) written.insert(step.key);
     if (step.what == StepKind::kDelete && key.alive)
-      note_end(key, client::Event::What::kDelete, call.asked, /*of_transaction=*/true);
+      note_end(key, client::Event::What::kDelete, call.sent_at, /*of_transaction=*/true);
     if (step.what != StepKind::kPut) continue;
     Put put{.value = step.value, .version = reply.version};
-    if (step.ttl) put.deadline = {*step.ttl, call.asked, call.answered, call.leaderless};
+    if (step.ttl) put.deadline = {*step.ttl, call.sent_at, call.answered, call.leaderless};
     note_put(step.key, put);
   }
 }
@@ -172,7 +172,7 @@ void KeyModel::run_transaction() {
   Keys seen = keys_;
   Reads reads;
   read_in(txn, seen, in_bucket, reads);
-  if (random.chance(reads.size() > 1 ? 3 : 1, 4)) reshape();
+  if (random.chance(reads.size() > 1 ? 3 : 1, 4)) split_or_merge();
 
   const auto place = static_cast<ptrdiff_t>(random.below(reads.size()));
   const std::string other = random.chance(2, 3) ? *std::next(reads.begin(), place) : draw_key();
@@ -207,7 +207,7 @@ void KeyModel::run_transaction() {
     if (value)
       note_put(name, {*value, ttl ? std::optional(call) : std::nullopt, 0, committed->version});
     else if (Key& key = keys_.at(name); key.alive)
-      note_end(key, client::Event::What::kDelete, call.asked, /*of_transaction=*/true);
+      note_end(key, client::Event::What::kDelete, call.sent_at, /*of_transaction=*/true);
   }
 }
 

@@ -54,7 +54,7 @@ class UndoModel {
     if (!test_.going()) return;
     BucketSource past(test_, before);
     for (uint64_t i = 0; i < kKeys; ++i) change(random_.below(kKeys));
-    if (!is_keyspace_ && random_.chance(1, 4)) test_.reshape(key(random_.below(kKeys)));
+    if (!is_keyspace_ && random_.chance(1, 4)) test_.split_or_merge(key(random_.below(kKeys)));
     const uint64_t contested = random_.below(kKeys);
     undo(past, [&] { write(contested, {"later"}); });
     expected[contested] = keys_[contested];

@@ -164,7 +164,7 @@ void test_watches(ModelTest& test) {
     else if (dice < 15)
       model.end_lease();
     else if (dice < 16)
-      model.reshape();
+      model.split_or_merge();
     else if (dice < 18)
       watch.pause();
     else

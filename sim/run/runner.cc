@@ -80,7 +80,8 @@ std::string RunReport::last_line(uint64_t seed) const {
       "{} seed={} hash={} sim={:.3f}s wall={:.3f}s events={} ops={} faults={} "
       "splits={} merges={} moves={}",
       name_of(verdict), seed, to_string(hash), double(simulated.nanos()) / 1e9, wall_s, events,
-      history.counts().invoked + recording.calls.size(), faults_fired(), reshapes.splits, reshapes.merges, reshapes.moves);
+      history.counts().invoked + recording.calls.size(), faults_fired(), repartitions.splits,
+      repartitions.merges, repartitions.moves);
 }
 
 namespace {
@@ -191,8 +192,9 @@ class Run {
     early_ = spec_.flag("faults-while-founding", 2, 100);
     ASSIGN_OR_RETURN(faults_, draw_faults(spec_, faults, http::is_drawn(state_.workload)));
     const bool is_large = cluster_options_.nodes > raft::kVotersMax;
-    cluster_options_.reshapes = draw_reshapes(spec_, is_large || faults_.has(FaultKind::kReshape));
-    if (is_large && !cluster_options_.reshapes.on)
+    cluster_options_.repartitions =
+        draw_repartitions(spec_, is_large || faults_.has(FaultKind::kReshape));
+    if (is_large && !cluster_options_.repartitions.on)
       return fail(ErrorCode::kInvalid,
                   fmt::format("more than {} nodes need repartitions=on", raft::kVotersMax));
     if (is_large || state_.workload.etcd) cluster_options_.older_programs = 0;
@@ -204,7 +206,7 @@ class Run {
     cluster_options_.upgrades = !scenario_ && cluster_options_.older_programs > 0 &&
                                 state_.workload.total() > state_.workload.mix.total();
     if (!scenario_ && !cluster_options_.upgrades) cluster_options_.holds_level = false;
-    if (faults == "off") cluster_options_.reshapes.crashes = 0;
+    if (faults == "off") cluster_options_.repartitions.crashes = 0;
     // Leases rest on the bound; without them clocks may do what they like.
     FaultLimits limits;
     limits.clocks_unbounded = cluster_options_.raft.reads != raft::Reads::kLease;
@@ -433,7 +435,7 @@ class Run {
     const bool stalled = violation->kind == "liveness" || violation->kind == "repair" ||
                          violation->kind == "placement";
     // A lost partition holds up its neighbours, its children and the planner, too.
-    if (stalled && cluster_->reshapes() && cluster_->inspector.waits_for_lost_data()) return;
+    if (stalled && cluster_->repartitions() && cluster_->inspector.waits_for_lost_data()) return;
     if (stalled && cluster_options_.atlas == FaultAtlas::Mode::kOff &&
         cluster_->inspector.reports_damage()) {
       SOMETIMES(sim_stopped_for_damage_without_an_atlas);
@@ -471,7 +473,7 @@ class Run {
     bool all = whole_core_ || cluster_->members.changed() ||
                cluster_->observers.applied_entries() == 0 || cluster_->disks.is_damaged() ||
                cluster_->inspector.has_garbled_log();
-    if (cluster_->reshapes()) {  // each group must keep a quorum
+    if (cluster_->repartitions()) {  // each group must keep a quorum
       all |= !cluster_->inspector.can_spare_a_node() || cluster_->inspector.is_harmed();
       quorum = std::max(quorum, nodes.size() - 1);
     }
@@ -495,7 +497,7 @@ class Run {
     if (!pinned_overtime_ && !overtime_.empty())
       report_.spec += fmt::format(" overtime={}", fmt::join(overtime_, "+"));
     report_.work = count_work(state_.workload, state_.history);
-    report_.reshapes = cluster_->observers.lineage().counts();
+    report_.repartitions = cluster_->observers.lineage().counts();
     if (recorder_) {
       auto steps = std::move(report_.recording.steps);
       report_.recording = recorder_->take();

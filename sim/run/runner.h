@@ -60,7 +60,7 @@ struct RunReport {
   std::vector<std::pair<std::string, uint64_t>> probes;  // hits by name, sorted
   std::vector<TraceCheckpoint> checkpoints;
   std::vector<EventRecord> records;
-  ReshapeCounts reshapes;
+  RepartitionCounts repartitions;
   std::vector<Work> work;
   std::string measured;  // by a scenario, in lines for people
   History history;

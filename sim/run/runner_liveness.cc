@@ -135,12 +135,12 @@ class Liveness {
   }
 
   bool is_served(const std::string& key) const {
-    return cluster_.reshapes() ||
+    return cluster_.repartitions() ||
            std::ranges::binary_search(partitions_, cluster_.inspector.partition_of(key));
   }
 
   std::optional<Violation> misplaced() const {
-    const auto wrong = cluster_.reshapes() ? cluster_.inspector.misplaced() : std::nullopt;
+    const auto wrong = cluster_.repartitions() ? cluster_.inspector.misplaced() : std::nullopt;
     if (!wrong) return std::nullopt;
     return Violation{"placement", *wrong + "\n" + cluster_.inspector.describe()};
   }
@@ -306,7 +306,7 @@ class Liveness {
   bool settled_now() {
     if (world_.now() < look_again_) return false;
     look_again_ = world_.now() + Duration::millis(1);
-    if (!cluster_.reshapes()) return cluster_.inspector.settled(core_, partitions_);
+    if (!cluster_.repartitions()) return cluster_.inspector.settled(core_, partitions_);
     partitions_ = cluster_.inspector.hosted_by(core_);  // they go on splitting and merging
     return cluster_.inspector.settled(core_, partitions_) && !cluster_.inspector.misplaced();
   }

@@ -210,7 +210,7 @@ void log_is_removed(Stage& s) {
 // by the others, who serve all the while.
 void engine_rots(Stage& s) {
   s.repeat_until_hit(
-      "engine_set_up_anew", 40,
+      "engine_is_rebuilt", 40,
       [&] {
         size_t lead = s.settle();
         size_t node = s.random().chance(1, 3) ? lead : s.others(lead)[s.random().below(2)];
@@ -265,7 +265,7 @@ void engine_rots_in_part(Stage& s) {
     s.settle();
     s.run(Duration::seconds(1));
     const size_t node = s.random().below(s.nodes());
-    const uint64_t anew = s.probe("engine_set_up_anew"),
+    const uint64_t anew = s.probe("engine_is_rebuilt"),
                    full = s.probe("engine_salvage_has_no_room");
     s.crash(node, CrashKind::kProcess);
     s.damage_engine(node, 2);
@@ -280,7 +280,7 @@ void engine_rots_in_part(Stage& s) {
     });
     const uint64_t refused = s.probe("engine_salvage_has_no_room") - full;
     s.must("without room it gave nothing up, and began again",
-           refused == 0 || s.probe("engine_set_up_anew") > anew + refused);
+           refused == 0 || s.probe("engine_is_rebuilt") > anew + refused);
     s.run(Duration::seconds(2));
   });
   s.prove("states were kept", s.probe("engine_salvage_keeps_a_partition") > 0);
@@ -336,7 +336,7 @@ void applied_entries_are_lost(Stage& s) {
 // same.
 void engine_rot_is_scrubbed(Stage& s) {
   s.repeat_until_hit(
-      "engine_set_up_anew", 40,
+      "engine_is_rebuilt", 40,
       [&] {
         s.settle();
         const size_t node = s.random().below(s.nodes());
@@ -354,7 +354,7 @@ void engine_rot_is_scrubbed(Stage& s) {
 // down. What it has nobody else has: it goes on with what reads well, or stops and keeps all of it.
 void only_copy_rots(Stage& s) {
   const size_t only = s.settle(), other = 1 - only;
-  const uint64_t let_in = s.probe("node_was_let_in"), anew = s.probe("engine_set_up_anew");
+  const uint64_t let_in = s.probe("node_was_let_in"), anew = s.probe("engine_is_rebuilt");
   s.remove(other, false);
   s.until("another is let in", [&] { return s.probe("node_was_let_in") > let_in; });
   s.crash(other);
@@ -377,7 +377,7 @@ void only_copy_rots(Stage& s) {
         return s.writes_done() > before + 20 || s.probe("sim_damaged_node_refuses_to_boot") > 0;
       },
       Duration::seconds(60));
-  s.must("it threw nothing away", s.probe("engine_set_up_anew") == anew);
+  s.must("it threw nothing away", s.probe("engine_is_rebuilt") == anew);
 }
 
 // An entry's only intact copy is on a node that is down, the other is damaged: the partition waits,

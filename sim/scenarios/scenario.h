@@ -256,7 +256,7 @@ class Stage final : private ClusterListener {
   const Lineage::Life& life(uint64_t group) const {
     return cluster_.observers.lineage().life(PartitionId(group));
   }
-  const ReshapeCounts& reshape_counts() const { return cluster_.observers.lineage().counts(); }
+  const RepartitionCounts& reshape_counts() const { return cluster_.observers.lineage().counts(); }
   uint64_t owner(std::string_view key) const {
     return cluster_.inspector.partition_of(key).value();
   }

@@ -11,7 +11,7 @@ void lose_power_everywhere(Stage& s) {
 
 void power_fails_before_the_flush(Stage& s) {
   int round = 0;
-  s.repeat_until_hit("child_is_born_again", 4, [&] {
+  s.repeat_until_hit("child_is_opened_again", 4, [&] {
     const uint64_t child = s.split("b0/k" + std::to_string(++round));
     s.until("the child commits entries",
             [&] { return s.life(child).applied.value() > s.life(child).base().value() + 2; });
@@ -131,9 +131,9 @@ void power_fails_while_a_replica_comes(Stage& s) {
   s.place(1, {0, 1, 2});
   const uint64_t child = s.split("b0/k2");
   s.settle_partitions();
-  const uint64_t begun = s.probe("snapshot_install_begins_anew");
+  const uint64_t begun = s.probe("snapshot_install_restarts");
   s.wish_until("move " + std::to_string(child) + " n2,n3,n4",
-               [&] { return s.probe("snapshot_install_begins_anew") > begun; });
+               [&] { return s.probe("snapshot_install_restarts") > begun; });
   s.run(Duration::micros(int64_t{1} << s.random().below(16)));
   s.crash(3);
   s.start(3);
@@ -185,7 +185,7 @@ constexpr Scenario kSplitScenarios[] = {
     {"split-power-loss", "P-1",
      "power fails everywhere after a child has written, and before the split is flushed",
      "repartitions=on,buckets=1,flush-bytes=4194304,flush-interval=60s", "",
-     power_fails_before_the_flush, false, "child_is_born_again"},
+     power_fails_before_the_flush, false, "child_is_opened_again"},
     {"split-stalled-parent", "P-2",
      "the parent's leader stalls before it applies a split, while the child serves",
      "repartitions=on,buckets=1,attempt-timeout=200ms,timeout=1s", "",

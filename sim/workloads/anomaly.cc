@@ -28,8 +28,8 @@ std::string line_about(const History& history, const Operation* op) {
   return "\n  " + history.describe(static_cast<OperationNumber>(op - history.operations().data()));
 }
 
-Judgement judgement_of(const History& history, size_t checked, std::string_view kind,
-                       const std::optional<Anomaly>& anomaly) {
+Judgement check_result_of(const History& history, size_t checked, std::string_view kind,
+                          const std::optional<Anomaly>& anomaly) {
   if (!anomaly) return {.checked = checked};
   return {Finding::kViolation, std::string(anomaly->kind.empty() ? kind : anomaly->kind),
           anomaly->text + line_about(history, anomaly->one) + line_about(history, anomaly->other),
@@ -45,7 +45,7 @@ Judgement check_each_key(const History& history, const FamilyDescription* family
   for (const auto& [key, operations] : by_key)
     if (std::optional<Anomaly> anomaly = check(operations)) {
       anomaly->text = fmt::format("{} {}: {}", noun, history.text(key), anomaly->text);
-      return judgement_of(history, all.size(), kind, anomaly);
+      return check_result_of(history, all.size(), kind, anomaly);
     }
   return {.checked = all.size()};
 }

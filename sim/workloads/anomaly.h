@@ -40,8 +40,8 @@ Operations operations_of(const History& history, const FamilyDescription* family
 // A further line of a report; empty for null.
 std::string line_about(const History& history, const Operation* op);
 // kOk without an anomaly.
-Judgement judgement_of(const History& history, size_t checked, std::string_view kind,
-                       const std::optional<Anomaly>& anomaly);
+Judgement check_result_of(const History& history, size_t checked, std::string_view kind,
+                          const std::optional<Anomaly>& anomaly);
 // Gives the operations of each key to `check`. The report begins with `noun` and the key's name.
 Judgement check_each_key(const History& history, const FamilyDescription* family,
                          std::string_view kind, std::string_view noun,

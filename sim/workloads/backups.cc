@@ -152,7 +152,7 @@ Judgement check_backups(const History& history, const Family* family) {
     if (op->function != Function::kScan || op->page >= history.pages().size()) continue;
     const std::string flaw = flaw_of_backup(history, history.pages()[op->page], writes);
     if (!flaw.empty())
-      return judgement_of(history, answered.size(), "backup", Anomaly{"a backup " + flaw, op});
+      return check_result_of(history, answered.size(), "backup", Anomaly{"a backup " + flaw, op});
   }
   return {.checked = answered.size()};
 }

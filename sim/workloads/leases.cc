@@ -166,7 +166,7 @@ bool lives(const Operations& lease, const Operation& read) {
 Judgement check_leases(const History& history, const Family* family) {
   const Operations all = operations_of(history, family);
   if (const auto anomaly = use_after_revocation(history, all))
-    return judgement_of(history, all.size(), "lease", anomaly);
+    return check_result_of(history, all.size(), "lease", anomaly);
   std::map<std::string, Operations> leases;
   for (const Operation* op : all)
     if (op->function != Function::kWrite && op->function != Function::kRead)

@@ -130,7 +130,7 @@ Judgement check_listings(const History& history, const Family* family) {
     anomaly->text = "a listing " + anomaly->text + line_about(history, op);
     for (const SeenItem& item : history.pages()[op->page].items)
       anomaly->text += fmt::format("\n    {} r{}", history.text(item.key), item.revision);
-    return judgement_of(history, all.size(), "listing", anomaly);
+    return check_result_of(history, all.size(), "listing", anomaly);
   }
   return {.checked = all.size()};
 }

@@ -140,7 +140,7 @@ std::optional<Anomaly> check_timestamps(Operations operations) {
 Judgement check_snapshots(const History& history, const Family* family) {
   const Operations all = operations_of(history, family);
   if (const auto anomaly = check_timestamps(all))
-    return judgement_of(history, all.size(), "snapshot", anomaly);
+    return check_result_of(history, all.size(), "snapshot", anomaly);
   return check_each_key(history, family, "snapshot", "key", check_snapshot_key);
 }
 

@@ -144,7 +144,7 @@ std::pair<int64_t, int64_t> possible_bytes(const Operations& writes, const Opera
 Judgement check_usage(const History& history, const Family* family) {
   const Operations all = operations_of(history, family);
   const auto failed = [&](std::string text, const Operation* op) {
-    return judgement_of(history, all.size(), "usage", Anomaly{std::move(text), op});
+    return check_result_of(history, all.size(), "usage", Anomaly{std::move(text), op});
   };
   std::map<NameId, Operations> writes;
   for (const Operation* op : all) {

@@ -187,7 +187,7 @@ Judgement check_watches(const History& history, const Family* family) {
   std::map<std::pair<NameId, int64_t>, const Operation*> writes;  // by key and revision
   std::map<std::pair<int64_t, NameId>, const Operation*> last;    // by watch and key
   const auto wrong = [&](const char* text, const Operation* one, const Operation* other) {
-    return judgement_of(
+    return check_result_of(
         history, all.size(), "watch",
         Anomaly{fmt::format("key {}: {}", history.text(other->key), text), one, other});
   };
@@ -220,7 +220,7 @@ Judgement check_watches(const History& history, const Family* family) {
 bool may_have_lost_events() {
   constexpr std::string_view kLosses[] = {
       "events_dropped",         "events_exceed_the_budget",         "stored_events_are_unreadable",
-      "engine_set_up_anew",     "replica_starts_with_a_faulty_log", "sim_engine_has_lost_a_state",
+      "engine_is_rebuilt",      "replica_starts_with_a_faulty_log", "sim_engine_has_lost_a_state",
       "sim_node_was_wiped",     "sim_node_was_rolled_back",         "sim_member_removed",
       "merge_outruns_its_flush"};
   for (const ProbeSite* site = first_probe_site(); site; site = site->next)

@@ -69,7 +69,7 @@ struct EtcdDoor {
 struct ServerLimits {
   uint64_t nodes = 1, revisions = 1;
   Duration retention, forget_after;
-  bool reshapes = false, has_single_replicas = false;
+  bool repartitions = false, has_single_replicas = false;
   bool evicts_ephemeral_keys = false, drops_operation_records = false, refuses_sessions = false;
 };
 

@@ -28,20 +28,20 @@ struct AttemptWorld {
 
   TxnNode node;
   node::Router router{node.host(), node.service()};
-  node::RouterSender asks{router,
-                          node.host().random("asks"),
-                          TxnNode::next_id(),
-                          TxnNode::next_id,
-                          Timestamp(),
-                          node.host().clock->now() + 60_s,
-                          /*ephemeral=*/false};
+  node::RouterSender sender{router,
+                            node.host().random("asks"),
+                            TxnNode::next_id(),
+                            TxnNode::next_id,
+                            Timestamp(),
+                            node.host().clock->now() + 60_s,
+                            /*ephemeral=*/false};
   const std::string first = node.key_in(1), second = node.key_in(2);
 };
 
 RC_GTEST_PROP(Attempt, OverlappingReadsAndLocksAllEnd,
               (bool locks, const std::vector<uint8_t>& calls)) {
   AttemptWorld world;
-  txn::Attempt attempt(world.asks, {.locks = locks});
+  txn::Attempt attempt(world.sender, {.locks = locks});
   size_t open = 0;
   const auto done = [&](const auto& result) { open -= result ? 1 : 0; };
   for (const uint8_t call : calls) {
@@ -63,7 +63,7 @@ RC_GTEST_PROP(Attempt, OverlappingReadsAndLocksAllEnd,
 
 bool read_after_reads_and_a_lock_ends() {
   AttemptWorld world;
-  txn::Attempt attempt(world.asks, {});
+  txn::Attempt attempt(world.sender, {});
   world.read_both(attempt);
   attempt.lock(world.first, txn::LockMode::kExclusive,
                [](const auto& locked) { EXPECT_TRUE(locked); });
@@ -89,14 +89,14 @@ TEST(Attempt, MutantWaitsForATimestampThatNoReadHasRequested) {
 TEST(Attempt, AnUncertainReaderBeginsAgainOnceAfterAChange) {
   AttemptWorld world;
   world.node.reads_are_uncertain = true;
-  txn::Attempt unchanged(world.asks, {}), overtaken(world.asks, {});
+  txn::Attempt unchanged(world.sender, {}), overtaken(world.sender, {});
   world.read_both(unchanged);
   EXPECT_TRUE(world.commits(unchanged));
 
   world.read_both(overtaken);
   world.node.write_now(world.first, "new", /*ephemeral=*/false);
   EXPECT_FALSE(world.commits(overtaken));
-  txn::Attempt again(world.asks, {}, overtaken.age(), overtaken.restart());
+  txn::Attempt again(world.sender, {}, overtaken.age(), overtaken.restart());
   world.read_both(again);
   world.node.write_now(world.first, "newer", /*ephemeral=*/false);
   EXPECT_TRUE(world.commits(again));
@@ -115,7 +115,7 @@ bool commits_after(RivalWrite rival, bool scans, bool writes_its_reads, bool wri
   };
   world.node.write_now("b/present", "v", /*ephemeral=*/false);
   extend(100'000);
-  txn::Attempt attempt(world.asks, {.one_partition = true});
+  txn::Attempt attempt(world.sender, {.one_partition = true});
   const auto succeeds = [](const auto& found) { EXPECT_TRUE(found); };
   for (const char* key : {"b/present", "b/absent"}) {
     scans ? attempt.scan("b", {}, succeeds) : attempt.get(key, succeeds);
@@ -144,7 +144,7 @@ TEST(Attempt, EveryChangeOfARecordIsAConflict) {
 TEST(Attempt, ABucketMayEndWithItsSlash) {
   AttemptWorld world;
   world.node.write_now("fruit/apple", "red", /*ephemeral=*/false);
-  txn::Attempt attempt(world.asks, {});
+  txn::Attempt attempt(world.sender, {});
   size_t found = 0;
   attempt.scan("fruit/", {}, [&](const auto& items) { found = items ? items->size() : 0; });
   world.node.advance(1_s);
@@ -155,8 +155,8 @@ TEST(Attempt, CertainReadersAndSnapshotsEndWithoutARequest) {
   for (const bool is_snapshot : {false, true}) {
     AttemptWorld world;
     world.node.reads_are_uncertain = is_snapshot;
-    txn::Attempt attempt(world.asks, {.isolation = is_snapshot ? txn::Isolation::kSnapshot
-                                                               : txn::Isolation::kSerializable});
+    txn::Attempt attempt(world.sender, {.isolation = is_snapshot ? txn::Isolation::kSnapshot
+                                                                 : txn::Isolation::kSerializable});
     world.read_both(attempt);
     world.node.write_now(world.first, "new", /*ephemeral=*/false);
     world.node.on_read = [](const node::ReadRequest&) { ADD_FAILURE(); };

@@ -146,7 +146,7 @@ TEST(CoordinatorDoubt, AnAnchorThatHasForgottenLeavesTheOutcomeUnknown) {
     node.on_command = {};
     const Timestamp commit((*Body<txn::Decide>::read(command.body))->commit());
     node.apply(command);
-    node.apply(partition::settle_command({{command.operation, commit, {two}}}));
+    node.apply(partition::resolve_command({{command.operation, commit, {two}}}));
     node.apply(partition::forget_command(command.operation, one));
     for (uint64_t i = 1; i <= 2; ++i) {
       partition::Command newer = partition::set_command(one, "newer", 1'000'000 + i);
@@ -178,7 +178,7 @@ TEST(CoordinatorDoubt, AnOperationThatIsTooOldWasNotExecuted) {
 // I2 of partition/indexes/transactions.h.
 TEST_F(CoordinatorTest, TheAnchorKeepsTheRecordUntilAllIntentsAreResolved) {
   node_.on_command = [](const partition::Command& command) {
-    return command.kind != partition::kSettle;
+    return command.kind != partition::kResolve;
   };
   const auto reply = node_.commit({.writes = {{one_, "1"}, {two_, "1"}}});
   node_.advance(1_s);

@@ -36,7 +36,7 @@ class LockedRetry : public testing::Test {
       const std::vector parameters{scripts::CreateParameter(builder, name, value)};
       const auto its_text = bytes_in(builder, text);
       return scripts::CreateRun(builder, its_text, 0, builder.CreateVector(parameters),
-                                /*only_compiles=*/false, /*impatient=*/true);
+                                /*only_compiles=*/false, /*no_wait=*/true);
     });
     return request;
   }

@@ -27,7 +27,7 @@ TEST_F(ReadBarrier, CoversItsKeysAndRangesAlone) {
   EXPECT_TRUE(barriers.covers(set_of("key")));
   EXPECT_TRUE(barriers.covers(set_of("b/new")));
   EXPECT_FALSE(barriers.covers(set_of("other")));
-  EXPECT_FALSE(barriers.covers({.kind = partition::kSettle, .key = "key"}));
+  EXPECT_FALSE(barriers.covers({.kind = partition::kResolve, .key = "key"}));
   barriers.proposed(set_of("other"));
   EXPECT_TRUE(lower(1, 5));
   barriers.expire(start);

@@ -100,7 +100,7 @@ class Client {
       }
       const auto text = bytes_in(builder, case_.text);
       return scripts::CreateRun(builder, text, 0, builder.CreateVector(parameters),
-                                /*only_compiles=*/false, /*impatient=*/case_.is_locked);
+                                /*only_compiles=*/false, /*no_wait=*/case_.is_locked);
     });
     request.timeout = 5_s;
     request.again = again;

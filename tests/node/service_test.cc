@@ -148,9 +148,9 @@ TEST_F(ServiceTest, AClientsVersionCountsOnceTheClusterHasConfirmedIt) {
 
 // A door reads all its requests into one object.
 TEST_F(ServiceTest, EveryRequestOfADoorWaitsForTheLeaderOfANewPartition) {
-  partition::Descriptor reshaped = *map_.find(service_.view().partition_of("k"));
-  ++reshaped.generation;
-  ASSERT_TRUE(map_.learn(reshaped));
+  partition::Descriptor range_change = *map_.find(service_.view().partition_of("k"));
+  ++range_change.generation;
+  ASSERT_TRUE(map_.learn(range_change));
   service_.on_map();
   leader_ = {};
   Request reused;

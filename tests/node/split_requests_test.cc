@@ -152,7 +152,7 @@ TEST_F(SplitBucket, TheSumOfABucketIsCheckedOverItsPartitions) {
   read.sum = *node_.state_of("b/1").sum_of({read.from, read.to}, rows);
   split({"b/3", "b/5"});
   const std::string local_read = make_body([&](auto& builder) {
-    return txn::CreateNear(builder, partition::txn_body::reads(builder, {read}));
+    return txn::CreateLocalRead(builder, partition::txn_body::reads(builder, {read}));
   });
   EXPECT_EQ(ask(partition::kTxnRead, "b/4", local_read).value, "4");
   EXPECT_EQ(await(node_.commit({.reads = {read}, .writes = {{"b/4", "x"}}})).answer, Answer::kDone);

@@ -146,7 +146,7 @@ class TxnNode final : private node::Partitions {
     const partition::Split split{parent.machine().descriptor().generation, id,
                                  partition::boundary_before(key)};
     parent.stage(partition::split_command(split), log_time(), kCurrentSemanticLevel);
-    auto child = std::make_unique<partition::TestReplica>(parent.machine().reshaped()->right);
+    auto child = std::make_unique<partition::TestReplica>(parent.machine().range_change()->right);
     parent.write();
     engine::WriteBatch rows;
     for (const auto& [row, value] : parent.rows()) rows.put(row, value);

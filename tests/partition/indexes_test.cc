@@ -50,7 +50,7 @@ class Indexes : public ::testing::Test {
   }
   StateMachine split(std::string_view at) {
     run(split_command({1, PartitionId(2), boundary_before(at)}));
-    const Reshaped done = *state().reshaped();
+    const RangeChange done = *state().range_change();
     store_.write();
     return StateMachine::open(store_.engine(), done.right, {.index_step = kStep}, 0,
                               done.operations.get())

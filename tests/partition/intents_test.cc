@@ -34,20 +34,20 @@ TEST_F(TransactionsTest, ReadsMindIntentsThatMayBeCommittedByTheirTime) {
   const std::vector<Query> concerned{{.kind = CommandKind::kGet, .key = "b/1"},
                                      {.kind = CommandKind::kExists, .key = "b/1"},
                                      {.kind = CommandKind::kScan, .key = "b", .limit = 10},
-                                     near_query("b/1", {}),
-                                     near_query("c/1", {key_read("b/1", kLatest, 0)}),
-                                     near_query("c/1", {bucket_read("b", kLatest)})};
+                                     local_query("b/1", {}),
+                                     local_query("c/1", {key_read("b/1", kLatest, 0)}),
+                                     local_query("c/1", {bucket_read("b", kLatest)})};
   for (Query query : concerned) {
-    EXPECT_TRUE(ask(query).obstacle) << static_cast<int>(query.kind) << " " << query.key;
+    EXPECT_TRUE(ask(query).blocked_read) << static_cast<int>(query.kind) << " " << query.key;
     if (query.kind == kTxnRead) continue;
     query.at = time(10);  // it can be committed later only
-    EXPECT_FALSE(ask(query).obstacle) << static_cast<int>(query.kind);
+    EXPECT_FALSE(ask(query).blocked_read) << static_cast<int>(query.kind);
     query.at = time(11);
-    EXPECT_TRUE(ask(query).obstacle) << static_cast<int>(query.kind);
+    EXPECT_TRUE(ask(query).blocked_read) << static_cast<int>(query.kind);
   }
   EXPECT_EQ(ask({.kind = CommandKind::kGet, .key = "b/1", .at = time(10)}).record->value, "old");
-  EXPECT_FALSE(ask({.kind = CommandKind::kGet, .key = "b/2"}).obstacle);
-  EXPECT_FALSE(ask({.kind = CommandKind::kScan, .key = "c", .limit = 10}).obstacle);
+  EXPECT_FALSE(ask({.kind = CommandKind::kGet, .key = "b/2"}).blocked_read);
+  EXPECT_FALSE(ask({.kind = CommandKind::kScan, .key = "c", .limit = 10}).blocked_read);
 }
 
 TEST_F(TransactionsTest, UsageAwaitsTheIntentsThatItFindsAndNoLaterOnes) {
@@ -55,13 +55,13 @@ TEST_F(TransactionsTest, UsageAwaitsTheIntentsThatItFindsAndNoLaterOnes) {
   const OperationId found = prepared({"a"});
   const Answer first =
       ask({.kind = kUsage, .body = encode(UsageQuery{.from = std::string(user_positions())})});
-  ASSERT_TRUE(first.obstacle);
-  EXPECT_TRUE(ask(first.obstacle->query).obstacle);
-  settle(found, time(20), {"a"});
+  ASSERT_TRUE(first.blocked_read);
+  EXPECT_TRUE(ask(first.blocked_read->query).blocked_read);
+  resolve(found, time(20), {"a"});
   observe(20);
   prepared({"b"});
-  const Answer repeated = ask(first.obstacle->query);
-  ASSERT_FALSE(repeated.obstacle);
+  const Answer repeated = ask(first.blocked_read->query);
+  ASSERT_FALSE(repeated.blocked_read);
   EXPECT_EQ(decode_usage_page(repeated.body)->rows.at(0).keys, 1u);
 }
 
@@ -72,17 +72,17 @@ TEST_F(TransactionsTest, AnIntentBecomesAVersionOrGoes) {
   EXPECT_EQ(prepare(first, {"else", {{"a", "1", time(5)}, {"b", std::nullopt, time(5)}}}),
             Verdict::kPrepared);
   EXPECT_EQ(prepare(second, {"else", {{"c", "2", time(5)}}}), Verdict::kPrepared);
-  EXPECT_EQ(settle(second, time(10), {"a"}), Outcome::kDone);
+  EXPECT_EQ(resolve(second, time(10), {"a"}), Outcome::kDone);
   EXPECT_EQ(intents(), 3u) << "it is another one's";
-  EXPECT_EQ(settle(first, time(10), {"a", "b", "never written"}), Outcome::kDone);
-  EXPECT_EQ(settle(second, {}, {"c"}), Outcome::kDone);
+  EXPECT_EQ(resolve(first, time(10), {"a", "b", "never written"}), Outcome::kDone);
+  EXPECT_EQ(resolve(second, {}, {"c"}), Outcome::kDone);
   EXPECT_EQ(replica_->get("a")->version, time(10));
   EXPECT_EQ(value("a"), "1");
   EXPECT_EQ(value("b"), "(none)");
   EXPECT_EQ(value("c"), "(none)");
   EXPECT_EQ(intents(), 0u);
   put("a", "later");
-  EXPECT_EQ(settle(first, time(10), {"a", "b"}), Outcome::kDone) << "again, and nothing changes";
+  EXPECT_EQ(resolve(first, time(10), {"a", "b"}), Outcome::kDone) << "again, and nothing changes";
   EXPECT_EQ(value("a"), "later");
 }
 
@@ -91,7 +91,7 @@ TEST_F(TransactionsTest, VersionsRiseAboveAllResolvedIntents) {
   const OperationId late = id(), early = id();
   prepare(late, {"else", {{"a", "1", time(5)}}});
   prepare(early, {"else", {{"b", "1", time(5)}}});
-  apply(settle_command({{late, time(30), {"a"}}, {early, time(20), {"b"}}}));
+  apply(resolve_command({{late, time(30), {"a"}}, {early, time(20), {"b"}}}));
   EXPECT_EQ(replica_->get("a")->version, time(30));
   EXPECT_EQ(replica_->get("b")->version, time(20));
   EXPECT_GT(put("a", "2").version, time(30));
@@ -103,7 +103,7 @@ TEST_F(TransactionsTest, ALatePrepareOfACommittedTransactionIsRefused) {
   EXPECT_EQ(prepare(its, part), Verdict::kPrepared);
   EXPECT_EQ(prepare(its, part), Verdict::kPrepared) << "it is still prepared";
   observe(10);
-  settle(its, time(10), {"a"});
+  resolve(its, time(10), {"a"});
   EXPECT_EQ(prepare(its, part), Verdict::kConflict);
   EXPECT_EQ(intents(), 0u);
 }
@@ -113,7 +113,7 @@ TEST_F(TransactionsTest, NoIntentIsResolvedBehindANewerVersion) {
   observe(10);
   put("a", "newer");
   const OperationId its = prepared({"a"});
-  settle(its, time(5), {"a"});
+  resolve(its, time(5), {"a"});
   EXPECT_EQ(value("a"), "newer");
   EXPECT_EQ(intents(), 0u);
 }
@@ -249,9 +249,9 @@ TEST_F(TransactionsTest, ACheckPassesOverItsOwnIntentsAndMeetsThoseOfOthers) {
   observe(10);
   const OperationId its = prepared({"b/1"});
   const std::vector<TxnRead> reads{bucket_read("b", time(5))};
-  EXPECT_FALSE(ask(check_query(its, reads, time(20))).obstacle);
-  EXPECT_TRUE(ask(check_query(id(), reads, time(20))).obstacle);
-  EXPECT_FALSE(ask(check_query(id(), reads, time(10))).obstacle)
+  EXPECT_FALSE(ask(check_query(its, reads, time(20))).blocked_read);
+  EXPECT_TRUE(ask(check_query(id(), reads, time(20))).blocked_read);
+  EXPECT_FALSE(ask(check_query(id(), reads, time(10))).blocked_read)
       << "that one is committed later, if at all";
 }
 
@@ -270,9 +270,9 @@ TEST_F(TransactionsTest, ASinglePartitionReadAnswersWhileEarlierReadsHold) {
   put("b/1", "1");
   put("b/2", "2");
   const std::vector<TxnRead> earlier{key_read("b/1", kLatest, 0), key_read("b/9", kLatest, -1)};
-  const auto is_overtaken = [&] { return !ask(near_query("b/2", earlier)).body.empty(); };
-  EXPECT_EQ(ask(near_query("b/2", earlier)).record->value, "2");
-  EXPECT_FALSE(ask(near_query("b/2", earlier, /*checks_only=*/true)).record);
+  const auto is_overtaken = [&] { return !ask(local_query("b/2", earlier)).body.empty(); };
+  EXPECT_EQ(ask(local_query("b/2", earlier)).record->value, "2");
+  EXPECT_FALSE(ask(local_query("b/2", earlier, /*checks_only=*/true)).record);
   put("b/9", "v");
   EXPECT_TRUE(is_overtaken());
   remove("b/9");
@@ -318,7 +318,7 @@ TEST_F(TransactionsExpiry, ComesBackAfterACommitThatKeepsTheDeadline) {
               {"else", {{.key = "a", .value = "new", .at = time(5), .keeps = Keeps::kExpiry}}}),
       Verdict::kPrepared);
   expire("a", 2000);
-  apply(settle_command({{other, time(10), {"a"}}}), 2000);
+  apply(resolve_command({{other, time(10), {"a"}}}), 2000);
   const auto& last = machine().changed().back();
   EXPECT_EQ(last.deadline, LogTime(1100));
   EXPECT_NE(last.before, last.deadline) << "the leader schedules only a deadline that has changed";
@@ -332,7 +332,7 @@ TEST_F(TransactionsExpiry, CountsFromTheEntryThatWritesTheKey) {
   EXPECT_EQ(value("a"), "1");
   expire("a", 1101);
   EXPECT_EQ(value("a"), "(none)");
-  apply(settle_command({{other, time(10), {"b"}}}), 5000);
+  apply(resolve_command({{other, time(10), {"b"}}}), 5000);
   expire("b", 5100);
   EXPECT_EQ(value("b"), "1");
   expire("b", 5101);
@@ -385,7 +385,7 @@ TEST_F(TransactionsTest, IntentsAndRecordsSurviveARestart) {
 
   EXPECT_EQ(apply(decide_command(first, "a", time(20))).outcome, Outcome::kDone);
   EXPECT_EQ(value("a"), "new a");
-  settle(elsewhere, {}, {"e"});
+  resolve(elsewhere, {}, {"e"});
   apply(forget_command(first, "a"));
   apply(forget_command(second, "d"));
   replica_->write();

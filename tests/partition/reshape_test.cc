@@ -59,7 +59,7 @@ class SplitMerge : public testing::Test {
   StateMachine& left() { return store_.machine(); }
 
   TestReplica store_;
-  SemanticLevel level_ = kReshapeLevel;
+  SemanticLevel level_ = kSplitMergeLevel;
 };
 
 TEST_F(SplitMerge, SplitGivesTheChildItsKeysAndAllReplies) {
@@ -204,7 +204,7 @@ TEST_F(SplitMerge, MergeIsRememberedThroughLaterSplits) {
   StateMachine successor = split_at("b/c", 3);
   EXPECT_EQ(run(left(), absorb).outcome, Outcome::kOutOfRange);
   EXPECT_EQ(run(successor, absorb).outcome, Outcome::kDone);
-  EXPECT_EQ(successor.reshaped(), nullptr);
+  EXPECT_EQ(successor.range_change(), nullptr);
 }
 
 TEST_F(SplitMerge, CancelledMergeRefusesTheContentOfAnotherLeader) {

@@ -193,7 +193,7 @@ TEST_F(TransactionsTest, ExplainsAnInvalidCommit) {
 }
 
 TEST_F(TransactionsTest, RefusesBodiesThatItDoesNotUnderstand) {
-  for (const CommandKind kind : {kCommit, kPrepare, kDecide, kSettle, kTxnForget})
+  for (const CommandKind kind : {kCommit, kPrepare, kDecide, kResolve, kTxnForget})
     for (const std::string body : {"", "garbage", "\xff\xff\xff\xff\xff\xff\xff\xff"})
       EXPECT_FALSE(
           validate(
@@ -206,7 +206,7 @@ TEST_F(TransactionsTest, RefusesBodiesThatItDoesNotUnderstand) {
         << static_cast<int>(kind);
   EXPECT_FALSE(validate(decide_command(id(), "a", version(1))).has_value())
       << "commit times are issued, and even";
-  EXPECT_FALSE(validate(settle_command({{id(), version(1), {"a"}}})).has_value());
+  EXPECT_FALSE(validate(resolve_command({{id(), version(1), {"a"}}})).has_value());
 }
 
 }  // namespace

@@ -112,10 +112,10 @@ class SerialModel {
     if (const auto known = outcomes.find(name); known != outcomes.end()) return known->second;
     if (!records.contains(name)) return outcomes[name] = {Outcome::kNotSet};
     records[name] = true;
-    settle(txn, commit);
+    resolve(txn, commit);
     return outcomes[name] = commit ? Reported{Outcome::kDone, commit} : Reported{Outcome::kNotSet};
   }
-  void settle(const Planned& txn, Timestamp commit) {
+  void resolve(const Planned& txn, Timestamp commit) {
     for (const TxnWrite& write : txn.writes) {
       const auto intent = intents.find(write.key);
       if (intent == intents.end() || name_of(intent->second.id) != name_of(txn.id)) continue;
@@ -189,7 +189,7 @@ class TransactionsModel {
       case 5:
         if (txn.is_anchored_here) decide(txn);
         break;
-      case 6: settle(txn); break;
+      case 6: resolve(txn); break;
       default:
         if (!txn.is_anchored_here) break;
         model_.forget(txn);
@@ -255,7 +255,7 @@ class TransactionsModel {
     const Timestamp commit = commits ? commit_time() : Timestamp();
     apply(decide_command(txn.id, txn.anchor(), commit), model_.decide(txn, commit));
   }
-  void settle(Planned& txn) {
+  void resolve(Planned& txn) {
     Timestamp commit;
     if (txn.is_anchored_here) {
       const auto known = model_.outcomes.find(name_of(txn.id));
@@ -266,8 +266,8 @@ class TransactionsModel {
       if (!txn.fate) txn.fate = model_.is_prepared(txn) ? commit_time() : Timestamp();
       commit = *txn.fate;
     }
-    model_.settle(txn, commit);
-    apply(settle_command({{txn.id, commit, txn.keys()}}), {.outcome = Outcome::kDone});
+    model_.resolve(txn, commit);
+    apply(resolve_command({{txn.id, commit, txn.keys()}}), {.outcome = Outcome::kDone});
   }
 
   void apply(Command command, const SerialModel::Reported& expected) {

@@ -62,7 +62,7 @@ TEST_F(TransactionsTest, RepeatedWritesKeepTheirRevisionsInCommitsAndIntents) {
   EXPECT_EQ(at_level_10(commit_command(id(), "a", {.writes = writes})), Outcome::kDone);
   EXPECT_EQ(at_level_10(prepare_command(its, {"a", writes, {"a"}})), Outcome::kDone);
   observe(6);
-  at_level_10(settle_command({{its, time(6), {"a"}}, {old, time(6), {"b"}}}));
+  at_level_10(resolve_command({{its, time(6), {"a"}}, {old, time(6), {"b"}}}));
   EXPECT_EQ(value("b"), "new b") << "an intent of the earlier format";
   std::string history;
   const auto versions = machine().history("a", Revision(99), 99).value();
@@ -174,7 +174,7 @@ TEST_F(TransactionsTest, KeysOfOtherPartitionsComeFirst) {
     EXPECT_EQ(apply(commit_command(its, here, commit)).outcome, Outcome::kOutOfRange);
   EXPECT_EQ(apply(prepare_command(its, {here, {{there, "2", time(1)}}, {here, there}})).outcome,
             Outcome::kOutOfRange);
-  EXPECT_EQ(settle(its, {}, {here, there}), Outcome::kOutOfRange);
+  EXPECT_EQ(resolve(its, {}, {here, there}), Outcome::kOutOfRange);
   EXPECT_EQ(value(here), "1");
 }
 

@@ -176,22 +176,22 @@ inline Command decide_command(const OperationId& id, std::string anchor, Timesta
   return {.kind = kDecide, .operation = id, .key = std::move(anchor), .body = std::move(body)};
 }
 
-struct TxnSettled {
+struct TxnResolution {
   OperationId id;
   Timestamp commit;
   std::vector<std::string> keys;
 };
-inline Command settle_command(const std::vector<TxnSettled>& transactions) {
+inline Command resolve_command(const std::vector<TxnResolution>& transactions) {
   std::string body = make_body([&](auto& builder) {
-    std::vector<flatbuffers::Offset<txn::Settled>> all;
-    for (const TxnSettled& each : transactions) {
+    std::vector<flatbuffers::Offset<txn::Resolution>> all;
+    for (const TxnResolution& each : transactions) {
       const auto keys = txn_body::keys(builder, each.keys);
       const txn::Id id = txn_body::id(each.id);
-      all.push_back(txn::CreateSettled(builder, &id, each.commit.value(), keys));
+      all.push_back(txn::CreateResolution(builder, &id, each.commit.value(), keys));
     }
-    return txn::CreateSettle(builder, builder.CreateVector(all));
+    return txn::CreateResolve(builder, builder.CreateVector(all));
   });
-  return {.kind = kSettle,
+  return {.kind = kResolve,
           .operation = transactions.at(0).id,
           .key = transactions[0].keys.at(0),
           .body = std::move(body)};
@@ -220,10 +220,10 @@ inline Query check_query(const OperationId& id, const std::vector<TxnRead>& read
   });
   return {.kind = kTxnCheck, .at = at, .body = std::move(body)};
 }
-inline Query near_query(std::string key, const std::vector<TxnRead>& earlier,
-                        bool checks_only = false) {
+inline Query local_query(std::string key, const std::vector<TxnRead>& earlier,
+                         bool checks_only = false) {
   std::string body = make_body([&](auto& builder) {
-    return txn::CreateNear(builder, txn_body::reads(builder, earlier), checks_only);
+    return txn::CreateLocalRead(builder, txn_body::reads(builder, earlier), checks_only);
   });
   return {.kind = kTxnRead, .key = std::move(key), .body = std::move(body)};
 }

@@ -71,8 +71,8 @@ class TransactionsTest : public testing::Test {
     EXPECT_EQ(prepare(its, {keys[0], writes, keys, age}), Verdict::kPrepared);
     return its;
   }
-  Outcome settle(const OperationId& id, Timestamp commit, const std::vector<std::string>& keys) {
-    return apply(settle_command({{id, commit, keys}})).outcome;
+  Outcome resolve(const OperationId& id, Timestamp commit, const std::vector<std::string>& keys) {
+    return apply(resolve_command({{id, commit, keys}})).outcome;
   }
   Answer ask(const Query& query) {
     auto answer = read(machine(), query);

@@ -60,27 +60,27 @@ TEST(RaftInvariants, R15ATransferCandidateWasChosenByTheLeader) {
   transfer.from = Solo::id(1);
   transfer.to = Solo::id(2);
   transfer.term = Term(4);
-  Message asks;
-  asks.kind = MessageKind::kVote;
-  asks.group = Solo::kGroup;
-  asks.from = Solo::id(2);
-  asks.to = Solo::id(3);
-  asks.term = Term(5);
-  asks.transfer = true;
+  Message request;
+  request.kind = MessageKind::kVote;
+  request.group = Solo::kGroup;
+  request.from = Solo::id(2);
+  request.to = Solo::id(3);
+  request.term = Term(5);
+  request.transfer = true;
   {
     InvariantChecker checker;
-    expect_violation(checker.sent(asks), "R15");
+    expect_violation(checker.sent(request), "R15");
   }
   InvariantChecker checker;
   EXPECT_EQ(checker.sent(transfer), std::nullopt);
-  EXPECT_EQ(checker.sent(asks), std::nullopt);
-  asks.from = Solo::id(3);  // another, ...
-  expect_violation(checker.sent(asks), "R15");
-  asks.from = Solo::id(2);
-  asks.term = Term(6);  // or again, when nothing came of it
-  expect_violation(checker.sent(asks), "R15");
-  asks.transfer = false;
-  EXPECT_EQ(checker.sent(asks), std::nullopt);
+  EXPECT_EQ(checker.sent(request), std::nullopt);
+  request.from = Solo::id(3);  // another, ...
+  expect_violation(checker.sent(request), "R15");
+  request.from = Solo::id(2);
+  request.term = Term(6);  // or again, when nothing came of it
+  expect_violation(checker.sent(request), "R15");
+  request.transfer = false;
+  EXPECT_EQ(checker.sent(request), std::nullopt);
 }
 
 }  // namespace

@@ -16,12 +16,12 @@ class AfterASplit : public testing::Test {
     ASSERT_EQ(split(Index(5), left, right), std::nullopt);
   }
   Lineage::Wrong split(Index index, const Descriptor& parent, const Descriptor& child) {
-    const partition::Reshaped reshaped{.is_split = true, .right = child, .index = index};
-    return lineage.applied(0, {.index = index, .range = parent, .reshaped = &reshaped});
+    const partition::RangeChange range_change{.is_split = true, .right = child, .index = index};
+    return lineage.applied(0, {.index = index, .range = parent, .range_change = &range_change});
   }
   Lineage::Wrong absorb() {
-    const partition::Reshaped reshaped{.right = right};
-    return lineage.applied(0, {.index = Index(9), .range = merged, .reshaped = &reshaped});
+    const partition::RangeChange range_change{.right = right};
+    return lineage.applied(0, {.index = Index(9), .range = merged, .range_change = &range_change});
   }
 
   const PartitionId one{1}, two{2}, three{3};

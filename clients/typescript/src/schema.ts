@@ -669,11 +669,11 @@ export const Results = new Table<Results>([
   ['results', 1, [Found], []],
 ]);
 
-export interface Near {
+export interface LocalRead {
   earlier: TxnRead[];
   checksOnly: boolean;
 }
-export const Near = new Table<Near>([
+export const LocalRead = new Table<LocalRead>([
   ['earlier', 0, [TxnRead], []],
   ['checksOnly', 1, '?', false],
 ]);
@@ -829,14 +829,14 @@ export interface Run {
   hash: Buffer;
   parameters: Parameter[];
   onlyCompiles: boolean;
-  impatient: boolean;
+  noWait: boolean;
 }
 export const Run = new Table<Run>([
   ['text', 0, 'bytes', EMPTY],
   ['hash', 1, 'bytes', EMPTY],
   ['parameters', 2, [Parameter], []],
   ['onlyCompiles', 3, '?', false],
-  ['impatient', 4, '?', false],
+  ['noWait', 4, '?', false],
 ]);
 
 export interface Value {

@@ -334,7 +334,7 @@ export class Transaction {
       kind: Kind.TxnRead,
       key,
       value: checksOnly ? EMPTY : this.#queueFor(key),
-      body: schema.Near.encode({ earlier: [...this.#reads.values()], checksOnly }),
+      body: schema.LocalRead.encode({ earlier: [...this.#reads.values()], checksOnly }),
       limit: Number(checksOnly),
     });
     if (found.queued === Queued.Restart) throw this.#conflictOn(found.value);

@@ -23,7 +23,7 @@ void StageReadings::read(Reading& reading) {
 }
 
 void StageReadings::ask_node(const Address& address, Reading& reading) {
-  if (!reading.asked.insert(address).second) return;
+  if (!reading.contacted.insert(address).second) return;
   ++unanswered_;
   client_->status(address, [this, &reading](const Result<std::string>& text) {
     if (const Result<Json> status = parse_json(text.value_or("")))

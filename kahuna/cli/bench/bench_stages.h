@@ -21,7 +21,7 @@ class StageReadings {
 
  private:
   struct Reading {
-    std::set<Address> asked;
+    std::set<Address> contacted;
     StatusByName nodes;
   };
   void read(Reading& reading);

@@ -59,12 +59,12 @@ Result<uint64_t> keyspace_quota(World& world, const ConnectOptions& connect,
 Result<keyspace::Reply> KeyspaceClient::ask(std::string_view name, const Request& request,
                                             Refusal expected) {
   const uint8_t kind = keyspace::kind_of(request);
-  const auto start = [&](client::Client& asked, auto done) {
-    asked.ask({.kind = kind,
-               .writes = kind == keyspace::kWriteKind,
-               .key = std::string(keyspace::kNamePrefix).append(name),
-               .body = keyspace::encode(request)},
-              done);
+  const auto start = [&](client::Client& target, auto done) {
+    target.ask({.kind = kind,
+                .writes = kind == keyspace::kWriteKind,
+                .key = std::string(keyspace::kNamePrefix).append(name),
+                .body = keyspace::encode(request)},
+               done);
   };
   ASSIGN_OR_RETURN(const auto answer, cli::ask<client::Reply>(world_, *client_, start));
   std::optional<Reply> reply = keyspace::decode_reply(answer.body);
@@ -110,8 +110,8 @@ Result<bool> KeyspaceClient::create(std::string_view name, int64_t revision,
 Result<std::vector<std::string>> KeyspaceClient::names() {
   std::vector<std::string> all;
   client::ListOptions how;
-  const auto start = [&](client::Client& asked, auto done) {
-    client::list(asked, keyspace::kNamePrefix, how, done);
+  const auto start = [&](client::Client& target, auto done) {
+    client::list(target, keyspace::kNamePrefix, how, done);
   };
   do {
     ASSIGN_OR_RETURN(const auto page, cli::ask<client::Listing>(world_, *client_, start));

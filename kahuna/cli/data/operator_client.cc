@@ -9,8 +9,8 @@
 namespace kahuna::cli {
 
 Result<client::Reply> OperatorClient::send(client::Request request) {
-  return ask<client::Reply>(world_, *client_, [&](client::Client& asked, auto done) {
-    asked.ask(std::move(request), done);
+  return ask<client::Reply>(world_, *client_, [&](client::Client& target, auto done) {
+    target.ask(std::move(request), done);
   });
 }
 

@@ -86,8 +86,9 @@ class Prompt {
   std::vector<std::string> keys(const std::string& prefix) {
     session_.begin();
     const auto client = make_client(session_, session_.connect());
-    const auto listing = ask<client::Listing>(session_, *client, [&](auto& asked, auto done) {
-      client::list(asked, prefix, {.folders = true, .limit = kKeysShown, .timeout = kCompletionMax},
+    const auto listing = ask<client::Listing>(session_, *client, [&](auto& target, auto done) {
+      client::list(target, prefix,
+                   {.folders = true, .limit = kKeysShown, .timeout = kCompletionMax},
                    std::move(done));
     });
     session_.end();

@@ -40,8 +40,8 @@ class Hold final : public Verb {
     }
     if (!as_of_.empty()) {
       // The cluster would record a hold even for an expired or future time, but refuses a read there.
-      const auto readable = ask<client::Listing>(world, *client, [&](auto& asked, auto done) {
-        client::list(asked, "", {.at = at, .limit = 1}, done);
+      const auto readable = ask<client::Listing>(world, *client, [&](auto& target, auto done) {
+        client::list(target, "", {.at = at, .limit = 1}, done);
       });
       if (!readable) return failed(readable.error(), connect);
     }

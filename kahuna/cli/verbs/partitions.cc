@@ -163,9 +163,9 @@ class PartitionsVerb final : public Verb {
   }
 
   int set_replicas(World& world, client::Client& client, const ConnectOptions& connect) const {
-    const auto recorded = ask<void>(world, client, [&](auto& asked, auto done) {
-      if (partition_) return client::set_replicas(asked, *partition_, factor_, done);
-      client::set_replicas(asked, *factor_, done);
+    const auto recorded = ask<void>(world, client, [&](auto& target, auto done) {
+      if (partition_) return client::set_replicas(target, *partition_, factor_, done);
+      client::set_replicas(target, *factor_, done);
     });
     if (!recorded) return failed(recorded.error(), connect);
     connect.json ? print_json(Object().truth("recorded", true))

@@ -124,13 +124,13 @@ class UserVerb final : public AdminVerb {
   void print_list(const access::Users& all, bool json) const override {
     std::vector<std::vector<std::string>> rows{{"USER", "PASSWORD", "ROLES", "TOKENS"}};
     std::vector<std::string> objects;
-    for (const auto& [who, user] : all.users) {
+    for (const auto& [user_name, user] : all.users) {
       const auto tokens = std::views::keys(user.tokens);
-      rows.push_back({who, user.password_hash.empty() ? "no" : "yes",
+      rows.push_back({user_name, user.password_hash.empty() ? "no" : "yes",
                       fmt::format("{}", fmt::join(user.roles, ",")),
                       fmt::format("{}", fmt::join(tokens, ","))});
       Object out;
-      out.text("name", who).truth("password", !user.password_hash.empty());
+      out.text("name", user_name).truth("password", !user.password_hash.empty());
       objects.push_back(out.values("roles", user.roles).values("tokens", tokens).take());
     }
     json ? print_json(Object().list("users", std::move(objects))) : console::write(table(rows));

@@ -42,7 +42,7 @@ Type type_of(const Error& error, bool writes) {
     default: break;
   }
   const bool may_have_happened = writes && did_it_happen(error.code) == Happened::kUnknown;
-  if (may_have_happened && !MUTANT(door_denies_what_may_have_happened)) return Type::kErrored;
+  if (may_have_happened && !MUTANT(frontend_denies_unknown_outcome)) return Type::kErrored;
   return may_retry(error.code) == Retry::kNever ? Type::kErrored : Type::kRetry;
 }
 

@@ -210,7 +210,7 @@ class OperationTable final : public Operations,
   }
 
   Entry set(Suspend s, const Set& set) override {
-    const Right right = caller_ && MUTANT(door_writes_judged_as_reads) ? kRead : kWrite;
+    const Right right = caller_ && MUTANT(http_writes_need_read_right) ? kRead : kWrite;
     return perform("set", on_key(s, right, set.key), set, [&](const Set& own) {
       return own.within.session ? sessions_.set(s, own) : set_key(cluster_, s, own);
     });

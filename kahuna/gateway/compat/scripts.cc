@@ -43,7 +43,7 @@ ScriptReply run_script(Cluster& cluster, Suspend s, const Script& script) {
     const auto text = builder.CreateVector(reinterpret_cast<const uint8_t*>(script.text->data()),
                                            script.text->size());
     return scripts::CreateRun(builder, text, 0, builder.CreateVector(parameters),
-                              /*only_compiles=*/false, /*impatient=*/true);
+                              /*only_compiles=*/false, /*no_wait=*/true);
   });
   Clock& clock = *cluster.host.clock;
   const Time last = clock.now() + kAgainFor;

@@ -7,7 +7,7 @@
 
 namespace kahuna::gateway::compat {
 
-class SessionClient final : public txn::Asks {
+class SessionClient final : public txn::RequestSender {
  public:
   // `cluster` outlives it. Only the commit and the release of locks continue after `until`.
   SessionClient(Cluster& cluster, OperationId operation, bool ephemeral, Time until = Time::max())

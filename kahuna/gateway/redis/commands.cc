@@ -248,7 +248,7 @@ size_t end_of_keys(const Command& command, Args args) {
 
 void each_right(const Command& command, Args args, const NeedRight& need) {
   if (command.needs) return command.needs(args, need);
-  bool writes = command.writes && !MUTANT(redis_writes_judged_as_reads);
+  bool writes = command.writes && !MUTANT(redis_writes_need_read_right);
   each_key(command, args, [&](std::string_view key) {
     need(writes ? access::Right::kWrite : access::Right::kRead, key, false);
     writes = writes && !command.keys.has_destination;

@@ -384,7 +384,7 @@ void Connection::retry(Entry& entry) {
   entry.is_retried = true;
   node::Request request{.hides_versions = true};
   CHECK(make_request(entry.job(), context_.cluster.service.view().level(), request.command));
-  if (MUTANT(redis_asks_again_as_new)) entry.operation = context_.cluster.next_operation();
+  if (MUTANT(redis_retries_with_new_id)) entry.operation = context_.cluster.next_operation();
   request.command.operation = entry.operation;
   request.again = entry.is_doubtful;
   context_.cluster.router.send(

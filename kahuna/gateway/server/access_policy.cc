@@ -153,7 +153,7 @@ class PolicySite final : public Site {
   std::unique_ptr<Exchange> refuse(const Head& head, Response& response, std::string_view action,
                                    const std::string& text) {
     gate_.audit.write_refusal({.action = action,
-                               .door = policy_.port_name,
+                               .protocol = policy_.port_name,
                                .from = head.stream->peer().host,
                                .text = text});
     if (is_grpc_call(head)) {

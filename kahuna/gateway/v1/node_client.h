@@ -56,7 +56,7 @@ class NodeClient final : public client::Client {
   uint64_t draw() override;
   Watermark watermark() const override { return backend_.service.view().watermark(); }
   // Later writes are ordered after that timestamp.
-  void hear(Timestamp time) { observed_ = std::max(observed_, time); }
+  void observe(Timestamp time) { observed_ = std::max(observed_, time); }
   // Takes the latest request for a lock out of the lock's queue, and sends nothing more.
   void withdraw();
   // Waits until every request has its reply. By NC3, a call that ends earlier may lose requests.

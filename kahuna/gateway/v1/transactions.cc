@@ -272,7 +272,7 @@ Outcome commit(Call& call) {
   if (in.has("states") || !in.has("fences")) {
     ASSIGN_OR_RETURN(state, decode_states(in.all("states")));
   }
-  call.client.hear(state.reads.at);
+  call.client.observe(state.reads.at);
   const std::string conflict = state.conflict;
   txn::Attempt attempt =
       resume_to_end(call, std::move(state), txn::Isolation(in.number("isolation")));

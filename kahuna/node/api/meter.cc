@@ -28,7 +28,7 @@ Meter::Operation& Meter::operation(std::string_view protocol, std::string_view n
   return operations_.back();
 }
 
-void Meter::tell_slow(const Operation& operation, Ending how, Duration took) {
+void Meter::report_slow(const Operation& operation, Ending how, Duration took) {
   constexpr Duration kPause = Duration::seconds(1);
   const Time now = clock_.now();
   if (reported_ != Time() && now < reported_ + kPause) {

@@ -65,13 +65,13 @@ class Meter {
     Duration took;
     uint64_t others;  // slow requests that were not reported since the last one
   };
-  using TellSlow = std::function<void(const Slow&)>;
+  using ReportSlow = std::function<void(const Slow&)>;
 
   // Reports requests that took longer than `above` to `report`, at most once a second.
-  Meter(const Clock& clock, Duration above, TellSlow report)
+  Meter(const Clock& clock, Duration above, ReportSlow report)
       : clock_(clock), slow_above_(above), report_slow_(std::move(report)) {}
 
-  void set_report(TellSlow report) { report_slow_ = std::move(report); }
+  void set_report(ReportSlow report) { report_slow_ = std::move(report); }
 
   // The result's address is stable.
   Operation& operation(std::string_view protocol, std::string_view name);
@@ -84,13 +84,14 @@ class Meter {
  private:
   void note(Operation& operation, Ending how, Duration took) {
     operation.endings[static_cast<size_t>(how)].note(took);
-    if (took > slow_above_ && report_slow_ && !operation.may_last) tell_slow(operation, how, took);
+    if (took > slow_above_ && report_slow_ && !operation.may_last)
+      report_slow(operation, how, took);
   }
-  void tell_slow(const Operation& operation, Ending how, Duration took);
+  void report_slow(const Operation& operation, Ending how, Duration took);
 
   const Clock& clock_;
   const Duration slow_above_;
-  TellSlow report_slow_;
+  ReportSlow report_slow_;
   std::deque<Operation> operations_;
   FineLatencies writes_sent_;
   Time reported_;

@@ -53,7 +53,7 @@ struct RangeChanged {
 };
 // The engine has the state of a split's child.
 struct SplitSaved {
-  partition::Reshaped split;
+  partition::RangeChange split;
   bool campaigns = false;  // the parent is led here
   PartitionId parent = {};
 };

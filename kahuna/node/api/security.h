@@ -16,7 +16,7 @@ namespace kahuna::node {
 struct AuditLine {
   std::string_view action;  // docs/security.md lists them
   std::string user;         // empty: not known
-  std::string_view door;
+  std::string_view protocol;
   std::string from, text;
 };
 

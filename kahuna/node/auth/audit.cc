@@ -28,7 +28,7 @@ void Audit::write_sign_in(const AuditLine& line) {
     forgets_at_ = clock_.now() + kSignedInFor;
   }
   if (signed_in_
-          .insert(line.user + " " + line.from + " " + line.text + " " + std::string(line.door))
+          .insert(line.user + " " + line.from + " " + line.text + " " + std::string(line.protocol))
           .second)
     pass_on ? pass_on(&Audit::write_sign_in, line) : write(line);
 }

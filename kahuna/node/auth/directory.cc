@@ -8,7 +8,7 @@
 namespace kahuna::node {
 namespace {
 
-static_assert(kUsersRequest == partition::CommandKind(access::kWishKind));
+static_assert(kUsersRequest == partition::CommandKind(access::kAdminCommandKind));
 constexpr std::string_view kUsersKey = "__kahuna:users";
 constexpr Duration kReplicaPause = Duration::millis(10), kConfirmPause = Duration::millis(50);
 constexpr Duration kObserverInterval = Duration::seconds(1);

@@ -67,7 +67,7 @@ Host& Gate::secured_host(Host& plain, std::string_view frontend,
   tls::Serving serving{
       std::move(plain_refusal), [this, frontend](const Address& from, const std::string& why) {
         audit.write_refusal(
-            {.action = "bad-tls", .door = frontend, .from = from.host, .text = why});
+            {.action = "bad-tls", .protocol = frontend, .from = from.host, .text = why});
       }};
   return hosts_
       .emplace(std::piecewise_construct, std::tuple(frontend),
@@ -82,8 +82,10 @@ Result<> Gate::authenticate_node(const Hello& hello, const codec::FrameConnectio
   if (forgery.empty()) return {};
   const std::string text =
       "the peer claims to be node " + access::shown(hello.name) + ", but " + forgery;
-  audit.write_refusal(
-      {.action = "forged-node", .door = "native", .from = connection.peer().host, .text = text});
+  audit.write_refusal({.action = "forged-node",
+                       .protocol = "native",
+                       .from = connection.peer().host,
+                       .text = text});
   return fail(ErrorCode::kDenied, text);
 }
 

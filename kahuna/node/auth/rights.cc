@@ -78,7 +78,7 @@ Result<> on_commit(Caller& caller, const Request& request) {
     RETURN_IF_ERROR(on_positions(caller, Right::kRead, *read));
   for (const txn::Write* write : all(transaction->writes())) {
     RETURN_IF_ERROR(caller.may(Right::kWrite, view_of(write->key())));
-    if (MUTANT(only_first_write_judged)) break;
+    if (MUTANT(only_first_write_checked)) break;
   }
   if (transaction->receipts()) RETURN_IF_ERROR(caller.may_administer("a commit with receipts"));
   for (const txn::Condition* condition : all(transaction->conditions()))
@@ -99,8 +99,8 @@ Result<> on_read(Caller& caller, const Request& request) {
   return caller.may(Right::kRead, request.command.key);
 }
 
-Result<> on_near_read(Caller& caller, const Request& request) {
-  ASSIGN_OR_RETURN(const auto local_read, body_of<txn::Near>(request));
+Result<> on_local_read(Caller& caller, const Request& request) {
+  ASSIGN_OR_RETURN(const auto local_read, body_of<txn::LocalRead>(request));
   for (const txn::Read* read : all(local_read->earlier()))
     RETURN_IF_ERROR(on_positions(caller, Right::kRead, *read));
   return on_read(caller, request);
@@ -179,7 +179,7 @@ Result<> authorize(Caller& caller, const Handlers& handlers, const Request& requ
     case kAttach: return rights::on_attachment(caller, request);
     case kHeldLock: return rights::on_held_lock(caller, request);
     case kCommit: return rights::on_commit(caller, request);
-    case kTxnRead: return rights::on_near_read(caller, request);
+    case kTxnRead: return rights::on_local_read(caller, request);
     case kTxnConfirm: return rights::on_confirm(caller, request);
     case kTxnLock: return rights::on_transaction_lock(caller, request);
     case kTxnClaim: return rights::on_claim(caller, request);
@@ -206,7 +206,7 @@ Result<> authorize(Caller& caller, const script::Command& command, std::string n
   if (command.what == kRequire) name.insert(0, partition::kLockPrefix);
   if (command.what == kBucket) name += '/';
   const bool writes =
-      (command.writes() || command.what == kNext) && !MUTANT(script_writes_judged_as_reads);
+      (command.writes() || command.what == kNext) && !MUTANT(script_writes_need_read_right);
   const auto right = writes ? access::Right::kWrite : access::Right::kRead;
   return command.what == kBucket || command.what == kPrefix ? caller.may_all(right, name)
                                                             : caller.may(right, name);

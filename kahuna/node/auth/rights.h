@@ -12,7 +12,7 @@ namespace kahuna::node {
 
 // Passes a client's request to the service, or responds with the refusal. The caller is prepared.
 void send_as(const std::shared_ptr<Caller>& caller, FrontendApi& service, Request&& request,
-             CountedPtr<Responder> asker, uint64_t id);
+             CountedPtr<Responder> responder, uint64_t id);
 
 // Checks the keys that the request itself names. send_as() also checks the keys of a lease, and Scripts those
 // of a script.

@@ -26,11 +26,11 @@ struct Admitted {
   std::shared_ptr<Caller> caller;
   FrontendApi& service;
   Request request;
-  CountedPtr<Responder> asker;
+  CountedPtr<Responder> responder;
   uint64_t id;
 
-  void refuse(Error error) const { deny(service, request, *asker, id, std::move(error)); }
-  void proceed() { service.ask(std::move(request), asker, id); }
+  void refuse(Error error) const { deny(service, request, *responder, id, std::move(error)); }
+  void proceed() { service.ask(std::move(request), responder, id); }
 };
 
 // A watch waits long. Its caller may have lost the right by the time that events come.
@@ -44,12 +44,12 @@ class AuthorizedWatch final : public Responder {
           const Admitted& its = self->its_;
           if (auto allowed = authorize(*its.caller, its.service.handlers(), its.request); !allowed)
             response = {.error = allowed.error()};
-          its.asker->answer(id, std::move(response));
+          its.responder->answer(id, std::move(response));
         });
   }
-  Result<> admit_answer(size_t bytes) const override { return its_.asker->admit_answer(bytes); }
-  bool is_there() const override { return its_.asker->is_there(); }
-  bool is_counted() const override { return its_.asker->is_counted(); }
+  Result<> admit_answer(size_t bytes) const override { return its_.responder->admit_answer(bytes); }
+  bool is_there() const override { return its_.responder->is_there(); }
+  bool is_counted() const override { return its_.responder->is_counted(); }
 
  private:
   const Admitted its_;
@@ -66,12 +66,12 @@ class AuthorizedLockWait final : public Responder {
     monitor_.reset();
     if (!permission_ && response.error.code == ErrorCode::kUnavailable)
       response.error = permission_.error();
-    its_.asker->answer(id, std::move(response));
+    its_.responder->answer(id, std::move(response));
   }
-  Result<> admit_answer(size_t bytes) const override { return its_.asker->admit_answer(bytes); }
-  bool is_there() const override { return permission_ && its_.asker->is_there(); }
-  bool is_abandoned() const override { return its_.asker->is_abandoned(); }
-  bool is_counted() const override { return its_.asker->is_counted(); }
+  Result<> admit_answer(size_t bytes) const override { return its_.responder->admit_answer(bytes); }
+  bool is_there() const override { return permission_ && its_.responder->is_there(); }
+  bool is_abandoned() const override { return its_.responder->is_abandoned(); }
+  bool is_counted() const override { return its_.responder->is_counted(); }
 
  private:
   void review() {
@@ -119,26 +119,27 @@ void authorize_lease(Admitted its, access::Right right, std::string_view from = 
 }  // namespace
 
 void send_as(const std::shared_ptr<Caller>& caller, FrontendApi& service, Request&& request,
-             CountedPtr<Responder> asker, uint64_t id) {
+             CountedPtr<Responder> responder, uint64_t id) {
   if (auto allowed = authorize(*caller, service.handlers(), request); !allowed)
-    return deny(service, request, *asker, id, std::move(allowed.error()));
+    return deny(service, request, *responder, id, std::move(allowed.error()));
   using partition::Permission;
   const Permission permission = service.handlers().permission_of(request.kind());
   if ((permission == Permission::kLeaseKeys || permission == Permission::kAttach) &&
-      !MUTANT(keys_of_a_lease_not_judged)) {
+      !MUTANT(lease_keys_not_authorized)) {
     const auto right =
         service.handlers().writes(request.kind()) ? access::Right::kWrite : access::Right::kRead;
     if (!caller->has(right, ""))
-      return authorize_lease({caller, service, std::move(request), std::move(asker), id}, right);
+      return authorize_lease({caller, service, std::move(request), std::move(responder), id},
+                             right);
   }
   if (permission == Permission::kWatch)
-    asker = make_counted<AuthorizedWatch>(Admitted{caller, service, request, asker, id});
+    responder = make_counted<AuthorizedWatch>(Admitted{caller, service, request, responder, id});
   if (request.kind() == partition::kLock && partition::lock_wait_ms(request.command.body) > 0)
-    asker = make_counted<AuthorizedLockWait>(Admitted{caller, service, request, asker, id});
+    responder = make_counted<AuthorizedLockWait>(Admitted{caller, service, request, responder, id});
   if (request.kind() == kScriptRequest || request.kind() == kUsersRequest) request.caller = caller;
   if (request.kind() == kReportsRequest && !caller->has(access::Right::kAdmin, ""))
     request.command.value = kWithoutKeyspaces;
-  service.ask(std::move(request), std::move(asker), id);
+  service.ask(std::move(request), std::move(responder), id);
 }
 
 }  // namespace kahuna::node

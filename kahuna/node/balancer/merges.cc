@@ -8,7 +8,7 @@
 
 namespace kahuna::node {
 
-Request reshape_request(PartitionId partition, partition::Command command) {
+Request split_merge_request(PartitionId partition, partition::Command command) {
   return {.command = std::move(command), .partition = partition, .own = true};
 }
 
@@ -25,24 +25,24 @@ Response Merges::call(Suspend s, Request request) {
 }
 
 void Merges::run(Suspend s, const partition::Descriptor& frozen) {
-  Request read = reshape_request(frozen.id, {.kind = partition::kContent});
+  Request read = split_merge_request(frozen.id, {.kind = partition::kContent});
   read.limit = static_cast<uint32_t>(bytes_max_);
   Response content = call(s, std::move(read));
   if (!content.ok()) return;
   // The timestamp is issued after the freeze. So it is above every snapshot that the frozen partition has served.
   const Response now = call(s, {.command = {.kind = kTimestampRequest}});
-  const auto body = Body<reshape::Reshape>::read(content.body);
+  const auto body = Body<split_merge::RangeCommand>::read(content.body);
   if (!now.ok() || !body) return;
   const uint64_t generation = (*body)->left_generation();
   const auto right =
       std::ranges::lower_bound(map_, frozen.start, {}, &partition::Descriptor::start);
   partition::Command absorb{
       .kind = partition::kAbsorb, .heard = now.version, .body = std::move(content.body)};
-  const Response reply = call(s, reshape_request(std::prev(right)->id, std::move(absorb)));
+  const Response reply = call(s, split_merge_request(std::prev(right)->id, std::move(absorb)));
   if (!reply.ok() && !MUTANT(unfreezes_without_an_answer)) return;
   if (reply.answer == Answer::kDone) return;
   SOMETIMES(merge_is_refused);
-  call(s, reshape_request(frozen.id, partition::unfreeze_command(generation)));
+  call(s, split_merge_request(frozen.id, partition::unfreeze_command(generation)));
 }
 
 }  // namespace kahuna::node

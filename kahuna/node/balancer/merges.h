@@ -13,7 +13,7 @@
 namespace kahuna::node {
 
 // A request of reshape.h to the leader of that partition.
-Request reshape_request(PartitionId partition, partition::Command command);
+Request split_merge_request(PartitionId partition, partition::Command command);
 
 class Merges {
  public:

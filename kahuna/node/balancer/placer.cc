@@ -227,7 +227,7 @@ void Placer::merge(PartitionId id, const std::string& cause, const PendingPtr& p
 
 void Placer::change_range(PartitionId id, partition::Command command, const PendingPtr& pending) {
   if (pending) pending->has_begun = true;
-  send(reshape_request(id, std::move(command)),
+  send(split_merge_request(id, std::move(command)),
        [this, pending](Census::Observation& seen, const Response& response) {
          if (response.answer == Answer::kDone) {
            seen.refusals = 0;

@@ -65,7 +65,7 @@ class PlacingImpl final : public Placing {
  private:
   const Founding& founding() const { return *parts_.identity->founding(); }
   bool is_possible() const {
-    return parts_.shards.started() && parts_.peers.level() >= kReshapeLevel;
+    return parts_.shards.started() && parts_.peers.level() >= kSplitMergeLevel;
   }
 
   std::optional<Response> check_move(const Request& request, PartitionId id) {

@@ -124,7 +124,7 @@ void Reconciler::query_leader(PartitionId stray) {
   if (queried_.size() == kQueriesMax || !queried_.insert(stray).second) return;
   const auto answered = [this, stray](Response&& response) {
     queried_.erase(stray);
-    const auto body = Body<reshape::Replicas>::read(response.body);
+    const auto body = Body<split_merge::Replicas>::read(response.body);
     if (!response.ok() || !body) return;
     const raft::LogPosition at{Index((*body)->index()), Term((*body)->term())};
     shards_.on_loop(shards_.loop_of(stray),
@@ -132,7 +132,7 @@ void Reconciler::query_leader(PartitionId stray) {
                       shard.groups()->lifecycle().dismiss(stray, members, at);
                     });
   };
-  router_.send(reshape_request(stray, {.kind = partition::kReplicas}),
+  router_.send(split_merge_request(stray, {.kind = partition::kReplicas}),
                host_.clock->now() + Merges::kTimeout, answered);
 }
 

@@ -87,7 +87,7 @@ void Router::attempt(uint64_t number) {
     return pending_.extract(number).mapped().done({.error = abandoned_read()});
   Request request = pending.request;
   request.again |= pending.in_doubt;
-  if (MUTANT(router_asks_again_as_new) && pending.in_doubt)
+  if (MUTANT(router_retries_with_new_id) && pending.in_doubt)
     request.command.operation.client = random_.next();
   request.timeout = std::max(pending.deadline - host_.clock->now(), Duration::millis(1));
   CountedPtr<Responder> responder = make_counted<Attempt>(*this, pending.charge);
@@ -125,7 +125,7 @@ void Router::on_response(uint64_t number, Response&& response) {
                             !pending.in_doubt && !pending.request.ephemeral;
     if ((is_reborn || may_retry(code) != Retry::kNever) && again < pending.deadline && !is_gone &&
         !stays_full) {
-      SOMETIMES(router_asks_again);
+      SOMETIMES(router_retries);
       host_.clock->call_at(again, lifetime_.guard([this, number] { attempt(number); }));
       return;
     }

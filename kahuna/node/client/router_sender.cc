@@ -57,7 +57,7 @@ void RouterSender::ask(txn::Request request, Callback<void(Result<txn::Reply>)> 
       sent.command.kind == partition::kSequenceNext || MUTANT(script_runs_under_new_ids);
   if (writes) sent.command.operation = takes_numbers || has_own_ids_ ? own_() : operation_;
   sent.command.heard = observed_;
-  if (writes && is_impatient_) sent.age = kNoWait;
+  if (writes && is_no_wait_) sent.age = kNoWait;
   sent.ephemeral = ephemeral_;
   sent.hides_versions = true;
   sent.own =

@@ -14,7 +14,7 @@ namespace kahuna::node {
 Request request_of(txn::Request request);
 Result<txn::Reply> reply_of(Response&& response);
 
-class RouterSender final : public txn::Asks {
+class RouterSender final : public txn::RequestSender {
  public:
   // `operation`: the client's id, which every write carries. `own`: the ids for sequence values, which each
   // attempt takes again. Requests end at the deadline. `router` outlives this.
@@ -31,10 +31,10 @@ class RouterSender final : public txn::Asks {
   void ask(txn::Request request, Callback<void(Result<txn::Reply>)> done) override;
   uint64_t draw() override { return random_.next(); }
   // Later writes are ordered after that timestamp.
-  void hear(Timestamp time) { observed_ = std::max(observed_, time); }
+  void observe(Timestamp time) { observed_ = std::max(observed_, time); }
   void extend_deadline(Time until) { deadline_ = std::max(deadline_, until); }
   // From now on a write that meets a lock is refused, and does not wait (request.h, kNoWait).
-  void refuse_to_wait() { is_impatient_ = true; }
+  void refuse_to_wait() { is_no_wait_ = true; }
   // From now on each write is an operation of its own.
   void use_own_ids() { has_own_ids_ = true; }
 
@@ -48,7 +48,7 @@ class RouterSender final : public txn::Asks {
   Timestamp observed_;
   Time deadline_;
   const bool ephemeral_;
-  bool is_impatient_ = false, has_own_ids_ = false;
+  bool is_no_wait_ = false, has_own_ids_ = false;
 };
 
 }  // namespace kahuna::node

@@ -269,7 +269,7 @@ std::vector<std::string> Ephemeral::hand_over(size_t part_bytes, SemanticLevel l
   std::vector<std::string> parts;
   for (size_t from = 0; from < all.size(); from += part_bytes)
     parts.push_back(all.substr(from, part_bytes));
-  if (MUTANT(half_left_in_part) && parts.size() > 1) {
+  if (MUTANT(ephemeral_left_in_part) && parts.size() > 1) {
     parts.resize(1);
     parts[0].resize(sizeof last);
   }
@@ -277,7 +277,7 @@ std::vector<std::string> Ephemeral::hand_over(size_t part_bytes, SemanticLevel l
 }
 
 void Ephemeral::take_over(const std::vector<std::string>& parts, uint64_t losses) {
-  SOMETIMES(ephemeral_half_taken_over);
+  SOMETIMES(ephemeral_store_taken_over);
   std::string all;
   for (const std::string& part : parts) all += part;
   uint64_t last = 0;

@@ -93,12 +93,12 @@ void EventLog::add(PartitionId partition, Index entry, const partition::StateMac
   if (entry <= log.last) return;  // the engine had its events, and not its state
   log.last = entry;
   // The batch that saves a split also saves the child's state, which needs its source.
-  if (const partition::Reshaped* split = state.reshaped(); split && split->is_split)
+  if (const partition::RangeChange* split = state.range_change(); split && split->is_split)
     put_head_row(split->right.id,
                  log_of_child(split->right, partition, split->index, state.last_version()),
                  other_rows_);
-  if (const partition::Reshaped* merge = state.reshaped();
-      merge && !merge->is_split && !MUTANT(absorbed_events_not_told)) {
+  if (const partition::RangeChange* merge = state.range_change();
+      merge && !merge->is_split && !MUTANT(absorbed_events_not_reported)) {
     log.sources.push_back(
         {entry, merge->right, merge->right.id, merge->index, state.last_version()});
     if (log.sources.size() > kSourcesMax) drop_source(log);
@@ -152,7 +152,7 @@ void EventLog::concern(const Ids& watchers, PartitionId partition, Index entry) 
     Watcher& watcher = watchers_.at(id);
     // A replica that was ahead of this one may have delivered the entry already.
     if (!watcher.query.parts.contains(partition) ||
-        (entry <= watcher.query.positions[partition] && !MUTANT(watcher_told_twice)))
+        (entry <= watcher.query.positions[partition] && !MUTANT(event_sent_twice)))
       continue;
     watcher.since.try_emplace(partition, entry);
     due_.insert(id);

@@ -26,7 +26,7 @@ void LastWrites::proposed(const partition::Command& command, Index at) {
   }
   if (!slots_) slots_ = std::make_unique<Slots>();
   if (!kind->checks_itself) return note(command.key);
-  // Settle and Decide turn intents into versions, and a reader sees one or the other.
+  // Resolve and Decide turn intents into versions, and a reader sees one or the other.
   if (kind->keys != partition::KeyPlace::kInWrites) return;
   for (const std::string& position : partition::positions_written(command))
     note(partition::key_of(position));

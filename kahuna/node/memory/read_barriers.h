@@ -2,7 +2,7 @@
 // keys cannot starve (read_confirmation.h). Each led partition has one set; its owner keeps the waiting writes.
 //
 //   RB1 no write to a barrier's positions has been proposed since it was raised: such a write removes the barrier;
-//   RB2 Prepare, Decide and Settle pass, because they write commit timestamps only;
+//   RB2 Prepare, Decide and Resolve pass, because they write commit timestamps only;
 //   RB3 a write waits for kLasts at most, however many barriers follow each other. It is never refused.
 #pragma once
 

@@ -43,7 +43,7 @@ class TurnStore final : public script::Store {
         budget_(turn.budget),
         now_(now),
         wall_ms_(turn.wall.nanos() / 1'000'000),
-        observed_(std::max(turn.heard, state.last_version())),
+        observed_(std::max(turn.observed, state.last_version())),
         records_reads_(records_reads) {}
 
   Result<Seen> read(bool, const std::string& key, const Past& past) override {
@@ -248,7 +248,7 @@ Result<partition::Reply> run_in_turn(
   partition::Command commit{
       .kind = partition::kCommit,
       .operation = turn.operation,
-      .heard = turn.heard,
+      .heard = turn.observed,
       .key = turn.anchor,
       .body = commit_of({}, ended->writes, note_of({.outcome = ended->outcome}), true)};
   ASSIGN_OR_RETURN(partition::Reply reply, apply(commit));
@@ -273,7 +273,7 @@ Result<partition::Answer> plan_in_turn(const ScriptTurn& turn, partition::StateM
     return answer;
   // A range is compared by its sum, for which its partition needs an entry.
   const bool records_outcome =
-      writes || (turn.again && !MUTANT(script_has_no_last_word)) || store.has_ranges();
+      writes || (turn.again && !MUTANT(script_outcome_not_final)) || store.has_ranges();
   if (records_outcome) answer.reply->outcome = partition::Outcome::kDone;
   answer.body = commit_of(store.readings(), ended->writes,
                           records_outcome ? note_of({.outcome = ended->outcome}) : std::string(),

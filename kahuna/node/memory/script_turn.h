@@ -24,7 +24,7 @@ struct ScriptTurn {
   script::Settings settings;
   std::string anchor;
   OperationId operation;
-  Timestamp heard;
+  Timestamp observed;
   WallTime wall;
   bool again = false;
   bool has_receipt = false;  // its commit has another id, so that the node can run it again

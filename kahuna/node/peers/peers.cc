@@ -87,7 +87,7 @@ void Peers::probe_peers() {
   for (auto& dialer : dialers_) dialer->probe(), dialer->requests->probe();
   if (level_ >= options_.limits.level_max) progress_.set_holds_level(false);
   progress_.on_interval();
-  resend_roster();
+  resend_member_list();
   send_health();
   for (auto& dialer : dialers_) send_moved(*dialer);
   registry_.update();  // the level may have waited for a member that is gone by now

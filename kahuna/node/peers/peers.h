@@ -120,7 +120,8 @@ class Peers final : public Forwarder,
   Revision roster_revision() const override { return roster().revision; }
   Result<> admit(const Hello& hello) override { return admit_from(hello, nullptr); }
   Result<> validate(const Hello& hello) const;
-  Result<> judge_certificate(const Hello& hello, const codec::FrameConnection& connection) override;
+  Result<> validate_certificate(const Hello& hello,
+                                const codec::FrameConnection& connection) override;
   bool has_newer_members(const Hello& hello) const override;
   void on_node_connected(const Hello& hello) override;
   void on_node_active(NodeId node) override { signs_.heard(node); }
@@ -128,7 +129,7 @@ class Peers final : public Forwarder,
   bool on_stranger_batch(const wire::PeerBatch& batch) override;
   void on_node_gone(NodeId node, std::optional<uint64_t> boot) override;
   CountedPtr<MemoryBudget> budget() const override;
-  void hear(const Hello& hello) override;
+  void observe(const Hello& hello) override;
   void on_relay_request(codec::FrameConnection& connection, ByteView payload) override;
 
   // Dialer::Hooks
@@ -208,9 +209,9 @@ class Peers final : public Forwarder,
   // "NUMBER NAME" of the node that waits at the address, for an operator who cannot reach it.
   // Empty: that node belongs to a cluster.
   Result<std::string> identify(Suspend s, const std::string& address);
-  void send_roster(Dialer& dialer);
-  void resend_roster();
-  void on_roster_received(NodeId from, const Roster& roster);
+  void send_member_list(Dialer& dialer);
+  void resend_member_list();
+  void on_member_list(NodeId from, const Roster& roster);
   void on_leaving(NodeId node);
   void send_gone(NodeId node, const partition::Descriptor& partition);
   // Passes the cluster's level from the local replica of meta to the replicas, for their proposals.

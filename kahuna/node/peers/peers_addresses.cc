@@ -36,7 +36,7 @@ void Peers::note_address(const Hello& hello, const Dialer* dialer) {
 }
 
 void Peers::take_moved(const wire::PeerBatch& batch) {
-  if (!batch.moved() || MUTANT(moved_members_tell_their_peers_only)) return;
+  if (!batch.moved() || MUTANT(moved_members_notify_peers_only)) return;
   for (const wire::Member* m : *batch.moved()) {
     const auto address = parse_address(m->address() ? m->address()->string_view() : "");
     if (!address) continue;

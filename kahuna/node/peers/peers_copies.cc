@@ -26,7 +26,7 @@ Result<> Peers::check_own_directory(Suspend s) {
   const Address old = self->address;
   if (old == advertised() || is_nowhere(old)) return {};
   const auto there = probe_hello(s, host_, old, [this](const Hello& hello, const auto& connection) {
-    return hello.node == identity_->node() && judge_certificate(hello, connection);
+    return hello.node == identity_->node() && validate_certificate(hello, connection);
   });
   if (!there) return {};
   SOMETIMES(clone_finds_its_original);

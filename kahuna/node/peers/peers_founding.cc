@@ -74,7 +74,7 @@ void Peers::founded() {
   // A non-member that connected before the founding must connect again, and is then refused.
   arrivals_.close_nodes([this](NodeId node) {
     const bool stranger = !member(node) && !MUTANT(early_strangers_stay);
-    if (stranger) SOMETIMES(stranger_greeted_before_the_founding);
+    if (stranger) SOMETIMES(stranger_connects_before_founding);
     return stranger;
   });
   for (auto& dialer : dialers_)

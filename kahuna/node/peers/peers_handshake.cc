@@ -35,7 +35,7 @@ Hello Peers::greeting(const Dialer& dialer) const {
   return hello;
 }
 
-Result<> Peers::judge_certificate(const Hello& hello, const codec::FrameConnection& connection) {
+Result<> Peers::validate_certificate(const Hello& hello, const codec::FrameConnection& connection) {
   return service_.gate().authenticate_node(hello, connection, own_hello().members);
 }
 
@@ -96,7 +96,7 @@ CountedPtr<MemoryBudget> Peers::budget() const {
   return service_.budget();
 }
 
-void Peers::hear(const Hello& hello) {
+void Peers::observe(const Hello& hello) {
   if (hello.role != wire::Role::Client && hello.wall.nanos() > 0) {
     clocks_.observe(hello.node, hello.wall, host_.clock->now());
     update_wall();
@@ -127,7 +127,7 @@ void Peers::on_node_connected(const Hello& hello) {
     Dialer* dialer = dialer_of(hello.node);
     if (dialer) {
       dialer->roster = std::max(dialer->roster, hello.roster_revision);
-      send_roster(*dialer);
+      send_member_list(*dialer);
     } else if (peer->state == MemberState::kRemoved) {
       soon([this] { sync_dialers(); });
     }
@@ -152,7 +152,7 @@ bool Peers::on_batch(NodeId from, const wire::PeerBatch& batch, ByteView bytes) 
     if (shards_.started()) {
       if (batch.roster())
         if (auto received = decode_roster(as_bytes(view_of(batch.roster()))))
-          on_roster_received(from, *received);
+          on_member_list(from, *received);
       if (Dialer* dialer = dialer_of(from); dialer && batch.roster_revision() >= 0)
         dialer->roster = std::max(dialer->roster, Revision(batch.roster_revision()));
       if (batch.progress()) take_progress(view_of(batch.progress()));
@@ -191,7 +191,7 @@ Result<> Peers::on_greeted(Dialer& dialer, const Hello& hello) {
   dialer.node = hello.node;
   dialer.level = hello.level;
   dialer.roster = hello.roster_revision;
-  hear(hello);
+  observe(hello);
   if (!dialer.for_requests()) accept_boot(hello);
   note_address(hello, direct);
   hooks_.on_peers();
@@ -203,7 +203,7 @@ Result<> Peers::on_greeted(Dialer& dialer, const Hello& hello) {
     for (auto& d : dialers_) {
       if (d->name() != name || !d->up()) continue;
       if (!founded && !MUTANT(founding_offered_once)) offer_founding(*d);
-      if (founded) send_roster(*d);
+      if (founded) send_member_list(*d);
       send_moved(*d);
     }
     consider_founding();

@@ -66,7 +66,7 @@ void Peers::on_roster() {
   lingers_until_ = host_.clock->now() + kLinger;
   soon([this] {
     sync_dialers();
-    for (auto& dialer : dialers_) send_roster(*dialer);
+    for (auto& dialer : dialers_) send_member_list(*dialer);
     arrivals_.notify_of_members();
   });
 }
@@ -141,22 +141,22 @@ void Peers::send_gone(NodeId node, const partition::Descriptor& partition) {
 // --- distributing the member list ---
 
 // Repeated until the peer confirms the revision, since a message may be lost.
-void Peers::send_roster(Dialer& dialer) {
+void Peers::send_member_list(Dialer& dialer) {
   if (!dialer.up() || dialer.roster >= roster().revision || FAULT_POINT(member_list_is_lost))
     return;
   dialer.outbox.set_roster(encode_roster(roster()));
   flush(dialer);
 }
 
-void Peers::resend_roster() {
-  if (MUTANT(roster_told_once)) return;
+void Peers::resend_member_list() {
+  if (MUTANT(member_list_sent_once)) return;
   for (auto& dialer : dialers_) {
-    if (dialer->up() && dialer->roster < roster().revision) SOMETIMES(roster_told_again);
-    send_roster(*dialer);
+    if (dialer->up() && dialer->roster < roster().revision) SOMETIMES(member_list_resent);
+    send_member_list(*dialer);
   }
 }
 
-void Peers::on_roster_received(NodeId from, const Roster& received) {
+void Peers::on_member_list(NodeId from, const Roster& received) {
   membership_.heard(received);
   Dialer* dialer = dialer_of(from);
   if (!dialer || !dialer->up()) return;

@@ -31,7 +31,7 @@ std::unique_ptr<Stream> Peers::secure(std::unique_ptr<Stream> stream) {
 void Peers::on_relay_request(codec::FrameConnection& connection, ByteView payload) {
   const Result<RelayRequest> request = decode_relay_request(payload);
   if (!request || !shards_.started() || request->sender.role == wire::Role::Client) return;
-  if (!judge_certificate(request->sender, connection) || !validate(request->sender)) return;
+  if (!validate_certificate(request->sender, connection) || !validate(request->sender)) return;
   const Dialer* target = dialer_of(request->target);
   if (target && is_direct(*target)) relays_.open(connection.release(), target->address());
 }

@@ -51,8 +51,8 @@ void EphemeralStores::serve(ReadRequest request, Callback<void(Result<ReadAnswer
   const Time now = host_.clock->now();
   if (pauses || (begins && now - *own(*group).begins < options_.raft.election_timeout_max)) return;
   if (own(*group).store) return begin(*group, EphemeralBegin::kGoesOn);
-  begin(*group,
-        group->state.has_whole_ephemeral() ? EphemeralBegin::kTakesOver : EphemeralBegin::kAnew);
+  begin(*group, group->state.has_whole_ephemeral() ? EphemeralBegin::kTakesOver
+                                                   : EphemeralBegin::kStartsEmpty);
 }
 
 void EphemeralStores::serve_waiting(Group& group) {
@@ -117,7 +117,7 @@ void EphemeralStores::on_applied(Group& group, Index applied) {
   own(group).begins.reset();
   const std::vector<std::string> parts = group.state.take_ephemeral();
   if (!own(group).store) {
-    SOMETIMES(ephemeral_half_begins);
+    SOMETIMES(ephemeral_store_begins);
     const uint64_t losses =
         MUTANT(ephemeral_losses_not_counted) ? 0 : group.state.ephemeral_losses();
     own(group).store = std::make_unique<Ephemeral>(
@@ -126,7 +126,7 @@ void EphemeralStores::on_applied(Group& group, Index applied) {
         [this](const std::string& lock) {
           groups_.publish(LockExpired{lock, /*ephemeral=*/true});
         });
-    own(group).store->observe(proposer_.heard());  // SV4
+    own(group).store->observe(proposer_.observed());  // SV4
   }
   auto requests = std::exchange(own(group).requests, {});
   for (auto& [request, done] : requests) {
@@ -139,9 +139,9 @@ void EphemeralStores::on_applied(Group& group, Index applied) {
 
 void EphemeralStores::close(Group& group, const Error& error) {
   if (!group.leadership) return;
-  if (own(group).store) SOMETIMES(ephemeral_half_ends);
+  if (own(group).store) SOMETIMES(ephemeral_store_ends);
   if (own(group).store) own(group).begins_outdated = group.replica.status().last.index;
-  if (MUTANT(ephemeral_half_outlives_its_term)) outlived_[group.id].swap(own(group).store);
+  if (MUTANT(ephemeral_store_outlives_its_term)) outlived_[group.id].swap(own(group).store);
   own(group).store.reset();
   own(group).begins.reset();
   if (auto leaving = std::exchange(own(group).transfer, {}); leaving && leaving->then)
@@ -151,7 +151,7 @@ void EphemeralStores::close(Group& group, const Error& error) {
 }
 
 void EphemeralStores::on_new_range(Group& group) {
-  if (!group.leadership || !own(group).store || MUTANT(ephemeral_half_keeps_its_range)) return;
+  if (!group.leadership || !own(group).store || MUTANT(ephemeral_store_keeps_its_range)) return;
   own(group).store.reset();
   if (auto left = std::exchange(own(group).transfer, {}); left && left->then)
     host_.scheduler->post(groups_.guard(std::move(left->then)));
@@ -206,7 +206,7 @@ void EphemeralStores::write_next_part(Group& group) {
     if (propose_part(group, number, leaving.proposed == leaving.parts.size(),
                      leaving.parts[number]))
       return;
-    SOMETIMES(ephemeral_half_not_left);
+    SOMETIMES(ephemeral_store_not_left);
   }
   // In a turn of its own, for an entry may be in the middle of being applied.
   host_.scheduler->post(groups_.guard([&group, then = std::exchange(leaving.then, {})]() mutable {
@@ -219,14 +219,14 @@ void EphemeralStores::resume_if_still_leader(Group& group) {
   if (!group.leads() || !own(group).transfer || !own(group).transfer->given ||
       group.leadership->split_or_merge || group.replica.transferring())
     return;
-  SOMETIMES(ephemeral_half_stays);
+  SOMETIMES(ephemeral_store_stays);
   own(group).transfer.reset();
   begin(group, EphemeralBegin::kGoesOn);
 }
 
 // Only the present replicas hold the logged store, so the leader loads it before the members change.
 void EphemeralStores::take_over_if_logged(Group& group) {
-  if (MUTANT(ephemeral_half_outlives_its_term) && !own(group).store)
+  if (MUTANT(ephemeral_store_outlives_its_term) && !own(group).store)
     outlived_[group.id].swap(own(group).store);
   if (group.state.has_whole_ephemeral() && !own(group).store && !own(group).begins &&
       !group.leadership->split_or_merge && group.replica.can_serve() &&

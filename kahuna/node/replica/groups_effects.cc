@@ -41,7 +41,7 @@ void Groups::on_applied(Group& group, const raft::Entry& entry, const partition:
   if (observer_) observer_->on_apply(self_, group.id, entry, reply, state);
   if (group.leadership) proposer_.complete(group, entry, reply);
   // Such an entry announces a split (SplitMerge::begin).
-  if (entry.kind == raft::EntryKind::kNoop && entry.level >= kReshapeLevel)
+  if (entry.kind == raft::EntryKind::kNoop && entry.level >= kSplitMergeLevel)
     saver_.save_first(group);
   splits_.on_applied(group, before.generation, before.is_frozen);
   publish_applied(group, entry);

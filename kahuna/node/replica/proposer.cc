@@ -86,7 +86,7 @@ Result<Index> Proposer::propose_now(Group& group, partition::Command& command, T
   const SemanticLevel level = groups_.level_of(group);
   if (level > kFirstSemanticLevel && !MUTANT(new_leader_asks_for_no_timestamp))
     CHECK(its.has_timestamp);  // G7
-  command.heard = high_water_.version = std::max(heard(), command.heard);
+  command.heard = high_water_.version = std::max(observed(), command.heard);
   const LogTime stamp = groups_.log_time(group);
   ASSIGN_OR_RETURN(
       raft::LogPosition at,
@@ -98,7 +98,7 @@ Result<Index> Proposer::propose_now(Group& group, partition::Command& command, T
   its.drawn = Timestamp(std::max(its.drawn, command.heard).value() | 1U);
   its.last_stamp = stamp;
   groups_.proposed(group, at.index, command.received);
-  if (command.kind == partition::kSettle) group.state.note_commits(command.body);
+  if (command.kind == partition::kResolve) group.state.note_commits(command.body);
   its.last_writes.proposed(command, at.index);
   if (!its.barriers.empty()) its.barriers.proposed(command);
   groups_.touch(group);

@@ -38,7 +38,7 @@ class Proposer {
   Result<> propose(Group& group, partition::Command&& command, Token token);
   // The checks with which propose() begins.
   Result<> admit(Group& group, const partition::Command& command);
-  // Skips those checks and all waits. Sets the command's `heard`, and returns its entry.
+  // Skips those checks and all waits. Sets the command's `observed`, and returns its entry.
   Result<Index> propose_now(Group& group, partition::Command& command, Token token);
   // Proposes an entry with only the log time. False: the log has refused it.
   bool stamp(Group& group);
@@ -76,7 +76,7 @@ class Proposer {
   // read is repeated once that entry is applied.
   Result<Index> mark_shown(const ReadRequest& request, const ReadAnswer& answer);
   // The highest timestamp or version that this loop knows.
-  Timestamp heard() const;
+  Timestamp observed() const;
   // A version above `last`. None: the group's waiting writes are tried again after a new timestamp.
   std::optional<Timestamp> version_after(Group& group, Timestamp last);
 

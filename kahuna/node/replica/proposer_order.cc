@@ -72,7 +72,7 @@ Result<> Proposer::prepare_snapshot(Group& group, Timestamp at, const partition:
     return fail(ErrorCode::kUnavailable,
                 "the partition has not written anything since the upgrade; try again in a moment");
   }
-  if (!MUTANT(snapshot_not_heard)) observe({.version = at});
+  if (!MUTANT(snapshot_not_observed)) observe({.version = at});
   return query && query->kind == partition::kTxnBarrier ? serve_barrier(group, *query) : Result<>();
 }
 

@@ -8,7 +8,7 @@
 
 namespace kahuna::node {
 
-Timestamp Proposer::heard() const {
+Timestamp Proposer::observed() const {
   return std::max(high_water_.version, hooks_.high_water().version);
 }
 
@@ -33,7 +33,7 @@ Result<Index> Proposer::mark_shown(const ReadRequest& request, const ReadAnswer&
 }
 
 std::optional<Timestamp> Proposer::version_after(Group& group, Timestamp last) {
-  const Timestamp known = std::max(heard(), last);
+  const Timestamp known = std::max(observed(), last);
   const Timestamp next(std::max(known.value(), last.value() + 1) | 1U);
   const Timestamp limit = txn::last_version_after(known);
   const bool is_left = next <= limit && (known > last || !FAULT_POINT(no_version_is_left));

@@ -127,18 +127,18 @@ void ReplicaLifecycle::open_child(SplitSaved saved) {
   claims_.open_child(group, child);
   if (group.replica.status().applied > saved.split.index) {
     // The engine was lost, and the child's log does not go back so far any more.
-    SOMETIMES(child_is_born_behind_its_log);
+    SOMETIMES(child_opens_behind_its_log);
     installer_.begin_without_state(group);
     return groups_.touch(group);
   }
-  if (group.replica.status().last.index > saved.split.index) SOMETIMES(child_is_born_again);
+  if (group.replica.status().last.index > saved.split.index) SOMETIMES(child_is_opened_again);
   maintenance_.postpone_work();
   const bool has_events = events_.has(child.id);
   restore(group, {saved.split.index, raft::kFoundingBase.term}, saved.split.operations.get());
   if (groups_.stopped()) return;
   if (!has_events) events_.begin_child(child, saved.parent);
   claims_.recover_splits(group);
-  if (!MUTANT(child_without_its_ephemeral_half))
+  if (!MUTANT(child_without_ephemeral_store))
     group.state.inherit_ephemeral(std::move(saved.split.ephemeral));
   const Time now = host_.clock->now();
   group.young_until.own_ = now + options_.raft.election_timeout_min;

@@ -98,7 +98,7 @@ void SnapshotInstaller::receive(Group& group, SnapshotPart part) {
     }
   }
   install->from = part.from;
-  install->heard = host_.clock->now();
+  install->last_part_at = host_.clock->now();
   if (install->last || part.number < install->accepted)
     return answer(group, part, SnapshotAnswer::kParts, install->written, install->written_row);
   const bool gap = part.number > install->accepted && !MUTANT(snapshot_gap_ignored);
@@ -115,7 +115,7 @@ bool SnapshotInstaller::begin_install(Group& group, const SnapshotPart& part) {
   const Duration timeout = options_.raft.election_timeout_max * kSnapshotPatience;
   auto busy = std::count_if(groups_.begin(), groups_.end(), [&](const auto& other) {
     return other.get() != &group && other->install && other->install->from &&
-           now - other->install->heard < timeout;
+           now - other->install->last_part_at < timeout;
   });
   if (size_t(busy) >= kSnapshotStreamsMax) return false;
   const partition::Descriptor& known = group.claim ? *group.claim : group.state.descriptor();
@@ -124,7 +124,7 @@ bool SnapshotInstaller::begin_install(Group& group, const SnapshotPart& part) {
   if (!descriptor || descriptor->id != group.id || !claims_.claim(group, *descriptor)) return false;
   groups_.publish(RangeChanged{*descriptor});
   if (group.install) {
-    SOMETIMES(snapshot_install_begins_anew);
+    SOMETIMES(snapshot_install_restarts);
   } else {
     SOMETIMES(snapshot_install_begins);
     discard(group);

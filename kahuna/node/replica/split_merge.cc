@@ -62,7 +62,7 @@ Result<> SplitMerge::begin(Group& group, const partition::Command& command, Toke
   // The child needs a majority, so its first answer would wait for the followers' engines.
   SOMETIMES(split_is_announced);
   const auto announce = [this, &group] {
-    (void)group.replica.propose(host_.clock->now(), raft::EntryKind::kNoop, {}, kReshapeLevel);
+    (void)group.replica.propose(host_.clock->now(), raft::EntryKind::kNoop, {}, kSplitMergeLevel);
     groups_.touch(group);
   };
   announce();
@@ -159,7 +159,7 @@ void SplitMerge::on_applied(Group& group, uint64_t generation_before, bool was_f
   saver_.save_first(group);
   groups_.touch(group);
   groups_.publish(RangeChanged{descriptor});
-  if (const partition::Reshaped* done = group.state.reshaped(); done && done->is_split) {
+  if (const partition::RangeChange* done = group.state.range_change(); done && done->is_split) {
     group.unsaved_split.own_ = *done;
     maintenance_.postpone_work();
     groups_.publish(RangeChanged{done->right});

@@ -12,7 +12,7 @@ struct RoutingOptions : virtual SharedOptions {
   size_t request_memory_bytes = size_t{512} << 20;
   // A client's request took longer than that.
   Duration slow_request = Duration::seconds(1);
-  Meter::TellSlow on_slow_request;
+  Meter::ReportSlow on_slow_request;
   std::function<ProcessFigures()> measure_process;  // for metrics
 };
 

@@ -594,15 +594,16 @@ void Service::finish_read(Token token, Response&& response) {
 void Service::on_read(Token token, Result<ReadAnswer> found) {
   Pending* pending = pending_.find(token);
   if (!pending) return;
-  if (found && found->obstacle) {
+  if (found && found->blocked_read) {
     SOMETIMES(read_meets_an_intent);
-    const std::shared_ptr<partition::BlockedRead> obstacle = std::move(found->obstacle);
+    const std::shared_ptr<partition::BlockedRead> blocked_read = std::move(found->blocked_read);
     const PartitionId partition = pending->partition;
-    const size_t bytes = obstacle->query.key.size() + obstacle->query.body.size();
+    const size_t bytes = blocked_read->query.key.size() + blocked_read->query.body.size();
     const bool waits = links_.barrier->await_intent(
-        obstacle->intent, obstacle->query.age, bytes, [this, token, partition, obstacle] {
+        blocked_read->intent, blocked_read->query.age, bytes,
+        [this, token, partition, blocked_read] {
           if (pending_.find(token))
-            read(token, {.partition = partition, .query = std::move(obstacle->query)});
+            read(token, {.partition = partition, .query = std::move(blocked_read->query)});
         });
     if (!waits) finish(token, {.error = blocked()});
     return;

@@ -26,9 +26,9 @@ void Service::cross(Request& request, size_t loop, Origin origin) {
     finish(token, {.error = std::move(sent.error())});
 }
 
-void Service::on_loop_request(NodeId via, Request& request, CountedPtr<Responder> asker,
+void Service::on_loop_request(NodeId via, Request& request, CountedPtr<Responder> responder,
                               Token token) {
-  Origin origin{std::move(asker), token};
+  Origin origin{std::move(responder), token};
   via ? send_via(via, request, std::move(origin)) : ask(request, std::move(origin));
 }
 

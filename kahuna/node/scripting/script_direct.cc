@@ -33,9 +33,9 @@ Result<int64_t> integer(const script::Value& value, std::string_view of) {
 
 Result<txn::Reply> ScriptDirect::write(bool ephemeral, txn::Request request) {
   request.writes = true;
-  RouterSender& asks = ephemeral ? ephemeral_ : durable_;
+  RouterSender& sender = ephemeral ? ephemeral_ : durable_;
   auto reply = await<Result<txn::Reply>>(
-      s_, [&](auto done) { asks.ask(std::move(request), std::move(done)); });
+      s_, [&](auto done) { sender.ask(std::move(request), std::move(done)); });
   if (reply && !reply->done && reply->body == txn::kLockedBody) {
     locked_ = true;
     return fail(ErrorCode::kTimeout, "another transaction has locked the key");

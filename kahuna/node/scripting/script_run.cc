@@ -85,7 +85,7 @@ class Run {
       timeout.start_at(runner_.deadline, s_.waker());
       s_.park();
     }
-    if (time_->now) runner_.durable.hear(*time_->now);
+    if (time_->now) runner_.durable.observe(*time_->now);
     return time_->now.has_value();
   }
 
@@ -168,7 +168,7 @@ class Run {
         s_, {.anchor = may_write_ && !anchor_is_behind ? call_.anchor : std::string(),
              .note = note,
              .records_outcome =
-                 records_outcome && !anchor_is_behind && !MUTANT(script_has_no_last_word),
+                 records_outcome && !anchor_is_behind && !MUTANT(script_outcome_not_final),
              .takes_place = !call_.is_ephemeral && !MUTANT(script_reads_have_no_place)});
     if (!committed) {
       if (attempt_.is_overtaken()) return conflicted();
@@ -217,7 +217,7 @@ ScriptStore::World store_of(const ScriptRunner& runner, const ScriptCall& call,
           .is_plain = is_plain(call.program),
           .at = call.at,
           .deadline = runner.deadline,
-          .heard = runner.heard,
+          .observed = runner.observed,
           .caller = call.caller};
 }
 

@@ -26,7 +26,7 @@ struct ScriptRunner {
   const Clock& agreed_clock;
   RouterSender &durable, &ephemeral;
   script::Memory& memory;
-  std::function<Timestamp()> heard;
+  std::function<Timestamp()> observed;
   // A timestamp that is issued after this call.
   std::function<void(Callback<void(Timestamp)>)> request_time;
   Time deadline;

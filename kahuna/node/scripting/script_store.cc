@@ -45,9 +45,9 @@ Timestamp ScriptStore::time_of(bool ephemeral, const Past& past) const {
 }
 
 Result<txn::Reply> ScriptStore::call(bool ephemeral, txn::Request request) {
-  RouterSender& asks = ephemeral ? world_.ephemeral : world_.durable;
+  RouterSender& sender = ephemeral ? world_.ephemeral : world_.durable;
   auto reply = await<Result<txn::Reply>>(
-      s_, [&](auto done) { asks.ask(std::move(request), std::move(done)); });
+      s_, [&](auto done) { sender.ask(std::move(request), std::move(done)); });
   // Only the script's own writes may have an unknown outcome.
   if (!reply && reply.error().code == ErrorCode::kTooOld) reply.error().code = ErrorCode::kInvalid;
   return reply;
@@ -77,7 +77,7 @@ void ScriptStore::apply(const script::Workspace::Write& write, Seen& key) const 
     return;
   }
   key.exists = true;
-  key.modified_ms = static_cast<int64_t>(txn::millis_of(world_.heard()));
+  key.modified_ms = static_cast<int64_t>(txn::millis_of(world_.observed()));
   if (write.what != kReplace) key.expires_ms = write.ttl_ms > 0 ? now_ms() + write.ttl_ms : 0;
   if (write.what == kExtend) return;
   key.value = write.value;
@@ -222,12 +222,12 @@ Result<> ScriptStore::pause(Duration work) {
 
 void ScriptStore::set_time(script::RunContext& around) {
   around.now_ms = now_ms();
-  const Timestamp heard = world_.heard();
+  const Timestamp observed = world_.observed();
   // Between two observed timestamps the node's own clock advances the time.
-  const auto observed_ms = static_cast<int64_t>(txn::millis_of(heard));
+  const auto observed_ms = static_cast<int64_t>(txn::millis_of(observed));
   around.cluster_ms = std::max(observed_ms, around.now_ms);
   around.cluster_counter =
-      around.cluster_ms == observed_ms ? static_cast<int64_t>(heard.value() & 0xffff) : 0;
+      around.cluster_ms == observed_ms ? static_cast<int64_t>(observed.value() & 0xffff) : 0;
 }
 
 }  // namespace kahuna::node

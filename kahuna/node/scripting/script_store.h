@@ -28,7 +28,7 @@ class ScriptStore final : public script::Store {
     bool is_plain = false;  // reads return the latest version, outside the attempt
     Timestamp at;           // of all reads; 0: that of the attempt
     Time deadline;
-    std::function<Timestamp()> heard;
+    std::function<Timestamp()> observed;
     Caller* caller = nullptr;            // null: trusted
     const SharedKeys* shared = nullptr;  // all that the script may read; null: it runs alone
     bool delays_others = false;          // then a long script ends with kOverloaded

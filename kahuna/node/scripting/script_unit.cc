@@ -20,7 +20,7 @@ class Scripts::Unit final : public TxnUnit {
     const Duration left = job_->request.timeout - Duration::millis(job_->settings.timeout_ms);
     const Duration margin = std::min(job_->request.timeout / 10, Duration::millis(200));
     deadline = job_->deadline - (left < margin ? margin : Duration());
-    heard = job_->request.command.heard;
+    observed = job_->request.command.heard;
     bytes = job_->request.command.body.size();
     written = job_->written;
     // A commit in one partition needs it for its order among the transactions of others.
@@ -132,12 +132,12 @@ class Scripts::Unit final : public TxnUnit {
     if (!MUTANT(script_asks_no_time)) {
       if (!issued_->first && !issued_->second.wait(batch.s, deadline))
         return kahuna::fail(ErrorCode::kTimeout, "the cluster's clock did not answer in time");
-      batch.sender().hear(issued_->first);
+      batch.sender().observe(issued_->first);
     }
     end_.outcome = std::move(effects.outcome);
     // A receipt also stops an earlier run that is still under way.
     is_recorded_ =
-        !effects.writes.empty() || (job.request.again && !MUTANT(script_has_no_last_word));
+        !effects.writes.empty() || (job.request.again && !MUTANT(script_outcome_not_final));
     behind_.clear();
     for (script::Workspace::Write& write : effects.writes) {
       if (keys) store.apply(write, keys->at(write.key));

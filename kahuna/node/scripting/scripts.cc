@@ -174,7 +174,7 @@ void Scripts::begin(Request&& request, const std::string& hash, Program program,
       return job->done(refused(std::move(allowed.error())));
   job->deadline = world_.host.clock->now() +
                   std::min(Duration::millis(settings->timeout_ms), job->request.timeout);
-  job->no_wait = (*body)->impatient();
+  job->no_wait = (*body)->no_wait();
   job->is_unit = is_unit(*job);
 
   const std::optional<PartitionId> target = sole_partition_of(*job);
@@ -271,7 +271,7 @@ std::shared_ptr<const ScriptTurn> Scripts::turn_of(const Job& job) const {
                                                  .settings = job.settings,
                                                  .anchor = job.anchor,
                                                  .operation = job.request.command.operation,
-                                                 .heard = job.request.command.heard,
+                                                 .observed = job.request.command.heard,
                                                  .wall = world_.service.agreed_clock().wall(),
                                                  .again = job.request.again,
                                                  .has_receipt = job.is_unit,
@@ -434,7 +434,7 @@ Scripts::Context::Context(Scripts& scripts, const Job& job)
              .durable = durable,
              .ephemeral = ephemeral,
              .memory = memory,
-             .heard = [&scripts] { return scripts.world_.service.view().marks().version; },
+             .observed = [&scripts] { return scripts.world_.service.view().marks().version; },
              .request_time =
                  [&scripts, &job](Callback<void(Timestamp)> done) {
                    scripts.world_.timestamps.request(std::move(done), job.deadline);

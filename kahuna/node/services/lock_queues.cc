@@ -97,9 +97,9 @@ void LockQueues::withdraw(const std::string& lock, const partition::Command& com
     answer(lock, found->second, static_cast<size_t>(gone - waiters.begin()), connection_closed());
 }
 
-void LockQueues::add(Request&& request, CountedPtr<Responder> asker, Done done) {
+void LockQueues::add(Request&& request, CountedPtr<Responder> responder, Done done) {
   const std::string lock = id_of(request.command.key, request.ephemeral);
-  if (!asker->is_there()) return done(connection_closed());
+  if (!responder->is_there()) return done(connection_closed());
   Queue& queue = queues_[lock];
   auto waiter = std::make_unique<Waiter>();
   waiter->owner = partition::lock_owner(request.command.body);
@@ -113,7 +113,7 @@ void LockQueues::add(Request&& request, CountedPtr<Responder> asker, Done done) 
                    std::min(partition::lock_wait_ms(request.command.body), uint64_t{1} << 40))),
                request.timeout * 7 / 8);
   waiter->request = std::move(request);
-  waiter->asker = std::move(asker);
+  waiter->responder = std::move(responder);
   waiter->done = std::move(done);
   waiter->timer =
       host_.clock->call_at(host_.clock->now() + wait,

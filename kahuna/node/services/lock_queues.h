@@ -43,7 +43,7 @@ class LockQueues {
   }
 
   // A request that waits, or a withdrawal.
-  void add(Request&& request, CountedPtr<Responder> asker, Done done);
+  void add(Request&& request, CountedPtr<Responder> responder, Done done);
   // The request's owner, if it names one, stops waiting.
   void on_unlock(const std::string& lock, const std::string& body);
   // The lock has, or will have, lost a holder.
@@ -65,7 +65,7 @@ class LockQueues {
   struct Waiter {
     uint64_t number = 0;
     Request request;
-    CountedPtr<Responder> asker;
+    CountedPtr<Responder> responder;
     Done done;
     std::string owner;
     bool shared = false;
@@ -78,7 +78,7 @@ class LockQueues {
     TimerId timer = 0;
     Time since;
 
-    bool is_gone() const { return withdrawn || !asker->is_there(); }
+    bool is_gone() const { return withdrawn || !responder->is_there(); }
   };
   struct Left {
     std::string owner;

@@ -80,8 +80,8 @@ Hello LoopLinks::greeting(const Dialer& dialer) const {
   return hello;
 }
 
-Result<> LoopLinks::judge_certificate(const Hello& hello,
-                                      const codec::FrameConnection& connection) {
+Result<> LoopLinks::validate_certificate(const Hello& hello,
+                                         const codec::FrameConnection& connection) {
   return service_.gate().authenticate_node(hello, connection, table_->hello.members);
 }
 

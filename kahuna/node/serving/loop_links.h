@@ -38,7 +38,8 @@ class LoopLinks final : public Forwarder, private Dialer::Hooks {
   Dialer* link_to(NodeId node, bool for_requests);
 
   Hello greeting(const Dialer& dialer) const override;
-  Result<> judge_certificate(const Hello& hello, const codec::FrameConnection& connection) override;
+  Result<> validate_certificate(const Hello& hello,
+                                const codec::FrameConnection& connection) override;
   Result<> on_greeted(Dialer& dialer, const Hello& hello) override;
   void on_refused(Dialer& /*dialer*/, const Hello& /*hello*/) override {}
   void on_response(Dialer& dialer, ByteView payload) override;

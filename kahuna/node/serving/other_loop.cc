@@ -52,7 +52,7 @@ void OtherLoop::pass_reports_on() {
   serving_.gate.audit.pass_on = [this](auto write, const AuditLine& line) {
     shard_.answer([&audit = main_.audit, write, line] { (audit.*write)(line); });
   };
-  const Meter::TellSlow& report = serving_.world.options.on_slow_request;
+  const Meter::ReportSlow& report = serving_.world.options.on_slow_request;
   if (!report) return;
   serving_.service.meter().set_report([this, &report](const Meter::Slow& slow) {
     shard_.answer([&report, operation = slow.operation, how = slow.how, took = slow.took,

@@ -33,11 +33,12 @@ void OtherLoops::build() {
   }
   peers_.arrivals().set_other_loops(
       {.move =
-           [&world](size_t loop, std::unique_ptr<Stream> stream, Arrivals::Greeted greeted) {
+           [&world](size_t loop, std::unique_ptr<Stream> stream,
+                    Arrivals::HandshakeResult completed) {
              move_stream(std::move(stream), loop,
-                         [entry = world.shared.entries[loop], greeted = std::move(greeted)](
+                         [entry = world.shared.entries[loop], completed = std::move(completed)](
                              Host&, std::unique_ptr<Stream> moved) mutable {
-                           if (entry->adopt) entry->adopt(std::move(moved), std::move(greeted));
+                           if (entry->adopt) entry->adopt(std::move(moved), std::move(completed));
                          });
            },
        .make_room = [this] { on_each([](OtherLoop& other) { other.arrivals().make_room(); }); }});

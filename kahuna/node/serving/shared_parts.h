@@ -67,7 +67,7 @@ struct LoopEntry {
   std::function<void(SiblingBatch&)> receive;
   // A new connection to the frontend with that place in Options::fronts. `full` loops had no room for it.
   std::function<void(size_t frontend, uint16_t port, std::unique_ptr<Stream>, size_t full)> accept;
-  std::function<void(std::unique_ptr<Stream>, Arrivals::Greeted)> adopt;
+  std::function<void(std::unique_ptr<Stream>, Arrivals::HandshakeResult)> adopt;
 
   // For Outlet.
   void take(SiblingBatch batch) const {

@@ -41,7 +41,7 @@ bool BlockingIntents::wait_for(std::string_view intent, Timestamp age, size_t by
   blocker.changed.all();
   if (!is_new) return true;
   blocker.txn = std::move(txn);
-  fibers_.spawn("obstacle", [this, name](Suspend s) { run(s, name); });
+  fibers_.spawn("intent", [this, name](Suspend s) { run(s, name); });
   return true;
 }
 
@@ -51,7 +51,7 @@ void BlockingIntents::run(Suspend s, const partition::TransactionName& name) {
   const std::optional<TxnOutcome> outcome =
       known == outcomes_.end() ? outcome_of(s, blocker) : known->second;
   if (outcome && remember(name, *outcome)) {
-    SOMETIMES(obstacle_is_cleared);
+    SOMETIMES(blocking_intent_is_cleared);
     const std::set<std::string> keys = std::exchange(blocker.keys, {});
     (void)messages_.resolve(s, blocker.txn.id, *outcome, {keys.begin(), keys.end()},
                             host_.clock->now() + kRequestTimeout);

@@ -99,7 +99,7 @@ struct Coordinator::Work {
     });
     Request request =
         txn_request(partition::kPrepare, id, has_anchor ? anchor : part.front()->key, body);
-    request.command.heard = MUTANT(prepare_hears_the_age_only) ? age : observed;
+    request.command.heard = MUTANT(prepare_observes_only_age) ? age : observed;
     if (no_wait) request.age = kNoWait;
     request.regroups = true;
     return request;
@@ -218,8 +218,8 @@ Response Coordinator::check_read_only(Suspend s, Work& work) {
 
 // Replies as a single partition would (partition/commands), from a snapshot.
 Response Coordinator::serve_txn_read(Suspend s, const Request& request) {
-  SOMETIMES(near_transaction_is_spread);
-  const auto body = Body<txn::Near>::read(request.command.body);  // Service has read it
+  SOMETIMES(local_transaction_is_spread);
+  const auto body = Body<txn::LocalRead>::read(request.command.body);  // Service has read it
   std::vector<CheckedRead> earlier;
   for (const txn::Read* read : all((*body)->earlier())) earlier.push_back(checked_read(*read));
   const auto is_of_meta = [](const CheckedRead& read) {

@@ -20,7 +20,7 @@ void IntentResolver::resolve(const OperationId& id, const std::string& anchor, T
   for (const std::string& key : keys)
     (anchor_range.contains(partition::position_of(key)) ? txn->with_anchor : others.keys)
         .push_back(key);
-  if (MUTANT(forgotten_before_it_is_settled)) forget_soon(txn);
+  if (MUTANT(forgotten_before_resolved)) forget_soon(txn);
   txn->left = 1;
   divide(std::move(others));
 }
@@ -41,7 +41,7 @@ void IntentResolver::divide(Part part) {
 }
 
 void IntentResolver::divide_soon(Part part) {
-  SOMETIMES(settling_meets_another_map);
+  SOMETIMES(resolve_meets_another_map);
   if (host_.clock->now() >= part.txn->until || refused_.size() >= kQueuedMax) return;
   refused_.push_back(std::move(part));
   arm();
@@ -60,10 +60,10 @@ void IntentResolver::send(PartitionId partition) {
   std::vector<Part> parts(std::make_move_iterator(queue.parts.begin()),
                           std::make_move_iterator(end));
   queue.parts.erase(queue.parts.begin(), end);
-  if (count > 1) SOMETIMES(transactions_are_settled_together);
+  if (count > 1) SOMETIMES(transactions_are_resolved_together);
   Timestamp observed;
   const std::string body = make_body([&](auto& builder) {
-    std::vector<flatbuffers::Offset<txn::Settled>> all;
+    std::vector<flatbuffers::Offset<txn::Resolution>> all;
     for (const Part& part : parts) {
       std::vector<flatbuffers::Offset<txn::Key>> keys;
       for (const std::string& key : part.keys) {
@@ -73,12 +73,12 @@ void IntentResolver::send(PartitionId partition) {
       }
       const auto list = builder.CreateVector(keys);
       const txn::Id name = txn_id_of(part.txn->id);
-      all.push_back(txn::CreateSettled(builder, &name, part.txn->commit.value(), list));
+      all.push_back(txn::CreateResolution(builder, &name, part.txn->commit.value(), list));
       observed = std::max(observed, part.txn->commit);
     }
-    return txn::CreateSettle(builder, builder.CreateVector(all));
+    return txn::CreateResolve(builder, builder.CreateVector(all));
   });
-  Request request = txn_request(partition::kSettle, parts[0].txn->id, parts[0].keys[0], body);
+  Request request = txn_request(partition::kResolve, parts[0].txn->id, parts[0].keys[0], body);
   request.command.heard = observed;
   request.regroups = true;
   router_.send(std::move(request), host_.clock->now() + kTimeout,

@@ -93,7 +93,7 @@ class PlanUnit final : public TxnUnit {
     if (!partition::only_reads(request.command.body)) receipt = request.command.operation;
     no_wait = request.age == kNoWait;
     deadline = now + request.timeout * 9 / 10;
-    heard = request.command.heard;
+    observed = request.command.heard;
     bytes = request.command.body.size();
     for (const std::string& position : partition::positions_written(request.command))
       written.push_back(partition::key_of(position));

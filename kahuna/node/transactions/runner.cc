@@ -250,13 +250,14 @@ Result<txn::Attempt*> Batch::begin(txn::TransactionOptions options) {
   Service& service = runner_.service_;
   txn::Restart restart = attempt_ ? attempt_->restart() : txn::Restart();
   restart.conflict.clear();
-  Timestamp age = attempt_ ? attempt_->age() : Timestamp(), heard = service.view().marks().version;
+  Timestamp age = attempt_ ? attempt_->age() : Timestamp(),
+            observed = service.view().marks().version;
   if (conflicts_ == 0)
     std::erase_if(restart.claims, [](const auto& each) { return !each.second.held; });
   Time first_deadline = deadline_;
   options.restarts = service.view().level() >= kQueueLevel;
   for (const auto& unit : units_) {
-    heard = std::max(heard, unit->heard);
+    observed = std::max(observed, unit->observed);
     first_deadline = std::min(first_deadline, unit->deadline);
     for (const std::string& key : unit->written)
       if (options.restarts && restart.claims.size() < kKnownClaimsMax &&
@@ -273,7 +274,7 @@ Result<txn::Attempt*> Batch::begin(txn::TransactionOptions options) {
   attempt_.reset();
   sender_ = std::make_unique<RouterSender>(
       runner_.router_, runner_.host_.random("attempt", id.sequence),
-      has_own_id_ ? units_.front()->receipt : id, new_id, heard,
+      has_own_id_ ? units_.front()->receipt : id, new_id, observed,
       restart.claims.empty() ? deadline_ : first_deadline, /*ephemeral=*/false);
   sender_->charge = std::make_shared<MemoryCharge>(
       make_counted<MemoryAccount>(service.budget(), MemoryAccount::Kind::kSignedIn));

@@ -57,7 +57,7 @@ class TxnUnit {
   bool may_have_run = false;  // the anchor is asked first
   bool no_wait = false;       // an explicit lock aborts it
   Time deadline;
-  Timestamp heard;  // its writes get higher versions
+  Timestamp observed;  // its writes get higher versions
   size_t bytes = 0;
   std::vector<std::string> written;  // the keys that it may write, as far as they are known
 };

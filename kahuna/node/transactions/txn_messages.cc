@@ -98,10 +98,11 @@ bool TxnMessages::resolve(Suspend s, const OperationId& id, const TxnOutcome& ou
       const std::vector its{txn::CreateKey(builder, present_bytes_in(builder, key))};
       const auto list = builder.CreateVector(its);
       const txn::Id name = txn_id_of(id);
-      const std::vector settled{txn::CreateSettled(builder, &name, outcome.commit.value(), list)};
-      return txn::CreateSettle(builder, builder.CreateVector(settled));
+      const std::vector settled{
+          txn::CreateResolution(builder, &name, outcome.commit.value(), list)};
+      return txn::CreateResolve(builder, builder.CreateVector(settled));
     });
-    requests.push_back(txn_request(partition::kSettle, id, key, body));
+    requests.push_back(txn_request(partition::kResolve, id, key, body));
     requests.back().command.heard = outcome.commit;
   }
   bool all = true;

@@ -119,7 +119,7 @@ void TxnService::admit(Write& write, Callback<void(std::optional<Response>)> the
     const std::vector<partition::TransactionName> names = await_resolution(write);
     then(std::nullopt);
     // The outcome is final, so the next holders need not wait for this entry.
-    if (kind.number == partition::kSettle)
+    if (kind.number == partition::kResolve)
       for (const auto& [client, sequence] : names) locks_.release(id, {client, sequence});
     return;
   }
@@ -153,8 +153,8 @@ std::vector<partition::TransactionName> TxnService::await_resolution(Write& writ
   std::vector<partition::TransactionName> names;
   if (write.command.kind == partition::kDecide)
     names.push_back(partition::name_of(write.command.operation));
-  else if (const auto body = Body<txn::Settle>::read(write.command.body))
-    for (const txn::Settled* each : all((*body)->transactions()))
+  else if (const auto body = Body<txn::Resolve>::read(write.command.body))
+    for (const txn::Resolution* each : all((*body)->transactions()))
       names.emplace_back(each->id()->client(), each->id()->sequence());
   write.on_reply = [this, id = write.partition, names](const auto& reply) {
     if (!reply) return;

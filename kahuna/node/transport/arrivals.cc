@@ -34,17 +34,18 @@ void Arrivals::accept(std::unique_ptr<Stream> stream) {
   add(std::move(stream), count_.add());
 }
 
-void Arrivals::adopt(std::unique_ptr<Stream> stream, Greeted greeted) {
-  Session& session = add(std::move(stream), std::move(greeted.counted));
+void Arrivals::adopt(std::unique_ptr<Stream> stream, HandshakeResult completed) {
+  Session& session = add(std::move(stream), std::move(completed.counted));
   const uint64_t id = session.connection->tag;
-  (void)session.connection->send(codec::FrameKind::kHello, as_bytes(encode_hello(greeted.answer)));
-  establish(session, greeted.hello, greeted.answer, /*is_known=*/true);
+  (void)session.connection->send(codec::FrameKind::kHello,
+                                 as_bytes(encode_hello(completed.answer)));
+  establish(session, completed.hello, completed.answer, /*is_known=*/true);
   // The members may have changed during the move. Until the founding, this loop knows none.
   if (session.hears_members && session.notified < hooks_.roster_revision() &&
       hooks_.own_hello().founded)
     notify_of_members();
   if (session.node) close_earlier(session, id);
-  if (!greeted.unread.empty()) session.connection->on_data(as_bytes(greeted.unread));
+  if (!completed.unread.empty()) session.connection->on_data(as_bytes(completed.unread));
 }
 
 Arrivals::Session& Arrivals::add(std::unique_ptr<Stream> stream, SharedCount::Unit counted) {
@@ -147,7 +148,7 @@ Result<> Arrivals::validate(const Hello& hello, const Hello& own, bool has_newer
 void Arrivals::handshake(Session& session, uint64_t id, ByteView payload) {
   auto hello = decode_hello(payload);
   if (hello && hello->role != wire::Role::Client)
-    if (auto proven = handshakes_->judge_certificate(*hello, *session.connection); !proven)
+    if (auto proven = handshakes_->validate_certificate(*hello, *session.connection); !proven)
       hello = fail(std::move(proven.error()));
   Hello answer = hooks_.own_hello();
   const bool has_newer_members =
@@ -161,7 +162,7 @@ void Arrivals::handshake(Session& session, uint64_t id, ByteView payload) {
   if (accepted && hello->role != wire::Role::Client && hello->loop != 0)
     session.counted = links_.add();
   else if (accepted)
-    handshakes_->hear(*hello);
+    handshakes_->observe(*hello);
   if (const size_t loop = accepted ? choose_loop(*hello) : 0; loop != 0)
     return move_later(session, loop, {*std::move(hello), std::move(answer)});
   (void)session.connection->send(codec::FrameKind::kHello, as_bytes(encode_hello(answer)));
@@ -178,8 +179,8 @@ size_t Arrivals::choose_loop(const Hello& hello) {
 }
 
 // The connection is on the stack, and may report more frames of the same piece.
-void Arrivals::move_later(Session& session, size_t loop, Greeted greeted) {
-  session.leaving = std::make_unique<Greeted>(std::move(greeted));
+void Arrivals::move_later(Session& session, size_t loop, HandshakeResult completed) {
+  session.leaving = std::make_unique<HandshakeResult>(std::move(completed));
   session.connection->pause_reading();
   host_.scheduler->defer(lifetime_.guard([this, loop, id = session.connection->tag] {
     const auto found = sessions_.extract(id);
@@ -238,12 +239,12 @@ void Arrivals::on_disconnect(codec::FrameConnection& connection, Error) {
 // Connected clients then know other nodes for the time when this one is gone. A client that does not read is
 // disconnected, and gets the list in its next handshake.
 void Arrivals::notify_of_members() {
-  if (MUTANT(clients_not_told_of_members)) return;
+  if (MUTANT(clients_get_no_member_list)) return;
   std::string hello;
   for (auto& [id, session] : sessions_) {
     if (!session.hears_members || session.notified >= hooks_.roster_revision()) continue;
     if (hello.empty()) hello = encode_hello(hooks_.own_hello());
-    SOMETIMES(client_told_of_members);
+    SOMETIMES(client_gets_member_list);
     session.notified = hooks_.roster_revision();
     if (!session.connection->send(codec::FrameKind::kHello, as_bytes(hello))) close_soon(id);
   }

@@ -39,8 +39,8 @@ class Arrivals final : public codec::FrameConnection::Owner {
    public:
     virtual ~Handshakes() = default;
     // Fails unless the connection's certificate belongs to the node that `hello` names (auth/gate.h).
-    virtual Result<> judge_certificate(const Hello& hello,
-                                       const codec::FrameConnection& connection) = 0;
+    virtual Result<> validate_certificate(const Hello& hello,
+                                          const codec::FrameConnection& connection) = 0;
     // Fails if the node is refused.
     virtual Result<> admit(const Hello& hello) = 0;
     // Whether the sender is an unknown node with a newer member list.
@@ -52,11 +52,11 @@ class Arrivals final : public codec::FrameConnection::Owner {
     // A kRelay frame came in place of a handshake. The connection is closed next, unless its stream was released.
     virtual void on_relay_request(codec::FrameConnection& connection, ByteView payload) = 0;
     // Observes the watermark and the clock of an accepted handshake.
-    virtual void hear(const Hello& hello) = 0;
+    virtual void observe(const Hello& hello) = 0;
   };
 
   // An accepted connection whose handshake is not answered yet.
-  struct Greeted {
+  struct HandshakeResult {
     Hello hello, answer;
     std::string unread;  // what has followed the handshake
     SharedCount::Unit counted;
@@ -64,7 +64,7 @@ class Arrivals final : public codec::FrameConnection::Owner {
   // Both are called on the main loop.
   struct OtherLoops {
     // Ends in adopt() on that loop.
-    std::function<void(size_t loop, std::unique_ptr<Stream>, Greeted)> move;
+    std::function<void(size_t loop, std::unique_ptr<Stream>, HandshakeResult)> move;
     // Calls make_room() on all of them.
     std::function<void()> make_room;
   };
@@ -76,7 +76,7 @@ class Arrivals final : public codec::FrameConnection::Owner {
   void set_frontend(std::unique_ptr<NativeFrontend> frontend) { frontend_ = std::move(frontend); }
   void set_other_loops(OtherLoops loops) { other_loops_ = std::move(loops); }
   void accept(std::unique_ptr<Stream> stream);
-  void adopt(std::unique_ptr<Stream> stream, Greeted greeted);
+  void adopt(std::unique_ptr<Stream> stream, HandshakeResult completed);
   // Closes the connection that is likeliest dead; false: none may be.
   bool make_room();
   // Sends the member list to the clients that have subscribed to it.
@@ -98,8 +98,8 @@ class Arrivals final : public codec::FrameConnection::Owner {
     uint64_t boot = 0;
     uint32_t loop = 0;  // Hello::loop
     SharedCount::Unit counted;
-    std::unique_ptr<Greeted> leaving;  // it moves at the end of this turn
-    Time last_frame;                   // last frame, or when it was accepted
+    std::unique_ptr<HandshakeResult> leaving;  // it moves at the end of this turn
+    Time last_frame;                           // last frame, or when it was accepted
     bool hears_members = false;
     // The revision of the last member list sent, if any.
     std::optional<Revision> notified;
@@ -113,7 +113,7 @@ class Arrivals final : public codec::FrameConnection::Owner {
   void handshake(Session& session, uint64_t id, ByteView payload);
   Session& add(std::unique_ptr<Stream> stream, SharedCount::Unit counted);
   size_t choose_loop(const Hello& hello);
-  void move_later(Session& session, size_t loop, Greeted greeted);
+  void move_later(Session& session, size_t loop, HandshakeResult completed);
   // `is_known`: the sender is a client or a member.
   void establish(Session& session, const Hello& hello, const Hello& answer, bool is_known);
   Result<> validate(const Hello& hello, const Hello& own, bool has_newer_members);

@@ -170,7 +170,7 @@ void Dialer::on_frame(codec::FrameConnection&, codec::FrameKind kind, ByteView p
   std::string why = kStrangeAnswer;
   if (!up_ && !awaits_relay_ && kind == codec::FrameKind::kHello) {
     auto hello = decode_hello(payload);
-    if (auto proven = hello ? hooks_.judge_certificate(*hello, *connection_) : Result<>();
+    if (auto proven = hello ? hooks_.validate_certificate(*hello, *connection_) : Result<>();
         !proven) {
       back_off_ = kSlowRetries;
       return drop(std::move(proven.error().text));

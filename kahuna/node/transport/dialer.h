@@ -32,8 +32,8 @@ class Dialer final : public codec::FrameConnection::Owner {
     virtual ~Hooks() = default;
     virtual Hello greeting(const Dialer& dialer) const = 0;
     // Why the connection may not speak for the node that has answered (auth/gate.h).
-    virtual Result<> judge_certificate(const Hello& hello,
-                                       const codec::FrameConnection& connection) = 0;
+    virtual Result<> validate_certificate(const Hello& hello,
+                                          const codec::FrameConnection& connection) = 0;
     // The peer's answer to our greeting; an error closes the connection (and is tried again).
     virtual Result<> on_greeted(Dialer& dialer, const Hello& hello) = 0;
     // The peer will not talk to us, and said why; it is asked again later.

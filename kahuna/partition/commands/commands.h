@@ -96,21 +96,21 @@ Result<> validate_prepare(const CommandView& command);
 Result<Reply> apply_prepare(const CommandView& command, Change& change);
 Result<> validate_decide(const CommandView& command);
 Result<Reply> apply_decide(const CommandView& command, Change& change);
-Result<> validate_settle(const CommandView& command);
-Result<Reply> apply_settle(const CommandView& command, Change& change);
+Result<> validate_resolve(const CommandView& command);
+Result<Reply> apply_resolve(const CommandView& command, Change& change);
 Result<> validate_txn_forget(const CommandView& command);
 Result<Reply> apply_txn_forget(const CommandView& command, Change& change);
 void prefetch_commit(const CommandView& command, StateMachine& state);
 void prefetch_prepare(const CommandView& command, StateMachine& state);
-void prefetch_settle(const CommandView& command, StateMachine& state);
+void prefetch_resolve(const CommandView& command, StateMachine& state);
 Result<Answer> read_transaction(StateMachine& state, const Query& query);
 Result<Answer> read_single_partition(StateMachine& state, const Query& query);
 Result<Answer> read_check(StateMachine& state, const Query& query);
 Result<Answer> read_barrier(StateMachine& state, const Query& query);
 
 // partitions.cc
-Result<> validate_reshape(const CommandView& command);
-Result<Reply> apply_reshape(const CommandView& command, Change& change);
+Result<> validate_split_merge(const CommandView& command);
+Result<Reply> apply_split_merge(const CommandView& command, Change& change);
 Result<Answer> read_content(StateMachine& state, const Query& query);
 Result<Answer> read_replicas(StateMachine& state, const Query& query);
 

@@ -32,7 +32,7 @@ class DumpedRows {
     make_record_row(position, head.version, Index(), 0, row_);
     make_record_value(
         {!head.alive, head.revision, head.version, head.fields, head.created, head.value},
-        kReshapeLevel, value_);
+        kSplitMergeLevel, value_);
     batch_.put(row_, value_);
   }
   std::string_view bytes() const { return batch_.bytes(); }
@@ -87,15 +87,15 @@ std::string encode_dump_page(const DumpPage& page) {
 
 std::string encode_dump_request(const DumpRequest& request) {
   return make_body([&](auto& builder) {
-    return dump::CreateAsk(builder, bytes_in(builder, request.from), request.below.value(),
-                           request.since.value(), request.history, request.bytes);
+    return dump::CreateRequest(builder, bytes_in(builder, request.from), request.below.value(),
+                               request.since.value(), request.history, request.bytes);
   });
 }
 
 std::optional<DumpRequest> decode_dump_request(std::string_view body) {
-  const auto table = Body<dump::Ask>::read(body);
+  const auto table = Body<dump::Request>::read(body);
   if (!table) return std::nullopt;
-  const dump::Ask& request = **table;
+  const dump::Request& request = **table;
   if (view_of(request.from()).size() > 8 * kKeyBytesMax) return std::nullopt;
   return DumpRequest{text_of(request.from()), Timestamp(request.below()),
                      Timestamp(request.since()), request.history(),
@@ -192,7 +192,7 @@ Result<Answer> read_dump(StateMachine& state, const Query& query) {
   const PositionRange range{page.from, page.below ? page.next + '\0' : page.next};
   const auto* intent = state.transactions().blocker_of(range, query.at);
   if (intent && !MUTANT(backup_passes_over_intents)) {
-    answer.obstacle = std::make_unique<BlockedRead>(
+    answer.blocked_read = std::make_unique<BlockedRead>(
         BlockedRead{encode_intent_owner(intent->first, intent->second), query});
     return answer;
   }

@@ -91,8 +91,8 @@ Result<Reply> apply_expire(const CommandView& command, Change& change) {
     }
     const LogTime deadline = found->fields.deadline;
     const bool over = deadline && (change.log_time() > deadline || MUTANT(keys_expire_early));
-    if (!over && !(found->alive && MUTANT(expiry_takes_what_was_written_anew))) {
-      SOMETIMES(key_written_anew_before_it_expired);
+    if (!over && !(found->alive && MUTANT(expiry_takes_rewritten_key))) {
+      SOMETIMES(key_rewritten_before_it_expired);
       continue;
     }
     if (!found->alive) {

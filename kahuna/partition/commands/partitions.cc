@@ -9,7 +9,7 @@
 namespace kahuna::partition {
 namespace {
 
-bool is_sound_content(const reshape::Content& content, const Descriptor& right) {
+bool is_sound_content(const split_merge::Content& content, const Descriptor& right) {
   bool sound =
       read_state_value(view_of(content.state())) && decode_merges(view_of(content.merges()));
   const bool whole = engine::WriteBatch::for_each_in(
@@ -21,7 +21,7 @@ bool is_sound_content(const reshape::Content& content, const Descriptor& right) 
   return sound && whole;
 }
 
-bool is_sound_reshape(CommandKind kind, const reshape::Reshape& request) {
+bool is_sound_split_merge(CommandKind kind, const split_merge::RangeCommand& request) {
   if (kind == kSplit)
     return request.child() != 0 && (!request.at() || is_boundary(view_of(request.at())));
   if (request.left_generation() == 0) return false;
@@ -32,14 +32,14 @@ bool is_sound_reshape(CommandKind kind, const reshape::Reshape& request) {
 
 }  // namespace
 
-Result<> validate_reshape(const CommandView& command) {
-  const auto body = Body<reshape::Reshape>::read(command.body);
-  if (body && is_sound_reshape(command.kind, **body)) return {};
+Result<> validate_split_merge(const CommandView& command) {
+  const auto body = Body<split_merge::RangeCommand>::read(command.body);
+  if (body && is_sound_split_merge(command.kind, **body)) return {};
   return fail(ErrorCode::kInvalid, "the split or merge is malformed");
 }
 
-Result<Reply> apply_reshape(const CommandView& command, Change& change) {
-  return change.reshape(command);
+Result<Reply> apply_split_merge(const CommandView& command, Change& change) {
+  return change.split_or_merge(command);
 }
 
 Result<Answer> read_content(StateMachine& state, const Query& query) {
@@ -51,8 +51,8 @@ Result<Answer> read_content(StateMachine& state, const Query& query) {
 Result<Answer> read_replicas(StateMachine& state, const Query&) {
   Answer answer;
   answer.body = make_body([&](auto& builder) {
-    return reshape::CreateReplicas(builder, bytes_in(builder, state.members()),
-                                   state.applied().index.value(), state.applied().term.value());
+    return split_merge::CreateReplicas(builder, bytes_in(builder, state.members()),
+                                       state.applied().index.value(), state.applied().term.value());
   });
   return answer;
 }

@@ -73,7 +73,7 @@ std::optional<SequenceValues> take(SequenceState& state, uint64_t count, bool as
   Wide left = room();
   if (left < count && !(as_many && left > 0)) {
     if (!state.cycle) return std::nullopt;
-    SOMETIMES(sequence_begins_anew);
+    SOMETIMES(sequence_restarts);
     state.next = state.increment > 0 || MUTANT(cycle_begins_at_the_minimum) ? state.min : state.max;
     state.exhausted = false;
     left = room();

@@ -24,7 +24,7 @@ std::unexpected<Error> too_wide() {
 }  // namespace
 
 bool earlier_reads_lie_in(const Descriptor& partition, std::string_view body) {
-  const auto local_read = Body<txn::Near>::read(body);
+  const auto local_read = Body<txn::LocalRead>::read(body);
   return !local_read ||
          std::ranges::all_of(all((*local_read)->earlier()),
                              [&](const txn::Read* read) { return has_read(partition, *read); });
@@ -77,7 +77,7 @@ Result<Answer> read_transaction(StateMachine& state, const Query& query) {
 
 // A transaction that reads several keys of one partition this way sees them all at the time of its last read.
 Result<Answer> read_single_partition(StateMachine& state, const Query& query) {
-  const auto body = Body<txn::Near>::read(query.body);
+  const auto body = Body<txn::LocalRead>::read(query.body);
   if (!body) return malformed();
   Answer answer;
   size_t rows = kRowsMax, ranges = 0;
@@ -92,7 +92,7 @@ Result<Answer> read_single_partition(StateMachine& state, const Query& query) {
     if (!has_read(state.descriptor(), *read))
       return fail(ErrorCode::kWrongPartition, "the keys belong to another partition");
     if (const auto* intent = state.transactions().blocker_of(range, kLatest)) {
-      answer.obstacle = std::make_unique<BlockedRead>(
+      answer.blocked_read = std::make_unique<BlockedRead>(
           BlockedRead{encode_intent_owner(intent->first, intent->second), query});
       return answer;
     }
@@ -109,7 +109,7 @@ Result<Answer> read_single_partition(StateMachine& state, const Query& query) {
       ASSIGN_OR_RETURN(const auto seen, state.seen(from, kLatest));
       if (read->revision() > kAnyRevision && is_same_record(seen, *read, state.level())) continue;
     }
-    SOMETIMES(near_transaction_is_overtaken);
+    SOMETIMES(local_transaction_is_overtaken);
     answer.body = make_body([&](auto& builder) {
       return txn::CreateChecked(builder, false, 0, 0, false, 0, 0,
                                 bytes_in(builder, first_key_at(from)));
@@ -173,7 +173,7 @@ Result<Answer> read_check(StateMachine& state, const Query& query) {
     }
     if (intent) SOMETIMES(check_meets_an_intent);
     if (intent && !MUTANT(check_passes_over_intents)) {
-      answer.obstacle = std::make_unique<BlockedRead>(
+      answer.blocked_read = std::make_unique<BlockedRead>(
           BlockedRead{encode_intent_owner(intent->first, intent->second), query});
       return answer;
     }

@@ -1,5 +1,5 @@
 // Transactions (partition/indexes/transactions.h). One within a partition is one command, `commit`. Others
-// take `prepare` in each partition, `decide` at the anchor, and `settle` and `txn-forget` after the
+// take `prepare` in each partition, `decide` at the anchor, and `resolve` and `txn-forget` after the
 // client's reply.
 //
 // The order of the checks in a function matters: the first that applies decides the reply.
@@ -293,14 +293,14 @@ Result<> write_intent(Change& change, const std::string& position, const Intent&
 }
 
 // Applies or discards the intent of `id` at that position.
-Result<> settle(Change& change, const std::string& position, const OperationId& id,
-                Timestamp commit) {
+Result<> resolve(Change& change, const std::string& position, const OperationId& id,
+                 Timestamp commit) {
   const Intent* intent = change.transactions().find(position);
-  if (!intent) SOMETIMES(intent_is_gone_when_it_is_settled);
+  if (!intent) SOMETIMES(intent_is_gone_when_resolved);
   if (!intent || name_of(intent->id) != name_of(id)) return {};
   const Intent its = change.transactions().take(position);
   if (commit) {
-    if (change.version() > commit) SOMETIMES(settled_behind_later_versions);
+    if (change.version() > commit) SOMETIMES(resolved_behind_later_versions);
     change.write_at(commit);
     ASSIGN_OR_RETURN(const Head* found, change.newest(position));
     // The key was not written since Prepare, unless a coordinator names invalid timestamps.
@@ -581,7 +581,7 @@ Result<Reply> apply_decide(const CommandView& command, Change& change) {
     record.since = change.log_time();
     for (const std::string& key : record.keys)
       if (const std::string position = position_of(key); change.owns(position))
-        RETURN_IF_ERROR(settle(change, position, id, commit));
+        RETURN_IF_ERROR(resolve(change, position, id, commit));
     change.transactions().put(std::move(record));
   }
   return outcome ? *std::move(outcome) : reply;
@@ -589,32 +589,32 @@ Result<Reply> apply_decide(const CommandView& command, Change& change) {
 
 // --- behind the answer ---
 
-Result<> validate_settle(const CommandView& command) {
-  const auto body = Body<txn::Settle>::read(command.body);
+Result<> validate_resolve(const CommandView& command) {
+  const auto body = Body<txn::Resolve>::read(command.body);
   if (!body) return malformed();
-  for (const txn::Settled* each : all((*body)->transactions()))
+  for (const txn::Resolution* each : all((*body)->transactions()))
     if (!each->id() || each->commit() % 2 != 0 || each->commit() >= kHeardMax) return malformed();
   return {};
 }
 
-void prefetch_settle(const CommandView& command, StateMachine& state) {
-  const auto body = Body<txn::Settle>::read(command.body);
-  for (const txn::Settled* each : all((*body)->transactions()))
+void prefetch_resolve(const CommandView& command, StateMachine& state) {
+  const auto body = Body<txn::Resolve>::read(command.body);
+  for (const txn::Resolution* each : all((*body)->transactions()))
     for (const txn::Key* key : all(each->keys()))
       state.prefetch(position_of(view_of(key->bytes())));
 }
 
-Result<Reply> apply_settle(const CommandView& command, Change& change) {
-  const auto body = Body<txn::Settle>::read(command.body);
+Result<Reply> apply_resolve(const CommandView& command, Change& change) {
+  const auto body = Body<txn::Resolve>::read(command.body);
   Reply reply{.outcome = Outcome::kDone};
-  for (const txn::Settled* each : all((*body)->transactions()))
+  for (const txn::Resolution* each : all((*body)->transactions()))
     for (const std::string& key : keys_in(each->keys())) {
       const std::string position = position_of(key);
       if (!change.owns(position))
         reply.outcome = Outcome::kOutOfRange;
       else
         RETURN_IF_ERROR(
-            settle(change, position, operation_in(*each->id()), Timestamp(each->commit())));
+            resolve(change, position, operation_in(*each->id()), Timestamp(each->commit())));
     }
   return reply;
 }

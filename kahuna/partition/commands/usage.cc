@@ -240,7 +240,7 @@ Result<Answer> read_usage(StateMachine& machine, const Query& query) {
     ASSIGN_OR_RETURN(page, walk_usage(state.engine, state.heads, descriptor.end, *usage,
                                       std::max(query.now, state.log_time)));
     if (auto blocked = block_on_intent(state.transactions, {page.from, page.next}, query))
-      return Answer{.obstacle = std::move(blocked)};
+      return Answer{.blocked_read = std::move(blocked)};
   }
   return Answer{.body = encode_usage_page(page)};
 }

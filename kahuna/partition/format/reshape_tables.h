@@ -8,14 +8,15 @@
 
 namespace kahuna::partition {
 
-inline flatbuffers::Offset<reshape::Range> range_in(flatbuffers::FlatBufferBuilder& builder,
-                                                    const Descriptor& descriptor) {
+inline flatbuffers::Offset<split_merge::Range> range_in(flatbuffers::FlatBufferBuilder& builder,
+                                                        const Descriptor& descriptor) {
   const auto start = bytes_in(builder, descriptor.start);
   const auto end = bytes_in(builder, descriptor.end);
-  return reshape::CreateRange(builder, descriptor.id.value(), descriptor.generation, start, end);
+  return split_merge::CreateRange(builder, descriptor.id.value(), descriptor.generation, start,
+                                  end);
 }
 
-inline Descriptor descriptor_of(const reshape::Range& range) {
+inline Descriptor descriptor_of(const split_merge::Range& range) {
   return {PartitionId(range.id()), range.generation(), text_of(range.start()),
           text_of(range.end())};
 }

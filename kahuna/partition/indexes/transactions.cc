@@ -139,10 +139,10 @@ const TransactionRecord* Transactions::record(const TransactionName& name) const
   return found == records_.end() ? nullptr : &found->second;
 }
 
-void Transactions::note_commits(std::string_view settle) {
-  const auto body = Body<txn::Settle>::read(settle);
+void Transactions::note_commits(std::string_view resolve) {
+  const auto body = Body<txn::Resolve>::read(resolve);
   if (!body) return;
-  for (const txn::Settled* each : all((*body)->transactions()))
+  for (const txn::Resolution* each : all((*body)->transactions()))
     for (const txn::Key* key : all(each->keys())) {
       const auto found = intents_.find(position_of(view_of(key->bytes())));
       if (found == intents_.end()) continue;

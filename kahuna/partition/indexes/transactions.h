@@ -1,7 +1,7 @@
 // A partition's open transactions: their intents (pending writes of keys), and the records of those
 // anchored here. The anchor is the first key that a transaction may write.
 //
-//   I1 a key has an intent from Prepare to Settle, and no other write to it succeeds meanwhile. The
+//   I1 a key has an intent from Prepare to Resolve, and no other write to it succeeds meanwhile. The
 //      transaction commits, if at all, above the version that the intent's entry drew;
 //   I2 a record names every key that its transaction writes, in any partition. It is removed when
 //      all their intents are resolved;
@@ -126,8 +126,8 @@ class Transactions {
   void add_write(const std::string& position, LaterWrite write) {
     intents_.at(position).later.push_back(std::move(write));
   }
-  // Sets Intent::commit from the body of a valid `settle`.
-  void note_commits(std::string_view settle);
+  // Sets Intent::commit from the body of a valid `resolve`.
+  void note_commits(std::string_view resolve);
   Intent take(const std::string& position);  // it must exist
   void put(TransactionRecord record);
   void forget(const TransactionName& name);

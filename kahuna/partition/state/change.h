@@ -80,7 +80,7 @@ class Change {
   virtual void reschedule_expiry(std::string_view position, const Head& found) = 0;
 
   // Executes a command of reshape.h.
-  virtual Result<Reply> reshape(const CommandView& command) = 0;
+  virtual Result<Reply> split_or_merge(const CommandView& command) = 0;
 
   // Starts a new ephemeral store for the partition.
   virtual void begin_ephemeral(EphemeralBegin how) = 0;

@@ -36,8 +36,8 @@ Result<> validate_view(const CommandView& command, SemanticLevel level) {
   const size_t values_max = kind->checks_itself ? 2 * kValueBytesMax : kValueBytesMax;
   // The options of a put take the room of an absent comparand, so that the largest value may expire too.
   constexpr size_t kOptionsBytesMax = 1024;
-  const bool body_is_free = level >= kReshapeLevel && command.kind == kPut && !command.if_value &&
-                            command.body.size() <= kOptionsBytesMax;
+  const bool body_is_free = level >= kSplitMergeLevel && command.kind == kPut &&
+                            !command.if_value && command.body.size() <= kOptionsBytesMax;
   if (command.value.size() + (body_is_free ? 0 : command.body.size()) > values_max)
     return too_large("value");
   if (command.if_value && command.if_value->size() > kValueBytesMax) return too_large("if_value");

@@ -47,15 +47,15 @@ std::optional<PositionRange> reach_of_lock(std::string_view body) {
 constexpr SemanticLevel kFirst = kFirstSemanticLevel, kThird = kBodiesLevel;
 
 // A command of reshape.h, or with `query` a query.
-constexpr Kind of_reshapes(CommandKind number, std::string_view name,
-                           decltype(Kind::read) query = nullptr) {
-  const bool writes = is_reshape(number);
+constexpr Kind of_split_merge(CommandKind number, std::string_view name,
+                              decltype(Kind::read) query = nullptr) {
+  const bool writes = is_split_merge(number);
   return {.number = number,
           .name = name,
           .permission = Permission::kAdmin,
-          .level = kReshapeLevel,
-          .validate = writes ? validate_reshape : nullptr,
-          .apply = writes ? apply_reshape : nullptr,
+          .level = kSplitMergeLevel,
+          .validate = writes ? validate_split_merge : nullptr,
+          .apply = writes ? apply_split_merge : nullptr,
           .read = query,
           .is_inner = writes,
           .is_durable = true,
@@ -370,13 +370,13 @@ constexpr std::array kKinds{
          .checks_itself = true,
          .is_of_nodes = true,
          .resolves_intents = true},
-    Kind{.number = kSettle,
+    Kind{.number = kResolve,
          .name = "settle",
          .permission = Permission::kAdmin,
          .level = kThird,
-         .validate = validate_settle,
-         .apply = apply_settle,
-         .prefetch = prefetch_settle,
+         .validate = validate_resolve,
+         .apply = apply_resolve,
+         .prefetch = prefetch_resolve,
          .is_durable = true,
          .checks_itself = true,
          .is_of_nodes = true,
@@ -459,12 +459,12 @@ constexpr std::array kKinds{
          .checks_itself = true,
          .is_of_nodes = true,
          .names_a_partition = true},
-    of_reshapes(kSplit, "split"),
-    of_reshapes(kFreeze, "freeze"),
-    of_reshapes(kUnfreeze, "unfreeze"),
-    of_reshapes(kAbsorb, "absorb"),
-    of_reshapes(kContent, "content", read_content),
-    of_reshapes(kReplicas, "replicas", read_replicas),
+    of_split_merge(kSplit, "split"),
+    of_split_merge(kFreeze, "freeze"),
+    of_split_merge(kUnfreeze, "unfreeze"),
+    of_split_merge(kAbsorb, "absorb"),
+    of_split_merge(kContent, "content", read_content),
+    of_split_merge(kReplicas, "replicas", read_replicas),
     of_keyspaces(kKeyspaceWrite, "keyspace-write"),
     of_keyspaces(kKeyspaceRead, "keyspace-read"),
     of_keyspaces(kKeyspaceAwait, "keyspace-await"),
@@ -482,7 +482,7 @@ constexpr std::array kKinds{
     Kind{.number = kDump,
          .name = "backup",
          .permission = Permission::kAdmin,
-         .level = kReshapeLevel,
+         .level = kSplitMergeLevel,
          .read = read_dump,
          .is_durable = true,
          .checks_itself = true,
@@ -532,7 +532,7 @@ Result<Answer> read(StateMachine& state, const Query& query) {
       if (found->second.commit && reads_key_at_snapshot(query))
         return read_committed(state, query, found->second);
       Answer answer;
-      answer.obstacle = std::make_unique<BlockedRead>(
+      answer.blocked_read = std::make_unique<BlockedRead>(
           BlockedRead{encode_intent_owner(found->first, found->second), query});
       return answer;
     }

@@ -88,9 +88,9 @@ struct Answer {
   ScanPage page;
   std::string body;
   std::optional<Reply> reply;  // of a command to an ephemeral store (node/memory/ephemeral.h)
-  std::unique_ptr<BlockedRead> obstacle;  // if set, all other fields are empty
-  Timestamp version;                      // of `read`: of the record, or of the key's deletion
-  bool uncertain = false;                 // set by the leader (node/memory/certain_versions.h)
+  std::unique_ptr<BlockedRead> blocked_read;  // if set, all other fields are empty
+  Timestamp version;                          // of `read`: of the record, or of the key's deletion
+  bool uncertain = false;                     // set by the leader (node/memory/certain_versions.h)
 };
 
 // Where a request names the user keys that it concerns.
@@ -164,7 +164,7 @@ inline constexpr CommandKind
     kEphemeralBegin = kind_of(RequestKind::EphemeralBegin),
     kEphemeralPart = kind_of(RequestKind::EphemeralPart), kCommit = kind_of(RequestKind::Commit),
     kPrepare = kind_of(RequestKind::Prepare), kDecide = kind_of(RequestKind::Decide),
-    kSettle = kind_of(RequestKind::Settle), kTxnForget = kind_of(RequestKind::TxnForget),
+    kResolve = kind_of(RequestKind::Resolve), kTxnForget = kind_of(RequestKind::TxnForget),
     kTxnShow = kind_of(RequestKind::TxnShow), kTxnCheck = kind_of(RequestKind::TxnCheck),
     kTxnLock = kind_of(RequestKind::TxnLock), kTxnUnlock = kind_of(RequestKind::TxnUnlock),
     kTxnRead = kind_of(RequestKind::TxnRead), kTxnConfirm = kind_of(RequestKind::TxnConfirm),
@@ -183,7 +183,7 @@ std::string dropping(const std::vector<std::string>& positions);
 
 // Ephemeral stores (node/memory/ephemeral.h): the command that begins the next store, and a part of a store
 // that another leader takes over. The parts come in order, and the last one is marked.
-enum class EphemeralBegin : uint8_t { kAnew = 0, kTakesOver = 1, kGoesOn = 2 };
+enum class EphemeralBegin : uint8_t { kStartsEmpty = 0, kTakesOver = 1, kGoesOn = 2 };
 std::string ephemeral_begin(EphemeralBegin how);
 std::string ephemeral_part(uint64_t number, bool is_last, std::string_view bytes);
 

@@ -9,7 +9,7 @@
 namespace kahuna::partition {
 namespace {
 
-RangeDecision evaluate_absorb(const reshape::Reshape& absorb, Descriptor own,
+RangeDecision evaluate_absorb(const split_merge::RangeCommand& absorb, Descriptor own,
                               const Merges& merges) {
   const Descriptor right = descriptor_of(*absorb.right());
   if (right.start <= own.start || (!own.end.empty() && right.start > own.end))
@@ -37,35 +37,35 @@ RangeDecision evaluate_absorb(const reshape::Reshape& absorb, Descriptor own,
 
 Command split_command(const Split& split) {
   return {.kind = kSplit, .body = make_body([&](auto& builder) {
-                            return reshape::CreateReshape(
+                            return split_merge::CreateRangeCommand(
                                 builder, split.generation, 0, split.child.value(),
                                 bytes_in(builder, split.at), split.by_load);
                           })};
 }
 
 Split read_split(std::string_view body) {
-  const auto read = Body<reshape::Reshape>::read(body);
-  const reshape::Reshape& split = **read;
+  const auto read = Body<split_merge::RangeCommand>::read(body);
+  const split_merge::RangeCommand& split = **read;
   return {split.generation(), PartitionId(split.child()), text_of(split.at()), split.by_load()};
 }
 
 Command freeze_command(const Descriptor& left, const Descriptor& right) {
   return {.kind = kFreeze, .body = make_body([&](auto& builder) {
-                             return reshape::CreateReshape(builder, right.generation,
-                                                           left.generation);
+                             return split_merge::CreateRangeCommand(builder, right.generation,
+                                                                    left.generation);
                            })};
 }
 
 Command unfreeze_command(uint64_t left_generation) {
   return {.kind = kUnfreeze, .body = make_body([&](auto& builder) {
-                               return reshape::CreateReshape(builder, 0, left_generation);
+                               return split_merge::CreateRangeCommand(builder, 0, left_generation);
                              })};
 }
 
 RangeDecision evaluate_split_or_merge(const CommandView& command, const Descriptor& own,
                                       const Merges& merges, bool has_transactions) {
-  const auto body = Body<reshape::Reshape>::read(command.body);
-  const reshape::Reshape& request = **body;
+  const auto body = Body<split_merge::RangeCommand>::read(command.body);
+  const split_merge::RangeCommand& request = **body;
   if (own.start < user_positions()) return {};  // meta
   if (command.kind == kAbsorb) return evaluate_absorb(request, own, merges);
   if (command.kind == kUnfreeze)

@@ -32,7 +32,7 @@ inline constexpr CommandKind kSplit = kind_of(RequestKind::Split),
 // Queries. kContent answers with the body of the `absorb` of a frozen partition, of at most Query::limit bytes.
 inline constexpr CommandKind kContent = kind_of(RequestKind::Content),
                              kReplicas = kind_of(RequestKind::Replicas);
-constexpr bool is_reshape(CommandKind kind) {
+constexpr bool is_split_merge(CommandKind kind) {
   return kind >= kSplit && kind <= kAbsorb;
 }
 

@@ -109,7 +109,7 @@ struct StateMachine::State {
   Watermark stamp_of(Timestamp of) const {
     return level > kFirstSemanticLevel ? last : Watermark(of.value());
   }
-  Record told(const Head& head) const {
+  Record public_record(const Head& head) const {
     Record record = record_of(head);
     record.stamp = stamp_of(head.version);
     return record;
@@ -125,19 +125,19 @@ struct StateMachine::State {
   // Splits and merges (state_reshape.cc).
   Merges merges;
   bool merges_unsaved = false, merges_saving = false;
-  std::optional<Reshaped> reshaped;  // by the last entry
-  engine::WriteBatch split_rows;     // of a split or merge that is not collected yet
-  std::function<bool(const Descriptor&)> may_reshape;
+  std::optional<RangeChange> range_change;  // by the last entry
+  engine::WriteBatch split_rows;            // of a split or merge that is not collected yet
+  std::function<bool(const Descriptor&)> may_split_or_merge;
 
   bool must_wait(const CommandView& command) const;
-  Result<Reply> reshape(const CommandView& command, Index index, Timestamp drawn);
+  Result<Reply> split_or_merge(const CommandView& command, Index index, Timestamp drawn);
   Result<> split(const Descriptor& child, Index index);
   void write_child(const Descriptor& child, Index index,
                    std::shared_ptr<const OperationTable> shared);
-  void absorb(const reshape::Content& content, const Descriptor& right);
+  void absorb(const split_merge::Content& content, const Descriptor& right);
   void absorb_records(std::string_view rows, LogTime their_time);
   void absorb_operations(std::string_view packed, Watermark their_last);
-  void collect_reshapes(engine::WriteBatch& batch);
+  void collect_range_changes(engine::WriteBatch& batch);
 };
 
 }  // namespace kahuna::partition

@@ -92,8 +92,8 @@ class StateMachine::Applying final : public Change {
     return state_.limits.revisions_never_go_back || is_lock(at) ? state_.first_token : Revision(0);
   }
   bool is_restored() const override { return state_.first_token.value() >= kTokenFloorMin; }
-  Result<Reply> reshape(const CommandView& command) override {
-    return state_.reshape(command, entry_.index, version());
+  Result<Reply> split_or_merge(const CommandView& command) override {
+    return state_.split_or_merge(command, entry_.index, version());
   }
   // It depends on the log alone whether one was lost; what was left is in memory, and may be gone here.
   Transactions& transactions() override { return state_.transactions; }
@@ -322,7 +322,7 @@ Timestamp StateMachine::State::draw_version(const CommandView& command, Watermar
 
 Result<Reply> StateMachine::State::execute(const CommandView& command, const raft::Entry& entry) {
   const Kind& kind = *find_kind(command.kind);
-  if (merges.frozen_for != 0 && !is_reshape(command.kind) && !MUTANT(frozen_partition_writes))
+  if (merges.frozen_for != 0 && !is_split_merge(command.kind) && !MUTANT(frozen_partition_writes))
     return Reply{.outcome = Outcome::kOutOfRange};
   if (kind.is_inner) {
     Applying change(*this, entry, {}, draw_version(command, last), last);
@@ -454,10 +454,10 @@ Result<Reply> StateMachine::apply(const raft::Entry& entry) {
     return fail(ErrorCode::kVersion, "an entry needs a newer version of this program");
   Reply reply;
   state.changed.clear();
-  state.reshaped.reset();
+  state.range_change.reset();
   if (entry.kind == raft::EntryKind::kCommand) {
     if (auto command = state.command_of(entry)) {
-      if (is_reshape(command->kind) && state.must_wait(*command))
+      if (is_split_merge(command->kind) && state.must_wait(*command))
         return fail(ErrorCode::kInUse, "another replica on this node has a part of the range");
       state.level = std::max(state.level, entry.level);
       state.log_time = std::max(state.log_time, command->log_time);
@@ -522,7 +522,7 @@ void StateMachine::State::collect_forgotten(const std::set<std::string>& forgott
 
 void StateMachine::collect(WriteBatch& batch) {
   State& state = *state_;
-  state.collect_reshapes(batch);
+  state.collect_range_changes(batch);
   std::set<std::string> forgotten;
   state.heads.collect(state.limits.revisions, [&](std::string_view position, const Head& head) {
     if (head.revision.value() < 0) return forgotten.emplace(position), void();
@@ -638,8 +638,8 @@ Result<bool> StateMachine::derive(size_t records) {
   // Counts that were made anew are saved, so that a restart does not repeat the work.
   return counts ? state.derived.counts.total().has_value() : walks;
 }
-void StateMachine::note_commits(std::string_view settle) {
-  state_->transactions.note_commits(settle);
+void StateMachine::note_commits(std::string_view resolve) {
+  state_->transactions.note_commits(resolve);
 }
 const Transactions& StateMachine::transactions() const {
   return state_->transactions;

@@ -84,7 +84,7 @@ struct Limits {
 };
 
 // A split or a merge (reshape.h), as the partition on the left has applied it.
-struct Reshaped {
+struct RangeChange {
   bool is_split = false;
   Descriptor right;  // the child, or the partition that was absorbed
   Index
@@ -111,7 +111,7 @@ class StateMachine {
   // Loads last stamp, floor, log time and operation records from the engine. The engine outlives
   // it. kDamaged: a row is malformed; kVersion: of a newer format. `table_seed`: what clients
   // cannot know, so that they cannot choose keys that meet in our hash tables; it changes no
-  // answer. A new child takes Reshaped::operations as `inherited`, and need not read them.
+  // answer. A new child takes RangeChange::operations as `inherited`, and need not read them.
   static Result<StateMachine> open(engine::Engine& engine, Descriptor descriptor,
                                    Limits limits = Limits(), uint64_t table_seed = 0,
                                    const OperationTable* inherited = nullptr);
@@ -137,14 +137,14 @@ class StateMachine {
   // and the function must say no until that is saved.
   void confirm_before_range_changes(std::function<bool(const Descriptor& next)> may);
   // Of the last entry applied; null: it was no split and no merge.
-  const Reshaped* reshaped() const;
+  const RangeChange* range_change() const;
   bool is_frozen() const;
   // Whether the records take at most so many bytes, all versions counted. Reads no more than that.
   Result<bool> is_smaller_than(size_t bytes);
   // The body of the `absorb` of this frozen partition. It cancels the merge if the content exceeds `bytes_max`.
   // kUnavailable: the partition is not frozen, or not saved since.
   Result<std::string> frozen_content(size_t bytes_max);
-  // A child is given Reshaped::ephemeral.
+  // A child is given RangeChange::ephemeral.
   void inherit_ephemeral(std::vector<std::string> parts);
 
   // What the last entry applied has written. Valid until the next one is.
@@ -221,7 +221,7 @@ class StateMachine {
 
   // --- transactions ---
   const Transactions& transactions() const;
-  void note_commits(std::string_view settle);  // as in Transactions
+  void note_commits(std::string_view resolve);  // as in Transactions
   // The recorded reply of an operation.
   std::optional<Reply> executed(const OperationId& id) const;
   bool is_too_old(const OperationId& id) const { return id.birth < floor(); }

@@ -100,7 +100,7 @@ Result<std::optional<Record>> StateMachine::get(std::string_view key, Timestamp 
   if (!state.descriptor.contains(position))
     return fail(ErrorCode::kWrongPartition, "the key belongs to another partition");
   ASSIGN_OR_RETURN(const Head head, state.head_at(position, at));
-  return head.alive ? std::optional(state.told(head)) : std::nullopt;
+  return head.alive ? std::optional(state.public_record(head)) : std::nullopt;
 }
 
 Result<std::optional<std::string_view>> StateMachine::page(std::string_view name, Revision of_key) {
@@ -151,7 +151,7 @@ Result<std::optional<Record>> StateMachine::record_at(const std::string& positio
   if (!state.descriptor.contains(position))
     return fail(ErrorCode::kWrongPartition, "the lease belongs to another partition");
   ASSIGN_OR_RETURN(const Head* head, state.head(position));
-  return head->alive ? std::optional(state.told(*head)) : std::nullopt;
+  return head->alive ? std::optional(state.public_record(*head)) : std::nullopt;
 }
 
 Result<> StateMachine::visit(
@@ -160,7 +160,7 @@ Result<> StateMachine::visit(
   State& state = *state_;
   return visit_live_records(state.engine, state.heads, state.gaps, range,
                             [&](std::string_view position, const Head& head) {
-                              return visit(position, state.told(head));
+                              return visit(position, state.public_record(head));
                             });
 }
 
@@ -199,7 +199,7 @@ Result<std::vector<Version>> StateMachine::history(std::string_view key, Revisio
     if (head.revision > from) return true;
     if (versions.size() == limit || bytes > kScanBytesMax) return false;
     bytes += head.value.size();
-    versions.push_back({head.alive, state.told(head)});
+    versions.push_back({head.alive, state.public_record(head)});
     return true;
   };
   // What is pinned is newer than the engine's rows, or among them.

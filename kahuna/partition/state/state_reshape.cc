@@ -14,16 +14,16 @@ namespace kahuna::partition {
 bool StateMachine::State::must_wait(const CommandView& command) const {
   const auto next =
       evaluate_split_or_merge(command, descriptor, merges, !transactions.empty()).next;
-  return next && *next != descriptor && may_reshape && !may_reshape(*next);
+  return next && *next != descriptor && may_split_or_merge && !may_split_or_merge(*next);
 }
 
-Result<Reply> StateMachine::State::reshape(const CommandView& command, Index index,
-                                           Timestamp drawn) {
+Result<Reply> StateMachine::State::split_or_merge(const CommandView& command, Index index,
+                                                  Timestamp drawn) {
   auto [outcome, next] =
       evaluate_split_or_merge(command, descriptor, merges, !transactions.empty());
   if (!next) return Reply{.outcome = outcome};
-  const auto body = Body<reshape::Reshape>::read(command.body);
-  const reshape::Reshape& request = **body;
+  const auto body = Body<split_merge::RangeCommand>::read(command.body);
+  const split_merge::RangeCommand& request = **body;
   const Descriptor before = std::exchange(descriptor, *std::move(next));
   descriptor_saved = false;
   merges_unsaved = true;
@@ -54,8 +54,8 @@ Result<> StateMachine::State::split(const Descriptor& child, Index index) {
   write_child(child, index, shared);
   std::erase_if(merges.absorbed, [&](const Descriptor& each) { return each.start > child.start; });
   merges.shifts.end_at(child.start);
-  reshaped = {.is_split = true, .right = child, .index = index, .operations = shared};
-  if (ephemeral_left && ephemeral_whole) reshaped->ephemeral = ephemeral_parts;
+  range_change = {.is_split = true, .right = child, .index = index, .operations = shared};
+  if (ephemeral_left && ephemeral_whole) range_change->ephemeral = ephemeral_parts;
   return {};
 }
 
@@ -73,7 +73,7 @@ void StateMachine::State::write_child(const Descriptor& child, Index index,
                          }});
   }
   StateRow state = state_now();
-  if (MUTANT(child_begins_its_time_anew)) state.log_time = {};
+  if (MUTANT(child_resets_its_time)) state.log_time = {};
   if (MUTANT(child_forgets_the_floor)) state.floor = {};
   if (MUTANT(child_forgets_ephemeral_losses)) state.ephemeral_begins = 0;
   if (MUTANT(child_forgets_the_first_token)) state.first_token = Revision(0);
@@ -129,17 +129,17 @@ Result<std::string> StateMachine::frozen_content(size_t bytes_max) {
   make_state_value(state.state_now(), state.value);
   const auto encode = [&](bool cancels, std::string_view operations = {}) {
     return make_body([&](auto& builder) {
-      flatbuffers::Offset<reshape::Content> content;
+      flatbuffers::Offset<split_merge::Content> content;
       if (!cancels) {
         const auto its_rows = bytes_in(builder, rows.bytes());
         const auto its_state = bytes_in(builder, state.value);
         const auto its_merges = bytes_in(builder, encode_merges(state.merges));
         content =
-            reshape::CreateContent(builder, its_rows, its_state, its_merges, horizon.value(),
-                                   state.applied.index.value(), bytes_in(builder, operations));
+            split_merge::CreateContent(builder, its_rows, its_state, its_merges, horizon.value(),
+                                       state.applied.index.value(), bytes_in(builder, operations));
       }
-      return reshape::CreateReshape(builder, 0, state.merges.frozen_for, 0, 0, false,
-                                    range_in(builder, state.descriptor), content);
+      return split_merge::CreateRangeCommand(builder, 0, state.merges.frozen_for, 0, 0, false,
+                                             range_in(builder, state.descriptor), content);
     });
   };
   std::string body = encode(/*cancels=*/false);
@@ -152,7 +152,7 @@ Result<std::string> StateMachine::frozen_content(size_t bytes_max) {
   return encode(/*cancels=*/true);
 }
 
-void StateMachine::State::absorb(const reshape::Content& content, const Descriptor& right) {
+void StateMachine::State::absorb(const split_merge::Content& content, const Descriptor& right) {
   SOMETIMES(partition_absorbs_another);
   const StateRow theirs = *read_state_value(view_of(content.state()));
   heads.drop_from(right.start);
@@ -175,7 +175,7 @@ void StateMachine::State::absorb(const reshape::Content& content, const Descript
   if (level >= kDeadlineShiftLevel && !MUTANT(merge_changes_identities))
     merges.shifts.append(right.start, earlier.shifts,
                          log_time.value() + kRoundingMs - theirs.log_time.value());
-  reshaped = {.right = right, .index = Index(content.index())};
+  range_change = {.right = right, .index = Index(content.index())};
 }
 
 void StateMachine::State::absorb_operations(std::string_view packed, Watermark their_last) {
@@ -224,7 +224,7 @@ void StateMachine::State::absorb_records(std::string_view rows, LogTime their_ti
 
 // --- both ---
 
-void StateMachine::State::collect_reshapes(engine::WriteBatch& batch) {
+void StateMachine::State::collect_range_changes(engine::WriteBatch& batch) {
   if (!std::exchange(merges_unsaved, false)) return;
   merges_saving = true;
   batch.append(std::exchange(split_rows, {}));
@@ -235,11 +235,11 @@ void StateMachine::State::collect_reshapes(engine::WriteBatch& batch) {
 }
 
 void StateMachine::confirm_before_range_changes(std::function<bool(const Descriptor&)> may) {
-  state_->may_reshape = std::move(may);
+  state_->may_split_or_merge = std::move(may);
 }
 
-const Reshaped* StateMachine::reshaped() const {
-  return state_->reshaped ? &*state_->reshaped : nullptr;
+const RangeChange* StateMachine::range_change() const {
+  return state_->range_change ? &*state_->range_change : nullptr;
 }
 
 bool StateMachine::is_frozen() const {

@@ -129,7 +129,7 @@ void AimedCrashes::on_repartitioning(size_t node) {
     if (each != node && !hits_all) continue;
     world_.call_at(world_.now() + wait, [this, each, kind, start = nodes_[each].starts] {
       if (run_.is_calm() || !nodes_.still_runs(each, start) || nodes_[each].frozen) return;
-      SOMETIMES(sim_crashes_a_node_that_reshapes);
+      SOMETIMES(sim_crashes_a_repartitioning_node);
       nodes_.crash(each, kind);
       nodes_.restart_later(each);
     });

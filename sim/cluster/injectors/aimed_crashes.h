@@ -39,7 +39,7 @@ class AimedCrashes {
   // The crashes that are left.
   size_t crashes_installing_ = options_.crashes_installing;
   size_t crashes_flushing_ = options_.engine == EngineKind::kRocks ? options_.crashes_flushing : 0;
-  size_t crashes_repartitioning_ = options_.reshapes.crashes;
+  size_t crashes_repartitioning_ = options_.repartitions.crashes;
   size_t deposed_lose_state_ = options_.deposed_lose_state;
 };
 

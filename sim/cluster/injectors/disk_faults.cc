@@ -23,7 +23,7 @@ node::BootCounters counters_in(const DiskImage& image) {
 }  // namespace
 
 bool DiskFaults::may_harm() {
-  if (members_.changed() || options_.reshapes.thin) return false;
+  if (members_.changed() || options_.repartitions.thin) return false;
   bool has_risen = harmed_ || !options_.upgrades;
   for (size_t node = 0; node < nodes_.size() && !has_risen; ++node) {
     const partition::StateMachine* meta = nodes_.state(node, node::kMetaPartition);
@@ -69,7 +69,7 @@ std::optional<std::string> DiskFaults::damage_journal_of(size_t node, Damage how
   JournalDamage damage{
       .how = how,
       .spares_newest = node + 1 != options_.rots &&
-                       (atlas_.mode() == FaultAtlas::Mode::kOff || options_.reshapes.on)};
+                       (atlas_.mode() == FaultAtlas::Mode::kOff || options_.repartitions.on)};
   if (atlas_.mode() == FaultAtlas::Mode::kPlaces)
     damage.may_lose = [&](const auto& ranges) { return atlas_.take_entries(node, ranges); };
   else if (!atlas_.take(node))
@@ -211,7 +211,7 @@ void DiskFaults::damage_founder(size_t node, uint64_t how) {
 void DiskFaults::reinstall_if_due(size_t node) {
   Slot& slot = slots_[node];
   if (!std::exchange(slot.awaits_wipe, false)) return;
-  SOMETIMES(sim_founder_begins_anew);
+  SOMETIMES(sim_founder_starts_empty);
   slot.was_reinstalled = true;
   slot.damaged = slot.engine_damaged = false;
   nodes_.empty_directory(node);

@@ -99,8 +99,8 @@ class DiskFaults {
   const Members& members_;
   RandomStream imaging_ = world_.random("images");
   // Any three nodes may come to be the voters of a partition.
-  FaultAtlas atlas_{options_.atlas,
-                    options_.reshapes.on ? std::min<size_t>(options_.nodes, 3) : options_.nodes};
+  FaultAtlas atlas_{options_.atlas, options_.repartitions.on ? std::min<size_t>(options_.nodes, 3)
+                                                             : options_.nodes};
   std::vector<Slot> slots_{options_.nodes};
   uint64_t rotten_ = 0;
   bool harmed_ = false, damaged_ = false, rolled_back_ = false;

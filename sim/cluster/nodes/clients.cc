@@ -24,8 +24,8 @@ void Clients::start(const std::vector<Address>& nodes) {
       ClientDriver::Patience timeouts{workload_.workload.timeout,
                                       workload_.workload.attempt_timeout};
       if (i == checker_) timeouts = {Duration::seconds(30), Duration::seconds(3)};
-      if (i == checker_ && options_.judge_timeout.nanos() > 0)
-        timeouts = {options_.judge_timeout, options_.judge_timeout + Duration::seconds(1)};
+      if (i == checker_ && options_.check_timeout.nanos() > 0)
+        timeouts = {options_.check_timeout, options_.check_timeout + Duration::seconds(1)};
       clients_[i].driver = std::make_unique<ClientDriver>(host, workload_, nodes, i, timeouts);
     });
   }
@@ -34,7 +34,7 @@ void Clients::start(const std::vector<Address>& nodes) {
 void Clients::run(const std::vector<std::string>& keys) {
   for (size_t i = 0; i < checker_; ++i)
     world_.in_turn(clients_[i].handle, [this, i] { clients_[i].driver->run(); });
-  if (options_.judge_timeout.nanos() == 0) return;
+  if (options_.check_timeout.nanos() == 0) return;
   world_.in_turn(checker_handle(), [&] {
     for (const std::string& key : keys) checker().get(key, {});
   });

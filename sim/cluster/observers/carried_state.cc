@@ -60,9 +60,9 @@ CarriedState::Violation CarriedState::on_apply(const raft::Entry& entry,
                                                partition::StateMachine& state) {
   constexpr uint64_t kEntriesForOneIntent = 7;
   if (state.is_frozen()) frozen_[state.descriptor().id] = {entry.index, state.operation_records()};
-  if (const partition::Reshaped* reshaped = state.reshaped()) {
-    if (!reshaped->is_split) return check_merge(entry, state);
-    if (const auto marks = marks_of(state)) children_[reshaped->right.id] = *marks;
+  if (const partition::RangeChange* range_change = state.range_change()) {
+    if (!range_change->is_split) return check_merge(entry, state);
+    if (const auto marks = marks_of(state)) children_[range_change->right.id] = *marks;
   }
   if (entry.index.value() % kEntriesForOneIntent != 0) return std::nullopt;
   return reload_an_intent(state, entry.index.value() / kEntriesForOneIntent);
@@ -92,15 +92,15 @@ CarriedState::Violation CarriedState::check_marks(partition::StateMachine& state
 
 CarriedState::Violation CarriedState::check_merge(const raft::Entry& entry,
                                                   partition::StateMachine& state) const {
-  const auto body = Body<reshape::Reshape>::read(
+  const auto body = Body<split_merge::RangeCommand>::read(
       partition::read_command(entry.payload.view(), entry.level)->body);
-  const reshape::Content& content = *(*body)->content();
+  const split_merge::Content& content = *(*body)->content();
   const partition::StateRow theirs = *partition::read_state_value(view_of(content.state()));
-  const partition::Descriptor& right = state.reshaped()->right;
+  const partition::Descriptor& right = state.range_change()->right;
 
   const auto carried = partition::unpack_operations(view_of(content.operations()));
   if (const auto frozen = frozen_.find(right.id);
-      carried && frozen != frozen_.end() && frozen->second.index == state.reshaped()->index &&
+      carried && frozen != frozen_.end() && frozen->second.index == state.range_change()->index &&
       carried->records.size() < frozen->second.operations && state.floor() <= theirs.floor)
     return "a merge has left replies behind, and still accepts their request ids";
 

@@ -62,11 +62,11 @@ void Deadlines::applied(PartitionId id, Index index, const partition::StateMachi
   group.applied = index;
   for (const auto& change : state.changed())
     group.set(change.position, change.alive ? change.deadline : LogTime());
-  const partition::Reshaped* reshaped = state.reshaped();
-  if (!reshaped || !reshaped->is_split) return;
-  Group& child = groups_[reshaped->right.id];
+  const partition::RangeChange* range_change = state.range_change();
+  if (!range_change || !range_change->is_split) return;
+  Group& child = groups_[range_change->right.id];
   child.applied = index;
-  const std::map moved(group.by_position.lower_bound(reshaped->right.start),
+  const std::map moved(group.by_position.lower_bound(range_change->right.start),
                        group.by_position.end());
   for (const auto& [position, deadline] : moved) {
     child.set(position, deadline);

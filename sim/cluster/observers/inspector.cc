@@ -62,7 +62,7 @@ std::vector<PartitionId> Inspector::hosted_by(const std::vector<size_t>& nodes) 
   if (beyond_repair(node::kMetaPartition, nodes)) return hosted;
   for (const PartitionId id : lineage_.living()) {
     if (id == node::kMetaPartition) continue;
-    if (options_.reshapes.on) {  // misplaced() checks the places
+    if (options_.repartitions.on) {  // misplaced() checks the places
       hosted.push_back(id);
       continue;
     }
@@ -200,12 +200,12 @@ std::string Inspector::describe() const {
             s.quiet       ? ", quiet"
             : s.stateless ? ", its state is being replaced"
                           : "",
-            !members_.changed() && !options_.reshapes.on
+            !members_.changed() && !options_.repartitions.on
                 ? ""
                 : fmt::format(", voters{}, outgoing{}, learners{}", names(s.configuration->voters),
                               names(s.configuration->outgoing), names(s.configuration->learners)));
         if (const partition::StateMachine* held = nodes_[node].node->state(id);
-            held && options_.reshapes.on)
+            held && options_.repartitions.on)
           text += fmt::format(", generation {}{}{}", held->descriptor().generation,
                               held->is_frozen() ? ", frozen" : "",
                               lineage_.life(id).absorbed ? ", absorbed" : "");
@@ -239,7 +239,7 @@ bool Inspector::is_harmed() const {
 }
 
 bool Inspector::reports_damage() const {
-  if (options_.reshapes.on && !is_harmed()) return false;  // new replicas have no state either
+  if (options_.repartitions.on && !is_harmed()) return false;  // new replicas have no state either
   for (const size_t node : nodes_.all()) {
     if (disks_[node].lost) return true;
     if (!nodes_.is_ready(node)) continue;
@@ -283,7 +283,7 @@ bool Inspector::beyond_repair(PartitionId id, const std::vector<size_t>& nodes) 
     replicas.push_back(replica);
     if (replica->is_whole() && !replica->status().stateless) whole.push_back(replica);
   }
-  if (can_elect(whole) || (options_.reshapes.on && !is_harmed())) return false;
+  if (can_elect(whole) || (options_.repartitions.on && !is_harmed())) return false;
   auto has = [](const raft::Replica& replica, raft::LogPosition position) {
     raft::Status status = replica.status();
     if (position.index <= status.base.index) return !status.stateless;

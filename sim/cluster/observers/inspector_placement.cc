@@ -33,7 +33,8 @@ std::optional<std::string> first_row_of(engine::Engine& engine, const Lineage::L
 
 bool Inspector::belongs(size_t node, PartitionId id) const {
   const Lineage::Life& life = lineage_.life(id);
-  return !options_.reshapes.on || (!life.absorbed && life.members.contains({nodes_[node].id, 1}));
+  return !options_.repartitions.on ||
+         (!life.absorbed && life.members.contains({nodes_[node].id, 1}));
 }
 
 // Any member may stand in for a named node that was removed.
@@ -116,7 +117,7 @@ bool Inspector::members_settled() const {
     (members_[node].learns ? members.learners : members.voters)
         .push_back({disks_[node].lost ? nodes_[node].id : nodes_[node].node->id(), 1});
   }
-  if (options_.reshapes.on) return !misplaced();
+  if (options_.repartitions.on) return !misplaced();
   std::sort(members.voters.begin(), members.voters.end());
   std::sort(members.learners.begin(), members.learners.end());
   for (const size_t node : nodes_.all()) {
@@ -133,12 +134,12 @@ bool Inspector::members_settled() const {
 
 bool Inspector::can_spare_a_node() const {
   if (has_garbled_log()) return false;
-  if (!options_.reshapes.on) return true;
+  if (!options_.repartitions.on) return true;
   const auto is_safe = [](const raft::Configuration& members) {
     return members.voters.size() >= kSafeVoters &&
            (members.outgoing.empty() || members.outgoing.size() >= kSafeVoters);
   };
-  if (options_.reshapes.thin) return false;
+  if (options_.repartitions.thin) return false;
   return std::ranges::all_of(lineage_.living(), [&](PartitionId id) {
     // A configuration is in force from when it is in a log, before it is applied.
     for (const size_t node : nodes_.all())

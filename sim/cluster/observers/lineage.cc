@@ -42,13 +42,13 @@ Lineage::Wrong Lineage::advance(Life& life, const Look& look) {
   life.applied = look.index;
   if (look.frozen && look.is_active) return "the frozen partition writes, or has intents";
   const partition::Descriptor& before = life.range();
-  if (look.range == before && look.frozen == life.frozen() && !look.reshaped) return {};
+  if (look.range == before && look.frozen == life.frozen() && !look.range_change) return {};
   if (life.absorbed) return "the partition goes on after it was absorbed";
   if (look.range.start != before.start) return "the start has moved";
   if (look.range != before && look.range.generation <= before.generation)
     return "the generation has not risen";
-  if (look.reshaped) {
-    if (Wrong wrong = look.reshaped->is_split ? split(life, look) : absorb(life, look))
+  if (look.range_change) {
+    if (Wrong wrong = look.range_change->is_split ? split(life, look) : absorb(life, look))
       return wrong;
   } else if (look.range.end != before.end) {
     return "the end has moved without a split or a merge";
@@ -58,7 +58,7 @@ Lineage::Wrong Lineage::advance(Life& life, const Look& look) {
 }
 
 Lineage::Wrong Lineage::split(const Life& parent, const Look& look) {
-  const partition::Descriptor &before = parent.range(), &child = look.reshaped->right;
+  const partition::Descriptor &before = parent.range(), &child = look.range_change->right;
   if (lives_.contains(child.id)) return fmt::format("the id {} is used twice", child.id.value());
   if (child.start != look.range.end || child.end != before.end || child.start == before.start ||
       !before.contains(child.start))
@@ -75,7 +75,7 @@ Lineage::Wrong Lineage::absorb(const Life& left, const Look& look) {
   const auto neighbour = starts_.upper_bound(left.range().start);
   if (neighbour == starts_.end()) return "the last partition absorbs another";
   Life& right = lives_.at(neighbour->second);
-  if (right.range() != look.reshaped->right || look.range.end != right.range().end)
+  if (right.range() != look.range_change->right || look.range.end != right.range().end)
     return "the absorbed range is not that of the right neighbour";
   if (!right.frozen()) return "the absorbed neighbour is not frozen";
   if (look.range.generation <= right.range().generation)

@@ -21,7 +21,7 @@
 namespace kahuna::sim {
 
 // A move is a change of the voters of a user partition.
-struct ReshapeCounts {
+struct RepartitionCounts {
   uint64_t splits = 0, merges = 0, moves = 0;
 };
 
@@ -39,7 +39,7 @@ class Lineage {
     Index index;
     const partition::Descriptor& range;
     bool frozen = false;
-    const partition::Reshaped* reshaped = nullptr;
+    const partition::RangeChange* range_change = nullptr;
     bool is_active = false;  // the entry has written, or the state has intents
   };
   struct Life {
@@ -71,7 +71,7 @@ class Lineage {
   const Life& life(PartitionId id) const { return lives_.at(id); }
   std::vector<PartitionId> living() const;  // ascending; meta is the first
   PartitionId owner_of(const std::string& position) const;
-  const ReshapeCounts& counts() const { return counts_; }
+  const RepartitionCounts& counts() const { return counts_; }
 
  private:
   Wrong advance(Life& life, const Look& look);
@@ -81,7 +81,7 @@ class Lineage {
   std::map<PartitionId, Life> lives_;
   std::map<std::string, PartitionId> starts_;                            // of the living partitions
   std::map<size_t, std::map<PartitionId, partition::Descriptor>> held_;  // by node
-  ReshapeCounts counts_;
+  RepartitionCounts counts_;
 };
 
 }  // namespace kahuna::sim

@@ -32,7 +32,7 @@ class Observers::Watcher final : public node::Observer {
 
   void on_step(const raft::Replica& replica) override {
     for (ClusterListener* listener : all_.listeners_) listener->step(node_, replica);
-    if (all_.options_.reshapes.on && replica.status().stateless)
+    if (all_.options_.repartitions.on && replica.status().stateless)
       all_.lineage_.lost_state(node_, replica.group());
     // It begins anew with less than it promised: what it may not do then shows in what it sends.
     if (all_.disks_[node_].forgot) return;
@@ -80,7 +80,7 @@ class Observers::Watcher final : public node::Observer {
     if (state.applied().index == all_.lineage_.life(group).base()) {
       if (const auto digest = const_cast<partition::StateMachine&>(state).digest())
         check_lineage(all_.lineage_.begins_with(node_, group, digest->low()));
-      on_moment(Moment::kBirth);
+      on_moment(Moment::kOpenChild);
     }
     all_.applies_.goes_on(node_, group, state.applied().index);
     if (auto violation =
@@ -139,18 +139,18 @@ class Observers::Watcher final : public node::Observer {
     if (all_.run_.violation()) return;
     Lineage& lineage = all_.lineage_;
     const Lineage::Life& life = lineage.life(group);
-    const partition::Reshaped* reshaped = state.reshaped();
+    const partition::RangeChange* range_change = state.range_change();
     if (entry.kind == raft::EntryKind::kConfiguration)
       lineage.configured(group, entry.index, *raft::decode_configuration(entry.payload.view()));
-    if (reshaped && reshaped->is_split && entry.index > life.applied) {
-      all_.invariants_.born(reshaped->right.id, entry.index, life.members);
-      all_.log_times_.born(reshaped->right.id, group, entry.index);
+    if (range_change && range_change->is_split && entry.index > life.applied) {
+      all_.invariants_.born(range_change->right.id, entry.index, life.members);
+      all_.log_times_.born(range_change->right.id, group, entry.index);
     }
     const bool is_active = !state.changed().empty() || !state.transactions().empty();
     check_lineage(lineage.applied(
-        node_, {entry.index, state.descriptor(), state.is_frozen(), reshaped, is_active}));
-    if (reshaped)
-      on_moment(reshaped->is_split ? Moment::kSplit : Moment::kAbsorb);
+        node_, {entry.index, state.descriptor(), state.is_frozen(), range_change, is_active}));
+    if (range_change)
+      on_moment(range_change->is_split ? Moment::kSplit : Moment::kAbsorb);
     else if (state.is_frozen() && life.shapes.contains(entry.index))
       on_moment(Moment::kFreeze);
   }

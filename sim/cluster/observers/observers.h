@@ -13,7 +13,7 @@
 namespace kahuna::sim {
 
 // A step of a replica in a split, a merge or a move.
-enum class Moment : uint8_t { kSplit, kBirth, kFreeze, kAbsorb, kVacate };
+enum class Moment : uint8_t { kSplit, kOpenChild, kFreeze, kAbsorb, kVacate };
 
 // Sees what happens inside, and changes nothing.
 class ClusterListener {

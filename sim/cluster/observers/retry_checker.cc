@@ -16,11 +16,11 @@ std::optional<std::string> RetryChecker::on_apply(const raft::Entry& entry,
                                                   const partition::StateMachine& state) {
   const PartitionId id = state.descriptor().id;
   const Applied before = std::exchange(applied_[id], {entry.index, state.floor()});
-  if (!state.reshaped() || state.reshaped()->is_split || before.index.next() != entry.index)
+  if (!state.range_change() || state.range_change()->is_split || before.index.next() != entry.index)
     return std::nullopt;
   const std::string_view bytes = partition::read_command(entry.payload.view(), entry.level)->body;
-  const auto body = Body<reshape::Reshape>::read(bytes);
-  const reshape::Content& content = *(*body)->content();
+  const auto body = Body<split_merge::RangeCommand>::read(bytes);
+  const split_merge::Content& content = *(*body)->content();
   const partition::StateRow right = *partition::read_state_value(view_of(content.state()));
   if (std::min(right.level, state.level()) < kMergedOperationsLevel) return std::nullopt;
   SOMETIMES(sim_checks_the_operations_of_a_merge);

@@ -716,7 +716,7 @@ class Results(Table):
 
 
 @dataclass
-class Near(Table):
+class LocalRead(Table):
     earlier: tuple[TxnRead, ...] = ()
     checks_only: bool = False
     LAYOUT = (
@@ -887,13 +887,13 @@ class Run(Table):
     hash: bytes = b""
     parameters: tuple[Parameter, ...] = ()
     only_compiles: bool = False
-    impatient: bool = False
+    no_wait: bool = False
     LAYOUT = (
         ("text", 0, "bytes"),
         ("hash", 1, "bytes"),
         ("parameters", 2, [Parameter]),
         ("only_compiles", 3, "?"),
-        ("impatient", 4, "?"),
+        ("no_wait", 4, "?"),
     )
 
 

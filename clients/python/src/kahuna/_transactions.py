@@ -247,7 +247,7 @@ class Transaction:
         return self._found.setdefault(key, found)
 
     async def _read_ephemeral(self, key: bytes, checks_only: bool = False) -> Response:
-        body = _schema.Near(tuple(self._reads.values()), checks_only).encode()
+        body = _schema.LocalRead(tuple(self._reads.values()), checks_only).encode()
         request = Request(kind=Kind.TXN_READ, key=key, body=body, limit=int(checks_only))
         request.value = b"" if checks_only else self._queue_for(key)
         response = await self._call_queued(request)

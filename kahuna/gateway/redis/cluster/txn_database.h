@@ -23,12 +23,12 @@ class Cluster;
 // Its keys have the prefixes of their databases.
 class TxnDatabase final : public Database {
  public:
-  // `asks` is the attempt's. Written values and replies are added to `charge`.
-  TxnDatabase(Suspend s, Cluster& cluster, txn::Asks& asks, txn::Attempt& attempt,
+  // `sender` is the attempt's. Written values and replies are added to `charge`.
+  TxnDatabase(Suspend s, Cluster& cluster, txn::RequestSender& sender, txn::Attempt& attempt,
               MemoryCharge& charge, Time deadline)
       : s_(s),
         cluster_(cluster),
-        asks_(asks),
+        sender_(sender),
         attempt_(attempt),
         charge_(charge),
         deadline_(deadline) {}
@@ -70,7 +70,7 @@ class TxnDatabase final : public Database {
   void write_page(std::string_view key, collections::PageId id, std::string bytes) override;
   void remove_page(std::string_view key, collections::PageId id) override;
   bool has_collections() const override;
-  uint64_t random() override { return asks_.draw(); }
+  uint64_t random() override { return sender_.draw(); }
   Result<> spend(Duration work) override;
   Duration work() const { return pacer_.done(); }
 
@@ -124,7 +124,7 @@ class TxnDatabase final : public Database {
   Suspend s_;
   Pacer pacer_{s_};
   Cluster& cluster_;
-  txn::Asks& asks_;
+  txn::RequestSender& sender_;
   txn::Attempt& attempt_;
   MemoryCharge& charge_;
   const Time deadline_;

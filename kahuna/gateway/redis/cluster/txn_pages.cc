@@ -40,7 +40,7 @@ txn::Request page_request(std::string_view key, Revision revision, const std::st
             const std::vector reads{txn::CreateRead(builder,
                                                     bytes_in(builder, partition::position_of(key)),
                                                     0, kLatest.value(), revision.value())};
-            return txn::CreateNear(builder, builder.CreateVector(reads));
+            return txn::CreateLocalRead(builder, builder.CreateVector(reads));
           })};
 }
 
@@ -91,12 +91,12 @@ Result<std::string_view> TxnDatabase::fetch_pages(std::string_view key,
   Slot& slot = slot_of(key);
   const Timestamp snapshot = attempt_.snapshot();
   for (size_t i = 0; i < ids.size(); ++i)
-    asks_.ask(page_request(key, slot.found->state.revision,
-                           partition::page_key(key, ids[i].tree, ids[i].page), snapshot),
-              [reads, i](Result<txn::Reply> reply) {
-                reads->replies[i] = std::move(reply);
-                reads->pending.done();
-              });
+    sender_.ask(page_request(key, slot.found->state.revision,
+                             partition::page_key(key, ids[i].tree, ids[i].page), snapshot),
+                [reads, i](Result<txn::Reply> reply) {
+                  reads->replies[i] = std::move(reply);
+                  reads->pending.done();
+                });
   reads->pending.wait(s_);
   ASSIGN_OR_RETURN(txn::Reply needed, std::move(reads->replies.front()));
   if (!snapshot && !is_page_current(needed)) {

@@ -17,7 +17,7 @@ struct Install {
   uint64_t stream = 0;         // 0: none has come yet, or a vacancy
   raft::LogPosition position;  // of the state that comes; a vacancy keeps the previous one
   ReplicaId from;              // who sent the latest part; none after a restart
-  Time heard;                  // when that part came
+  Time last_part_at;           // when that part came
   // In the engine, with the install row that says so.
   uint64_t written = 0;
   std::string written_row;
@@ -136,7 +136,8 @@ struct Group {
   // The range that this replica may write. A snapshot or a merge widens it; a saved snapshot part
   // or split narrows it. None: the replica is vacated, or has been granted no range yet.
   Owned<class RangeClaims, std::optional<partition::Descriptor>> claim;
-  Owned<SplitMerge, std::optional<partition::Reshaped>> unsaved_split;  // until the engine has it
+  Owned<SplitMerge, std::optional<partition::RangeChange>>
+      unsaved_split;                                         // until the engine has it
   Owned<SplitMerge, std::optional<Time>> flushes_for_merge;  // first wait; reset by an unfreeze
   // Set when a child opens. Until then its other replicas are about to open, and get no snapshot.
   Owned<class ReplicaLifecycle, Time> young_until;
