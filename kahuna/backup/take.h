@@ -2,7 +2,7 @@
 #pragma once
 
 #include "kahuna/backup/retention.h"
-#include "kahuna/txn/asks.h"
+#include "kahuna/txn/request_sender.h"
 #include "runtime/fiber.h"
 
 namespace kahuna::backup {

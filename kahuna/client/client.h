@@ -23,7 +23,7 @@
 #include <vector>
 
 #include "kahuna/access/credentials.h"
-#include "kahuna/txn/asks.h"
+#include "kahuna/txn/request_sender.h"
 #include "net/codec/tls.h"
 #include "runtime/callback.h"
 #include "runtime/error.h"

@@ -3,7 +3,7 @@
 #include <utility>
 #include <vector>
 
-#include "kahuna/partition/format/reshape_tables.h"
+#include "kahuna/partition/format/split_merge_tables.h"
 #include "runtime/hash.h"
 #include "runtime/probe.h"
 

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "kahuna/txn/asks.h"
+#include "kahuna/txn/request_sender.h"
 #include "runtime/fiber.h"
 
 namespace kahuna::txn {

@@ -4,7 +4,7 @@
 #include <optional>
 #include <string_view>
 
-#include "kahuna/txn/asks.h"
+#include "kahuna/txn/request_sender.h"
 #include "runtime/fiber.h"
 
 namespace kahuna::txn {

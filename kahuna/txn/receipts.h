@@ -4,7 +4,7 @@
 #include <span>
 #include <vector>
 
-#include "kahuna/txn/asks.h"
+#include "kahuna/txn/request_sender.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
 

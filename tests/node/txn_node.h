@@ -17,7 +17,7 @@
 #include "kahuna/node/services/listing.h"
 #include "kahuna/node/serving/options.h"
 #include "kahuna/node/transactions/txn_service.h"
-#include "kahuna/partition/state/reshape.h"
+#include "kahuna/partition/state/split_merge.h"
 #include "tests/node/manual_host.h"
 #include "tests/partition/replica.h"
 #include "tests/partition/txn_commands.h"

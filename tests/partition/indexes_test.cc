@@ -8,7 +8,7 @@
 #include "kahuna/partition/indexes/operation_table.h"
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/partition/state/list.h"
-#include "kahuna/partition/state/reshape.h"
+#include "kahuna/partition/state/split_merge.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "tests/partition/replica.h"

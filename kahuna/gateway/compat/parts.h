@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "kahuna/gateway/compat/cluster.h"
-#include "kahuna/txn/asks.h"
+#include "kahuna/txn/request_sender.h"
 
 namespace kahuna::gateway::compat {
 

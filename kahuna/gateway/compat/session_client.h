@@ -3,7 +3,7 @@
 #pragma once
 
 #include "kahuna/gateway/compat/cluster.h"
-#include "kahuna/txn/asks.h"
+#include "kahuna/txn/request_sender.h"
 
 namespace kahuna::gateway::compat {
 

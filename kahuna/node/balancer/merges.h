@@ -1,4 +1,4 @@
-// Completes the merges of frozen partitions that this node leads (partition/state/reshape.h). A fiber reads the content,
+// Completes the merges of frozen partitions that this node leads (partition/state/split_merge.h). A fiber reads the content,
 // takes a timestamp, and requests the left neighbour to absorb the content. Every leader of a frozen partition
 // repeats this until its replica is vacated or the neighbour refuses. Lives on the main loop.
 #pragma once
@@ -12,7 +12,7 @@
 
 namespace kahuna::node {
 
-// A request of reshape.h to the leader of that partition.
+// A request of split_merge.h to the leader of that partition.
 Request split_merge_request(PartitionId partition, partition::Command command);
 
 class Merges {

@@ -13,7 +13,7 @@
 
 #include "kahuna/node/balancer/census.h"
 #include "kahuna/node/balancer/placing.h"
-#include "kahuna/partition/state/reshape.h"
+#include "kahuna/partition/state/split_merge.h"
 #include "kahuna/placement/admin_command.h"
 #include "kahuna/placement/plan.h"
 #include "runtime/actor.h"

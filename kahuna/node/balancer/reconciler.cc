@@ -1,7 +1,7 @@
 #include "kahuna/node/balancer/reconciler.h"
 
-#include "kahuna/partition/format/reshape_tables.h"
-#include "kahuna/partition/state/reshape.h"
+#include "kahuna/partition/format/split_merge_tables.h"
+#include "kahuna/partition/state/split_merge.h"
 
 namespace kahuna::node {
 

@@ -1,6 +1,6 @@
 #include "kahuna/node/balancer/report.h"
 
-#include "kahuna/partition/state/reshape.h"
+#include "kahuna/partition/state/split_merge.h"
 #include "schemas/body.h"
 #include "schemas/placement_generated.h"
 #include "schemas/tables.h"

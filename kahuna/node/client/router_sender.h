@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "kahuna/node/client/router.h"
-#include "kahuna/txn/asks.h"
+#include "kahuna/txn/request_sender.h"
 
 namespace kahuna::node {
 

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "kahuna/node/memory/event_log.h"
-#include "kahuna/partition/state/reshape.h"
+#include "kahuna/partition/state/split_merge.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"

@@ -1,6 +1,6 @@
 #include "kahuna/node/replica/range_claims.h"
 
-#include "kahuna/partition/state/reshape.h"
+#include "kahuna/partition/state/split_merge.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

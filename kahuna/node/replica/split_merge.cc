@@ -4,7 +4,7 @@
 
 #include "kahuna/node/replica/state/load_meter.h"
 #include "kahuna/partition/indexes/middle.h"
-#include "kahuna/partition/state/reshape.h"
+#include "kahuna/partition/state/split_merge.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

@@ -1,4 +1,4 @@
-// Drives the splits and merges of a loop's replicas (partition/state/reshape.h has their log entries).
+// Drives the splits and merges of a loop's replicas (partition/state/split_merge.h has their log entries).
 //
 // The leader saves its state first, so that little is left to save before the child's first reply. Then it writes
 // its ephemeral store to the log, and proposes the entry. Every replica saves the entry's effect at once, and

@@ -8,7 +8,7 @@
 
 #include "kahuna/node/client/router.h"
 #include "kahuna/partition/indexes/transactions.h"
-#include "kahuna/txn/asks.h"
+#include "kahuna/txn/request_sender.h"
 #include "runtime/backoff.h"
 #include "runtime/fiber.h"
 

@@ -4,7 +4,7 @@
 
 #include "kahuna/engine/ordered_rows.h"
 #include "kahuna/partition/format/rows.h"
-#include "kahuna/partition/state/reshape.h"
+#include "kahuna/partition/state/split_merge.h"
 #include "runtime/check.h"
 #include "runtime/hash.h"
 #include "runtime/probe.h"

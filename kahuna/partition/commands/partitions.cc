@@ -1,10 +1,10 @@
-// Splits and merges (partition/state/reshape.h). They change the state machine itself: state_reshape.cc.
+// Splits and merges (partition/state/split_merge.h). They change the state machine itself: state_split_merge.cc.
 #include "kahuna/partition/commands/commands.h"
 #include "kahuna/partition/format/position.h"
-#include "kahuna/partition/format/reshape_tables.h"
 #include "kahuna/partition/format/rows.h"
+#include "kahuna/partition/format/split_merge_tables.h"
 #include "kahuna/partition/state/change.h"
-#include "kahuna/partition/state/reshape.h"
+#include "kahuna/partition/state/split_merge.h"
 
 namespace kahuna::partition {
 namespace {

@@ -20,7 +20,7 @@ class Map {
   explicit Map(const std::vector<Descriptor>& founded);
 
   // Adds a past or present descriptor. Order is irrelevant, since the higher generation wins
-  // (reshape.h). Removes the partitions that it has absorbed. A parent stands for its child until
+  // (split_merge.h). Removes the partitions that it has absorbed. A parent stands for its child until
   // the child is learned. False: the descriptor adds nothing. Invalidates references into the map.
   bool learn(const Descriptor& descriptor);
   // Whether that partition is known to have been absorbed.

@@ -34,7 +34,7 @@
 //   horizon    33 · partition id 8; of a state that another node has sent
 //              -> version u64: of older versions some may be missing
 //   merges     34 · partition id 8; absent unless the partition is frozen or has absorbed others
-//              -> split_merge::Merges (schemas/reshape.fbs)
+//              -> split_merge::Merges (schemas/split_merge.fbs)
 //   install    38 · partition id 8
 //              -> format u8 (1; 2: vacant) · stream u64 · log index u64 · term u64 · parts u64 · last row
 //

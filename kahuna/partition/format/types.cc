@@ -1,6 +1,6 @@
 #include "kahuna/partition/format/types.h"
 
-#include "kahuna/partition/format/reshape_tables.h"
+#include "kahuna/partition/format/split_merge_tables.h"
 
 namespace kahuna::partition {
 

@@ -1,5 +1,5 @@
 // The values that all parts of a partition share: its range, commands, replies and records.
-// P1 to P7 are the invariants of state/state_machine.h, and S1 to S5 those of state/reshape.h.
+// P1 to P7 are the invariants of state/state_machine.h, and S1 to S5 those of state/split_merge.h.
 #pragma once
 
 #include <optional>

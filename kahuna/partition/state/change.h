@@ -79,7 +79,7 @@ class Change {
   // Schedules the key's expiry again, since expiry may have skipped it while it had an intent.
   virtual void reschedule_expiry(std::string_view position, const Head& found) = 0;
 
-  // Executes a command of reshape.h.
+  // Executes a command of split_merge.h.
   virtual Result<Reply> split_or_merge(const CommandView& command) = 0;
 
   // Starts a new ephemeral store for the partition.

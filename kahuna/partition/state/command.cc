@@ -3,7 +3,7 @@
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/state/kinds.h"
-#include "kahuna/partition/state/reshape.h"
+#include "kahuna/partition/state/split_merge.h"
 #include "runtime/check.h"
 #include "schemas/command_generated.h"
 #include "schemas/tables.h"

@@ -11,7 +11,7 @@
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/partition/state/dump.h"
 #include "kahuna/partition/state/keyspaces.h"
-#include "kahuna/partition/state/reshape.h"
+#include "kahuna/partition/state/split_merge.h"
 #include "kahuna/partition/state/usage.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
@@ -46,7 +46,7 @@ std::optional<PositionRange> reach_of_lock(std::string_view body) {
 
 constexpr SemanticLevel kFirst = kFirstSemanticLevel, kThird = kBodiesLevel;
 
-// A command of reshape.h, or with `query` a query.
+// A command of split_merge.h, or with `query` a query.
 constexpr Kind of_split_merge(CommandKind number, std::string_view name,
                               decltype(Kind::read) query = nullptr) {
   const bool writes = is_split_merge(number);

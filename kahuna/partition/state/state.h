@@ -1,4 +1,4 @@
-// A StateMachine's private state, for state_machine.cc, state_reads.cc, state_reshape.cc, commands/dump.cc and commands/usage.cc only.
+// A StateMachine's private state, for state_machine.cc, state_reads.cc, state_split_merge.cc, commands/dump.cc and commands/usage.cc only.
 #pragma once
 
 #include <deque>
@@ -17,9 +17,9 @@
 #include "kahuna/partition/indexes/prefix_sizes.h"
 #include "kahuna/partition/indexes/scan.h"
 #include "kahuna/partition/indexes/transactions.h"
-#include "kahuna/partition/state/reshape.h"
+#include "kahuna/partition/state/split_merge.h"
 #include "kahuna/partition/state/state_machine.h"
-#include "schemas/reshape_generated.h"
+#include "schemas/split_merge_generated.h"
 
 namespace kahuna::partition {
 
@@ -122,7 +122,7 @@ struct StateMachine::State {
             ephemeral_left, purged};
   }
 
-  // Splits and merges (state_reshape.cc).
+  // Splits and merges (state_split_merge.cc).
   Merges merges;
   bool merges_unsaved = false, merges_saving = false;
   std::optional<RangeChange> range_change;  // by the last entry

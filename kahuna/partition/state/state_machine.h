@@ -83,7 +83,7 @@ struct Limits {
   SemanticLevel level_max = kCurrentSemanticLevel;
 };
 
-// A split or a merge (reshape.h), as the partition on the left has applied it.
+// A split or a merge (split_merge.h), as the partition on the left has applied it.
 struct RangeChange {
   bool is_split = false;
   Descriptor right;  // the child, or the partition that was absorbed
@@ -131,7 +131,7 @@ class StateMachine {
   void prefetch(const raft::Entry& entry);
   void prefetch(std::string_view position);
 
-  // --- splits and merges (state_reshape.cc) ---
+  // --- splits and merges (state_split_merge.cc) ---
   // apply() asks this function before an entry changes the descriptor. If it says no, apply() returns kInUse and
   // changes nothing: the caller applies the entry later. After a split the next collect() saves the child's state too,
   // and the function must say no until that is saved.

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/partition/format/reshape_tables.h"
+#include "kahuna/partition/format/split_merge_tables.h"
 #include "kahuna/partition/indexes/operation_merge.h"
 #include "kahuna/partition/state/command.h"
 #include "runtime/probe.h"

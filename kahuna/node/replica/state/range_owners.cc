@@ -1,7 +1,7 @@
 #include "kahuna/node/replica/state/range_owners.h"
 
 #include "kahuna/partition/format/rows.h"
-#include "kahuna/partition/state/reshape.h"
+#include "kahuna/partition/state/split_merge.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 

@@ -1,10 +1,10 @@
-// How splits and merges (reshape.h) change the state of a partition.
+// How splits and merges (split_merge.h) change the state of a partition.
 #include <algorithm>
 #include <ranges>
 
 #include "kahuna/partition/format/lease.h"
 #include "kahuna/partition/format/lock.h"
-#include "kahuna/partition/format/reshape_tables.h"
+#include "kahuna/partition/format/split_merge_tables.h"
 #include "kahuna/partition/indexes/operation_merge.h"
 #include "kahuna/partition/state/state.h"
 #include "runtime/probe.h"

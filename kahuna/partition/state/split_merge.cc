@@ -1,9 +1,9 @@
-#include "kahuna/partition/state/reshape.h"
+#include "kahuna/partition/state/split_merge.h"
 
 #include <algorithm>
 
 #include "kahuna/partition/format/position.h"
-#include "kahuna/partition/format/reshape_tables.h"
+#include "kahuna/partition/format/split_merge_tables.h"
 #include "runtime/probe.h"
 
 namespace kahuna::partition {

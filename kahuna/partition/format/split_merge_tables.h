@@ -1,9 +1,9 @@
-// Converts descriptors to and from the tables of schemas/reshape.fbs.
+// Converts descriptors to and from the tables of schemas/split_merge.fbs.
 #pragma once
 
 #include "kahuna/partition/format/types.h"
 #include "schemas/body.h"
-#include "schemas/reshape_generated.h"
+#include "schemas/split_merge_generated.h"
 #include "schemas/tables.h"
 
 namespace kahuna::partition {

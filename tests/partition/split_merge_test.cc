@@ -1,5 +1,5 @@
 // Splits and merges of state machines that share one engine, and the map that learns of them.
-#include "kahuna/partition/state/reshape.h"
+#include "kahuna/partition/state/split_merge.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
