@@ -68,7 +68,7 @@ Result<keyspace::Reply> KeyspaceClient::ask(std::string_view name, const Request
   };
   ASSIGN_OR_RETURN(const auto answer, cli::ask<client::Reply>(world_, *client_, start));
   std::optional<Reply> reply = keyspace::decode_reply(answer.body);
-  if (!reply) return fail(ErrorCode::kVersion, "the server's answer is not understood");
+  if (!reply) return fail(ErrorCode::kVersion, "the server's answer is malformed");
   if (reply->refusal != Refusal::kNone && reply->refusal != expected)
     return fail(error_of_refusal(name, *reply));
   return *std::move(reply);

@@ -17,7 +17,7 @@ namespace kahuna::node {
 class FrontendChannel {
  public:
   explicit FrontendChannel(Handlers& handlers) {
-    handlers.add(kFrontendRequest, {.name = "door",
+    handlers.add(kFrontendRequest, {.name = "frontend",
                                     .permission = partition::Permission::kAdmin,
                                     .runs_on = Place::kAnyNode,
                                     .sender = Sender::kOtherNode,

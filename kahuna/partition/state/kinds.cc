@@ -371,7 +371,7 @@ constexpr std::array kKinds{
          .is_of_nodes = true,
          .resolves_intents = true},
     Kind{.number = kResolve,
-         .name = "settle",
+         .name = "resolve",
          .permission = Permission::kAdmin,
          .level = kThird,
          .validate = validate_resolve,
