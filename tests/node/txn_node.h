@@ -260,7 +260,8 @@ class TxnNode final : private node::Partitions {
   Fibers fibers_{host_, host_};
   const node::ServingOptions options_;
   node::Service service_{host_.host(), *this, high_water_, options_};
-  node::Gate gate_{host_.host(), options_.security, nullptr, service_, {}};
+  const node::Security security_{};
+  node::Gate gate_{host_.host(), security_, nullptr, service_, {}};
   node::Router router_{host_.host(), service_};
   node::Timestamps timestamps_{host_.host(), service_, [] { return std::vector<NodeId>(); },
                                [] { return false; },  // writes wait for no timestamp

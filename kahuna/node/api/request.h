@@ -146,6 +146,12 @@ inline size_t memory_of(const Response& response) {
   return 2 * bytes;
 }
 
+inline Error abandoned_read() {
+  return {ErrorCode::kTimeout,
+          "the read took too long for a client that has closed its sending side; keep both sides "
+          "open"};
+}
+
 inline constexpr std::string_view kEphemeralKeysApart =
     "the ephemeral keys of a transaction lie in one partition: give them the same name up to the "
     "last '/'";

@@ -22,12 +22,6 @@ partition::PositionRange reach_of(const Request& request);
 bool goes_in_pieces(const Request& request, const partition::PositionRange& reach,
                     const partition::Descriptor& owner);
 
-inline Error abandoned_read() {
-  return {ErrorCode::kTimeout,
-          "the read took too long for a client that has closed its sending side; keep both sides "
-          "open"};
-}
-
 // The reach of `request` has an end. A scan sends no further piece once `is_abandoned()`. `done` runs once, unless
 // the node ends.
 void send_in_pieces(Service& service, Request request, Callback<bool()> is_abandoned,
