@@ -72,7 +72,7 @@ Result<> commit_intent(Replica& replica, const std::string& position,
     if (write.keeps != Keeps::kValue) {
       record.revision = record.revision.next();
       record.value = write.value;
-      record.fields.type = intent.from_redis && !write.deletes ? partition::kFlushableType : 0;
+      record.fields.type = intent.flushable && !write.deletes ? partition::kFlushableType : 0;
     }
     if (std::exchange(record.tombstone, write.deletes)) record.created = {commit, record.revision};
     const uint64_t ttl_ms = write.deletes ? partition::Limits().forget_after_ms : write.ttl_ms;

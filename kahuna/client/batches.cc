@@ -111,7 +111,7 @@ void BatchWriter::send_single(const BatchedWrite& write) {
   std::string body = make_body([&](auto& builder) {
     keys::PutBuilder options(builder);
     options.add_ttl_ms(write.ttl_ms);
-    options.add_from_redis(write.from_redis);
+    options.add_flushable(write.from_redis);
     return options.Finish();
   });
   client_.ask({.kind = uint8_t(wire::RequestKind::Put),

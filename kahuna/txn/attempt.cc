@@ -76,7 +76,7 @@ void Attempt::State::look(const std::string& key, Callback<void(Result<Seen>)> d
     if (!reply) return done(fail(std::move(reply.error())));
     Read read{reply->at, reply->version};
     uint64_t ttl_ms = 0;
-    bool from_redis = false;
+    bool flushable = false;
     if (self->is_single_partition()) {
       read = {.at = kLatest,
               .revision = reply->done ? reply->revision.value() : -1,
@@ -85,11 +85,11 @@ void Attempt::State::look(const std::string& key, Callback<void(Result<Seen>)> d
       if (const auto checked = Body<Checked>::read(reply->body)) {
         ttl_ms = (*checked)->ttl_ms();
         if (ttl_ms > 0) read.identity = (*checked)->identity();
-        from_redis = (*checked)->from_redis();
+        flushable = (*checked)->flushable();
       }
     } else if (const auto details = Body<keys::Details>::read(reply->body)) {
       ttl_ms = (*details)->ttl_ms();
-      from_redis = (*details)->type() == partition::kFlushableType;
+      flushable = (*details)->type() == partition::kFlushableType;
     }
     if (auto noted = self->note({partition::position_of(key), {}}, read, reply->uncertain); !noted)
       return done(fail(std::move(noted.error())));
@@ -99,7 +99,7 @@ void Attempt::State::look(const std::string& key, Callback<void(Result<Seen>)> d
                         .stamp = reply->stamp,
                         .version = reply->version},
               .ttl = Duration::millis(static_cast<int64_t>(ttl_ms)),
-              .from_redis = from_redis,
+              .flushable = flushable,
               .details = std::move(reply->body)});
   };
   if (is_single_partition()) return read_single_partition(key, false, std::move(on_reply));

@@ -40,7 +40,7 @@ struct TransactionOptions {
   bool checks_at_commit = false;
   // No attempt follows at once, so a failed commit requests no timestamp for its Restart.
   bool runs_once = false;
-  bool from_redis = false;  // its writes mark their keys (partition/format/hidden_keys.h)
+  bool flushable = false;  // its writes mark their keys (partition/format/hidden_keys.h)
   // A loop of attempts sets these two. It calls claim() after a conflict, and give_up() at the end.
   bool restarts = false;
   bool queues = false;  // reads take the automatic locks of contended keys
@@ -110,7 +110,7 @@ class Attempt {
     bool exists = false;
     Value value;        // a deleted key has a revision too
     Duration ttl = {};  // remaining; zero: it does not expire
-    bool from_redis = false;
+    bool flushable = false;
     std::string details;  // keys::Details, from a snapshot
   };
   void look(std::string_view key, Callback<void(Result<Seen>)> done);

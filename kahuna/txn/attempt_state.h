@@ -380,7 +380,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
           const auto value = each.value ? bytes_in(builder, *each.value) : 0;
           all_writes.push_back(CreateWrite(builder, name, value, !each.value,
                                            ttl_millis_of(each.ttl), since.at.value(),
-                                           since.revision, each.keeps, options.from_redis,
+                                           since.revision, each.keeps, options.flushable,
                                            since.identity, std::exchange(follows, true)));
         };
         for (auto [kept, end] = kept_writes.equal_range(key); kept != end; ++kept)

@@ -87,7 +87,7 @@ class TreeWriter {
         write.add_value(value);
         write.add_deletes(deletes);
         write.add_ttl_ms(each.ttl_ms);
-        write.add_from_redis(past_.record.type == partition::kFlushableType);
+        write.add_flushable(past_.record.type == partition::kFlushableType);
         list.push_back(write.Finish());
       }
       return txn::CreateTransactionDirect(builder, 0, &reads, &list);

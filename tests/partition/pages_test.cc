@@ -20,10 +20,10 @@ class RedisKeys : public ::testing::Test {
     command.operation = {.client = 1, .sequence = ++commands_, .birth = state().last_stamp()};
     return store_.stage(command, LogTime(1000 * commands_), level);
   }
-  static Command put(std::string key, uint64_t ttl_ms, bool from_redis) {
+  static Command put(std::string key, uint64_t ttl_ms, bool flushable) {
     return {.kind = kPut, .key = std::move(key), .body = make_body([&](auto& builder) {
                                                    return keys::CreatePut(builder, ttl_ms, false, 0,
-                                                                          0, 0, from_redis);
+                                                                          0, 0, flushable);
                                                  })};
   }
   void write_tree(const std::string& key, uint64_t pages) {

@@ -201,7 +201,7 @@ export interface Put {
   lease: bigint;
   place: bigint;
   attached: bigint;
-  fromRedis: boolean;
+  flushable: boolean;
 }
 export const Put = new Table<Put>([
   ['ttlMs', 0, 'Q', 0n],
@@ -209,7 +209,7 @@ export const Put = new Table<Put>([
   ['lease', 2, 'Q', 0n],
   ['place', 3, 'Q', 0n],
   ['attached', 4, 'Q', 0n],
-  ['fromRedis', 5, '?', false],
+  ['flushable', 5, '?', false],
 ]);
 
 export interface Extend {
@@ -343,11 +343,11 @@ export const Hold = new Table<Hold>([
 
 export interface Add {
   amount: bigint;
-  fromRedis: boolean;
+  flushable: boolean;
 }
 export const Add = new Table<Add>([
   ['amount', 0, 'q', 0n],
-  ['fromRedis', 1, '?', false],
+  ['flushable', 1, '?', false],
 ]);
 
 export interface Added {
@@ -573,7 +573,7 @@ export interface Write {
   at: bigint;
   revision: bigint;
   keeps: number;
-  fromRedis: boolean;
+  flushable: boolean;
   identity: bigint;
   follows: boolean;
 }
@@ -585,7 +585,7 @@ export const Write = new Table<Write>([
   ['at', 4, 'Q', 0n],
   ['revision', 5, 'q', -2n],
   ['keeps', 6, 'B', 0],
-  ['fromRedis', 7, '?', false],
+  ['flushable', 7, '?', false],
   ['identity', 8, 'Q', 0n],
   ['follows', 9, '?', false],
 ]);
@@ -682,7 +682,7 @@ export interface Checked {
   holds: boolean;
   ttlMs: bigint;
   sum: bigint;
-  fromRedis: boolean;
+  flushable: boolean;
   identity: bigint;
   newest: bigint;
   conflict: Buffer;
@@ -691,7 +691,7 @@ export const Checked = new Table<Checked>([
   ['holds', 0, '?', false],
   ['ttlMs', 1, 'Q', 0n],
   ['sum', 2, 'Q', 0n],
-  ['fromRedis', 3, '?', false],
+  ['flushable', 3, '?', false],
   ['identity', 4, 'Q', 0n],
   ['newest', 5, 'Q', 0n],
   ['conflict', 6, 'bytes', EMPTY],

@@ -223,7 +223,7 @@ export class Transaction {
       deletes: !value,
       ttlMs,
       keeps: keepTtl ? KEEPS_EXPIRY : 0,
-      fromRedis: false,
+      flushable: false,
       identity: 0n,
       follows: false,
     };

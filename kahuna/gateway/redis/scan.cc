@@ -124,7 +124,7 @@ Result<> flush_inside(Scope& scope, const std::string& prefix) {
                                           " keys at most; flush outside MULTI and scripts");
   for (const std::string& name : names) {
     RETURN_IF_ERROR(scope.txn->lookup(name));
-    if (!prefix.empty() || scope.txn->is_from_redis(name)) scope.txn->remove(name);
+    if (!prefix.empty() || scope.txn->is_flushable(name)) scope.txn->remove(name);
   }
   return {};
 }

@@ -18,7 +18,7 @@ Result<> admit_commit(const Quotas& quotas, const Request& request) {
   if (!transaction) return {};
   for (const txn::Write* write : all((*transaction)->writes())) {
     // Only the Redis frontend can tell a pop from a push, so it checks its own transactions.
-    if (request.own && write->from_redis()) return {};
+    if (request.own && write->flushable()) return {};
     if (write->deletes() || partition::Keeps{write->keeps()} == partition::Keeps::kValue) continue;
     const std::string_view owner = partition::owner_of_page(view_of(write->key()));
     RETURN_IF_ERROR(quotas.admit(owner.empty() ? view_of(write->key()) : owner));

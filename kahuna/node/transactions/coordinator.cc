@@ -48,7 +48,7 @@ struct Coordinator::Work {
     uint8_t keeps = 0;
     Timestamp at;
     int64_t revision = CheckedRead::kAnyRevision;
-    bool from_redis = false;
+    bool flushable = false;
     uint64_t identity = 0;
     bool follows = false;
   };
@@ -84,7 +84,7 @@ struct Coordinator::Work {
         const auto key = bytes_in(builder, write->key), value = bytes_in(builder, write->value);
         list.push_back(txn::CreateWrite(builder, key, value, write->deletes, write->ttl_ms,
                                         write->at.value(), write->revision, write->keeps,
-                                        write->from_redis, write->identity, write->follows));
+                                        write->flushable, write->identity, write->follows));
       }
       flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<txn::Key>>> names;
       if (has_anchor) {
@@ -150,7 +150,7 @@ Result<> Coordinator::read(const Request& request, Work& work) {
                            .keeps = write->keeps(),
                            .at = Timestamp(write->at()),
                            .revision = write->revision(),
-                           .from_redis = write->from_redis(),
+                           .flushable = write->flushable(),
                            .identity = write->identity(),
                            .follows = write->follows()});
   for (const txn::StoredReceipt* receipt : all((*body)->receipts()))
@@ -239,9 +239,9 @@ Response Coordinator::serve_txn_read(Suspend s, const Request& request) {
         messages_.cluster().call(s, read_at(request.command.key, *now, request.age), deadline);
   const auto details = Body<keys::Details>::read(response.body);
   const uint64_t ttl_ms = details ? (*details)->ttl_ms() : 0;
-  const bool from_redis = details && (*details)->type() == partition::kFlushableType;
+  const bool flushable = details && (*details)->type() == partition::kFlushableType;
   response.body = make_body([&](auto& builder) {
-    return txn::CreateChecked(builder, *holds, ttl_ms, 0, from_redis,
+    return txn::CreateChecked(builder, *holds, ttl_ms, 0, flushable,
                               details ? (*details)->identity() : 0);
   });
   return response;

@@ -27,7 +27,7 @@ inline uint32_t limit_of(const Query& query) {
 // The newest record of the command's key. From level 8 on, a key whose deadline has passed expires first.
 Result<const Head*> current_record(Change& change);
 // The type of a key's record after a write (hidden_keys.h).
-uint8_t type_written(bool from_redis, const Change& change);
+uint8_t type_written(bool flushable, const Change& change);
 uint64_t time_left(LogTime deadline, LogTime now);  // in milliseconds; 0: there is no deadline
 Result<> validate_ttl(uint64_t ttl_ms);
 

@@ -46,7 +46,7 @@ Result<Reply> apply_add(const CommandView& command, Change& change) {
   }
   reply.outcome = Outcome::kDone;
   Fields fields = found->alive ? found->fields : Fields();
-  fields.type = type_written((*body)->from_redis(), change);
+  fields.type = type_written((*body)->flushable(), change);
   reply.revision = change.put_copy(change.position(), *found, std::to_string(sum), fields);
   reply.version = change.version();
   reply.body = make_body([sum](auto& builder) { return counters::CreateAdded(builder, sum); });

@@ -39,7 +39,7 @@ Result<Reply> put(const CommandView& command, Change& change, const keys::Put* o
     SOMETIMES(partition_condition_fails);
     return unchanged(Outcome::kNotSet, *found);
   }
-  Fields fields{.type = type_written(options && options->from_redis(), change)};
+  Fields fields{.type = type_written(options && options->flushable(), change)};
   const bool keeps_ttl = (options && options->keep_ttl()) || MUTANT(overwrite_keeps_the_deadline);
   if (keeps_ttl && found->alive && !MUTANT(keep_ttl_ignored))
     fields.deadline = found->fields.deadline;
@@ -87,8 +87,8 @@ Result<const Head*> current_record(Change& change) {
   return change.newest(change.position());
 }
 
-uint8_t type_written(bool from_redis, const Change& change) {
-  return from_redis && change.level() >= kDatabasesLevel ? kFlushableType : 0;
+uint8_t type_written(bool flushable, const Change& change) {
+  return flushable && change.level() >= kDatabasesLevel ? kFlushableType : 0;
 }
 
 uint64_t time_left(LogTime deadline, LogTime now) {
@@ -158,7 +158,7 @@ Result<Answer> read_committed(StateMachine& state, const Query& query, const Int
              .revision = revision,
              .stamp = state.last_stamp(),
              .version = intent.commit,
-             .fields = {.type = intent.from_redis ? kFlushableType : uint8_t{0}},
+             .fields = {.type = intent.flushable ? kFlushableType : uint8_t{0}},
              .created = answer.record ? answer.record->created : Origin{intent.commit, revision}};
   answer.version = intent.commit;
   answer.body = details_of(*answer.record, state, query);

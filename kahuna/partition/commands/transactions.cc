@@ -149,13 +149,13 @@ bool is_as_read(std::string_view position, const Head& newest, const auto& read,
 
 Result<Revision> write(Change& change, const std::string& position, std::string_view value,
                        bool deletes, uint64_t ttl_ms, Keeps keeps = Keeps::kNothing,
-                       bool from_redis = false) {
+                       bool flushable = false) {
   ASSIGN_OR_RETURN(const Head* found, change.newest(position));
   if (deletes) return found->alive ? change.remove(position, *found, false) : Revision();
   if (keeps == Keeps::kEnds)
     return change.put_copy(position, *found, patched(found->value, value), {});
   Fields fields = found->alive ? kept_fields(found->fields, keeps) : Fields();
-  if (keeps != Keeps::kValue) fields.type = type_written(from_redis, change);
+  if (keeps != Keeps::kValue) fields.type = type_written(flushable, change);
   if (ttl_ms > 0) fields.deadline = deadline_of(ttl_ms, change);
   if (MUTANT(extended_update_leaves_its_lease) && keeps != Keeps::kValue && ttl_ms > 0)
     fields.lease = 0;
@@ -281,13 +281,13 @@ void remember_all(const std::vector<const txn::StoredReceipt*>& receipts, Timest
 
 Result<> write_intent(Change& change, const std::string& position, const Intent& intent) {
   RETURN_IF_ERROR(write(change, position, intent.value, intent.deletes, intent.ttl_ms, intent.keeps,
-                        intent.from_redis));
+                        intent.flushable));
   for (const LaterWrite& each : intent.later) {
     SOMETIMES(intent_has_several_writes);
     if (MUTANT(intent_loses_later_writes)) break;
     change.keep_earlier_writes();
     RETURN_IF_ERROR(write(change, position, each.value, each.deletes, each.ttl_ms, each.keeps,
-                          intent.from_redis));
+                          intent.flushable));
   }
   return {};
 }
@@ -448,7 +448,7 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
   for (const txn::Write* its : all(transaction.writes())) {
     if (its->follows() && command.level >= kQueueLevel) change.keep_earlier_writes();
     RETURN_IF_ERROR(write(change, position_of(view_of(its->key())), view_of(its->value()),
-                          its->deletes(), its->ttl_ms(), Keeps(its->keeps()), its->from_redis()));
+                          its->deletes(), its->ttl_ms(), Keeps(its->keeps()), its->flushable()));
   }
   remember_all(receipts, change.version(), change);
   ASSIGN_OR_RETURN(const std::vector<StepResult> results, carry_out(steps, change));
@@ -524,7 +524,7 @@ Result<Reply> apply_prepare(const CommandView& command, Change& change) {
                                 .keeps = is_patch ? Keeps::kNothing : Keeps(write->keeps()),
                                 .value = is_patch ? patched(found->value, view_of(write->value()))
                                                   : text_of(write->value()),
-                                .from_redis = type_written(write->from_redis(), change) != 0});
+                                .flushable = type_written(write->flushable(), change) != 0});
   }
   if (names_anchor && !transactions.record(name_of(id)))
     transactions.put({.id = id,

@@ -34,7 +34,7 @@ std::string encode(const Intent& intent, std::string_view key) {
     const txn::Id id = id_of(intent.id);
     return txn::CreateIntent(builder, &id, anchor, intent.age.value(), its_key,
                              intent.since.value(), intent.version.value(), value, intent.deletes,
-                             intent.ttl_ms, static_cast<uint8_t>(intent.keeps), intent.from_redis,
+                             intent.ttl_ms, static_cast<uint8_t>(intent.keeps), intent.flushable,
                              later.empty() ? 0 : builder.CreateVector(later));
   });
 }
@@ -96,7 +96,7 @@ Result<> Transactions::load(engine::Engine& engine, const Descriptor& descriptor
                                            .ttl_ms = intent.ttl_ms(),
                                            .keeps = Keeps(intent.keeps()),
                                            .value = text_of(intent.value()),
-                                           .from_redis = intent.from_redis(),
+                                           .flushable = intent.flushable(),
                                            .later = std::move(later)});
     return true;
   }));

@@ -75,7 +75,7 @@ struct Intent {
   uint64_t ttl_ms = 0;
   Keeps keeps = Keeps::kNothing;
   std::string value;
-  bool from_redis = false;
+  bool flushable = false;
   std::vector<LaterWrite> later;
   // Its commit time, once this replica has proposed its resolution; else 0. It is not stored, and no
   // command depends on it. Only a plain put gets one: the fields of other writes depend on the entry.

@@ -22,10 +22,10 @@ class UnusedScheduler final : public Scheduler {
 };
 
 auto fields_of(const partition::Intent& intent) {
-  const auto& [id, anchor, age, version, since, deletes, ttl_ms, keeps, value, from_redis, later,
+  const auto& [id, anchor, age, version, since, deletes, ttl_ms, keeps, value, flushable, later,
                commit] = intent;
   return std::tie(id.client, id.sequence, id.birth, anchor, age, version, since, deletes, ttl_ms,
-                  keeps, value, from_redis, later);
+                  keeps, value, flushable, later);
 }
 
 // CS4.

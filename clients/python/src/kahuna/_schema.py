@@ -212,14 +212,14 @@ class Put(Table):
     lease: int = 0
     place: int = 0
     attached: int = 0
-    from_redis: bool = False
+    flushable: bool = False
     LAYOUT = (
         ("ttl_ms", 0, "Q"),
         ("keep_ttl", 1, "?"),
         ("lease", 2, "Q"),
         ("place", 3, "Q"),
         ("attached", 4, "Q"),
-        ("from_redis", 5, "?"),
+        ("flushable", 5, "?"),
     )
 
 
@@ -366,10 +366,10 @@ class Hold(Table):
 @dataclass
 class Add(Table):
     amount: int = 0
-    from_redis: bool = False
+    flushable: bool = False
     LAYOUT = (
         ("amount", 0, "q"),
-        ("from_redis", 1, "?"),
+        ("flushable", 1, "?"),
     )
 
 
@@ -614,7 +614,7 @@ class Write(Table):
     at: int = 0
     revision: int = -2
     keeps: int = 0
-    from_redis: bool = False
+    flushable: bool = False
     identity: int = 0
     follows: bool = False
     LAYOUT = (
@@ -625,7 +625,7 @@ class Write(Table):
         ("at", 4, "Q"),
         ("revision", 5, "q"),
         ("keeps", 6, "B"),
-        ("from_redis", 7, "?"),
+        ("flushable", 7, "?"),
         ("identity", 8, "Q"),
         ("follows", 9, "?"),
     )
@@ -730,7 +730,7 @@ class Checked(Table):
     holds: bool = False
     ttl_ms: int = 0
     sum: int = 0
-    from_redis: bool = False
+    flushable: bool = False
     identity: int = 0
     newest: int = 0
     conflict: bytes = b""
@@ -738,7 +738,7 @@ class Checked(Table):
         ("holds", 0, "?"),
         ("ttl_ms", 1, "Q"),
         ("sum", 2, "Q"),
-        ("from_redis", 3, "?"),
+        ("flushable", 3, "?"),
         ("identity", 4, "Q"),
         ("newest", 5, "Q"),
         ("conflict", 6, "bytes"),

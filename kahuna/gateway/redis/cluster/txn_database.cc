@@ -38,7 +38,7 @@ Result<> TxnDatabase::note_found(std::string_view key, txn::Attempt::Seen&& its)
   bytes_ += its.value.value.size();
   Found& found = slot_of(key).found.emplace(
       Found{.state = {its.exists, its.value.revision, its.exists ? its.value.version : Timestamp()},
-            .from_redis = its.from_redis});
+            .flushable = its.flushable});
   if (its.exists) found.seen = {.exists = true, .value = std::move(its.value.value), .ttl_ms = {}};
   if (its.exists && its.ttl > Duration()) found.seen.ttl_ms = its.ttl.millis();
   if (found.seen.ttl_ms == 1 && attempt_.snapshot()) ending_.emplace_back(key);
@@ -94,10 +94,10 @@ std::optional<KeyState> TxnDatabase::state_of(std::string_view key) const {
   return slot.is_written() ? std::nullopt : std::optional(slot.found->state);
 }
 
-bool TxnDatabase::is_from_redis(std::string_view key) const {
+bool TxnDatabase::is_flushable(std::string_view key) const {
   const Slot& slot = slots_.find(key)->second;
-  return slot.value || (slot.found && (slot.found->from_redis || slot.found->seen.value.starts_with(
-                                                                     partition::kCollectionBegin)));
+  return slot.value || (slot.found && (slot.found->flushable || slot.found->seen.value.starts_with(
+                                                                    partition::kCollectionBegin)));
 }
 
 Result<std::map<std::string, bool>> TxnDatabase::changed_names(std::string_view prefix) {

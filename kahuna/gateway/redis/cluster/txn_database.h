@@ -39,7 +39,7 @@ class TxnDatabase final : public Database {
   // Of a key that was fetched. None: this transaction has written it.
   std::optional<KeyState> state_of(std::string_view key) const;
   // Whether the key's last write came from a Redis client, after lookup().
-  bool is_from_redis(std::string_view key) const;
+  bool is_flushable(std::string_view key) const;
   // The keys with that prefix that this transaction has created (true) or removed (false).
   Result<std::map<std::string, bool>> changed_names(std::string_view prefix);
   // Keys of the snapshot whose time to live may have ended.
@@ -85,7 +85,7 @@ class TxnDatabase final : public Database {
   struct Found {
     Seen seen;
     KeyState state;
-    bool from_redis = false;
+    bool flushable = false;
   };
   struct Page {
     std::optional<std::string> stored, written;  // empty: there is no such page

@@ -59,7 +59,7 @@ void encode_addition(std::string_view key, int64_t amount, partition::Command& c
   command.kind = kAdd;
   command.key = key;
   command.body = make_body(
-      [&](auto& builder) { return counters::CreateAdd(builder, amount, /*from_redis=*/true); });
+      [&](auto& builder) { return counters::CreateAdd(builder, amount, /*flushable=*/true); });
 }
 
 Result<Reply> incr(Args args, Database& db) {

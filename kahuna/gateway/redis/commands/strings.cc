@@ -138,7 +138,7 @@ bool write_text(std::string_view key, std::string_view value, partition::Command
   const auto body_of = [](int64_t ms, bool keeps) {
     return make_body([&](auto& builder) {
       return keys::CreatePut(builder, static_cast<uint64_t>(ms), keeps, 0, 0, 0,
-                             /*from_redis=*/true);
+                             /*flushable=*/true);
     });
   };
   static const std::string kPlain = body_of(0, false);

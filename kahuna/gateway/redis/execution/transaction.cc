@@ -42,7 +42,7 @@ class SharedRun {
                                    .keys_max = kWrittenBytesMax / kPerPageBytes,
                                    .bytes_max = kWrittenBytesMax,
                                    .checks_at_commit = !reads_snapshot,
-                                   .from_redis = true}));
+                                   .flushable = true}));
     open_ = batch_.units<Execution>();
     TxnDatabase db(s_, cluster_, batch_.sender(), *attempt, *batch_.sender().charge,
                    batch_.deadline());
