@@ -36,7 +36,8 @@ struct Install {
 };
 
 struct LogState {
-  std::deque<raft::Persist> refused;  // by the journal, in order, until a retry succeeds
+  // By the journal, and all later appends, until a retry succeeds. cut_journal() may empty them.
+  std::deque<raft::Persist> refused;
   // The last entry, term and vote that the journal has accepted, or had at the start.
   Index journaled;
   raft::HardState journaled_hard_state;

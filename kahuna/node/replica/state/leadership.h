@@ -52,7 +52,7 @@ struct Proposals {
 
 struct Deadlines {
   Expiry expiry;  // reloaded after a merge, an unfreeze, a refusal or a partial load
-  Time expires_at = Time::max();  // of the next expiry, stamp or retry; set anew after each step
+  Time expires_at = Time::max();  // of the next expiry, stamp or retry; set by each expiry
   Time expiry_turn;  // no expiry is scheduled before then; each one sets it by ExpiryPace
 };
 
