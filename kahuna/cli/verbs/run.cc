@@ -29,7 +29,7 @@ class Run final : public Verb {
     const auto parameters = read_parameters(parameters_, *text);
     if (!parameters) return refused(parameters.error(), connect);
     const auto client = make_client(world, connect);
-    if (check_) return check(world, *client, *text, connect);
+    if (check_) return check_script(world, *client, *text, connect);
     const auto outcome = ask<client::ScriptOutcome>(world, *client, [&](auto& its, auto done) {
       client::run_script(world.host(), its,
                          {.text = *text, .parameters = *parameters, .timeout = connect.timeout},
@@ -58,8 +58,8 @@ class Run final : public Verb {
     return status_of(error.code);
   }
 
-  int check(World& world, client::Client& client, const std::string& text,
-            const ConnectOptions& connect) const {
+  int check_script(World& world, client::Client& client, const std::string& text,
+                   const ConnectOptions& connect) const {
     const auto hash = ask<std::string>(world, client, [&](auto& its, auto done) {
       client::prepare_script(its, text, std::nullopt, std::move(done), &print_warning);
     });
