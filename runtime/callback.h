@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstring>
 #include <new>
 #include <type_traits>
 #include <utility>
@@ -51,35 +52,47 @@ class Callback<R(Args...)> {
   R operator()(Args... args) { return ops_->call(storage_, std::forward<Args>(args)...); }
 
   void reset() {
-    if (ops_) std::exchange(ops_, nullptr)->destroy(storage_);
+    if (const Ops* ops = std::exchange(ops_, nullptr); ops && ops->destroy) ops->destroy(storage_);
   }
 
  private:
   struct Ops {
     R (*call)(void*, Args&&...);
-    void (*move)(void* from, void* to);
-    void (*destroy)(void*);
+    void (*move)(void* from, void* to);  // null: a copy of the bytes moves it
+    void (*destroy)(void*);              // null: it has no destructor
   };
   template <class Fn>
-  static constexpr Ops kInlineOps = {[](void* p, Args&&... args) -> R {
-                                       return (*static_cast<Fn*>(p))(std::forward<Args>(args)...);
-                                     },
-                                     [](void* from, void* to) {
-                                       ::new (to) Fn(std::move(*static_cast<Fn*>(from)));
-                                       static_cast<Fn*>(from)->~Fn();
-                                     },
-                                     [](void* p) { static_cast<Fn*>(p)->~Fn(); }};
+  static R call_inline(void* p, Args&&... args) {
+    return (*static_cast<Fn*>(p))(std::forward<Args>(args)...);
+  }
+  template <class Fn>
+  static constexpr Ops inline_ops() {
+    if constexpr (std::is_trivially_move_constructible_v<Fn> && std::is_trivially_destructible_v<Fn>)
+      return {&call_inline<Fn>, nullptr, nullptr};
+    else
+      return {&call_inline<Fn>,
+              [](void* from, void* to) {
+                ::new (to) Fn(std::move(*static_cast<Fn*>(from)));
+                static_cast<Fn*>(from)->~Fn();
+              },
+              [](void* p) { static_cast<Fn*>(p)->~Fn(); }};
+  }
+  template <class Fn>
+  static constexpr Ops kInlineOps = inline_ops<Fn>();
   template <class Fn>
   static constexpr Ops kHeapOps = {
       [](void* p, Args&&... args) -> R {
         return (**static_cast<Fn**>(p))(std::forward<Args>(args)...);
       },
-      [](void* from, void* to) { ::new (to) Fn*(*static_cast<Fn**>(from)); },
+      nullptr,
       [](void* p) { delete *static_cast<Fn**>(p); }};
 
   void take(Callback& other) {
     if (other.ops_) {
-      other.ops_->move(other.storage_, storage_);
+      if (other.ops_->move)
+        other.ops_->move(other.storage_, storage_);
+      else
+        std::memcpy(storage_, other.storage_, kInlineBytes);
       ops_ = std::exchange(other.ops_, nullptr);
     }
   }

@@ -18,6 +18,10 @@ void set_check_context(CheckContext context) {
   context_ = context;
 }
 
+void check_failed(const char* file, int line, const char* condition) {
+  check_failed(file, line, condition, std::string());
+}
+
 void check_failed(const char* file, int line, const char* condition, const std::string& operands) {
   std::string where = context_ ? context_() : std::string();
   const std::string message =

@@ -20,6 +20,7 @@ void set_check_writer(CheckWriter writer);
 
 [[noreturn]] void check_failed(const char* file, int line, const char* condition,
                                const std::string& operands);
+[[noreturn, gnu::cold]] void check_failed(const char* file, int line, const char* condition);
 
 namespace detail {
 template <class T>
@@ -57,7 +58,7 @@ template <class A, class B>
 #define CHECK(condition)                                                     \
   do {                                                                       \
     if (!(condition)) [[unlikely]]                                           \
-      ::kahuna::check_failed(__FILE__, __LINE__, #condition, std::string()); \
+      ::kahuna::check_failed(__FILE__, __LINE__, #condition);                \
   } while (0)
 
 #define KAHUNA_CHECK_OP(a, op, b)                                                        \
@@ -76,6 +77,6 @@ template <class A, class B>
 #define CHECK_GT(a, b) KAHUNA_CHECK_OP(a, >, b)
 #define CHECK_GE(a, b) KAHUNA_CHECK_OP(a, >=, b)
 #define UNREACHABLE(why) \
-  ::kahuna::check_failed(__FILE__, __LINE__, "unreachable: " why, std::string())
+  ::kahuna::check_failed(__FILE__, __LINE__, "unreachable: " why)
 
 }  // namespace kahuna

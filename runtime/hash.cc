@@ -41,15 +41,28 @@ uint32_t crc_step(uint32_t state, unsigned char byte) {
 }
 #endif
 
-uint32_t crc_words(const std::byte* data, size_t length, uint32_t state) {
-  uint64_t wide = state;
-  for (; length >= 8; data += 8, length -= 8) {
+template <size_t kBytes>
+uint64_t crc_block(uint64_t state, const std::byte*& data) {
+#pragma GCC unroll 16
+  for (size_t i = 0; i < kBytes / 8; ++i, data += 8) {
     uint64_t word;
     std::memcpy(&word, data, 8);
-    wide = crc_step(wide, word);
+    state = crc_step(state, word);
   }
+  return state;
+}
+
+// `length` is below kFoldBytes.
+[[gnu::flatten]] uint32_t crc_words(const std::byte* data, size_t length, uint32_t state) {
+  static_assert(kFoldBytes == 256);
+  uint64_t wide = state;
+  if (length & 128) wide = crc_block<128>(wide, data);
+  if (length & 64) wide = crc_block<64>(wide, data);
+  if (length & 32) wide = crc_block<32>(wide, data);
+  if (length & 16) wide = crc_block<16>(wide, data);
+  if (length & 8) wide = crc_block<8>(wide, data);
   auto narrow = static_cast<uint32_t>(wide);
-  for (; length > 0; ++data, --length)
+  for (length %= 8; length > 0; ++data, --length)
     narrow = crc_step(narrow, static_cast<unsigned char>(*data));
   return narrow;
 }

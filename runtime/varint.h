@@ -1,0 +1,28 @@
+// Numbers in seven bits a byte, the lowest first (LEB128).
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+namespace kahuna {
+
+inline constexpr size_t kVarintBytesMax = 10;
+
+// Returns the end of the number.
+inline char* write_varint(char* at, uint64_t value) {
+  for (; value >= 0x80; value >>= 7) *at++ = static_cast<char>(value | 0x80);
+  *at++ = static_cast<char>(value);
+  return at;
+}
+
+// For bytes that this process has written: it checks no bounds. Advances `at`.
+inline uint64_t read_own_varint(const char*& at) {
+  uint64_t value = 0;
+  for (int shift = 0;; shift += 7) {
+    const uint64_t byte = static_cast<uint8_t>(*at++);
+    value |= (byte & 0x7f) << shift;
+    if (byte < 0x80) return value;
+  }
+}
+
+}  // namespace kahuna
