@@ -28,6 +28,7 @@
 #include <vector>
 
 #include "kahuna/raft/types.h"
+#include "runtime/append.h"
 #include "runtime/callback.h"
 #include "runtime/error.h"
 #include "runtime/fiber.h"
@@ -115,6 +116,7 @@ class WriteBatch {
   }
   bool empty() const { return bytes_.empty() && marks_.empty() && late_puts_.empty(); }
   size_t size_bytes() const { return bytes_.size(); }
+  void reserve(size_t bytes) { bytes_.reserve(bytes); }
   void clear() {
     bytes_.clear();
     marks_.clear();
@@ -167,11 +169,7 @@ class WriteBatch {
     return length;
   }
   void add(uint8_t kind, std::string_view row, std::string_view value) {
-    uint32_t lengths[2] = {uint32_t(row.size()), uint32_t(value.size())};
-    bytes_.push_back(char(kind));
-    bytes_.append(reinterpret_cast<const char*>(lengths), sizeof lengths);
-    bytes_.append(row);
-    bytes_.append(value);
+    append_all(bytes_, kind, uint32_t(row.size()), uint32_t(value.size()), row, value);
   }
 
   std::string bytes_;

@@ -1,5 +1,6 @@
 #include "kahuna/engine/ordered_rows.h"
 
+#include <bit>
 #include <iterator>
 
 namespace kahuna::engine {
@@ -12,9 +13,8 @@ std::string_view record_position(std::string_view row) {
 
 Timestamp record_version(std::string_view row) {
   uint64_t inverted = 0;
-  for (size_t i = 0; i < sizeof inverted; ++i)
-    inverted = inverted << 8 | static_cast<uint8_t>(row[row.size() - kVersionSuffixBytes + i]);
-  return Timestamp(~inverted);
+  std::memcpy(&inverted, &row[row.size() - kVersionSuffixBytes], sizeof inverted);
+  return Timestamp(~std::byteswap(inverted));
 }
 
 void OrderedRows::put(std::string_view row, std::string_view value) {

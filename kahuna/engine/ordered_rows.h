@@ -29,7 +29,7 @@ class Superseded {
     const Timestamp version = record_version(row);
     const Timestamp next = std::exchange(next_, version);
     if (position != position_) {
-      position_.assign(position);
+      assign_all(position_, position);
       newer_ = 1;
       gone_ = value.size() > 1 && (value[1] & 1) != 0 && version <= kept_.horizon;
       if (gone_ && is_newest_) first_.assign(row);

@@ -277,9 +277,10 @@ std::optional<SlotHead> decode_slot(ByteView sector, HeaderItems* items) {
 
 namespace {
 void append_record(std::vector<std::byte>& out, const RecordHead& head, ByteView payload) {
-  put_pod(out, head);
-  out.insert(out.end(), payload.begin(), payload.end());
-  out.resize(out.size() + (round_up(payload.size(), 8) - payload.size()));
+  const size_t at = out.size();
+  out.resize(at + record_bytes(payload.size()));
+  std::memcpy(&out[at], &head, sizeof head);
+  if (!payload.empty()) std::memcpy(&out[at + sizeof head], payload.data(), payload.size());
 }
 }  // namespace
 
@@ -294,7 +295,7 @@ void append_state(std::vector<std::byte>& out, const StateItem& item) {
   append_record(out, head, pod_view(tail));
 }
 
-void append_entry(std::vector<std::byte>& out, RecordType type, uint64_t group,
+[[gnu::flatten]] void append_entry(std::vector<std::byte>& out, RecordType type, uint64_t group,
                   const raft::Entry& entry) {
   CHECK_LE(entry.payload.size(), kSegmentBytesMax / 2);
   CHECK_LE(entry.level.value(), UINT32_MAX);

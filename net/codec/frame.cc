@@ -4,6 +4,7 @@
 #include <bit>
 #include <cstring>
 
+#include "runtime/append.h"
 #include "runtime/check.h"
 #include "runtime/hash.h"
 
@@ -49,16 +50,17 @@ uint32_t checksum(const std::byte* frame, size_t frame_bytes) {
 
 }  // namespace
 
-void append_frame(std::string& out, FrameKind kind, ByteView payload) {
+[[gnu::flatten]] void append_frame(std::string& out, FrameKind kind, ByteView payload) {
   CHECK_LE(payload.size(), kFrameBytesMax);
   const size_t start = out.size();
   const size_t total = kFrameHeaderBytes + padded(payload.size());
-  out.resize(start + total);  // zeroes the flags and the padding
+  constexpr uint32_t kNoChecksum = 0;
+  constexpr uint16_t kNoFlags = 0;
+  constexpr char kPadding[8] = {};
+  append_all(out, static_cast<uint32_t>(payload.size()), kNoChecksum, static_cast<uint16_t>(kind),
+             kNoFlags, kFrameMagic, as_text(payload),
+             std::string_view(kPadding, padded(payload.size()) - payload.size()));
   char* frame = out.data() + start;
-  store(frame + kLengthAt, static_cast<uint32_t>(payload.size()));
-  store(frame + kKindAt, static_cast<uint16_t>(kind));
-  store(frame + kMagicAt, kFrameMagic);
-  if (!payload.empty()) std::memcpy(frame + kFrameHeaderBytes, payload.data(), payload.size());
   store(frame + kChecksumAt, checksum(reinterpret_cast<const std::byte*>(frame), total));
 }
 

@@ -56,7 +56,7 @@ const Descriptor* Map::learned(PartitionId id) const {
   return found == learned_.end() ? nullptr : &found->second;
 }
 
-const Descriptor& Map::owner_of(std::string_view position) const {
+[[gnu::flatten]] const Descriptor& Map::owner_of(std::string_view position) const {
   CHECK(!empty());
   const auto behind = [](std::string_view at, const Descriptor& d) { return at < d.start; };
   const auto after = std::upper_bound(std::next(begin()), end(), position, behind);

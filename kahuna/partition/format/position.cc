@@ -1,8 +1,10 @@
 #include "kahuna/partition/format/position.h"
 
 #include <algorithm>
+#include <bit>
 
 #include "kahuna/partition/format/hidden_keys.h"
+#include "runtime/append.h"
 #include "runtime/hash.h"
 
 namespace kahuna::partition {
@@ -19,9 +21,9 @@ constexpr size_t kMetaPrefixBytes = 1 + 1;
 constexpr std::string_view kPageMark("\0\5", 2), kKeyEnd("\0\1", 2);
 
 std::string hash_prefix(uint64_t hash) {
-  char prefix[kPrefixBytes] = {kTenant, kHashMode};
-  for (size_t i = 0; i < kHashBytes; ++i) prefix[2 + i] = char(hash >> (8 * (kHashBytes - 1 - i)));
-  return {prefix, kPrefixBytes};
+  std::string prefix;
+  append_all(prefix, kTenant, kHashMode, std::byteswap(hash));
+  return prefix;
 }
 
 void append_escaped(std::string& position, std::string_view key) {
@@ -58,10 +60,11 @@ size_t owner_bytes_of_page(std::string_view position) {
 }
 
 std::string_view space_of(std::string_view key) {
-  return key.substr(0, key.rfind('/'));
+  const void* slash = key.empty() ? nullptr : memrchr(key.data(), '/', key.size());
+  return slash ? std::string_view(key.data(), static_cast<const char*>(slash)) : key;
 }
 
-std::string position_of(std::string_view key) {
+[[gnu::noinline]] static std::string position_of_any(std::string_view key) {
   if (const std::string_view owner = owner_of_page(key); !owner.empty())
     return position_in(space_of(owner), owner)
         .append(kPageMark)
@@ -75,6 +78,19 @@ std::string position_of(std::string_view key) {
   append_escaped(position, key);
   position.push_back('\x00');
   position.push_back('\x01');
+  return position;
+}
+
+[[gnu::flatten]] void assign_position(std::string_view key, std::string& position) {
+  if (key.starts_with(kReservedPrefix) || key.contains('\0'))
+    position = position_of_any(key);
+  else
+    assign_all(position, kTenant, kHashMode, std::byteswap(hash_of_space(space_of(key))), key, kKeyEnd);
+}
+
+std::string position_of(std::string_view key) {
+  std::string position;
+  assign_position(key, position);
   return position;
 }
 

@@ -35,6 +35,8 @@ size_t owner_bytes_of_page(std::string_view position);
 
 std::string_view space_of(std::string_view key);
 std::string position_of(std::string_view key);
+// The same, in the memory of `position`.
+void assign_position(std::string_view key, std::string& position);
 // The key inside a position made by position_of; empty when malformed.
 std::string key_of(std::string_view position);
 // Whether it is the position of a key outside the meta partition.

@@ -4,6 +4,7 @@
 #include <bit>
 #include <cstring>
 
+#include "runtime/append.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
@@ -32,19 +33,17 @@ static_assert(engine::kVersionSuffixBytes == sizeof(uint64_t) * 2 + sizeof(uint3
 
 template <class T>
 void append_big(std::string& out, T v) {
-  for (size_t shift = 8 * sizeof(T); shift > 0; shift -= 8) out.push_back(char(v >> (shift - 8)));
+  append_all(out, std::byteswap(v));
 }
 template <class T>
 T read_big(std::string_view bytes, size_t at) {
   T v = 0;
-  for (size_t i = 0; i < sizeof(T); ++i) v = T(v << 8) | uint8_t(bytes[at + i]);
-  return v;
+  std::memcpy(&v, bytes.data() + at, sizeof v);
+  return std::byteswap(v);
 }
 void append_little(std::string& out, uint64_t v) {
   static_assert(std::endian::native == std::endian::little);
-  char bytes[8];
-  std::memcpy(bytes, &v, sizeof v);
-  out.append(bytes, sizeof bytes);
+  append_all(out, v);
 }
 uint64_t read_little(std::string_view bytes, size_t at) {
   uint64_t v = 0;
@@ -112,22 +111,18 @@ void put_descriptor(const Descriptor& descriptor, engine::WriteBatch& batch) {
   batch.put(make_descriptor_row(descriptor.id), value);
 }
 
-void make_record_row(std::string_view position, Timestamp version, Index index, uint32_t ordinal,
+[[gnu::flatten]] void make_record_row(std::string_view position, Timestamp version, Index index, uint32_t ordinal,
                      std::string& row) {
-  row.assign(1, kind_byte(RowKind::kRecord));
-  row.append(position);
-  append_big(row, ~version.value());
-  append_big(row, ~index.value());
-  append_big(row, ~ordinal);
+  assign_all(row, kind_byte(RowKind::kRecord), position, std::byteswap(~version.value()),
+             std::byteswap(~index.value()), std::byteswap(~ordinal));
 }
 
-void make_record_value(const RecordRow& record, SemanticLevel level, std::string& value) {
+[[gnu::flatten]] void make_record_value(const RecordRow& record, SemanticLevel level, std::string& value) {
   const Fields& fields = record.fields;
   const bool created_earlier =
       !record.tombstone && record.created != Origin{record.version, record.revision};
-  value.assign(1, is_first(level) ? kFormat : kRecordFormat);
-  value.push_back(record.tombstone ? kTombstoneFlag : '\0');
-  append_little(value, uint64_t(record.revision.value()));
+  assign_all(value, is_first(level) ? kFormat : kRecordFormat,
+             record.tombstone ? kTombstoneFlag : char{0}, record.revision.value());
   if (!is_first(level)) {
     char& flags = value[1];
     const auto name = [&flags](char flag) { flags = static_cast<char>(flags | flag); };
@@ -138,10 +133,8 @@ void make_record_value(const RecordRow& record, SemanticLevel level, std::string
     if (fields.deadline) append_little(value, fields.deadline.value());
     if (fields.lease != 0) append_little(value, fields.lease);
     if (fields.type != 0) value.push_back(static_cast<char>(fields.type));
-    if (created_earlier) {
-      append_little(value, record.created.version.value());
-      append_little(value, uint64_t(record.created.revision.value()));
-    }
+    if (created_earlier)
+      append_all(value, record.created.version.value(), record.created.revision.value());
   }
   value.append(record.value);
 }
@@ -201,17 +194,13 @@ void begin_operations_value(SemanticLevel level, std::string& value) {
   value.assign(1, is_first(level) ? kFormat : kOperationsFormat);
 }
 
-void append_operation(const OperationRow& operation, SemanticLevel level, std::string& value) {
-  append_little(value, operation.client);
-  append_little(value, operation.sequence);
-  append_little(value, operation.stamp.value());
-  append_little(value, operation.reply.stamp.value());
-  if (!is_first(level)) append_little(value, operation.reply.version.value());
-  append_little(value, uint64_t(operation.reply.revision.value()));
-  value.push_back(char(operation.reply.outcome));
-  if (is_first(level)) return;
-  value.push_back(char(operation.reply.body.size()));
-  value.append(operation.reply.body);
+[[gnu::flatten]] void append_operation(const OperationRow& operation, SemanticLevel level, std::string& value) {
+  const auto& [client, sequence, stamp, reply] = operation;
+  if (is_first(level))
+    return append_all(value, client, sequence, stamp.value(), reply.stamp.value(),
+                      reply.revision.value(), char(reply.outcome));
+  append_all(value, client, sequence, stamp.value(), reply.stamp.value(), reply.version.value(),
+             reply.revision.value(), char(reply.outcome), char(reply.body.size()), reply.body);
 }
 
 std::string make_state_row(PartitionId id) {
