@@ -4,8 +4,10 @@
 #include <rocksdb/write_batch.h>
 
 #include <algorithm>
+#include <bit>
 
 #include "kahuna/engine/garbage_ledger.h"
+#include "kahuna/engine/rocks_batch.h"
 #include "kahuna/engine/rocks_database.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
@@ -22,7 +24,7 @@ constexpr size_t kMarkRowBytes = 1 + 8;
 constexpr size_t kMarkValueBytes = 8 + 8;
 
 void append_big(std::string& out, uint64_t v) {
-  for (int shift = 56; shift >= 0; shift -= 8) out.push_back(char(v >> shift));
+  append_all(out, std::byteswap(v));
 }
 uint64_t read_big(std::string_view bytes) {
   uint64_t v = 0;
@@ -135,7 +137,6 @@ class RocksEngine final : public Engine {
   GarbageLedger garbage_;
   bool is_sweeping_ = false;
   std::shared_ptr<RocksDatabase> database_;
-  rocksdb::WriteBatch batch_;  // scratch
   bool writing_ = false;       // a start_write() is under way
   Marks applied_, flushed_, cut_;
   size_t unflushed_bytes_ = 0;
@@ -231,29 +232,13 @@ Result<> RocksEngine::load_marks() {
 // --- reading and writing ---
 
 // On any thread. `garbage` is that of the earlier batches.
-Result<> write_to(RocksDatabase& database, const WriteBatch& batch, Garbage garbage,
-                  rocksdb::WriteBatch& scratch) {
+Result<> write_to(RocksDatabase& database, const WriteBatch& batch, Garbage garbage) {
   database.pace();
   if (database.memtables_waiting() >= kMemtablesWaitingMax)
     return fail(ErrorCode::kOverloaded, "engine: memtables wait to be flushed");
   RocksScope scope(database.entropy());
   rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);
-  scratch.Clear();
-  std::vector<WriteBatch::Operation> operations = batch.operations();
-  bool ranges = std::any_of(operations.begin(), operations.end(), [](const auto& operation) {
-    return operation.kind == WriteBatch::kRemoveRange;
-  });
-  // In order of rows, each insertion starts where the one before it ended.
-  if (!ranges)
-    std::stable_sort(operations.begin(), operations.end(),
-                     [](const auto& a, const auto& b) { return a.row < b.row; });
-  for (const WriteBatch::Operation& operation : operations) {
-    switch (operation.kind) {
-      case WriteBatch::kPut: scratch.Put(operation.row, operation.value); break;
-      case WriteBatch::kRemove: scratch.Delete(operation.row); break;
-      case WriteBatch::kRemoveRange: scratch.DeleteRange(operation.row, operation.value); break;
-    }
-  }
+  auto [scratch, is_sorted] = to_rocks_batch(batch);
   for (const WriteBatch::LatePut& put : batch.late_puts()) scratch.Put(put.row, put.value());
   std::string row, value;
   garbage.add(batch.garbage());
@@ -271,7 +256,7 @@ Result<> write_to(RocksDatabase& database, const WriteBatch& batch, Garbage garb
   rocksdb::WriteOptions options;
   options.disableWAL = true;
   options.no_slowdown = true;
-  database.hints().use(!ranges);
+  database.hints().use(is_sorted);
   rocksdb::Status status = database.db().Write(options, &scratch);
   database.point_iterators().invalidate();
   if (!status.ok()) return fail(error_of(status));
@@ -281,7 +266,7 @@ Result<> write_to(RocksDatabase& database, const WriteBatch& batch, Garbage garb
 Result<> RocksEngine::write(const WriteBatch& batch) {
   CHECK(!writing_);
   if (broken_) return fail(*broken_);
-  return written(batch, write_to(*database_, batch, garbage_.total(), batch_));
+  return written(batch, write_to(*database_, batch, garbage_.total()));
 }
 
 void RocksEngine::start_write(std::shared_ptr<const WriteBatch> batch,
@@ -291,8 +276,7 @@ void RocksEngine::start_write(std::shared_ptr<const WriteBatch> batch,
   if (broken_) *result = fail(*broken_);
   offload_.run(
       [database = database_, batch, result, garbage = garbage_.total()] {
-        rocksdb::WriteBatch scratch;
-        if (*result) *result = write_to(*database, *batch, garbage, scratch);
+        if (*result) *result = write_to(*database, *batch, garbage);
       },
       [this, alive = Alive(alive_), batch, result, done = std::move(done)]() mutable {
         if (alive.expired()) return;

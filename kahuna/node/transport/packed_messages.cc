@@ -1,10 +1,13 @@
 #include "kahuna/node/transport/packed_messages.h"
 
 #include <algorithm>
+#include <bit>
 #include <optional>
 #include <utility>
 
+#include "runtime/append.h"
 #include "runtime/check.h"
+#include "runtime/varint.h"
 
 namespace kahuna::node {
 namespace {
@@ -34,15 +37,12 @@ using Flag = bool raft::Message::*;
 constexpr std::array<Flag, 5> kFlagBits{&raft::Message::unanswered, &raft::Message::quiesce,
                                         &raft::Message::transfer, &raft::Message::rejected,
                                         &raft::Message::needs_snapshot};
-constexpr size_t kVarintBytesMax = 10;
-
-char* put_varint(char* at, uint64_t value) {
-  for (; value >= 0x80; value >>= 7) *at++ = static_cast<char>(value | 0x80);
-  *at++ = static_cast<char>(value);
-  return at;
-}
-
 bool take_varint(ByteView& bytes, uint64_t& value) {
+  if (!bytes.empty() && bytes[0] < std::byte{0x80}) {
+    value = std::to_integer<uint64_t>(bytes[0]);
+    bytes = bytes.subspan(1);
+    return true;
+  }
   value = 0;
   for (size_t i = 0; i < std::min(bytes.size(), kVarintBytesMax); ++i) {
     const auto byte = std::to_integer<uint64_t>(bytes[i]);
@@ -82,6 +82,7 @@ PackedNumbers numbers_of(const raft::Message& m) {
   numbers[kTerm] = m.term.value();
   numbers[kPrevTerm] = m.prev.term.value();
   numbers[kMatchTerm] = m.match.term.value();
+#pragma GCC unroll 8
   for (size_t bit = 0; bit < kFlagBits.size(); ++bit)
     numbers[kFlags] |= uint64_t{m.*kFlagBits[bit]} << bit;
   numbers[kFromIncarnation] = m.from.incarnation;
@@ -92,24 +93,26 @@ PackedNumbers numbers_of(const raft::Message& m) {
 
 }  // namespace
 
-void PackedWriter::add(const raft::Message& message) {
+[[gnu::flatten]] void PackedWriter::add(const raft::Message& message) {
   const PackedNumbers numbers = numbers_of(message);
   uint64_t changed = 0;
-  for (size_t i = 0; i < kNumbers; ++i) changed |= uint64_t{numbers[i] != last_[i]} << i;
-  std::array<char, (kNumbers + 1) * kVarintBytesMax> head;
-  char* end = put_varint(head.data(), changed);
+#pragma GCC unroll 16
   for (size_t i = 0; i < kNumbers; ++i)
-    if (numbers[i] != last_[i]) end = put_varint(end, numbers[i]);
-  bytes_.append(head.data(), static_cast<size_t>(end - head.data()));
+    if (numbers[i] != last_[i]) changed |= uint64_t{1} << i;
+  std::array<char, (kNumbers + 1) * kVarintBytesMax> head;
+  char* end = write_varint(head.data(), changed);
+  for (; changed != 0; changed &= changed - 1)
+    end = write_varint(end, numbers[std::countr_zero(changed)]);
+  append_all(bytes_, std::string_view(head.data(), end));
   last_ = numbers;
   Index index = message.prev.index;
   for (const raft::Entry& entry : message.entries) {
     CHECK_EQ(entry.index, index = index.next());
-    end = put_varint(head.data(), entry.term.value());
-    end = put_varint(end, std::to_underlying(entry.kind));
-    end = put_varint(end, entry.level.value());
-    end = put_varint(end, entry.payload.size());
-    bytes_.append(head.data(), static_cast<size_t>(end - head.data())).append(entry.payload.text());
+    end = write_varint(head.data(), entry.term.value());
+    end = write_varint(end, std::to_underlying(entry.kind));
+    end = write_varint(end, entry.level.value());
+    end = write_varint(end, entry.payload.size());
+    append_all(bytes_, std::string_view(head.data(), end), entry.payload.text());
   }
 }
 
@@ -118,12 +121,12 @@ void PackedWriter::clear() {
   last_ = {};
 }
 
-bool PackedReader::next() {
+[[gnu::flatten]] bool PackedReader::next() {
   ByteView rest = std::exchange(rest_, {});
   uint64_t changed = 0;
   if (!take_varint(rest, changed) || changed >> kNumbers != 0) return false;
-  for (size_t i = 0; changed != 0; ++i, changed >>= 1)
-    if ((changed & 1) != 0 && !take_varint(rest, numbers_[i])) return false;
+  for (; changed != 0; changed &= changed - 1)
+    if (!take_varint(rest, numbers_[std::countr_zero(changed)])) return false;
   entries_ = rest;
   PackedEntry entry;
   for (uint64_t i = 0; i < numbers_[kEntries]; ++i)
@@ -136,7 +139,7 @@ PartitionId PackedReader::group() const {
   return PartitionId(numbers_[kGroup]);
 }
 
-raft::Message PackedReader::message(NodeId from, NodeId to) const {
+[[gnu::flatten]] raft::Message PackedReader::message(NodeId from, NodeId to) const {
   raft::Message m;
   m.kind = static_cast<raft::MessageKind>(numbers_[kKind]);
   m.group = group();
@@ -150,6 +153,7 @@ raft::Message PackedReader::message(NodeId from, NodeId to) const {
   m.match = {Index(numbers_[kMatchIndex]), Term(numbers_[kMatchTerm])};
   m.promise = Duration::micros(
       static_cast<int64_t>(std::min<uint64_t>(numbers_[kPromiseMicros], UINT32_MAX)));
+#pragma GCC unroll 8
   for (size_t bit = 0; bit < kFlagBits.size(); ++bit)
     m.*kFlagBits[bit] = (numbers_[kFlags] >> bit & 1) != 0;
   m.entries.reserve(numbers_[kEntries]);  // next() has found so many
