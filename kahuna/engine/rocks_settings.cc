@@ -157,6 +157,8 @@ rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
   o.soft_pending_compaction_bytes_limit = 0;
   o.hard_pending_compaction_bytes_limit = 0;
   o.compression = rocksdb::kLZ4Compression;
+  // A compaction soon rewrites the tables of level 0. The last entry holds for all further levels.
+  o.compression_per_level = {rocksdb::kNoCompression, rocksdb::kLZ4Compression};
   o.level_compaction_dynamic_level_bytes = false;  // the default differs between RocksDB's releases
   o.target_file_size_base = options.table_bytes;
 
