@@ -357,7 +357,7 @@ TEST_F(ServiceTest, TheRouterDoesNotDenyWhatMayHaveHappened) {
 // --- frames ---
 
 TEST(WireRequests, AnAnswerThatIsTooLongIsSaidToBe) {
-  flatbuffers::FlatBufferBuilder builder;
+  TableWriter builder;
   const ByteView bytes =
       encode(Response{.status = std::string(9'000'000, 'x')}, 1, Watermark(), builder);
   const wire::Response* response = decode_response(bytes);

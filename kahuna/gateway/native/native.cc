@@ -24,7 +24,7 @@ struct QueuedRequest {
 struct Shared {
   Host& host;
   node::FrontendApi& service;
-  flatbuffers::FlatBufferBuilder builder{1024};
+  TableWriter builder;
   std::vector<std::unique_ptr<node::Request>> spare;  // so that their strings keep their memory
   Lifetime lifetime;
 };

@@ -10,6 +10,7 @@
 #include "kahuna/partition/state/split_merge.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
+#include "schemas/table_writer.h"
 #include "schemas/tables.h"
 #include "schemas/watch_generated.h"
 
@@ -162,26 +163,38 @@ void EventLog::put_head_row(PartitionId partition, const Log& log, engine::Write
             }));
 }
 
-void EventLog::put_event_rows(PartitionId partition, Log& log, engine::WriteBatch& batch) {
+[[gnu::flatten]] void EventLog::put_event_rows(PartitionId partition, Log& log,
+                                               engine::WriteBatch& batch) {
+  using Field = watch::Event;
+  thread_local TableWriter writer;
   auto next = std::ranges::upper_bound(log.events, log.stored, {}, &Event::index);
-  flatbuffers::FlatBufferBuilder builder;
-  std::vector<flatbuffers::Offset<watch::Event>> events;
   while (next != log.events.end()) {
-    const Event& event = *next++;
-    const auto key = bytes_in(builder, event.key);
-    const auto value = bytes_in(builder, event.value);
-    events.push_back(watch::CreateEvent(builder, watch::What(event.what), key, value,
-                                        event.revision.value(), event.version.value(),
-                                        /*partition=*/0, event.index.value()));
-    if (next != log.events.end() &&
-        (next->index == event.index || builder.GetSize() < kEventRowBytes))
-      continue;
-    builder.Finish(watch::CreateEventsDirect(builder, &events));
-    batch.put(event_row(partition, event.index),
-              {reinterpret_cast<const char*>(builder.GetBufferPointer()), builder.GetSize()});
-    log.rows.push_back(event.index);
-    builder.Clear();
-    events.clear();
+    constexpr size_t kFieldBytes = 64;
+    auto end = next;
+    Index last;
+    for (size_t bytes = 0;
+         end != log.events.end() && (bytes < kEventRowBytes || end->index == last); ++end) {
+      bytes += kFieldBytes + end->key.size() + end->value.size();
+      last = end->index;
+    }
+    TableWriter::Table root = writer.table(writer.begin());
+    const auto events = root.link(watch::Events::VT_EVENTS);
+    root.end();
+    const TableWriter::Link list = writer.vector(events, end - next);
+    for (size_t i = 0; next != end; ++next, ++i) {
+      TableWriter::Table table = writer.table(list[i]);
+      table.add(Field::VT_REVISION, next->revision.value());
+      table.add(Field::VT_VERSION, next->version.value());
+      table.add(Field::VT_INDEX, next->index.value());
+      const auto key = table.link(Field::VT_KEY);
+      const auto value = table.link(Field::VT_VALUE, !next->value.empty());
+      table.add(Field::VT_WHAT, next->what);
+      table.end();
+      writer.bytes(key, next->key);
+      writer.bytes(value, next->value);
+    }
+    batch.put(event_row(partition, last), writer.view());
+    log.rows.push_back(last);
   }
 }
 

@@ -263,10 +263,10 @@ const wire::PeerBatch* decode_peer_batch(ByteView bytes) {
     return nullptr;
   return batch;
 }
-const wire::Request* decode_request(ByteView bytes) {
+[[gnu::flatten]] const wire::Request* decode_request(ByteView bytes) {
   return verified<wire::Request>(bytes);
 }
-const wire::Response* decode_response(ByteView bytes) {
+[[gnu::flatten]] const wire::Response* decode_response(ByteView bytes) {
   return verified<wire::Response>(bytes);
 }
 

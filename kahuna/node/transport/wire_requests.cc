@@ -1,6 +1,7 @@
 #include "kahuna/node/transport/wire_requests.h"
 
 #include "net/codec/frame.h"
+#include "runtime/append.h"
 
 namespace kahuna::node {
 namespace {
@@ -26,12 +27,38 @@ uint64_t hash_bound(std::string_view position) {
   return hash;
 }
 
-flatbuffers::Offset<wire::Route> put(flatbuffers::FlatBufferBuilder& builder, const Route& route) {
-  const auto address = builder.CreateString(route.address);
+[[gnu::noinline]] void put(TableWriter& writer, TableWriter::Link link, const Route& route) {
+  using Field = wire::Route;
   const partition::Descriptor& owner = route.partition;
-  const BytesOffset start = put(builder, owner.start), end = put(builder, owner.end);
-  return wire::CreateRoute(builder, owner.id.value(), owner.generation, hash_bound(owner.start),
-                           hash_bound(owner.end) - 1, route.leader.value(), address, start, end);
+  TableWriter::Table table = writer.table(link);
+  table.add(Field::VT_PARTITION, owner.id.value());
+  table.add(Field::VT_GENERATION, owner.generation);
+  table.add(Field::VT_HASH_FIRST, hash_bound(owner.start));
+  table.add(Field::VT_HASH_LAST, hash_bound(owner.end) - 1);
+  table.add(Field::VT_LEADER, route.leader.value());
+  const auto address = table.link(Field::VT_ADDRESS);
+  const auto start = table.link(Field::VT_START, !owner.start.empty());
+  const auto end = table.link(Field::VT_END, !owner.end.empty());
+  table.end();
+  writer.bytes(address, route.address);
+  writer.bytes(start, owner.start);
+  writer.bytes(end, owner.end);
+}
+
+[[gnu::noinline]] void put(TableWriter& writer, TableWriter::Link link,
+                           const partition::ScanItem& item) {
+  using Field = wire::Item;
+  TableWriter::Table table = writer.table(link);
+  table.add(Field::VT_REVISION, item.record.revision.value());
+  table.add(Field::VT_STAMP, item.record.stamp.value());
+  table.add(Field::VT_VERSION, item.record.version.value());
+  table.add(Field::VT_TTL_MS, item.ttl_ms);
+  table.add(Field::VT_IDENTITY, item.identity);
+  const auto key = table.link(Field::VT_KEY, !item.key.empty());
+  const auto value = table.link(Field::VT_VALUE, !item.record.value.empty());
+  table.end();
+  writer.bytes(key, item.key);
+  writer.bytes(value, item.record.value);
 }
 
 }  // namespace
@@ -40,7 +67,7 @@ flatbuffers::Offset<wire::Route> put(flatbuffers::FlatBufferBuilder& builder, co
 static constexpr uint8_t kEphemeralBit = 128;
 static constexpr uint8_t kHidesVersions = 16;  // of its flags
 
-void read_request(const wire::Request& r, Request& request) {
+[[gnu::flatten]] void read_request(const wire::Request& r, Request& request) {
   partition::Command& c = request.command;
   const auto kind = static_cast<uint8_t>(r.kind());
   request.ephemeral = (kind & kEphemeralBit) != 0;
@@ -49,16 +76,16 @@ void read_request(const wire::Request& r, Request& request) {
   c.watermark = Watermark(r.watermark());
   c.heard = Timestamp(r.heard());
   c.level = {};
-  c.key = view_of(r.key());
-  c.value = view_of(r.value());
-  c.body = view_of(r.body());
+  assign_all(c.key, view_of(r.key()));
+  assign_all(c.value, view_of(r.value()));
+  assign_all(c.body, view_of(r.body()));
   c.conditions.if_exists = (r.flags() & kIfExists) != 0;
   c.conditions.if_absent = (r.flags() & kIfAbsent) != 0;
   c.conditions.if_value.reset();
   if (r.flags() & kIfValue) c.conditions.if_value.emplace(view_of(r.compare_value()));
   c.conditions.if_revision.reset();
   if (r.flags() & kIfRevision) c.conditions.if_revision = Revision(r.compare_revision());
-  request.cursor = view_of(r.cursor());
+  assign_all(request.cursor, view_of(r.cursor()));
   request.limit = r.limit();
   request.partition = PartitionId(r.partition());
   request.timeout = Duration::micros(static_cast<int64_t>(
@@ -78,8 +105,8 @@ void read_request(const wire::Request& r, Request& request) {
   request.caller.reset();
 }
 
-ByteView encode(const Request& request, uint64_t id, Watermark watermark,
-                flatbuffers::FlatBufferBuilder& b) {
+[[gnu::flatten]] ByteView encode(const Request& request, uint64_t id, Watermark watermark,
+                                 flatbuffers::FlatBufferBuilder& b) {
   b.Clear();
   const partition::Command& c = request.command;
   const BytesOffset key = put(b, c.key), value = put(b, c.value),
@@ -144,38 +171,45 @@ Response to_response(const wire::Response& r) {
   return response;
 }
 
-ByteView encode(const Response& r, uint64_t id, Watermark watermark,
-                flatbuffers::FlatBufferBuilder& b) {
-  b.Clear();
-  flatbuffers::Offset<flatbuffers::String> text, status;
-  if (!r.ok()) text = b.CreateString(r.error.text);
-  if (!r.status.empty()) status = b.CreateString(r.status);
-  const BytesOffset value = put(b, r.value), body = put(b, r.body);
-  BytesOffset cursor;
-  flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<wire::Item>>> items;
+[[gnu::flatten]] ByteView encode(const Response& r, uint64_t id, Watermark watermark,
+                                 TableWriter& writer) {
+  using Field = wire::Response;
+  TableWriter::Table table = writer.table(writer.begin());
+  table.add(Field::VT_ID, id);
+  table.add<int64_t>(Field::VT_REVISION, r.revision.value(), -1);
+  table.add(Field::VT_STAMP, r.stamp.value());
+  table.add(Field::VT_WATERMARK, watermark.value());
+  table.add(Field::VT_VERSION, r.version.value());
+  table.add(Field::VT_AT, r.at.value());
+  table.add(Field::VT_AGE, r.age.value());
+  const auto text = table.link(Field::VT_TEXT, !r.ok());
+  const auto status = table.link(Field::VT_STATUS, !r.status.empty());
+  const auto value = table.link(Field::VT_VALUE, !r.value.empty());
+  const auto body = table.link(Field::VT_BODY, !r.body.empty());
+  const auto items = table.link(Field::VT_ITEMS, r.page.has_value());
+  const auto cursor = table.link(Field::VT_CURSOR, r.page && !r.page->cursor.empty());
+  const auto route = table.link(Field::VT_ROUTE, r.route.has_value());
+  table.add(Field::VT_ERROR, r.error.code);
+  table.add(Field::VT_OUTCOME, r.answer);
+  table.add(Field::VT_REPLAYED, r.replayed);
+  table.add(Field::VT_PROVISIONAL, r.provisional);
+  table.add(Field::VT_UNCERTAIN, r.uncertain);
+  table.add(Field::VT_QUEUED, static_cast<uint8_t>(r.queued));
+  table.end();
+  writer.bytes(text, r.error.text);
+  writer.bytes(status, r.status);
+  writer.bytes(value, r.value);
+  writer.bytes(body, r.body);
   if (r.page) {
-    std::vector<flatbuffers::Offset<wire::Item>> list;
-    list.reserve(r.page->items.size());
-    for (const partition::ScanItem& item : r.page->items) {
-      const BytesOffset key = put(b, item.key), content = put(b, item.record.value);
-      list.push_back(wire::CreateItem(b, key, content, item.record.revision.value(),
-                                      item.record.stamp.value(), item.record.version.value(),
-                                      item.ttl_ms, item.identity));
-    }
-    items = b.CreateVector(list);
-    cursor = put(b, r.page->cursor);
+    const TableWriter::Link list = writer.vector(items, r.page->items.size());
+    for (size_t i = 0; i < r.page->items.size(); ++i) put(writer, list[i], r.page->items[i]);
+    writer.bytes(cursor, r.page->cursor);
   }
-  flatbuffers::Offset<wire::Route> route;
-  if (r.route) route = put(b, *r.route);
-  b.Finish(wire::CreateResponse(
-      b, id, static_cast<uint8_t>(r.error.code), text, static_cast<wire::Outcome>(r.answer),
-      r.revision.value(), value, r.stamp.value(), watermark.value(), r.replayed, route, items,
-      cursor, status, body, r.version.value(), r.at.value(), r.provisional, r.uncertain,
-      r.age.value(), static_cast<uint8_t>(r.queued)));
-  if (b.GetSize() <= codec::kFrameBytesMax || !r.ok()) return bytes_of(b);
+  if (r.route) put(writer, route, *r.route);
+  if (writer.view().size() <= codec::kFrameBytesMax || !r.ok()) return as_bytes(writer.view());
   return encode(
       Response{.error = {ErrorCode::kTooLarge, "the reply exceeds the size limit; request less"}},
-      id, watermark, b);
+      id, watermark, writer);
 }
 
 }  // namespace kahuna::node

@@ -3,6 +3,7 @@
 
 #include "kahuna/node/api/request.h"
 #include "kahuna/node/transport/wire.h"
+#include "schemas/table_writer.h"
 
 namespace kahuna::node {
 
@@ -14,7 +15,6 @@ Response to_response(const wire::Response& stored);
 ByteView encode(const Request& request, uint64_t id, Watermark watermark,
                 flatbuffers::FlatBufferBuilder& builder);
 // kTooLarge takes the place of an answer that is longer than a frame may be.
-ByteView encode(const Response& response, uint64_t id, Watermark watermark,
-                flatbuffers::FlatBufferBuilder& builder);
+ByteView encode(const Response& response, uint64_t id, Watermark watermark, TableWriter& builder);
 
 }  // namespace kahuna::node

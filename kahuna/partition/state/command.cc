@@ -6,6 +6,7 @@
 #include "kahuna/partition/state/split_merge.h"
 #include "runtime/check.h"
 #include "schemas/command_generated.h"
+#include "schemas/table_writer.h"
 #include "schemas/tables.h"
 
 namespace kahuna::partition {
@@ -22,7 +23,7 @@ Result<> validate_any_key(std::string_view key, SemanticLevel level) {
   return {};
 }
 
-Result<> validate_view(const CommandView& command, SemanticLevel level) {
+[[gnu::noinline]] Result<> validate_view(const CommandView& command, SemanticLevel level) {
   const Kind* kind = find_kind(command.kind);
   if (!kind || !kind->writes() || kind->level > level)
     return fail(ErrorCode::kInvalid, "unknown kind of command");
@@ -92,44 +93,35 @@ Result<> validate(const Command& command) {
   return validate_view(view, kCurrentSemanticLevel);
 }
 
-Payload encode(const Command& command, LogTime stamp) {
+[[gnu::flatten]] Payload encode(const Command& command, LogTime stamp) {
+  using Field = command::Command;
   const Conditions& conditions = command.conditions;
-  size_t guess = 192 + command.key.size() + command.value.size() + command.body.size() +
-                 (conditions.if_value ? conditions.if_value->size() : 0);
-  flatbuffers::FlatBufferBuilder builder(guess);
-  auto bytes = [&](std::string_view text) {
-    return builder.CreateVector(reinterpret_cast<const uint8_t*>(text.data()), text.size());
-  };
-  auto key = bytes(command.key);
-  flatbuffers::Offset<flatbuffers::Vector<uint8_t>> value, if_value, body;
-  if (!command.value.empty()) value = bytes(command.value);
-  if (conditions.if_value) if_value = bytes(*conditions.if_value);
-  if (!command.body.empty()) {
-    builder.ForceVectorAlignment(command.body.size(), 1, 8);  // it is read in place
-    body = bytes(command.body);
-  }
-  command::CommandBuilder fields(builder);
-  fields.add_kind(uint8_t(command.kind));
-  fields.add_client(command.operation.client);
-  fields.add_sequence(command.operation.sequence);
-  fields.add_birth(command.operation.birth.value());
-  fields.add_watermark(command.watermark.value());
-  fields.add_key(key);
-  if (!value.IsNull()) fields.add_value(value);
-  fields.add_if_exists(conditions.if_exists);
-  fields.add_if_absent(conditions.if_absent);
-  if (!if_value.IsNull()) fields.add_if_value(if_value);
-  fields.add_has_if_revision(conditions.if_revision.has_value());
-  if (conditions.if_revision) fields.add_if_revision(conditions.if_revision->value());
-  fields.add_log_time(stamp.value());
-  fields.add_heard(command.heard.value());
-  if (!body.IsNull()) fields.add_body(body);
-  builder.Finish(fields.Finish());
-  return Payload(
-      ByteView(reinterpret_cast<const std::byte*>(builder.GetBufferPointer()), builder.GetSize()));
+  thread_local TableWriter writer;
+  TableWriter::Table table = writer.table(writer.begin());
+  table.add(Field::VT_CLIENT, command.operation.client);
+  table.add(Field::VT_SEQUENCE, command.operation.sequence);
+  table.add(Field::VT_BIRTH, command.operation.birth.value());
+  table.add(Field::VT_WATERMARK, command.watermark.value());
+  table.add(Field::VT_LOG_TIME, stamp.value());
+  table.add(Field::VT_HEARD, command.heard.value());
+  if (conditions.if_revision) table.add(Field::VT_IF_REVISION, conditions.if_revision->value());
+  const auto key = table.link(Field::VT_KEY);
+  const auto value = table.link(Field::VT_VALUE, !command.value.empty());
+  const auto if_value = table.link(Field::VT_IF_VALUE, conditions.if_value.has_value());
+  const auto body = table.link(Field::VT_BODY, !command.body.empty());
+  table.add(Field::VT_KIND, command.kind);
+  table.add(Field::VT_IF_EXISTS, conditions.if_exists);
+  table.add(Field::VT_IF_ABSENT, conditions.if_absent);
+  table.add(Field::VT_HAS_IF_REVISION, conditions.if_revision.has_value());
+  table.end();
+  writer.bytes(key, command.key);
+  writer.bytes(value, command.value);
+  if (if_value) writer.bytes(if_value, *conditions.if_value);
+  writer.bytes(body, command.body);
+  return Payload(writer.view());
 }
 
-Result<CommandView> read_command(ByteView payload, SemanticLevel level) {
+[[gnu::flatten]] Result<CommandView> read_command(ByteView payload, SemanticLevel level) {
   if (reinterpret_cast<uintptr_t>(payload.data()) % 8 != 0)
     return fail(ErrorCode::kInvalid, "the command is not aligned");
   flatbuffers::Verifier verifier(reinterpret_cast<const uint8_t*>(payload.data()), payload.size(),
