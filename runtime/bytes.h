@@ -13,6 +13,8 @@
 #include <string_view>
 #include <utility>
 
+#include "runtime/check.h"
+
 namespace kahuna {
 
 using ByteView = std::span<const std::byte>;
@@ -47,11 +49,7 @@ class Payload {
   Payload() = default;
   // Copies `bytes` once; the copy starts on an 8-byte boundary (FlatBuffers reads it in place).
   explicit Payload(ByteView bytes) {
-    if (bytes.empty()) return;
-    block_ = static_cast<Block*>(::operator new(sizeof(Block) + bytes.size()));
-    block_->references = 1;
-    block_->size = bytes.size();
-    std::memcpy(block_ + 1, bytes.data(), bytes.size());
+    if (!bytes.empty()) std::memcpy(allocate(bytes.size()), bytes.data(), bytes.size());
   }
   explicit Payload(std::string_view text) : Payload(as_bytes(text)) {}
   Payload(const Payload& other) : block_(other.block_) {
@@ -66,6 +64,14 @@ class Payload {
     if (block_ && --block_->references == 0) ::operator delete(block_);
   }
 
+  // Returns `size` bytes to fill. They are the present ones if those have that size and no other owner.
+  char* rewrite(size_t size) {
+    if (size == this->size() && block_ && block_->references == 1)
+      return reinterpret_cast<char*>(block_ + 1);
+    *this = Payload();
+    return allocate(size);
+  }
+
   size_t size() const { return block_ ? block_->size : 0; }
   bool empty() const { return size() == 0; }
   const std::byte* data() const {
@@ -78,9 +84,15 @@ class Payload {
 
  private:
   struct alignas(8) Block {
-    uint64_t references;
-    uint64_t size;
+    uint32_t references;
+    uint32_t size;
   };
+  char* allocate(size_t size) {
+    CHECK(size <= UINT32_MAX);
+    block_ = ::new (::operator new(sizeof(Block) + size)) Block{1, static_cast<uint32_t>(size)};
+    return reinterpret_cast<char*>(block_ + 1);
+  }
+
   Block* block_ = nullptr;
 };
 

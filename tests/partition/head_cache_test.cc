@@ -49,11 +49,49 @@ TEST(HeadCache, CountsBytes) {
   HeadCache cache({.bytes = 4000});
   Head large = head_at(1);
   large.holder = Payload(std::string_view(std::string(3000, 'x')));
+  large.value = large.holder.text();
   cache.add("a", large);
   cache.add("b", large);
   EXPECT_EQ(cache.entries(), 1u);
   EXPECT_EQ(cache.find("a"), nullptr);
   EXPECT_NE(cache.find("b"), nullptr);
+}
+
+TEST(HeadCache, KeepsEveryFieldOfASavedHead) {
+  ASSERT_TRUE(rc::check([] {
+    HeadCache cache({.entries = 2});
+    const auto any = [] { return *rc::gen::arbitrary<uint64_t>(); };
+    for (int i = 0; i < 10; ++i) {
+      Head head{.alive = any() % 2 == 0,
+                .revision = Revision(int64_t(any() / 2) - 1),
+                .version = Timestamp(any()),
+                .fields = {LogTime(any()), any(), uint8_t(any())},
+                .created = {Timestamp(any()), Revision(int64_t(any() / 2) - 1)},
+                .holder = Payload(std::string_view(std::string(any() % 3 * 700, char('a' + i))))};
+      head.value = head.holder.text();
+      const Head held = i % 2 == 1 ? *cache.find("a") : Head();
+      const std::string held_value(held.value);
+      cache.write("a", Head(head));
+      cache.collect(1, [](std::string_view, const Head&) {});
+      cache.saved();
+      const Head& found = *cache.find("a");
+      const bool is_equal = found.alive == head.alive && found.revision == head.revision &&
+                            found.version == head.version && found.fields == head.fields &&
+                            found.created == head.created && found.value == head.value;
+      RC_ASSERT(is_equal);
+      RC_ASSERT(std::string(held.value) == held_value);
+    }
+  }));
+}
+
+TEST(HeadCache, ReleasesTheEntryOfASmallSavedValue) {
+  const auto pool = std::make_shared<HeadPool>(HeadPool::Limits());
+  HeadCache cache(pool);
+  const Payload entry{std::string_view(std::string(100'000, 'x'))};
+  cache.write(std::string(28, 'p'), {.holder = entry, .value = entry.text().substr(0, 128)});
+  cache.collect(1, [](std::string_view, const Head&) {});
+  cache.saved();
+  EXPECT_LE(pool->bytes(), 250u);
 }
 
 // Whatever is evicted, what is found is the latest.

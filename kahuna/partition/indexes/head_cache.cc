@@ -9,40 +9,45 @@ HeadCache::~HeadCache() {
   for (const uint32_t slot : index_.slots()) {
     Slot& its = slots_[slot];
     its.unsaved = its.saving = false;
-    its.replaced = its.replaced_saving = kNone;
     slots_.drop(slot);
   }
 }
 
-const Head* HeadCache::peek(std::string_view position) const {
-  const uint32_t slot = lookup(hash(position), position);
-  return slot == kNone ? nullptr : &slots_[slot].head;
+[[gnu::flatten]] bool HeadCache::contains(std::string_view position) const {
+  return lookup(hash(position), position) != kNone;
 }
 
-const Head* HeadCache::find(std::string_view position) {
+const Head* HeadCache::peek(std::string_view position) {
+  const uint32_t slot = lookup(hash(position), position);
+  return slot == kNone ? nullptr : &slots_.open(slot);
+}
+
+[[gnu::flatten]] const Head* HeadCache::find(std::string_view position) {
   uint32_t slot = lookup(hash(position), position);
   if (slot == kNone) return nullptr;
-  if (!std::exchange(slots_[slot].is_prefetched, false)) ++slots_.hits_;
+  if (!slots_[slot].is_prefetched) ++slots_.hits_;
+  slots_[slot].is_prefetched = false;
   slots_.use(slot);
-  return &slots_[slot].head;
+  return &slots_.open(slot);
 }
 
-const Head* HeadCache::add(std::string_view position, Head head, bool is_prefetch) {
+const Head* HeadCache::add(std::string_view position, const Head& head, bool is_prefetch) {
   uint32_t at = hash(position);
   CHECK_EQ(lookup(at, position), kNone);
   ++slots_.misses_;
-  uint32_t slot = slots_.insert(index_, at, position);
+  uint32_t slot = slots_.insert(index_, at, position, head);
   slots_[slot].is_prefetched = is_prefetch;
-  slots_.set_head(slot, std::move(head));
   slots_.evict();
-  return &slots_[slot].head;
+  return &slots_.open(slot);
 }
 
-void HeadCache::write(std::string_view position, Head head) {
-  uint32_t at = hash(position);
-  uint32_t slot = lookup(at, position);
+[[gnu::flatten]] void HeadCache::write(std::string_view position, Head&& head) {
+  // Most writes follow a find() of their position.
+  uint32_t slot = slots_.opened_;
+  if (slot == kNone || slots_[slot].index != &index_ || slots_[slot].position() != position)
+    slot = lookup(hash(position), position);
   if (slot == kNone) {
-    slot = slots_.insert(index_, at, position);
+    slot = slots_.insert(index_, hash(position), position, {});
   } else {
     slots_.use(slot);
     replace(slots_[slot]);
@@ -58,13 +63,12 @@ void HeadCache::write(std::string_view position, Head head) {
 
 // Another head is about to take its place. The engine has it when it is not pinned.
 void HeadCache::replace(Slot& slot) {
-  if (slot.unsaved) {
-    replaced_.push_back({slot.head, slot.replaced});
-    slot.replaced = static_cast<uint32_t>(replaced_.size() - 1);
-  } else if (slot.saving) {
-    saving_replaced_.push_back({slot.head, slot.replaced_saving});
-    slot.replaced_saving = static_cast<uint32_t>(saving_replaced_.size() - 1);
-  }
+  if (!slot.unsaved && !slot.saving) return;
+  HeadPool::Unpacked& newest = slots_.unpacked(slot);
+  std::vector<Replaced>& list = slot.unsaved ? replaced_ : saving_replaced_;
+  uint32_t& first = slot.unsaved ? newest.replaced : newest.replaced_saving;
+  list.push_back({newest.head, first});
+  first = static_cast<uint32_t>(list.size() - 1);
 }
 
 const Head* HeadCache::pinned(const Slot& slot, Timestamp at) const {
@@ -81,10 +85,12 @@ const Head* HeadCache::find_pinned(std::string_view position, Timestamp at) cons
   return slot == kNone ? nullptr : pinned(slots_[slot], at);
 }
 
-void HeadCache::saved() {
+[[gnu::flatten]] void HeadCache::saved() {
   for (uint32_t slot : saving_) {
-    slots_[slot].saving = false;
-    slots_[slot].replaced_saving = kNone;
+    Slot& its = slots_[slot];
+    its.saving = false;
+    slots_.unpacked(its).replaced_saving = kNone;
+    if (!its.unsaved) slots_.on_saved(its);
   }
   slots_.pins_ -= saving_.size();
   saving_.clear();
@@ -93,12 +99,12 @@ void HeadCache::saved() {
 }
 
 uint32_t HeadCache::lookup(uint32_t hash, std::string_view position) const {
-  return index_.find(hash, [&](uint32_t slot) { return slots_[slot].position == position; });
+  return index_.find(hash, [&](uint32_t slot) { return slots_[slot].position() == position; });
 }
 
 void HeadCache::drop_from(std::string_view position) {
   for (const uint32_t slot : index_.slots())
-    if (slots_[slot].position >= position) slots_.drop(slot);
+    if (slots_[slot].position() >= position) slots_.drop(slot);
 }
 
 }  // namespace kahuna::partition

@@ -33,14 +33,15 @@ class HeadCache {
   ~HeadCache();
   HeadCache(const HeadCache&) = delete;
 
-  // Null when not cached. Valid until the next put into any cache of the pool. Counts as a use.
+  // Null when not cached. Valid until the next call of any cache of the pool. Counts as a use.
   const Head* find(std::string_view position);
   // As find(), but counts as nothing.
-  const Head* peek(std::string_view position) const;
-  // Caches what the engine said. The position is not cached yet.
-  const Head* add(std::string_view position, Head head, bool is_prefetch = false);
+  const Head* peek(std::string_view position);
+  bool contains(std::string_view position) const;
+  // Caches a copy of what the engine said. The position is not cached yet.
+  const Head* add(std::string_view position, const Head& head, bool is_prefetch = false);
   // Replaces or adds; unsaved from now on.
-  void write(std::string_view position, Head head);
+  void write(std::string_view position, Head&& head);
   // Calls visit(position, head) for every unsaved head, in order of first write, and for those that it
   // replaced and that `revisions` or another version of it keep: they are being saved from now on. Not
   // again before saved().
@@ -51,11 +52,12 @@ class HeadCache {
     saving_.swap(unsaved_);
     saving_replaced_.swap(replaced_);
     for (uint32_t slot : saving_) {
-      Slot& s = slots_[slot];
-      s.unsaved = false;
-      s.saving = true;
+      Slot& its = slots_[slot];
+      its.unsaved = false;
+      its.saving = true;
+      HeadPool::Unpacked& s = slots_.unpacked(its);
       s.replaced_saving = std::exchange(s.replaced, kNone);
-      const std::string_view position = s.position;
+      const std::string_view position = its.position();
       visit(position, s.head);
       const Head* next = &s.head;
       uint32_t newer = 1;
@@ -83,7 +85,7 @@ class HeadCache {
   template <class Visit>
   void for_each_pinned(Timestamp at, Visit visit) const {
     const auto show = [&](uint32_t slot) {
-      if (const Head* head = pinned(slots_[slot], at)) visit(slots_[slot].position, *head);
+      if (const Head* head = pinned(slots_[slot], at)) visit(slots_[slot].position(), *head);
     };
     for (uint32_t slot : saving_) show(slot);
     for (uint32_t slot : unsaved_)
@@ -111,10 +113,11 @@ class HeadCache {
   template <class Visit>
   bool for_each_version(const Slot& slot, Visit visit) const {
     if (!slot.unsaved && !slot.saving) return true;
-    if (!visit(slot.head)) return false;
-    for (uint32_t at = slot.replaced; at != kNone; at = replaced_[at].older)
+    const HeadPool::Unpacked& newest = slots_.unpacked(slot);
+    if (!visit(newest.head)) return false;
+    for (uint32_t at = newest.replaced; at != kNone; at = replaced_[at].older)
       if (!visit(replaced_[at].head)) return false;
-    for (uint32_t at = slot.replaced_saving; at != kNone; at = saving_replaced_[at].older)
+    for (uint32_t at = newest.replaced_saving; at != kNone; at = saving_replaced_[at].older)
       if (!visit(saving_replaced_[at].head)) return false;
     return true;
   }

@@ -499,7 +499,7 @@ void StateMachine::prefetch(const raft::Entry& entry) {
 
 // The head of another partition's position could be stale after a merge.
 void StateMachine::prefetch(std::string_view position) {
-  if (state_->descriptor.contains(position) && !state_->heads.peek(position))
+  if (state_->descriptor.contains(position) && !state_->heads.contains(position))
     (void)state_->head(position, /*is_prefetch=*/true);
 }
 

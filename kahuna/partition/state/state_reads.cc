@@ -26,10 +26,9 @@ Result<const Head*> StateMachine::State::head(std::string_view position, bool is
   if (const Head* cached = heads.find(position)) return cached;
   auto stored = stored_head(position, kLatest);
   if (!stored && MUTANT(missed_read_counts_as_absent)) stored = Head();
-  ASSIGN_OR_RETURN(Head loaded, std::move(stored));
-  if (loaded.alive) loaded.holder = Payload(loaded.value);
-  loaded.value = loaded.holder.text();
-  return heads.add(position, std::move(loaded), is_prefetch);
+  if (!stored) return fail(std::move(stored.error()));
+  if (!stored->alive) stored->value = {};
+  return heads.add(position, *stored, is_prefetch);
 }
 
 Result<Head> StateMachine::State::stored_head(std::string_view position, Timestamp at) {
@@ -230,7 +229,7 @@ Result<ListPage> StateMachine::list(const ListRequest& request) {
   const auto read = [&](const Names::Key& key) -> Result<Seen> {
     const bool has_details = key.revision.value() >= 0;
     if (key.since && *key.since <= request.at && (has_details || request.names_only) &&
-        !state_->heads.peek(key.position))
+        !state_->heads.contains(key.position))
       return Seen{key.revision, has_details ? *key.since : Timestamp(), true};
     // A long listing would evict the heads of all hot keys.
     ASSIGN_OR_RETURN(const Head head, state_->head_at(key.position, request.at, /*caches=*/false));
