@@ -110,13 +110,16 @@ void EventLog::add(PartitionId partition, Index entry, const partition::StateMac
         (!change.alive && !change.was_alive))
       continue;
     if (same && MUTANT(expiries_are_no_events)) continue;
-    std::string key = partition::key_of(change.position);
+    Payload key_holder;
+    if (change.key.empty())
+      key_holder = Payload(std::string_view(partition::key_of(change.position)));
+    const std::string_view key = change.key.empty() ? key_holder.text() : change.key;
     if (key.empty() || (key.starts_with(partition::kReservedPrefix) &&
                         (change.alive || !key.starts_with(partition::kDatabasePrefix))))
       continue;
     const What what = change.alive ? What::kPut : same ? What::kExpire : What::kDelete;
-    append(log, {entry, what, std::move(key), change.holder, change.value, change.revision,
-                 change.version});
+    append(log, {entry, what, change.holder, std::move(key_holder), key, change.value,
+                 change.revision, change.version});
     const Event& event = log.events.back();
     log.unstored_bytes += event.bytes;
     if (watchers_.empty()) continue;
@@ -124,7 +127,7 @@ void EventLog::add(PartitionId partition, Index entry, const partition::StateMac
       concern(exact->second, partition, entry);
     if (const auto names = prefixes_.find(partition::kDatabasePrefix.size());
         names != prefixes_.end() && what != What::kPut)
-      if (const auto databases = names->second.find(std::string(partition::kDatabasePrefix));
+      if (const auto databases = names->second.find(partition::kDatabasePrefix);
           databases != names->second.end())
         concern(databases->second, partition, entry);
     if (event.key.starts_with(partition::kReservedPrefix)) continue;
@@ -137,7 +140,7 @@ void EventLog::add(PartitionId partition, Index entry, const partition::StateMac
   if (bytes_ > bytes_max_) make_room();
 }
 
-void EventLog::append(Log& log, Event&& event) {
+[[gnu::flatten]] void EventLog::append(Log& log, Event&& event) {
   constexpr size_t kBytesEach = 100;
   event.highest =
       std::max(event.version, log.events.empty() ? Timestamp() : log.events.back().highest);

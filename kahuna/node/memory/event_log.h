@@ -99,9 +99,8 @@ class EventLog {
   struct Event {
     Index index;
     What what;
-    std::string key;
-    Payload holder;
-    std::string_view value;
+    Payload holder, key_holder;  // the second only if the first lacks the key
+    std::string_view key, value;
     Revision revision;
     Timestamp version;
     Timestamp highest = {};  // up to this event; intents resolve at earlier versions
@@ -142,7 +141,10 @@ class EventLog {
     TimerId timer = 0;
   };
   using Ids = std::set<uint64_t>;
-  using Names = std::unordered_map<std::string, Ids>;
+  struct NameHash : std::hash<std::string_view> {
+    using is_transparent = void;
+  };
+  using Names = std::unordered_map<std::string, Ids, NameHash, std::equal_to<>>;
 
   struct Found;
   // Moves the query's positions behind the events that it finds.

@@ -83,10 +83,9 @@ bool EventLog::read_event_row(Log& log, std::string_view value) {
   log.rows.emplace_back(events.back()->index());
   for (const watch::Event* each : events) {
     if (Index(each->index()) <= log.floor) continue;
-    Payload holder{view_of(each->value())};
-    const std::string_view held = holder.text();
-    append(log, {Index(each->index()), What(each->what()), text_of(each->key()), std::move(holder),
-                 held, Revision(each->revision()), Timestamp(each->version())});
+    const Payload key{view_of(each->key())}, held{view_of(each->value())};
+    append(log, {Index(each->index()), What(each->what()), held, key, key.text(), held.text(),
+                 Revision(each->revision()), Timestamp(each->version())});
   }
   return true;
 }

@@ -29,8 +29,11 @@ Reply unchanged(Outcome outcome, const Head& found) {
   return {.outcome = outcome, .revision = found.revision, .version = found.version};
 }
 
-Reply done(Revision revision, const Change& change) {
-  return {.outcome = Outcome::kDone, .revision = revision, .version = change.version()};
+[[gnu::flatten]] Result<Reply> done(Revision revision, const Change& change) {
+  Result<Reply> reply;
+  reply->revision = revision;
+  reply->version = change.version();
+  return reply;
 }
 
 Result<Reply> put(const CommandView& command, Change& change, const keys::Put* options) {

@@ -93,7 +93,7 @@ class FlatIndex {
     while (cells_[at].slot != kNone) at = (at + 1) & mask();
     cells_[at] = cell;
   }
-  void grow() {
+  [[gnu::noinline]] void grow() {
     CHECK_LT(cells_.size(), size_t{1} << 32);
     std::vector<Cell> old(cells_.empty() ? 16 : 2 * cells_.size());
     old.swap(cells_);

@@ -31,7 +31,7 @@ const OperationTable::Record* OperationTable::Segment::find(uint64_t client, uin
   return found;
 }
 
-std::optional<Reply> OperationTable::find(uint64_t client, uint64_t sequence) const {
+[[gnu::flatten]] std::optional<Reply> OperationTable::find(uint64_t client, uint64_t sequence) const {
   const Record* found = own_.find(client, sequence, 0);
   for (size_t i = 0; !found && i < shared_.size(); ++i)
     found = shared_[i]->find(client, sequence, i == 0 ? evicted_ : 0);
@@ -51,18 +51,18 @@ OperationRow OperationTable::operator[](size_t place) const {
   return {record.client, record.sequence, record.stamp, record.reply()};
 }
 
-void OperationTable::append(const OperationRow& row) {
+[[gnu::flatten]] void OperationTable::append(uint64_t client, uint64_t sequence, Watermark stamp,
+                                             const Reply& reply) {
   static_assert(kReplyBodyBytesMax <= UINT8_MAX);
   CHECK_LT(size(), kNumbers);
-  const Reply& reply = row.reply;
-  Record record{row.client, row.sequence, row.stamp, reply.stamp, reply.version, reply.revision, {}};
+  Record record{client, sequence, stamp, reply.stamp, reply.version, reply.revision, {}};
   if (reply.outcome != Outcome::kDone || !reply.body.empty()) {
     record.rest = std::make_unique<char[]>(3 + reply.body.size());
     record.rest[0] = char(reply.outcome);
     record.rest[1] = char(reply.body.size());
     reply.body.copy(&record.rest[2], reply.body.size());
   }
-  own_.index.insert(own_.hash(row.client, row.sequence),
+  own_.index.insert(own_.hash(client, sequence),
                     (own_.first + uint32_t(own_.records.size())) % kNumbers);
   own_.records.push_back(std::move(record));
 }

@@ -31,7 +31,8 @@ class OperationTable {
 
   std::optional<Reply> find(uint64_t client, uint64_t sequence) const;
   // Newest; evicts nothing.
-  void append(const OperationRow& row);
+  void append(uint64_t client, uint64_t sequence, Watermark stamp, const Reply& reply);
+  void append(const OperationRow& row) { append(row.client, row.sequence, row.stamp, row.reply); }
   size_t size() const { return shared_size_ + own_.records.size(); }
   size_t bytes() const { return size() * (sizeof(Record) + 16); }  // in memory, about
   Watermark oldest_stamp() const { return at(0).stamp; }

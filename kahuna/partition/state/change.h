@@ -96,13 +96,13 @@ class Change {
   LogTime log_time() const { return log_time_; }             // decides expiry
 
  protected:
-  Change(std::string position, Timestamp version, Watermark stamp, LogTime log_time)
-      : position_(std::move(position)), version_(version), stamp_(stamp), log_time_(log_time) {}
+  Change(const std::string& position, Timestamp version, Watermark stamp, LogTime log_time)
+      : position_(position), version_(version), stamp_(stamp), log_time_(log_time) {}
 
   void set_version(Timestamp version) { version_ = version; }
 
  private:
-  std::string position_;
+  const std::string& position_;
   Timestamp version_;
   Watermark stamp_;
   LogTime log_time_;

@@ -17,6 +17,7 @@
 #include "kahuna/partition/indexes/prefix_sizes.h"
 #include "kahuna/partition/indexes/scan.h"
 #include "kahuna/partition/indexes/transactions.h"
+#include "kahuna/partition/state/kinds.h"
 #include "kahuna/partition/state/split_merge.h"
 #include "kahuna/partition/state/state_machine.h"
 #include "schemas/split_merge_generated.h"
@@ -65,8 +66,12 @@ struct StateMachine::State {
   PrefixSizes prefix_sizes;
   Gaps gaps;
   Transactions transactions;
-  Timestamp purged;              // as in the header
-  std::vector<Changed> changed;  // by the last entry
+  Timestamp purged;  // as in the header
+  // The first `changes` are those of the last entry. The others keep the memory of their positions.
+  std::vector<Changed> changed;
+  size_t changes = 0;
+  Changed& add_change(std::string_view position, const Head& before, const Head& after);
+  void clear_changes();
   StateRow saved_state;
   raft::LogPosition applied;              // index 0 = the engine has no applied index of this group
   std::deque<Watermark> operations_rows;  // stamps of the rows collected, ascending
@@ -81,10 +86,12 @@ struct StateMachine::State {
     Payload payload;
     CommandView command;
   };
-  std::deque<Prefetched> prefetched;
-  Result<CommandView> command_of(const raft::Entry& entry);
+  std::vector<Prefetched> prefetched;
+  size_t next_prefetched = 0;
+  void clear_prefetched();
   engine::Garbage garbage;                   // of the unsaved deletions
   std::string row, value, from_row, to_row;  // scratch, to spare allocations
+  std::string key_position;                  // likewise, of the key of a command or a read
 
   Result<> load(const OperationTable* inherited);
   Result<> load_operations();
@@ -103,7 +110,10 @@ struct StateMachine::State {
                           RangeSum sum = {}, bool counts_all = false);
   // The reply to a command that has a record, or whose record may be evicted. nullopt: it may run.
   std::optional<Reply> known(const OperationId& id);
+  Result<Reply> evaluate(const raft::Entry& entry);
   Result<Reply> execute(const CommandView& command, const raft::Entry& entry);
+  // The command has passed the checks of execute().
+  Result<Reply> run(const Kind& kind, const CommandView& command, const raft::Entry& entry);
   Timestamp draw_version(const CommandView& command, Watermark stamp);
   // The stamp that a reader of that version receives.
   Watermark stamp_of(Timestamp of) const {

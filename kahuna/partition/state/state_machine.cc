@@ -32,12 +32,11 @@ using engine::WriteBatch;
 // What the command under way changes goes to the heads.
 class StateMachine::Applying final : public Change {
  public:
-  Applying(State& state, const raft::Entry& entry, std::string position, Timestamp version,
-           Watermark stamp, const OperationId& id = {})
-      : Change(std::move(position), version, stamp, state.log_time),
+  Applying(State& state, const raft::Entry& entry, const CommandView& command, Watermark stamp)
+      : Change(state.key_position, state.draw_version(command, stamp), stamp, state.log_time),
         state_(state),
         entry_(entry),
-        id_(id) {}
+        command_(command) {}
 
   bool owns(std::string_view at) const override { return state_.descriptor.contains(at); }
   bool owns(const PositionRange& range) const override { return state_.descriptor.covers(range); }
@@ -101,7 +100,7 @@ class StateMachine::Applying final : public Change {
     return state_.operations.find(id.client, id.sequence);
   }
   bool is_too_old(const OperationId& id) const override { return id.birth < state_.floor; }
-  void remember(Reply reply) override { remembered_.emplace_back(id_, std::move(reply)); }
+  void remember(Reply reply) override { remembered_.emplace_back(command_.operation, std::move(reply)); }
   void remember(const OperationId& id, Reply reply) override {
     remembered_.emplace_back(id, std::move(reply));
   }
@@ -121,16 +120,7 @@ class StateMachine::Applying final : public Change {
   Timestamp purged() const override { return state_.purged; }
   void reschedule_expiry(std::string_view at, const Head& found) override {
     if (!found.fields.deadline) return;
-    state_.changed.push_back({.position = std::string(at),
-                              .deadline = found.fields.deadline,
-                              .bytes = found.value.size() + 1,
-                              .was_alive = found.alive,
-                              .alive = found.alive,
-                              .revision_before = found.revision,
-                              .revision = found.revision,
-                              .version = found.version,
-                              .holder = found.holder,
-                              .value = found.value});
+    state_.add_change(at, found, found).before = {};
   }
   void begin_ephemeral(EphemeralBegin how) override {
     const bool goes_on = how == EphemeralBegin::kGoesOn ||
@@ -175,6 +165,7 @@ class StateMachine::Applying final : public Change {
     write(at, found, {});
   }
   // Follows the command's own writes.
+  bool drops_trees() const { return !dropped_.empty(); }
   Result<> drop_trees() {
     for (const auto& [at, tree] : std::exchange(dropped_, {})) {
       ASSIGN_OR_RETURN(const Head* now, newest(at));
@@ -189,7 +180,7 @@ class StateMachine::Applying final : public Change {
     return state_.level < kLiveRowsLevel && !state_.limits.forgotten_names;
   }
   // `found` is where `head` goes.
-  Revision write(std::string_view at, const Head& found, Head head) {
+  Revision write(std::string_view at, const Head& found, Head&& head) {
     const Revision revision = head.revision;
     if (revision.value() >= 0) head.version = version();  // else it is as if never written
     head.index = entry_.index;
@@ -208,17 +199,9 @@ class StateMachine::Applying final : public Change {
       const uint64_t rows = std::min<uint64_t>(writes, state_.limits.revisions);
       state_.garbage.add({rows * (at.size() + found.value.size()), head.version});
     }
-    state_.changed.push_back({.position = std::string(at),
-                              .before = found.fields.deadline,
-                              .deadline = head.fields.deadline,
-                              .bytes = revision.value() < 0 ? 0 : head.value.size() + 1,
-                              .was_alive = found.alive,
-                              .alive = head.alive,
-                              .revision_before = found.revision,
-                              .revision = revision,
-                              .version = head.version,
-                              .holder = head.holder,
-                              .value = head.value});
+    Changed& change = state_.add_change(at, found, head);
+    if (at.data() == position().data() && head.holder.data() == entry_.payload.data())
+      change.key = command_.key;
     state_.heads.write(at, std::move(head));
     return revision;
   }
@@ -226,7 +209,7 @@ class StateMachine::Applying final : public Change {
   State& state_;
   const raft::Entry& entry_;
   uint32_t ordinal_ = 0;
-  const OperationId id_;
+  const CommandView& command_;
   std::vector<std::pair<OperationId, Reply>> remembered_;
   std::vector<std::pair<std::string, uint64_t>> dropped_;  // positions of keys, and their trees
 };
@@ -321,17 +304,17 @@ Timestamp StateMachine::State::draw_version(const CommandView& command, Watermar
 }
 
 Result<Reply> StateMachine::State::execute(const CommandView& command, const raft::Entry& entry) {
+  if (is_split_merge(command.kind) && must_wait(command))
+    return fail(ErrorCode::kInUse, "another replica on this node has a part of the range");
+  level = std::max(level, entry.level);
+  log_time = std::max(log_time, command.log_time);
   const Kind& kind = *find_kind(command.kind);
   if (merges.frozen_for != 0 && !is_split_merge(command.kind) && !MUTANT(frozen_partition_writes))
     return Reply{.outcome = Outcome::kOutOfRange};
-  if (kind.is_inner) {
-    Applying change(*this, entry, {}, draw_version(command, last), last);
-    ASSIGN_OR_RETURN(Reply reply, kind.apply(command, change));
-    RETURN_IF_ERROR(change.drop_trees());
-    version = std::max(version, change.version());
-    return reply;
-  }
-  std::string position = position_of(command.key);
+  key_position.clear();
+  if (kind.is_inner) return run(kind, command, entry);
+  assign_position(command.key, key_position);
+  const std::string& position = key_position;
   if (!descriptor.contains(kind.names_a_lease ? space_start(position) : position) &&
       !MUTANT(range_not_checked))
     return Reply{.outcome = Outcome::kOutOfRange};
@@ -344,29 +327,62 @@ Result<Reply> StateMachine::State::execute(const CommandView& command, const raf
         return Reply{.outcome = Outcome::kBlocked, .body = encode_intent_owner(position, *intent)};
     }
   }
+  return run(kind, command, entry);
+}
+
+Result<Reply> StateMachine::State::run(const Kind& kind, const CommandView& command,
+                                       const raft::Entry& entry) {
+  const OperationId& id = command.operation;
   Watermark stamp = std::max({last, id.birth, command.watermark}).next();
   if (MUTANT(stamp_ignores_last)) stamp = std::max(id.birth, command.watermark).next();
-  Applying change(*this, entry, std::move(position), draw_version(command, stamp), stamp, id);
-  ASSIGN_OR_RETURN(Reply reply, kind.apply(command, change));
-  RETURN_IF_ERROR(change.drop_trees());
-  if (kind.checks_itself) {
-    version = std::max(version, change.version());
-    reply.stamp = stamp_of(reply.version);
-    for (const auto& [its, remembered] : change.remembered()) {
-      last = std::max({last, its.birth, command.watermark}).next();
-      reply.stamp = stamp_of(reply.version);
-      Reply known = remembered;
-      known.stamp = reply.stamp;
-      remember(its, last, known);
-    }
+  Applying change(*this, entry, command, kind.is_inner ? last : stamp);
+  Result<Reply> reply = kind.apply(command, change);
+  if (reply && change.drops_trees())
+    if (auto dropped = change.drop_trees(); !dropped) reply = fail(std::move(dropped.error()));
+  if (!reply || (reply->outcome == Outcome::kWaits && !kind.is_inner && !kind.checks_itself))
+    return reply;
+  version = std::max(version, change.version());
+  if (kind.is_inner) return reply;
+  if (!kind.checks_itself) {
+    last = std::max(last, stamp);
+    reply->stamp = stamp_of(reply->version);
+    remember(id, stamp, *reply);
     return reply;
   }
-  if (reply.outcome == Outcome::kWaits) return reply;
-  last = std::max(last, stamp);
-  version = std::max(version, change.version());
-  reply.stamp = stamp_of(reply.version);
-  remember(id, stamp, reply);
+  reply->stamp = stamp_of(reply->version);
+  for (const auto& [its, remembered] : change.remembered()) {
+    last = std::max({last, its.birth, command.watermark}).next();
+    reply->stamp = stamp_of(reply->version);
+    Reply known = remembered;
+    known.stamp = reply->stamp;
+    remember(its, last, known);
+  }
   return reply;
+}
+
+[[gnu::flatten]] StateMachine::Changed& StateMachine::State::add_change(
+    std::string_view position, const Head& before, const Head& after) {
+  if (changes == changed.size()) changed.emplace_back();
+  Changed& change = changed[changes++];
+  assign_all(change.position, position);
+  change.before = before.fields.deadline;
+  change.deadline = after.fields.deadline;
+  change.bytes = after.revision.value() < 0 ? 0 : after.value.size() + 1;
+  change.was_alive = before.alive;
+  change.alive = after.alive;
+  change.revision_before = before.revision;
+  change.revision = after.revision;
+  change.version = after.version;
+  change.holder = after.holder;
+  change.value = after.value;
+  change.key = {};
+  return change;
+}
+
+void StateMachine::State::clear_changes() {
+  constexpr size_t kKept = 8;
+  while (changes > 0) changed[--changes].holder = {};
+  if (changed.size() > kKept) changed.resize(kKept);
 }
 
 std::optional<Reply> StateMachine::State::known(const OperationId& id) {
@@ -381,19 +397,38 @@ std::optional<Reply> StateMachine::State::known(const OperationId& id) {
   return Reply{.outcome = Outcome::kTooOld, .stamp = last};
 }
 
-Result<CommandView> StateMachine::State::command_of(const raft::Entry& entry) {
-  if (prefetched.empty() || prefetched.front().payload.view().data() != entry.payload.view().data()) {
-    prefetched.clear();
-    return read_command(entry.payload.view(), entry.level);
+Result<Reply> StateMachine::State::evaluate(const raft::Entry& entry) {
+  if (entry.level > limits.level_max)
+    return fail(ErrorCode::kVersion, "an entry needs a newer version of this program");
+  clear_changes();
+  range_change.reset();
+  if (entry.kind == raft::EntryKind::kCommand) {
+    if (!prefetched.empty() && prefetched[next_prefetched].payload.data() == entry.payload.data())
+      return execute(prefetched[next_prefetched++].command, entry);
+    clear_prefetched();
+    if (const auto command = read_command(entry.payload.view(), entry.level))
+      return execute(*command, entry);
+    return Reply{.outcome = Outcome::kRefused};
   }
-  const CommandView command = prefetched.front().command;
-  prefetched.pop_front();
-  return command;
+  if (entry.kind == raft::EntryKind::kConfiguration) {
+    if (!MUTANT(members_not_saved)) members = entry.payload.text();
+    members_unsaved = true;
+  } else if (entry.kind != raft::EntryKind::kNoop) {
+    return fail(ErrorCode::kVersion, "an entry is of a kind this version does not know");
+  }
+  return Reply();
+}
+
+void StateMachine::State::clear_prefetched() {
+  constexpr size_t kKept = 32;
+  next_prefetched = 0;
+  prefetched.clear();
+  if (prefetched.capacity() > kKept) prefetched.shrink_to_fit();
 }
 
 void StateMachine::State::remember(const OperationId& id, Watermark stamp, const Reply& reply) {
   CHECK_LE(reply.body.size(), kReplyBodyBytesMax);
-  operations.append({.client = id.client, .sequence = id.sequence, .stamp = stamp, .reply = reply});
+  operations.append(id.client, id.sequence, stamp, reply);
   ++unsaved_operations;
   while (operations.size() > limits.operation_records_max) {
     SOMETIMES(partition_floor_rises);
@@ -406,7 +441,7 @@ void StateMachine::State::remember(const OperationId& id, Watermark stamp, const
 
 // --- saving ---
 
-void StateMachine::State::collect_operations(WriteBatch& batch) {
+[[gnu::flatten]] void StateMachine::State::collect_operations(WriteBatch& batch) {
   size_t collected = std::exchange(unsaved_operations, 0);
   if (collected > 0 && !MUTANT(operations_not_saved)) {
     begin_operations_value(level, value);
@@ -450,36 +485,18 @@ Result<Reply> StateMachine::apply(const raft::Entry& entry) {
   State& state = *state_;
   if (state.applied.index && !MUTANT(apply_out_of_order))
     CHECK_EQ(entry.index, state.applied.index.next());
-  if (entry.level > state.limits.level_max)
-    return fail(ErrorCode::kVersion, "an entry needs a newer version of this program");
-  Reply reply;
-  state.changed.clear();
-  state.range_change.reset();
-  if (entry.kind == raft::EntryKind::kCommand) {
-    if (auto command = state.command_of(entry)) {
-      if (is_split_merge(command->kind) && state.must_wait(*command))
-        return fail(ErrorCode::kInUse, "another replica on this node has a part of the range");
-      state.level = std::max(state.level, entry.level);
-      state.log_time = std::max(state.log_time, command->log_time);
-      ASSIGN_OR_RETURN(reply, state.execute(*command, entry));
-    } else {
-      reply.outcome = Outcome::kRefused;
-    }
-  } else if (entry.kind == raft::EntryKind::kConfiguration) {
-    if (!MUTANT(members_not_saved)) state.members = entry.payload.text();
-    state.members_unsaved = true;
-  } else if (entry.kind != raft::EntryKind::kNoop) {
-    return fail(ErrorCode::kVersion, "an entry is of a kind this version does not know");
-  }
+  Result<Reply> reply = state.evaluate(entry);
+  if (state.next_prefetched == state.prefetched.size()) state.clear_prefetched();
+  if (!reply) return reply;
   state.applied = {entry.index, entry.term};
   // Each scan walks all unsaved records, so an entry that writes many must be saved soon.
   // A save also holds the loop for each record.
   constexpr size_t kRecordsOfAnEntry = 4;
-  const size_t records = state.changed.size();
+  const size_t records = state.changes;
   state.unsaved_entries += records > 2 * kRecordsOfAnEntry ? records : 1 + records / kRecordsOfAnEntry;
   state.unsaved_bytes += entry.payload.size();
   // Values that are not parts of the entry.
-  for (const Changed& change : state.changed)
+  for (const Changed& change : changed())
     if (change.holder.view().data() != entry.payload.view().data())
       state.unsaved_bytes += change.value.size();
   return reply;
@@ -494,12 +511,14 @@ void StateMachine::prefetch(const raft::Entry& entry) {
     prefetched.push_back({entry.index, entry.payload, *command});
   const Kind& kind = *find_kind(command->kind);
   if (kind.prefetch) return kind.prefetch(*command, *this);
-  if (!kind.is_inner) prefetch(position_of(command->key));
+  if (kind.is_inner) return;
+  assign_position(command->key, state_->key_position);
+  prefetch(state_->key_position);
 }
 
 // The head of another partition's position could be stale after a merge.
 void StateMachine::prefetch(std::string_view position) {
-  if (state_->descriptor.contains(position) && !state_->heads.contains(position))
+  if (!state_->heads.contains(position) && state_->descriptor.contains(position))
     (void)state_->head(position, /*is_prefetch=*/true);
 }
 
@@ -689,8 +708,8 @@ LogTime StateMachine::log_time() const {
 SemanticLevel StateMachine::level() const {
   return state_->level;
 }
-const std::vector<StateMachine::Changed>& StateMachine::changed() const {
-  return state_->changed;
+std::span<const StateMachine::Changed> StateMachine::changed() const {
+  return {state_->changed.data(), state_->changes};
 }
 raft::LogPosition StateMachine::applied() const {
   return state_->applied;

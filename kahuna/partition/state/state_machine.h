@@ -29,6 +29,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -157,8 +158,9 @@ class StateMachine {
     Timestamp version;
     Payload holder;  // keeps `value` valid
     std::string_view value;
+    std::string_view key;  // in `holder`; empty: only `position` has it
   };
-  const std::vector<Changed>& changed() const;
+  std::span<const Changed> changed() const;
 
   // Saving: collect() adds to `batch` all that was applied since the last collect(), with the
   // applied mark: a restart from there replays the log behind it. A key written many times
