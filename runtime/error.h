@@ -46,6 +46,7 @@ struct Error {
   ErrorCode code = ErrorCode::kInvalid;
   std::string text;  // for people: what is wrong and what to do next; lower case, no full stop
 
+  explicit Error(ErrorCode c) : code(c) {}
   Error(ErrorCode c, std::string t) : code(c), text(std::move(t)) {}
 };
 

@@ -139,7 +139,7 @@ class GroupsTest : public testing::Test, public Groups::Hooks {
 
   void send(const raft::Message&) override {}
   void messages_sent() override {}
-  void on_write(Token, Result<partition::Reply> reply) override { answered_ += reply.has_value(); }
+  void on_write(Token, Result<partition::Reply>&& reply) override { answered_ += reply.has_value(); }
   void on_read(Token, Result<>) override {}
   void on_transfer(Token, Result<>) override {}
   void publish(ReplicaEvent event) override {

@@ -133,7 +133,7 @@ class InstallTest : public testing::Test {
       test_.deliver(reply.to.node, [reply](Groups& to) { to.receive(reply); });
     }
     void messages_sent() override {}
-    void on_write(Token, Result<partition::Reply> reply) override {
+    void on_write(Token, Result<partition::Reply>&& reply) override {
       if (reply) last_ = *reply;
     }
     void on_read(Token, Result<>) override {}

@@ -44,7 +44,7 @@ class ReplicaFixture : public testing::Test, public GroupHooks {
 
   void send(const raft::Message&) override {}
   void messages_sent() override {}
-  void on_write(Token token, Result<partition::Reply> reply) override { note(token, reply); }
+  void on_write(Token token, Result<partition::Reply>&& reply) override { note(token, reply); }
   void on_read(Token token, Result<> granted) override { note(token, granted); }
   void on_transfer(Token, Result<>) override {}
   void publish(ReplicaEvent) override {}

@@ -27,8 +27,18 @@ struct Shared {
   TableWriter builder;
   std::vector<std::unique_ptr<node::Request>> spare;  // so that their strings keep their memory
   Lifetime lifetime;
+
+  // The service itself refuses requests before it opens.
+  bool checks_rights() const {
+    const node::Gate& gate = service.gate();
+    return service.view().is_open() ? gate.may_have_users() : gate.has_users();
+  }
+  void recycle(QueuedRequest& queued) {
+    constexpr size_t kSpareMax = 64;
+    if (queued.is_small && spare.size() < kSpareMax) spare.push_back(std::move(queued.request));
+  }
 };
-constexpr size_t kSpareMax = 64, kSpareBytesMax = 4096;
+constexpr size_t kSpareBytesMax = 4096;
 
 // Sends the responses of one client. They may arrive after its connection is gone.
 class Responder final : public node::Responder {
@@ -92,6 +102,7 @@ class Responder final : public node::Responder {
     has_watched_ |= request.kind() == node::kWatchRequest;
     ++queued_;
   }
+  size_t unanswered() const { return pending_.size() - free_.size(); }
   // The request has left the mailbox.
   void on_dequeued() {
     if (--queued_ == 0 && input_ended_) withdraw_waits();
@@ -118,7 +129,6 @@ class Responder final : public node::Responder {
     size_t bytes = 0;
   };
 
-  size_t unanswered() const { return pending_.size() - free_.size(); }
   void end_if_answered() {
     if (input_ended_ && unanswered() == 0) connection_->end_writing();
   }
@@ -151,9 +161,7 @@ class Client final : public Actor<QueuedRequest> {
       : shared_(shared), responder_(std::move(responder)), caller_(std::move(caller)) {}
 
   Result<> receive(Suspend s, QueuedRequest queued) override {
-    const node::Gate& gate = shared_.service.gate();
-    // The service itself refuses requests before it opens.
-    if (caller_ && (shared_.service.view().is_open() ? gate.may_have_users() : gate.has_users())) {
+    if (caller_ && shared_.checks_rights()) {
       if (!responder_->caller) responder_->caller = caller_;
       caller_->prepare(s);
       node::send_as(caller_, shared_.service, std::move(*queued.request), responder_, queued.id);
@@ -161,8 +169,7 @@ class Client final : public Actor<QueuedRequest> {
       shared_.service.ask(std::move(*queued.request), responder_, queued.id);
     }
     responder_->on_dequeued();
-    if (queued.is_small && shared_.spare.size() < kSpareMax)
-      shared_.spare.push_back(std::move(queued.request));
+    shared_.recycle(queued);
     return {};
   }
 
@@ -219,7 +226,12 @@ class Session final : public node::NativeFrontend::Session {
     }
     read_request(*request, *queued.request);
     responder_->on_request(queued.id, *queued.request);
-    if (auto taken = client_.tell(std::move(queued)); !taken) {
+    // The actor gives turns to clients with many requests, and suspends for a sign-in.
+    if (responder_->unanswered() == 1 && !(caller_ && shared_.checks_rights())) {
+      responder_->on_dequeued();
+      shared_.service.ask(std::move(*queued.request), responder_, queued.id);
+      shared_.recycle(queued);
+    } else if (auto taken = client_.tell(std::move(queued)); !taken) {
       SOMETIMES(mailbox_of_a_client_is_full);
       responder_->on_dequeued();
       responder_->answer(*id, node::Response{.error = std::move(taken.error())});

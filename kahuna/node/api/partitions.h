@@ -12,12 +12,12 @@ namespace kahuna::node {
 
 class Partitions {
  public:
-  using Written = Callback<void(Result<partition::Reply>)>;
+  using Written = Callback<void(Result<partition::Reply>&&)>;
   using Moved = Callback<void(Result<>)>;
   struct Reader {
     // Called before the read. An error becomes the response. Empty: no check.
     Callback<Result<>()> admit;
-    Callback<void(Result<ReadAnswer>)> done;
+    Callback<void(Result<ReadAnswer>&&)> done;
   };
 
   virtual ~Partitions() = default;
@@ -29,9 +29,9 @@ class Partitions {
   // Of this node's replica on any loop, if there is one and it follows.
   virtual raft::Confirmation confirmation(PartitionId partition) const = 0;
   // kUnknown: leadership was lost before the outcome was known.
-  virtual Result<> propose(PartitionId partition, partition::Command command, Written done) = 0;
+  virtual Result<> propose(PartitionId partition, partition::Command&& command, Written&& done) = 0;
   // Reads a state that includes all entries committed before this call.
-  virtual Result<> read(ReadRequest request, Reader reader) = 0;
+  virtual Result<> read(ReadRequest&& request, Reader&& reader) = 0;
   // The cluster's level, as far as this loop knows it.
   virtual SemanticLevel level() const { return kCurrentSemanticLevel; }
   // StateMachine::page() of the replica on this loop, if it needs no disk. Valid until the next call.

@@ -114,7 +114,7 @@ struct Route {
 };
 
 struct Response {
-  Error error{ErrorCode::kOk, {}};
+  Error error{ErrorCode::kOk};
   Answer answer = Answer::kNone;
   Revision revision;
   Watermark stamp;

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -16,15 +17,14 @@ using Token = uint64_t;
 template <class Waiter>
 class Waiting {
  public:
-  Token add(Waiter waiter) {
+  [[gnu::flatten]] Token add(Waiter&& waiter) {
     if (free_.empty()) {
       slots_.emplace_back();
       free_.push_back(static_cast<uint32_t>(slots_.size() - 1));
     }
     const uint32_t slot = free_.back();
     free_.pop_back();
-    slots_[slot].waiter = std::move(waiter);
-    slots_[slot].used = true;
+    slots_[slot].waiter.emplace(std::move(waiter));
     return token_of(slot);
   }
   // Null: it was taken.
@@ -32,22 +32,23 @@ class Waiting {
     const auto slot = static_cast<uint32_t>(token);
     if (slot >= slots_.size()) return nullptr;
     Slot& found = slots_[slot];
-    return found.used && found.generation == token >> 32 ? &found.waiter : nullptr;
+    return found.waiter && found.generation == token >> 32 ? &*found.waiter : nullptr;
   }
   // An empty waiter when it was taken before.
-  Waiter take(Token token) {
+  [[gnu::flatten]] Waiter take(Token token) {
     Waiter* found = find(token);
-    if (!found) return Waiter();
+    Waiter taken = found ? std::move(*found) : Waiter();
+    if (!found) return taken;
     Slot& slot = slots_[static_cast<uint32_t>(token)];
-    slot.used = false;
+    slot.waiter.reset();
     ++slot.generation;
     free_.push_back(static_cast<uint32_t>(token));
-    return std::exchange(*found, Waiter());
+    return taken;
   }
   std::vector<Token> tokens() const {
     std::vector<Token> all;
     for (uint32_t slot = 0; slot < slots_.size(); ++slot)
-      if (slots_[slot].used) all.push_back(token_of(slot));
+      if (slots_[slot].waiter) all.push_back(token_of(slot));
     return all;
   }
   size_t size() const { return slots_.size() - free_.size(); }
@@ -55,8 +56,7 @@ class Waiting {
  private:
   struct Slot {
     uint32_t generation = 1;
-    bool used = false;
-    Waiter waiter;
+    std::optional<Waiter> waiter;
   };
   Token token_of(uint32_t slot) const {
     return static_cast<Token>(slots_[slot].generation) << 32 | slot;

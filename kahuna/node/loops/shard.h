@@ -48,8 +48,8 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
   NodeId leader_of(PartitionId partition) const override;
   void wake(PartitionId partition) override;
   raft::Confirmation confirmation(PartitionId partition) const override;
-  Result<> propose(PartitionId partition, partition::Command command, Written done) override;
-  Result<> read(ReadRequest request, Reader reader) override;
+  Result<> propose(PartitionId partition, partition::Command&& command, Written&& done) override;
+  Result<> read(ReadRequest&& request, Reader&& reader) override;
   Result<> transfer(PartitionId partition, NodeId to, Moved done) override;
   SemanticLevel level() const override { return level_; }
   std::optional<std::string_view> cached_page(PartitionId partition, std::string_view name,
@@ -115,7 +115,7 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
   void send(const SnapshotPart& part) override;
   void send(const SnapshotReply& reply) override;
   void messages_sent() override;
-  void on_write(Token token, Result<partition::Reply> reply) override;
+  void on_write(Token token, Result<partition::Reply>&& reply) override;
   void on_read(Token token, Result<> granted) override;
   void on_transfer(Token token, Result<> moved) override {
     if (Moved done = transfers_.take(token)) done(std::move(moved));
@@ -141,7 +141,7 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
     Time woken_until;      // no further wake-up is sent before
   };
   bool is_here(PartitionId partition) const { return loop_of(partition) == loop_; }
-  void finish_read(Token token, Result<ReadAnswer> answer);
+  void finish_read(Token token, Result<ReadAnswer>&& answer);
   void spawn(const char* name, Callback<Result<>(Suspend)> work, Done done);
   template <class Value>
   void send_to(NodeId peer, const Value& value);
@@ -167,7 +167,8 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
   std::vector<std::unique_ptr<Outbox>> outboxes_;
   Waiting<Written> writes_;
   Waiting<Reader> reads_;
-  std::vector<ReadRequest> reading_;  // by the lower half of their tokens (waiting.h)
+  // By the lower half of their tokens (waiting.h). A request keeps its address until its response.
+  std::vector<std::unique_ptr<std::optional<ReadRequest>>> reading_;
   Waiting<Moved> transfers_;
   std::map<PartitionId, Leader> leaders_;  // of the partitions of other loops
   Fibers fibers_;

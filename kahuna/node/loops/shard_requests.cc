@@ -39,7 +39,7 @@ raft::Confirmation Shard::confirmation(PartitionId partition) const {
   return replica ? replica->confirmation() : raft::Confirmation();
 }
 
-Result<> Shard::propose(PartitionId partition, partition::Command command, Written done) {
+Result<> Shard::propose(PartitionId partition, partition::Command&& command, Written&& done) {
   // Timestamps cause writes to meta, which must not cause further timestamps.
   if (partition != kMetaPartition || MUTANT(meta_keeps_itself_awake)) links_.time->on_proposed();
   const Token token = writes_.add(std::move(done));
@@ -48,7 +48,7 @@ Result<> Shard::propose(PartitionId partition, partition::Command command, Writt
   return accepted;
 }
 
-Result<> Shard::read(ReadRequest request, Reader reader) {
+[[gnu::flatten]] Result<> Shard::read(ReadRequest&& request, Reader&& reader) {
   const Token token = reads_.add(std::move(reader));
   auto accepted = request.is_local
                       ? groups_->reads().read_locally(request.partition, token)
@@ -59,8 +59,9 @@ Result<> Shard::read(ReadRequest request, Reader reader) {
     return accepted;
   }
   const auto place = static_cast<uint32_t>(token);
-  if (reading_.size() <= place) reading_.resize(place + 1);
-  reading_[place] = std::move(request);
+  while (reading_.size() <= place)
+    reading_.push_back(std::make_unique<std::optional<ReadRequest>>());
+  reading_[place]->emplace(std::move(request));
   return {};
 }
 
@@ -81,17 +82,21 @@ std::optional<std::string_view> Shard::cached_page(PartitionId partition, std::s
   return page && reads.take_fetches().empty() ? *page : std::nullopt;
 }
 
-void Shard::finish_read(Token token, Result<ReadAnswer> answer) {
-  if (Reader reader = reads_.take(token); reader.done) reader.done(std::move(answer));
+[[gnu::flatten]] void Shard::finish_read(Token token, Result<ReadAnswer>&& answer) {
+  Reader reader = reads_.take(token);
+  if (!reader.done) return;
+  reading_[static_cast<uint32_t>(token)]->reset();
+  reader.done(std::move(answer));
 }
 
-void Shard::on_write(Token token, Result<partition::Reply> reply) {
+void Shard::on_write(Token token, Result<partition::Reply>&& reply) {
   if (reply) high_water_.observe({reply->stamp, reply->version});
   if (Written done = writes_.take(token)) done(std::move(reply));
 }
 
 void Shard::read_again(Token token) {
-  const ReadRequest& request = reading_[static_cast<uint32_t>(token)];
+  if (!reads_.find(token)) return;
+  const ReadRequest& request = **reading_[static_cast<uint32_t>(token)];
   if (auto accepted = groups_->reads().repeat(request.partition, token, request.query); !accepted)
     on_read(token, std::move(accepted));
 }
@@ -115,15 +120,15 @@ bool Shard::expires_first(Token token, ReadRequest& request, const ReadAnswer& a
   if (!propose(request.partition, std::move(expiry), done)) return false;
   SOMETIMES(read_expires_its_key);
   request.has_expired = true;
-  reading_[static_cast<uint32_t>(token)] = std::move(request);
   return true;
 }
 
 void Shard::on_read(Token token, Result<> granted) {
-  ReadRequest request = std::move(reading_[static_cast<uint32_t>(token)]);
+  Reader* reader = reads_.find(token);
+  if (!reader) return;
+  ReadRequest& request = **reading_[static_cast<uint32_t>(token)];
   const partition::Kind& kind = partition::properties_of(request.query.kind);
-  if (Reader* reader = reads_.find(token); granted && reader && reader->admit)
-    granted = reader->admit();
+  if (granted && reader->admit) granted = reader->admit();
   if (granted && groups_->state(request.partition)->is_frozen() && !kind.serves_frozen &&
       !MUTANT(frozen_partition_reads))
     granted = fail(being_merged());
@@ -140,15 +145,16 @@ void Shard::on_read(Token token, Result<> granted) {
   if (kind.reports_stamp) high_water_.observe({.stamp = state.last_stamp()});
   Result<ReadAnswer> answer;
   const auto read = [&] {
-    answer = request.script ? plan_in_turn(*request.script, state, request.query.now)
-                            : read_applied(state, request);
+    std::destroy_at(&answer);  // an assignment would move each of its strings
+    ::new (&answer)
+        Result<ReadAnswer>(request.script ? plan_in_turn(*request.script, state, request.query.now)
+                                          : read_applied(state, request));
   };
   const auto on_fetched = [this, token, id = request.partition] {
     if (groups_->reads().end_fetch(id, token)) read_again(token);
   };
   if (!groups_->disk_reads().attempt(request.misses, read, on_fetched)) {
     groups_->reads().begin_fetch(request.partition, token);
-    reading_[static_cast<uint32_t>(token)] = std::move(request);
     return;
   }
   if (answer && expires_first(token, request, *answer)) return;
@@ -157,7 +163,6 @@ void Shard::on_read(Token token, Result<> granted) {
     if (!entry) return finish_read(token, fail(entry.error()));
     if (*entry) {
       groups_->reads().repeat_after(request.partition, token, *entry);
-      reading_[static_cast<uint32_t>(token)] = std::move(request);
       return;
     }
   }

@@ -126,6 +126,7 @@ void ReadIndex::start_round() {
     ++round_outstanding_;
     groups_.touch(*group);
   }
+  use_again(queued_reads_, reads);
 }
 
 void ReadIndex::round_part_done() {
@@ -157,6 +158,8 @@ void ReadIndex::release_reads(Group& group) {
       own(group).confirmed.push_back(read);
     }
   }
+  constexpr size_t kKeptReadsMax = 128;
+  if (waiting.capacity() <= kKeptReadsMax) use_again(own(group).confirmed, waiting);
 }
 
 void ReadIndex::end_read(Group& group, Token token, Result<> granted) {

@@ -223,15 +223,23 @@ void lock_in_pieces(Service& service, Request request, PositionRange left,
 
 }  // namespace
 
-PositionRange reach_of(const Request& request) {
+void assign_reach(const Request& request, PositionRange& reach) {
   const partition::Kind& kind = partition::properties_of(request.kind());
-  if (kind.scans) return reach_of_scan(request);
-  if (kind.reach)
-    if (auto reach = kind.reach(request.command.body)) return *std::move(reach);
-  std::string position = partition::position_of(request.command.key);
+  if (kind.scans || kind.reach)
+    if (auto range = kind.scans ? reach_of_scan(request) : kind.reach(request.command.body)) {
+      reach = *std::move(range);
+      return;
+    }
+  partition::assign_position(request.command.key, reach.start);
   if ((request.ephemeral || kind.names_a_lease) && !MUTANT(ephemeral_key_routed_by_itself))
-    position.resize(partition::space_start(position).size());
-  return {std::move(position), {}};
+    reach.start.resize(partition::space_start(reach.start).size());
+  reach.end.clear();
+}
+
+PositionRange reach_of(const Request& request) {
+  PositionRange reach;
+  assign_reach(request, reach);
+  return reach;
 }
 
 bool goes_in_pieces(const Request& request, const PositionRange& reach,

@@ -17,6 +17,7 @@ namespace kahuna::node {
 
 // The positions by which a request with a key is routed. Without an end: `start` alone.
 partition::PositionRange reach_of(const Request& request);
+void assign_reach(const Request& request, partition::PositionRange& reach);  // reuses its memory
 
 // Whether send_in_pieces() serves the request. `owner` has the start of its reach.
 bool goes_in_pieces(const Request& request, const partition::PositionRange& reach,

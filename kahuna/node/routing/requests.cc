@@ -59,7 +59,7 @@ Result<> validate_write(const partition::Command& command, size_t value_bytes_ma
   return {};
 }
 
-Response response_of(partition::Reply reply) {
+Response response_of(partition::Reply&& reply) {
   Response response;
   response.revision = reply.revision;
   response.stamp = reply.stamp;
@@ -99,7 +99,7 @@ Timestamp newest_version(const Response& response) {
   return newest;
 }
 
-Response response_of(ReadAnswer&& answer, partition::CommandKind kind) {
+[[gnu::flatten]] Response response_of(ReadAnswer&& answer, partition::CommandKind kind) {
   Response response;
   response.uncertain = answer.uncertain;
   response.body = std::move(answer.body);

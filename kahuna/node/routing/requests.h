@@ -11,7 +11,7 @@ Result<> validate(const Request& request);
 // The further rules for a write, which its leader checks.
 Result<> validate_write(const partition::Command& command, size_t value_bytes_max);
 
-Response response_of(partition::Reply reply);
+Response response_of(partition::Reply&& reply);
 Response response_of(ReadAnswer&& answer, partition::CommandKind kind);
 // The highest version that the response shows.
 Timestamp newest_version(const Response& response);

@@ -81,7 +81,7 @@ void Service::ask(Request&& request, Callback<void(Response&&)> done) {
   ask(request, Origin{make_counted<Once>(std::move(done)), 0});
 }
 
-void Service::ask(Request& request, Origin origin) {
+void Service::ask(Request& request, Origin&& origin) {
   const partition::Command& command = request.command;
   // Snapshots are at even numbers, between the versions of writes. Rounding up lets a read at a
   // write's odd version see that write.
@@ -115,15 +115,15 @@ void Service::ask(Request& request, Origin origin) {
   route(request, std::move(origin));
 }
 
-void Service::route(Request& request, Origin origin) {
+void Service::route(Request& request, Origin&& origin) {
   const partition::Descriptor* owner = nullptr;
   if (partition::find_kind(request.kind())->names_a_partition) {
     owner = view_.map()->find(request.partition);
     if (!owner) return refuse(origin, {ErrorCode::kWrongPartition, "there is no such partition"});
   } else {
-    const partition::PositionRange reach = reach_of(request);
-    owner = &view_.map()->owner_of(reach.start);
-    if (goes_in_pieces(request, reach, *owner)) {
+    assign_reach(request, reach_);
+    owner = &view_.map()->owner_of(reach_.start);
+    if (goes_in_pieces(request, reach_, *owner)) {
       if (view_.is_closed() && !request.own) return refuse(origin, stopping());
       const Token token = add(request, owner->id, std::move(origin));
       const auto is_abandoned = [this, token] {
@@ -373,7 +373,7 @@ void Service::sample(const Request& request) {
                      handlers_.writes(request.kind()));
 }
 
-void Service::serve(Request& request, PartitionId id, Origin origin) {
+void Service::serve(Request& request, PartitionId id, Origin&& origin) {
   if (activity_.keys.is_due()) sample(request);
   partition::Command& command = request.command;
   const bool writes = handlers_.writes(command.kind);
@@ -418,11 +418,11 @@ void Service::serve(Request& request, PartitionId id, Origin origin) {
   });
 }
 
-void Service::read(Token token, ReadRequest request) {
+void Service::read(Token token, ReadRequest&& request) {
   auto accepted =
       partitions_.read(std::move(request),
                        {.admit = [this, token] { return admit(token); },
-                        .done = [this, token](auto found) { on_read(token, std::move(found)); }});
+                        .done = [this, token](Result<ReadAnswer>&& found) { on_read(token, std::move(found)); }});
   if (!accepted) on_read(token, fail(std::move(accepted.error())));
 }
 
@@ -557,20 +557,17 @@ void Service::on_refused(Token token, const partition::Reply& reply) {
   if (!waits) finish(token, {.error = blocked()});
 }
 
-void Service::on_write(Token token, Result<partition::Reply> reply) {
+void Service::on_write(Token token, Result<partition::Reply>&& reply) {
   const Pending* pending = pending_.find(token);
   if (!pending) return;
   if (reply && reply->outcome == partition::Outcome::kBlocked) return on_refused(token, *reply);
   if (reply && pending->is_proposed) meter_.write_sent(pending->received);
-  Response response;
-  if (reply) {
-    hear({reply->stamp, reply->version});
-    response = response_of(std::move(*reply));
-    if (response.error.code == ErrorCode::kWrongPartition)
-      response.route = route_of(pending->partition);
-  } else {
-    response = {.error = std::move(reply.error()), .route = route_of(pending->partition)};
-  }
+  if (!reply)
+    return finish(token, {.error = std::move(reply.error()), .route = route_of(pending->partition)});
+  hear({reply->stamp, reply->version});
+  Response response = response_of(std::move(*reply));
+  if (response.error.code == ErrorCode::kWrongPartition)
+    response.route = route_of(pending->partition);
   finish(token, std::move(response));
 }
 
@@ -591,7 +588,7 @@ void Service::finish_read(Token token, Response&& response) {
   finish(token, std::move(response));
 }
 
-void Service::on_read(Token token, Result<ReadAnswer> found) {
+void Service::on_read(Token token, Result<ReadAnswer>&& found) {
   Pending* pending = pending_.find(token);
   if (!pending) return;
   if (found && found->blocked_read) {
@@ -642,7 +639,7 @@ void Service::refuse(const Origin& origin, Error error, std::optional<PartitionI
 
 // --- deadlines ---
 
-Token Service::add(const Request& request, PartitionId partition, Origin origin) {
+Token Service::add(const Request& request, PartitionId partition, Origin&& origin) {
   const Token token = pending_.add({.origin = std::move(origin),
                                     .kind = request.kind(),
                                     .handler = handlers_.find(request.kind()),
@@ -655,7 +652,7 @@ Token Service::add(const Request& request, PartitionId partition, Origin origin)
   added.timeout = timeout;
   const int64_t grain = kDeadlineGrain.nanos();
   const Time deadline =
-      Time::from_nanos(((host_.clock->now() + timeout).nanos() / grain + 1) * grain);
+      Time::from_nanos(((added.received + timeout).nanos() / grain + 1) * grain);
   // Long deadlines of short requests would pile up.
   if (++dated_ > 2 * in_flight() + kEndedKept) forget_ended();
   deadlines_[deadline].push_back(token);

@@ -172,9 +172,9 @@ class Service final : public FrontendApi {
     Timer timer;
   };
 
-  void ask(Request& request, Origin origin);
+  void ask(Request& request, Origin&& origin);
   // Finds the partitions of a sound request by the map of this turn.
-  void route(Request& request, Origin origin);
+  void route(Request& request, Origin&& origin);
   void hold(Request& request, PartitionId partition, Origin origin);
   void release(PartitionId partition);
   Meter::Operation& operation_of(partition::CommandKind kind);
@@ -191,9 +191,9 @@ class Service final : public FrontendApi {
   Duration timeout_of(const Request& request) const {
     return request.timeout > Duration() ? request.timeout : options_.request_timeout;
   }
-  Token add(const Request& request, PartitionId partition, Origin origin);
+  Token add(const Request& request, PartitionId partition, Origin&& origin);
   void sample(const Request& request);
-  void serve(Request& request, PartitionId partition, Origin origin);
+  void serve(Request& request, PartitionId partition, Origin&& origin);
   // Waits for the write's turn at its keys, and then calls one of the next two.
   void write(Token token, PartitionId partition, partition::Command& command, bool ephemeral);
   template <class Done>
@@ -206,11 +206,11 @@ class Service final : public FrontendApi {
   void call_at_leader(const Handler& handler, Request& request, PartitionId partition,
                       Origin origin);
   void call(const Handler& handler, Token token, Request& request);
-  void read(Token token, ReadRequest request);
+  void read(Token token, ReadRequest&& request);
   void read_at_new_time(Request& request, PartitionId partition, Origin origin);
-  void on_write(Token token, Result<partition::Reply> reply);
+  void on_write(Token token, Result<partition::Reply>&& reply);
   void on_refused(Token token, const partition::Reply& reply);
-  void on_read(Token token, Result<ReadAnswer> answer);
+  void on_read(Token token, Result<ReadAnswer>&& answer);
   Result<> admit(Token token, size_t bytes = 0);
   // finish(), if the asker has room for the response.
   void finish_read(Token token, Response&& response);
@@ -249,6 +249,7 @@ class Service final : public FrontendApi {
   std::map<NodeId, codec::Silence> silences_;
   Time next_wake_;  // on_silent() wakes no partitions before
 
+  partition::PositionRange reach_;  // scratch of route()
   Waiting<Pending> pending_;
   std::map<PartitionId, Held> held_;
   Time holds_until_;

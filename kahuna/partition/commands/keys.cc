@@ -8,6 +8,7 @@
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
+#include "schemas/table_writer.h"
 
 namespace kahuna::partition {
 namespace {
@@ -69,12 +70,17 @@ std::string details_of(const Record& record, const StateMachine& state, const Qu
   const Fields& fields = record.fields;
   // Writes of one moment share a version.
   if (fields == Fields() && record.created == Origin{record.version, record.revision}) return {};
-  return make_body([&](auto& builder) {
-    return keys::CreateDetails(builder, time_left(fields.deadline, query.now), fields.lease,
-                               fields.type, record.created.version.value(),
-                               record.created.revision.value(),
-                               fields.deadline ? state.identity(query.key, record) : 0);
-  });
+  using Field = keys::Details;
+  thread_local TableWriter writer;
+  TableWriter::Table table = writer.table(writer.begin());
+  table.add(Field::VT_TTL_MS, time_left(fields.deadline, query.now));
+  table.add(Field::VT_LEASE, fields.lease);
+  table.add(Field::VT_CREATED_VERSION, record.created.version.value());
+  table.add(Field::VT_CREATED_REVISION, record.created.revision.value());
+  if (fields.deadline) table.add(Field::VT_IDENTITY, state.identity(query.key, record));
+  table.add(Field::VT_TYPE, fields.type);
+  table.end();
+  return std::string(writer.view());
 }
 
 }  // namespace
@@ -145,9 +151,11 @@ Result<Reply> apply_flush(const CommandView& command, Change& change) {
 }
 
 Result<Answer> read_key(StateMachine& state, const Query& query) {
-  Answer answer;
-  ASSIGN_OR_RETURN(answer.record, state.get(query.key, query.at));
-  if (answer.record) answer.body = details_of(*answer.record, state, query);
+  Result<Answer> answer;
+  if (auto read = state.get(query.key, query.at, answer->record); !read)
+    answer = fail(std::move(read.error()));
+  else if (answer->record)
+    answer->body = details_of(*answer->record, state, query);
   return answer;
 }
 

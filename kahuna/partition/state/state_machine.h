@@ -178,6 +178,7 @@ class StateMachine {
 
   // The record of a key; nullopt when absent or deleted. kWrongPartition when out of range.
   Result<std::optional<Record>> get(std::string_view key, Timestamp at = kLatest);
+  Result<> get(std::string_view key, Timestamp at, std::optional<Record>& record);  // which is empty
   // The value of a page, if its key has that revision and neither has an intent. Valid until the next call.
   Result<std::optional<std::string_view>> page(std::string_view name, Revision of_key);
   // Of what lies under no key's position, such as leases.

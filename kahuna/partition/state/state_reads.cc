@@ -93,13 +93,27 @@ Result<uint64_t> StateMachine::State::sum_of(const PositionRange& range, size_t&
   return sum.value;
 }
 
-Result<std::optional<Record>> StateMachine::get(std::string_view key, Timestamp at) {
+Result<> StateMachine::get(std::string_view key, Timestamp at, std::optional<Record>& record) {
   State& state = *state_;
-  std::string position = position_of(key);
-  if (!state.descriptor.contains(position))
+  assign_position(key, state.key_position);
+  if (!state.descriptor.contains(state.key_position))
     return fail(ErrorCode::kWrongPartition, "the key belongs to another partition");
-  ASSIGN_OR_RETURN(const Head head, state.head_at(position, at));
-  return head.alive ? std::optional(state.public_record(head)) : std::nullopt;
+  Result<Head> head = state.head_at(state.key_position, at);
+  if (!head) return fail(std::move(head.error()));
+  if (!head->alive) return {};
+  append_all(record.emplace().value, head->value);
+  record->revision = head->revision;
+  record->stamp = state.stamp_of(head->version);
+  record->version = head->version;
+  record->fields = head->fields;
+  record->created = head->created;
+  return {};
+}
+
+Result<std::optional<Record>> StateMachine::get(std::string_view key, Timestamp at) {
+  std::optional<Record> record;
+  RETURN_IF_ERROR(get(key, at, record));
+  return record;
 }
 
 Result<std::optional<std::string_view>> StateMachine::page(std::string_view name, Revision of_key) {

@@ -24,7 +24,7 @@ class GroupHooks {
   virtual void send(const SnapshotReply&) {}
   virtual void messages_sent() = 0;  // ends the turn's messages
   // kUnknown: leadership was lost.
-  virtual void on_write(Token token, Result<partition::Reply> reply) = 0;
+  virtual void on_write(Token token, Result<partition::Reply>&& reply) = 0;
   // On success, leadership is confirmed and the state is recent enough to read now.
   virtual void on_read(Token token, Result<> granted) = 0;
   virtual void on_transfer(Token token, Result<> moved) = 0;
