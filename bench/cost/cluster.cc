@@ -87,6 +87,7 @@ class MessageCounter final : public node::Observer {
   void on_send(const raft::Replica&, const raft::Message&) override {
     add(counts.raft_messages, 1);
   }
+  bool checks_invariants() const override { return false; }  // as in production
   void on_step(const raft::Replica&) override {}
   void on_apply(NodeId, PartitionId, const raft::Entry&, const partition::Reply&,
                 const partition::StateMachine&) override {}

@@ -46,8 +46,7 @@ bool is_majority(MemberSet set, MemberSet of) {
 uint64_t majority_value(const std::array<uint64_t, kMembersMax>& values, MemberSet of) {
   std::array<uint64_t, kMembersMax> reached;
   size_t count = 0;
-  for (size_t slot = 0; slot < kMembersMax; ++slot)
-    if (of >> slot & 1) reached[count++] = values[slot];
+  for (; of != 0; of &= of - 1) reached[count++] = values[std::countr_zero(of)];
   std::sort(reached.begin(), reached.begin() + static_cast<ptrdiff_t>(count), std::greater<>());
   return reached[count / 2];
 }

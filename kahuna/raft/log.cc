@@ -94,7 +94,7 @@ Index Log::before_last(uint64_t bytes) const {
   return Index(low);
 }
 
-void Log::copy(Index after, Index to, std::vector<Entry>& out) const {
+[[gnu::flatten]] void Log::copy(Index after, Index to, std::vector<Entry>& out) const {
   CHECK_GE(after, base_.index);
   CHECK_LE(to, last_.index);
   if (to <= after) return;

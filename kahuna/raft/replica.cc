@@ -53,7 +53,7 @@ static void empty_small(std::vector<T>& list) {
   list.clear();
 }
 
-void Ready::clear() {
+[[gnu::flatten]] void Ready::clear() {
   persist.reset();
   empty_small(messages);
   committed.clear();
@@ -146,12 +146,12 @@ bool Replica::receive(Time now, Message message) {
                    commit_, tail_.lost(), answers_.of_no_help, quiescence_.quiet};
   };
   const Visible before = visible();
-  take(now, std::move(message));
+  take(now, message);
   if (role_ == Role::kLeader) settle_configuration(now);
   return has_ready() || !(visible() == before);
 }
 
-void Replica::take(Time now, Message message) {
+void Replica::take(Time now, Message& message) {
   if (!acceptable(message)) return;
   if (slot_of(message.from) == members_.size()) {
     // Of somebody who was removed, or is to be added by a change that is not known here yet. A
@@ -461,7 +461,7 @@ Index Replica::applicable() const {
   return MUTANT(apply_before_durable) ? commit_ : std::min(commit_, durability_.index());
 }
 
-bool Replica::has_ready() const {
+[[gnu::flatten]] bool Replica::has_ready() const {
   return !messages_.empty() || unwritten_ <= log_.last().index ||
          hard_state_ != handed_hard_state_ || handed_ < applicable() || appends_due_ ||
          !snapshots_due_.empty() || reads_.unstarted() || !granted_.empty() || !refused_.empty() ||
@@ -507,10 +507,6 @@ void Replica::take_ready(Ready& ready) {
   ready.trim = trim_told_ = trim_;
 }
 
-Time Replica::deadline() const {
-  return timer_;
-}
-
 // --- observers ---
 
 Status Replica::status() const {
@@ -537,15 +533,6 @@ Status Replica::status() const {
   return status;
 }
 
-Role Replica::role() const {
-  return role_;
-}
-Term Replica::term() const {
-  return hard_state_.term;
-}
-ReplicaId Replica::leader() const {
-  return leader_;
-}
 bool Replica::can_serve() const {
   return role_ == Role::kLeader && commit_ >= noop_index_ &&
          (!has_told() || MUTANT(serves_after_handing_over));

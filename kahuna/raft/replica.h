@@ -303,15 +303,15 @@ class Replica {
   }
   // Time::max() = none. Moves later with every word from the leader: look again before waking up
   // for what it once said.
-  Time deadline() const;
+  Time deadline() const { return timer_; }
 
   // --- observers ---
   Status status() const;
   PartitionId group() const { return group_; }
   bool quiet() const { return quiescence_.quiet; }
-  Role role() const;
-  Term term() const;
-  ReplicaId leader() const;
+  Role role() const { return role_; }
+  Term term() const { return hard_state_.term; }
+  ReplicaId leader() const { return leader_; }
   // Nothing of the log waits for repair, and what was repaired is durable.
   bool is_whole() const {
     return tail_.empty() && durability_.index() >= restored_ && !hard_state_.is_uncertain &&
@@ -357,7 +357,7 @@ class Replica {
  private:
   // Any role (replica.cc).
   bool acceptable(const Message& message) const;
-  void take(Time now, Message message);
+  void take(Time now, Message& message);
   void dispatch(Time now, Message& message);
   void answer_stale_sender(const Message& message);
   void become_follower(Time now, Term term, ReplicaId leader);

@@ -26,13 +26,13 @@ struct FineLatencies {
   std::vector<uint64_t> counts;  // up to the last range that is not empty
   uint64_t nanos = 0;            // of all together
 
-  void note(Duration took) {
+  void note(Duration took, uint64_t count = 1) {
     const int64_t its = std::max<int64_t>(took.nanos(), 0);
     const auto range = static_cast<size_t>(
         std::ranges::lower_bound(kBoundsMicros, (its + 999) / 1000) - kBoundsMicros.begin());
     if (range >= counts.size()) counts.resize(range + 1);
-    ++counts[range];
-    nanos += static_cast<uint64_t>(its);
+    counts[range] += count;
+    nanos += count * static_cast<uint64_t>(its);
   }
   void add(const FineLatencies& other) {
     counts.resize(std::max(counts.size(), other.counts.size()));

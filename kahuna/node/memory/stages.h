@@ -62,8 +62,15 @@ class Stages {
   void reached(Stage stage, Index last, Time now, StageTimes& all) {
     uint64_t& next = next_[static_cast<size_t>(stage)];
     if (next < first_) next = first_;
-    for (; next < first_ + writes_.size() && writes_[next - first_].at <= last; ++next)
-      all[static_cast<size_t>(stage)].note(now - writes_[next - first_].since);
+    for (auto write = writes_.begin() + static_cast<ptrdiff_t>(next - first_);
+         write != writes_.end() && write->at <= last;) {
+      // The writes of one turn have one arrival time.
+      const Time since = write->since;
+      uint64_t count = 0;
+      for (; write != writes_.end() && write->at <= last && write->since == since; ++write) ++count;
+      all[static_cast<size_t>(stage)].note(now - since, count);
+      next += count;
+    }
     if (stage != Stage::kApplied) return;
     for (; first_ < next; ++first_) writes_.pop_front();
   }

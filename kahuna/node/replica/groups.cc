@@ -287,7 +287,7 @@ void Groups::process_group(Group& group) {
     timers_.arm_quiet_probe();
   damage_.after_step(group);
   if (observer_) observer_->on_step(group.replica);
-  if (observer_) check_invariants(group);
+  if (observer_ && observer_->checks_invariants()) check_invariants(group);
   if (disk_policy_.health().is_stalled && !group.leads()) reads_.fail_waiting(group);  // DSK2
   transfers_.after_step(group);
   if (group.replica.has_ready()) groups_.touch(group);

@@ -10,6 +10,7 @@ namespace kahuna::node {
 class Observer {
  public:
   virtual ~Observer() = default;
+  virtual bool checks_invariants() const { return true; }  // of state/invariants.h
   virtual void on_step(const raft::Replica& replica) = 0;
   // A message is about to leave; `replica` is its sender, as it is now.
   virtual void on_send(const raft::Replica& replica, const raft::Message& message) {
