@@ -29,22 +29,30 @@ class Body {
   // nullopt: the bytes are not such a table.
   static std::optional<Body> read(std::string_view bytes) {
     Body body;
-    const void* from = bytes.data();
-    if (reinterpret_cast<uintptr_t>(from) % 8 != 0) {
-      body.copy_.resize((bytes.size() + 7) / 8);
-      if (!bytes.empty()) std::memcpy(body.copy_.data(), bytes.data(), bytes.size());
-      from = body.copy_.data();
-    }
+    const void* from = body.align(bytes);
     flatbuffers::Verifier verifier(static_cast<const uint8_t*>(from), bytes.size(), /*max_depth=*/8,
                                    kTablesMax);
     if (bytes.empty() || !verifier.VerifyBuffer<Table>(nullptr)) return std::nullopt;
     body.table_ = flatbuffers::GetRoot<Table>(from);
     return body;
   }
+  // Only for bytes that read() has accepted.
+  static Body read_again(std::string_view bytes) {
+    Body body;
+    body.table_ = flatbuffers::GetRoot<Table>(body.align(bytes));
+    return body;
+  }
   const Table* operator->() const { return table_; }
   const Table& operator*() const { return *table_; }
 
  private:
+  const void* align(std::string_view bytes) {
+    if (reinterpret_cast<uintptr_t>(bytes.data()) % 8 == 0) return bytes.data();
+    copy_.resize((bytes.size() + 7) / 8);
+    if (!bytes.empty()) std::memcpy(copy_.data(), bytes.data(), bytes.size());
+    return copy_.data();
+  }
+
   std::vector<uint64_t> copy_;  // its heap block stays where it is when the Body moves
   const Table* table_ = nullptr;
 };

@@ -5,7 +5,6 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/partition/format/position.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/partition/state/kinds.h"
 #include "runtime/hash.h"
@@ -28,8 +27,7 @@ void LastWrites::proposed(const partition::Command& command, Index at) {
   if (!kind->checks_itself) return note(command.key);
   // Resolve and Decide turn intents into versions, and a reader sees one or the other.
   if (kind->keys != partition::KeyPlace::kInWrites) return;
-  for (const std::string& position : partition::positions_written(command))
-    note(partition::key_of(position));
+  partition::each_key_written(command, note);
 }
 
 Index LastWrites::of(std::string_view key) const {

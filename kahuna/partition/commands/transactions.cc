@@ -34,6 +34,7 @@ size_t size_of(const T* list) {
 }
 std::vector<std::string> keys_in(const List<txn::Key>* list) {
   std::vector<std::string> keys;
+  keys.reserve(size_of(list));
   for (const txn::Key* key : all(list)) keys.emplace_back(view_of(key->bytes()));
   return keys;
 }
@@ -46,7 +47,7 @@ std::unexpected<Error> too_many(std::string_view what) {
 // Only the size of the command limits its pages.
 Result<> validate_writes(const List<txn::Write>* writes, SemanticLevel level) {
   size_t counted = 0;
-  std::unordered_set<std::string_view> keys;
+  std::vector<std::string_view> keys;
   std::string_view previous;
   for (const txn::Write* write : all(writes)) {
     const bool is_page = !owner_of_page(view_of(write->key())).empty();
@@ -61,9 +62,11 @@ Result<> validate_writes(const List<txn::Write>* writes, SemanticLevel level) {
       return malformed();
     const bool repeats = std::exchange(previous, view_of(write->key())) == view_of(write->key());
     if (repeats && write->follows() && !is_page && level >= kQueueLevel) continue;
-    if (size_of(writes) > 1 && !keys.insert(view_of(write->key())).second)
-      return fail(ErrorCode::kInvalid, "a transaction writes each key once");
+    if (size_of(writes) > 1) keys.push_back(previous);
   }
+  if (!std::ranges::is_sorted(keys)) std::ranges::sort(keys);
+  if (std::ranges::adjacent_find(keys) != keys.end())
+    return fail(ErrorCode::kInvalid, "a transaction writes each key once");
   return {};
 }
 
@@ -200,18 +203,19 @@ Result<size_t> result_bytes(const List<txn::Step>* steps, Change& change) {
   return bytes;
 }
 
-// All positions of a commit, except its ranges.
-std::vector<std::string> positions_in(const txn::Transaction& transaction) {
-  std::vector<std::string> positions;
-  for (const txn::Write* write : all(transaction.writes()))
-    positions.push_back(position_of(view_of(write->key())));
-  for (const txn::Condition* condition : all(transaction.conditions()))
-    positions.push_back(position_of(view_of(condition->key())));
-  for (const auto* steps : {transaction.then(), transaction.otherwise()})
-    for (const txn::Step* step : all(steps)) positions.push_back(position_of(view_of(step->key())));
-  for (const txn::Read* read : all(transaction.reads()))
-    positions.emplace_back(view_of(read->from()));
-  return positions;
+// Whether `holds` is true of all positions of a commit, except its ranges.
+bool all_positions(const txn::Transaction& transaction, const auto& holds) {
+  std::string position;
+  const auto of_keys = [&](const auto* list) {
+    return !list || std::all_of(list->begin(), list->end(), [&](const auto* each) {
+      assign_position(view_of(each->key()), position);
+      return holds(position);
+    });
+  };
+  return of_keys(transaction.writes()) && of_keys(transaction.conditions()) &&
+         of_keys(transaction.then()) && of_keys(transaction.otherwise()) &&
+         std::ranges::all_of(all(transaction.reads()),
+                             [&](const txn::Read* read) { return holds(view_of(read->from())); });
 }
 
 // Whether the keys that it has read and will write are unchanged; else kNotSet or kBlocked.
@@ -295,10 +299,9 @@ Result<> write_intent(Change& change, const std::string& position, const Intent&
 // Applies or discards the intent of `id` at that position.
 Result<> resolve(Change& change, const std::string& position, const OperationId& id,
                  Timestamp commit) {
-  const Intent* intent = change.transactions().find(position);
-  if (!intent) SOMETIMES(intent_is_gone_when_resolved);
-  if (!intent || name_of(intent->id) != name_of(id)) return {};
-  const Intent its = change.transactions().take(position);
+  const auto taken = change.transactions().take(position, name_of(id));
+  if (!taken) return {};
+  const Intent& its = taken.mapped();
   if (commit) {
     if (change.version() > commit) SOMETIMES(resolved_behind_later_versions);
     change.write_at(commit);
@@ -331,9 +334,7 @@ bool lies_in(const Descriptor& partition, std::string_view body) {
   const txn::Transaction& transaction = **read;
   for (const txn::Read* each : all(transaction.reads()))
     if (each->to() && !partition.end.empty() && view_of(each->to()) > partition.end) return false;
-  const std::vector<std::string> positions = positions_in(transaction);
-  return std::all_of(positions.begin(), positions.end(),
-                     [&](const std::string& position) { return partition.contains(position); });
+  return all_positions(transaction, [&](std::string_view at) { return partition.contains(at); });
 }
 
 bool only_reads(std::string_view body) {
@@ -354,11 +355,9 @@ Timestamp age_of(const Command& command) {
   return {};
 }
 
-std::vector<std::string> positions_written(const Command& command) {
-  std::vector<std::string> positions;
+void each_key_written(const Command& command, const std::function<void(std::string_view)>& take) {
   const auto add = [&](const List<txn::Write>* writes) {
-    for (const txn::Write* write : all(writes))
-      positions.push_back(position_of(view_of(write->key())));
+    for (const txn::Write* write : all(writes)) take(view_of(write->key()));
   };
   if (command.kind == kPrepare) {
     if (const auto body = Body<txn::Prepare>::read(command.body)) add((*body)->writes());
@@ -366,9 +365,13 @@ std::vector<std::string> positions_written(const Command& command) {
     add((*body)->writes());
     for (const auto* steps : {(*body)->then(), (*body)->otherwise()})
       for (const txn::Step* step : all(steps))
-        if (Step::What(step->what()) != Step::What::kGet)
-          positions.push_back(position_of(view_of(step->key())));
+        if (Step::What(step->what()) != Step::What::kGet) take(view_of(step->key()));
   }
+}
+
+std::vector<std::string> positions_written(const Command& command) {
+  std::vector<std::string> positions;
+  each_key_written(command, [&](std::string_view key) { positions.push_back(position_of(key)); });
   return positions;
 }
 
@@ -397,19 +400,20 @@ Result<> validate_commit(const CommandView& command) {
 }
 
 void prefetch_commit(const CommandView& command, StateMachine& state) {
-  const auto body = Body<txn::Transaction>::read(command.body);
-  for (const std::string& position : positions_in(**body))
+  const auto body = Body<txn::Transaction>::read_again(command.body);
+  all_positions(*body, [&](std::string_view position) {
     if (is_position(position)) state.prefetch(position);
+    return true;
+  });
 }
 
 Result<Reply> apply_commit(const CommandView& command, Change& change) {
-  const auto body = Body<txn::Transaction>::read(command.body);
-  const txn::Transaction& transaction = **body;
+  const auto body = Body<txn::Transaction>::read_again(command.body);
+  const txn::Transaction& transaction = *body;
   const OperationId& id = command.operation;
-  const std::vector<std::string> positions = positions_in(transaction);
+  if (!all_positions(transaction, [&](std::string_view at) { return change.owns(at); }))
+    return Reply{.outcome = Outcome::kOutOfRange};
   size_t ranges = 0;
-  for (const std::string& position : positions)
-    if (!change.owns(position)) return Reply{.outcome = Outcome::kOutOfRange};
   for (const txn::Read* read : all(transaction.reads())) {
     if (!read->to()) continue;
     ++ranges;
@@ -419,8 +423,12 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
   Transactions& transactions = change.transactions();
   if (ranges > kRangesMax) return blocked_by_itself();
   if (!transactions.intents().empty()) {
-    for (const std::string& position : positions)
-      if (const Intent* intent = transactions.find(position)) return blocked(position, *intent);
+    std::optional<Reply> refusal;
+    all_positions(transaction, [&](std::string_view position) {
+      if (const Intent* intent = transactions.find(position)) refusal = blocked(position, *intent);
+      return !refusal;
+    });
+    if (refusal) return *std::move(refusal);
     for (const txn::Read* read : all(transaction.reads()))
       if (read->to())
         if (const auto* found = transactions.blocker_of(range_of(*read), kLatest))
@@ -471,19 +479,23 @@ Result<> validate_prepare(const CommandView& command) {
 }
 
 void prefetch_prepare(const CommandView& command, StateMachine& state) {
-  const auto body = Body<txn::Prepare>::read(command.body);
-  for (const txn::Write* write : all((*body)->writes()))
-    state.prefetch(position_of(view_of(write->key())));
+  const auto body = Body<txn::Prepare>::read_again(command.body);
+  std::string position;
+  for (const txn::Write* write : all(body->writes())) {
+    assign_position(view_of(write->key()), position);
+    state.prefetch(position);
+  }
 }
 
 Result<Reply> apply_prepare(const CommandView& command, Change& change) {
-  const auto body = Body<txn::Prepare>::read(command.body);
+  const auto body = Body<txn::Prepare>::read_again(command.body);
   const OperationId& id = command.operation;
-  const auto writes = all((*body)->writes());
-  const std::string anchor(view_of((*body)->anchor()));
-  const bool names_anchor = (*body)->all_keys() != nullptr;
-  for (const txn::Write* write : writes)
-    if (!change.owns(position_of(view_of(write->key()))))
+  const std::string anchor(view_of(body->anchor()));
+  const bool names_anchor = body->all_keys() != nullptr;
+  std::vector<std::pair<std::string, const txn::Write*>> writes;  // null: it has its intent
+  writes.reserve(size_of(body->writes()));
+  for (const txn::Write* write : all(body->writes()))
+    if (!change.owns(writes.emplace_back(position_of(view_of(write->key())), write).first))
       return Reply{.outcome = Outcome::kOutOfRange};
   if (names_anchor && !MUTANT(late_anchor_prepared))
     if (auto outcome = known(id, change)) {
@@ -493,45 +505,47 @@ Result<Reply> apply_prepare(const CommandView& command, Change& change) {
                      outcome->version);
     }
   Transactions& transactions = change.transactions();
-  std::vector<std::pair<std::string, const txn::Write*>> missing;
-  for (const txn::Write* write : writes) {
-    std::string position = position_of(view_of(write->key()));
+  for (auto& [position, write] : writes) {
     const Intent* intent = transactions.find(position);
     if (intent && name_of(intent->id) != name_of(id)) return blocked(position, *intent);
-    if (!intent) missing.emplace_back(std::move(position), write);
+    if (intent) write = nullptr;
   }
-  for (const auto& [position, write] : missing) {
+  std::erase_if(writes, [](const auto& each) { return !each.second; });
+  for (const auto& [position, write] : writes) {
     ASSIGN_OR_RETURN(const Head* found, change.newest(position));
     const bool purged = Timestamp(write->at()) < change.purged();
     if ((purged || !is_as_read(position, *found, *write, change)) && !MUTANT(prepares_without_at))
       return conflict_at(position);
   }
-  for (auto& [position, write] : missing) {
-    if (transactions.find(position)) {
+  for (auto& [position, write] : writes) {
+    if (write->follows() && transactions.find(position)) {
       transactions.add_write(position, {text_of(write->value()), write->deletes(), write->ttl_ms(),
                                         Keeps{write->keeps()}});
       continue;
     }
     const bool is_patch = Keeps(write->keeps()) == Keeps::kEnds;
-    ASSIGN_OR_RETURN(const Head* found, change.newest(position));
-    transactions.lay(position, {.id = id,
-                                .anchor = anchor,
-                                .age = Timestamp((*body)->age()),
-                                .version = change.version(),
-                                .since = change.log_time(),
-                                .deletes = write->deletes(),
-                                .ttl_ms = MUTANT(intent_loses_its_ttl) ? 0 : write->ttl_ms(),
-                                .keeps = is_patch ? Keeps::kNothing : Keeps(write->keeps()),
-                                .value = is_patch ? patched(found->value, view_of(write->value()))
-                                                  : text_of(write->value()),
-                                .flushable = type_written(write->flushable(), change) != 0});
+    Intent intent{.id = id,
+                  .anchor = anchor,
+                  .age = Timestamp(body->age()),
+                  .version = change.version(),
+                  .since = change.log_time(),
+                  .deletes = write->deletes(),
+                  .ttl_ms = MUTANT(intent_loses_its_ttl) ? 0 : write->ttl_ms(),
+                  .keeps = is_patch ? Keeps::kNothing : Keeps(write->keeps()),
+                  .value = text_of(write->value()),
+                  .flushable = type_written(write->flushable(), change) != 0};
+    if (is_patch) {
+      ASSIGN_OR_RETURN(const Head* found, change.newest(position));
+      intent.value = patched(found->value, intent.value);
+    }
+    transactions.lay(std::move(position), std::move(intent));
   }
   if (names_anchor && !transactions.record(name_of(id)))
     transactions.put({.id = id,
                       .anchor = anchor,
-                      .age = Timestamp((*body)->age()),
+                      .age = Timestamp(body->age()),
                       .since = change.log_time(),
-                      .keys = keys_in((*body)->all_keys())});
+                      .keys = keys_in(body->all_keys())});
   return verdict(Outcome::kDone, Verdict::kPrepared, change.version());
 }
 
@@ -575,14 +589,12 @@ Result<Reply> apply_decide(const CommandView& command, Change& change) {
   if (commit) reply.revision = kThisRun;
   if (!run) change.remember(reply);
   if (found && !run) {
-    TransactionRecord record = *found;
-    record.verdict = commit ? Verdict::kCommitted : Verdict::kAborted;
-    record.commit = commit;
-    record.since = change.log_time();
-    for (const std::string& key : record.keys)
-      if (const std::string position = position_of(key); change.owns(position))
-        RETURN_IF_ERROR(resolve(change, position, id, commit));
-    change.transactions().put(std::move(record));
+    std::string position;
+    for (const std::string& key : found->keys) {
+      assign_position(key, position);
+      if (change.owns(position)) RETURN_IF_ERROR(resolve(change, position, id, commit));
+    }
+    change.transactions().decide(name_of(id), commit, change.log_time());
   }
   return outcome ? *std::move(outcome) : reply;
 }
@@ -598,18 +610,22 @@ Result<> validate_resolve(const CommandView& command) {
 }
 
 void prefetch_resolve(const CommandView& command, StateMachine& state) {
-  const auto body = Body<txn::Resolve>::read(command.body);
-  for (const txn::Resolution* each : all((*body)->transactions()))
-    for (const txn::Key* key : all(each->keys()))
-      state.prefetch(position_of(view_of(key->bytes())));
+  const auto body = Body<txn::Resolve>::read_again(command.body);
+  std::string position;
+  for (const txn::Resolution* each : all(body->transactions()))
+    for (const txn::Key* key : all(each->keys())) {
+      assign_position(view_of(key->bytes()), position);
+      state.prefetch(position);
+    }
 }
 
 Result<Reply> apply_resolve(const CommandView& command, Change& change) {
-  const auto body = Body<txn::Resolve>::read(command.body);
+  const auto body = Body<txn::Resolve>::read_again(command.body);
   Reply reply{.outcome = Outcome::kDone};
-  for (const txn::Resolution* each : all((*body)->transactions()))
-    for (const std::string& key : keys_in(each->keys())) {
-      const std::string position = position_of(key);
+  std::string position;
+  for (const txn::Resolution* each : all(body->transactions()))
+    for (const txn::Key* key : all(each->keys())) {
+      assign_position(view_of(key->bytes()), position);
       if (!change.owns(position))
         reply.outcome = Outcome::kOutOfRange;
       else

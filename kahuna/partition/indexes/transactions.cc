@@ -87,6 +87,7 @@ Result<> Transactions::load(engine::Engine& engine, const Descriptor& descriptor
     for (const txn::Write* each : all(intent.later()))
       later.push_back(
           {text_of(each->value()), each->deletes(), each->ttl_ms(), Keeps{each->keeps()}});
+    intent_rows_.emplace(row.substr(1), true);
     intents_.emplace(row.substr(1), Intent{.id = id_of(intent.id()),
                                            .anchor = text_of(intent.anchor()),
                                            .age = Timestamp(intent.age()),
@@ -142,9 +143,11 @@ const TransactionRecord* Transactions::record(const TransactionName& name) const
 void Transactions::note_commits(std::string_view resolve) {
   const auto body = Body<txn::Resolve>::read(resolve);
   if (!body) return;
+  std::string position;
   for (const txn::Resolution* each : all((*body)->transactions()))
     for (const txn::Key* key : all(each->keys())) {
-      const auto found = intents_.find(position_of(view_of(key->bytes())));
+      assign_position(view_of(key->bytes()), position);
+      const auto found = intents_.find(position);
       if (found == intents_.end()) continue;
       Intent& intent = found->second;
       const bool is_put = !intent.deletes && intent.ttl_ms == 0 &&
@@ -155,24 +158,31 @@ void Transactions::note_commits(std::string_view resolve) {
     }
 }
 
-void Transactions::lay(const std::string& position, Intent intent) {
-  changed_intents_.try_emplace(position, false);
-  CHECK(intents_.emplace(position, std::move(intent)).second);
+void Transactions::lay(std::string position, Intent intent) {
+  CHECK(intents_.emplace(std::move(position), std::move(intent)).second);
 }
 
-Intent Transactions::take(const std::string& position) {
-  // Most intents end before they are saved.
-  if (const auto change = changed_intents_.try_emplace(position, true).first; !change->second)
-    changed_intents_.erase(change);
-  auto taken = intents_.extract(position);
-  CHECK(!taken.empty());
-  return std::move(taken.mapped());
+Transactions::Intents::node_type Transactions::take(std::string_view position,
+                                                    const TransactionName& name) {
+  const auto found = intents_.find(position);
+  if (found == intents_.end()) SOMETIMES(intent_is_gone_when_resolved);
+  if (found == intents_.end() || name_of(found->second.id) != name) return {};
+  if (const auto row = intent_rows_.find(position); row != intent_rows_.end()) row->second = false;
+  return intents_.extract(found);
 }
 
 void Transactions::put(TransactionRecord record) {
   const TransactionName name = name_of(record.id);
   changed_records_.emplace(name, row_of(record));
   records_.insert_or_assign(name, std::move(record));
+}
+
+void Transactions::decide(const TransactionName& name, Timestamp commit, LogTime now) {
+  TransactionRecord& record = records_.at(name);
+  record.verdict = commit ? Verdict::kCommitted : Verdict::kAborted;
+  record.commit = commit;
+  record.since = now;
+  changed_records_.emplace(name, row_of(record));
 }
 
 void Transactions::forget(const TransactionName& name) {
@@ -183,14 +193,12 @@ void Transactions::forget(const TransactionName& name) {
 }
 
 void Transactions::collect(engine::WriteBatch& batch) {
-  for (const auto& [position, has_row] : changed_intents_) {
-    const std::string row = rows_from(RowKind::kIntent, position);
-    if (const Intent* intent = find(position); intent && !MUTANT(intents_not_saved))
-      batch.put(row, encode(*intent, {}));
-    else
-      batch.remove(row);
-  }
-  changed_intents_.clear();
+  for (const auto& [position, intent] : intents_)
+    if (!std::exchange(intent_rows_[position], true) && !MUTANT(intents_not_saved))
+      batch.put(rows_from(RowKind::kIntent, position), encode(intent, {}));
+  for (const auto& [position, exists] : intent_rows_)
+    if (!exists) batch.remove(rows_from(RowKind::kIntent, position));
+  std::erase_if(intent_rows_, [](const auto& row) { return !row.second; });
   for (const auto& [name, row] : changed_records_) {
     if (const TransactionRecord* its = record(name))
       batch.put(row, encode(*its));
@@ -201,7 +209,8 @@ void Transactions::collect(engine::WriteBatch& batch) {
 }
 
 void Transactions::end_at(const std::string& position) {
-  CHECK(changed_intents_.empty());
+  CHECK_EQ(intent_rows_.size(), intents_.size());
+  intent_rows_.erase(intent_rows_.lower_bound(position), intent_rows_.end());
   intents_.erase(intents_.lower_bound(position), intents_.end());
   std::erase_if(records_,
                 [&](const auto& each) { return position_of(each.second.anchor) >= position; });

@@ -10,6 +10,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -121,15 +122,18 @@ class Transactions {
                                         const TransactionName& own = {}) const;
   const TransactionRecord* record(const TransactionName& name) const;
 
-  void lay(const std::string& position, Intent intent);
+  void lay(std::string position, Intent intent);
   // Only in the entry that has laid the intent.
   void add_write(const std::string& position, LaterWrite write) {
     intents_.at(position).later.push_back(std::move(write));
   }
   // Sets Intent::commit from the body of a valid `resolve`.
   void note_commits(std::string_view resolve);
-  Intent take(const std::string& position);  // it must exist
+  // Empty: that transaction has no intent there.
+  Intents::node_type take(std::string_view position, const TransactionName& name);
   void put(TransactionRecord record);
+  // The record must exist. `commit` 0: the transaction is aborted.
+  void decide(const TransactionName& name, Timestamp commit, LogTime now);
   void forget(const TransactionName& name);
 
   // Adds the changes since the last call.
@@ -141,7 +145,8 @@ class Transactions {
  private:
   Intents intents_;
   Records records_;
-  std::map<std::string, bool> changed_intents_;             // by position: whether it has a row
+  // By position: whether the row's intent still exists. Most intents end before they get a row.
+  std::map<std::string, bool, std::less<>> intent_rows_;
   std::map<TransactionName, std::string> changed_records_;  // their rows
 };
 
@@ -167,7 +172,8 @@ bool earlier_reads_lie_in(const Descriptor& partition, std::string_view body);
 bool only_reads(std::string_view body);
 // The start of the first attempt of the transaction of a `commit` or `prepare`; 0: another command.
 Timestamp age_of(const Command& command);
-// For such a command: the positions that it may write.
+// For such a command: the keys that it may write, and their positions.
+void each_key_written(const Command& command, const std::function<void(std::string_view)>& take);
 std::vector<std::string> positions_written(const Command& command);
 // The keys of a `txn-check`; nullopt: it also checks ranges.
 std::optional<std::vector<std::string>> keys_checked(const Query& query);
