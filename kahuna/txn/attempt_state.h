@@ -280,12 +280,16 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   void write(std::string_view key, Write write) {
     if (writes.empty()) anchor = key;
     write.unit = unit;
-    if (const auto before = writes.find(key); before != writes.end() && before->second.unit < unit)
+    // Keys often come in ascending order.
+    const size_t count = writes.size();
+    const auto before = writes.try_emplace(writes.end(), std::string(key));
+    const bool repeats = writes.size() == count;
+    if (repeats && before->second.unit < unit)
       kept_writes.emplace(key, std::move(before->second));
-    else if (before != writes.end())
+    else if (repeats)
       bytes -= key.size() + (before->second.value ? before->second.value->size() : 0);
     bytes += key.size() + (write.value ? write.value->size() : 0);
-    writes.insert_or_assign(std::string(key), std::move(write));
+    before->second = std::move(write);
   }
 
   bool is_single_partition() const { return !options.bucket.empty() || options.one_partition; }
@@ -372,9 +376,11 @@ struct Attempt::State : std::enable_shared_from_this<State> {
       flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<txn::Read>>> its_reads;
       if (validates_reads() || expects) its_reads = put_reads(builder, /*of_commit=*/true);
       std::vector<flatbuffers::Offset<txn::Write>> all_writes;
+      std::string position;
       for (const auto& [key, write] : writes) {
         const auto name = bytes_in(builder, key);
-        const Read since = read_of(partition::position_of(key));
+        partition::assign_position(key, position);
+        const Read since = read_of(position);
         bool follows = false;
         const auto add = [&](const Write& each) {
           const auto value = each.value ? bytes_in(builder, *each.value) : 0;

@@ -180,7 +180,8 @@ void LockTable::hold(const LockRequest& request, const LockRange& range, Time no
   if (owned_[terms.owner].insert(name).second) {
     ++(is_explicit(terms.kind) ? explicit_locks_ : other_locks_);
     queue.held.push_back({terms, range.exclusive, request.piece, now, until});
-    return changed(name);
+    if (!waiters_.empty()) changed(name);
+    return;
   }
   for (Held& held : queue.held) {
     if (held.terms.owner != terms.owner) continue;
@@ -207,8 +208,12 @@ void LockTable::changed(const Name& name) {
     for_overlapping(name.first, name.second, [&](auto each, const Queue& queue) {
       if (!queue.waiting.empty()) changed_.insert(std::make_from_tuple<Name>(each));
     });
-  if (const Queue& queue = queue_at(name); queue.held.empty() && queue.waiting.empty())
-    name.second.empty() ? keys_.erase(name.first) : ranges_.erase(name);
+  const auto erase_if_empty = [](auto& queues, const auto& key) {
+    const auto found = queues.find(key);
+    if (found != queues.end() && found->second.held.empty() && found->second.waiting.empty())
+      queues.erase(found);
+  };
+  name.second.empty() ? erase_if_empty(keys_, name.first) : erase_if_empty(ranges_, name);
 }
 
 void LockTable::release(const LockOwner& owner) {

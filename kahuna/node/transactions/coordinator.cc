@@ -42,7 +42,7 @@ Request read_at(const std::string& key, Timestamp at, Timestamp age) {
 
 struct Coordinator::Work {
   struct Write {
-    std::string key, value;
+    std::string_view key, value;  // in `transaction`
     bool deletes = false;
     uint64_t ttl_ms = 0;
     uint8_t keeps = 0;
@@ -52,6 +52,7 @@ struct Coordinator::Work {
     uint64_t identity = 0;
     bool follows = false;
   };
+  std::optional<Body<txn::Transaction>> transaction;
   OperationId id;  // of this run
   OperationId of;  // the client's
   std::string anchor;
@@ -67,8 +68,9 @@ struct Coordinator::Work {
   std::string note;
   std::string refusal;  // the body of the reply after a conflict
 
-  std::vector<std::string> keys() const {
-    std::vector<std::string> keys;
+  std::vector<std::string_view> keys() const {
+    std::vector<std::string_view> keys;
+    keys.reserve(writes.size());
     for (const Write& write : writes)
       if (keys.empty() || keys.back() != write.key) keys.push_back(write.key);
     return keys;
@@ -77,7 +79,7 @@ struct Coordinator::Work {
   // The Prepare of one partition. A null write stands for the transaction's record, and comes first.
   Request prepare(const std::vector<const Write*>& part) const {
     const bool has_anchor = part.front() == nullptr;
-    const std::string body = make_body([&](auto& builder) {
+    std::string body = make_body([&](auto& builder) {
       std::vector<flatbuffers::Offset<txn::Write>> list;
       for (const Write* write : part) {
         if (!write) continue;
@@ -89,7 +91,7 @@ struct Coordinator::Work {
       flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<txn::Key>>> names;
       if (has_anchor) {
         std::vector<flatbuffers::Offset<txn::Key>> each;
-        for (const std::string& key : keys())
+        for (const std::string_view key : keys())
           each.push_back(txn::CreateKey(builder, bytes_in(builder, key)));
         names = builder.CreateVector(each);
       }
@@ -98,7 +100,8 @@ struct Coordinator::Work {
                                 session, of.client, restarts);
     });
     Request request =
-        txn_request(partition::kPrepare, id, has_anchor ? anchor : part.front()->key, body);
+        txn_request(partition::kPrepare, id, has_anchor ? anchor : std::string(part.front()->key),
+                    std::move(body));
     request.command.heard = MUTANT(prepare_observes_only_age) ? age : observed;
     if (no_wait) request.age = kNoWait;
     request.regroups = true;
@@ -130,7 +133,7 @@ void Coordinator::confirm(Call&& call) {
 
 Result<> Coordinator::read(const Request& request, Work& work) {
   const partition::Command& command = request.command;
-  auto body = Body<txn::Transaction>::read(command.body);
+  const auto& body = work.transaction = Body<txn::Transaction>::read(command.body);
   if (!body) return fail(ErrorCode::kInvalid, "the transaction is malformed");
   work.of = command.operation;
   work.id = ids_.next(service_.view().watermark());
@@ -143,8 +146,8 @@ Result<> Coordinator::read(const Request& request, Work& work) {
   work.deadline = host_.clock->now() + request.timeout;
   for (const txn::Read* read : all((*body)->reads())) work.reads.push_back(checked_read(*read));
   for (const txn::Write* write : all((*body)->writes()))
-    work.writes.push_back({.key = text_of(write->key()),
-                           .value = text_of(write->value()),
+    work.writes.push_back({.key = view_of(write->key()),
+                           .value = view_of(write->value()),
                            .deletes = write->deletes(),
                            .ttl_ms = write->ttl_ms(),
                            .keeps = write->keeps(),
@@ -304,7 +307,7 @@ Result<bool> Coordinator::prepare(Suspend s, Work& work) {
 }
 
 Result<bool> Coordinator::check(Suspend s, Work& work, Timestamp commit) {
-  if (MUTANT(reads_not_checked)) return true;
+  if (work.reads.empty() || MUTANT(reads_not_checked)) return true;
   std::map<std::string, std::pair<int64_t, uint64_t>>
       written;  // with the revision and identity that Prepare has required
   for (const Work::Write& write : work.writes)

@@ -13,13 +13,15 @@
 namespace kahuna::node {
 
 void IntentResolver::resolve(const OperationId& id, const std::string& anchor, Timestamp commit,
-                             const std::vector<std::string>& keys) {
+                             const std::vector<std::string_view>& keys) {
   auto txn = std::make_shared<Decided>(Decided{id, anchor, commit, host_.clock->now() + kTimeout});
   const partition::Descriptor& anchor_range = map_.owner_of(partition::position_of(anchor));
   Part others{txn, {}};
-  for (const std::string& key : keys)
-    (anchor_range.contains(partition::position_of(key)) ? txn->with_anchor : others.keys)
-        .push_back(key);
+  std::string position;
+  for (const std::string_view key : keys) {
+    partition::assign_position(key, position);
+    (anchor_range.contains(position) ? txn->with_anchor : others.keys).emplace_back(key);
+  }
   if (MUTANT(forgotten_before_resolved)) forget_soon(txn);
   txn->left = 1;
   divide(std::move(others));
@@ -27,9 +29,10 @@ void IntentResolver::resolve(const OperationId& id, const std::string& anchor, T
 
 void IntentResolver::divide(Part part) {
   std::map<PartitionId, std::vector<std::string>> parts;
+  std::string position;
   for (std::string& key : part.keys) {
-    const PartitionId owner = map_.owner_of(partition::position_of(key)).id;
-    parts[owner].push_back(std::move(key));
+    partition::assign_position(key, position);
+    parts[map_.owner_of(position).id].push_back(std::move(key));
   }
   part.txn->left += parts.size();
   if (--part.txn->left == 0) forget_soon(part.txn);

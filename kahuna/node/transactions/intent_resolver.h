@@ -31,7 +31,7 @@ class IntentResolver {
 
   // `keys`: all that the transaction writes. Decide has resolved those in the anchor's partition.
   void resolve(const OperationId& id, const std::string& anchor, Timestamp commit,
-               const std::vector<std::string>& keys);
+               const std::vector<std::string_view>& keys);
 
  private:
   struct Decided {
