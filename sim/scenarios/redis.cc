@@ -126,6 +126,35 @@ void pipelined_reads(Stage& s) {
   s.prove("reads were repeated", s.probe("redis_reads_take_another_round") > 0);
 }
 
+// Each pipeline adds 1 to the same counters, so its replies are equal, and no other one has them.
+void conflicting_pipelines(Stage& s) {
+  constexpr size_t kRounds = 30, kCounters = 12, kNodes = 3;
+  s.settle();
+  std::deque<RedisConnection> clients;
+  for (size_t node = 0; node < kNodes; ++node) clients.emplace_back(s, node);
+  for (size_t round = 0; round < kRounds && s.going(); ++round) {
+    std::vector<std::string> commands;
+    for (size_t i = 0; i < kCounters; ++i)
+      commands.push_back("INCR shared" + std::to_string(round * kCounters + i));
+    const auto all = std::make_shared<std::vector<RedisConnection::Replies>>();
+    s.as_client([&](Host&) {
+      for (RedisConnection& client : clients)
+        client.send(commands,
+                    [all](RedisConnection::Replies its) { all->push_back(std::move(its)); });
+    });
+    s.must("the pipelines are answered", [&] { return all->size() == kNodes; });
+    s.prove("no pipeline has failed", std::ranges::none_of(*all, [](const auto& its) {
+              return its.empty() || its.back().starts_with('-');
+            }));
+    std::ranges::sort(*all);
+    for (size_t i = 0; i < all->size(); ++i)
+      s.must("each pipeline takes effect once",
+             (*all)[i] == RedisConnection::Replies(kCounters, std::to_string(i + 1)));
+  }
+  s.prove("pipelines have joined the common queue",
+          s.probe("redis_pipeline_joins_the_common_queue") > 0);
+}
+
 // Two founders wait for the third.
 void commands_before_the_founding(Stage& s) {
   s.crash(2);
@@ -453,6 +482,9 @@ constexpr Scenario kRedisScenarios[] = {
     {"redis-read-order", "R-1", "pipelined reads of several leaders take effect in their order",
      "groups=4,protocol=redis,rate=20,sessions-spare=0,disk.kind=fast,slow-disk-after-ms=0", "",
      pipelined_reads},
+    {"redis-common-queue", "R-1-writes", "the pipelines of three nodes write the same keys",
+     "groups=4,protocol=redis,rate=20,sessions-spare=0,disk.kind=fast,slow-disk-after-ms=0", "",
+     conflicting_pipelines},
     {"redis-loading", "R-2", "a Redis client sends a transaction to a node that does not serve yet",
      "protocol=redis,rate=20,sessions-spare=0", "", commands_before_the_founding, true},
     {"redis-half-close", "R-3", "a Redis client closes its sending side behind a pipeline",

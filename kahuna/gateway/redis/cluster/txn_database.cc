@@ -58,8 +58,9 @@ TxnDatabase::Slot& TxnDatabase::slot_to_write(std::string_view key) {
 }
 
 TxnDatabase::Slot& TxnDatabase::slot_of(std::string_view key) {
-  const auto slot = slots_.find(key);
-  return slot != slots_.end() ? slot->second : slots_[std::string(key)];
+  const auto slot = slots_.lower_bound(key);
+  if (slot != slots_.end() && slot->first == key) return slot->second;
+  return slots_.try_emplace(slot, std::string(key))->second;
 }
 
 Result<> TxnDatabase::fetch(const Names& keys) {

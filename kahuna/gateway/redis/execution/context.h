@@ -16,6 +16,7 @@
 #include "kahuna/gateway/redis/cluster/waiters.h"
 #include "kahuna/gateway/redis/commands/commands.h"
 #include "kahuna/gateway/redis/execution/executor.h"
+#include "kahuna/gateway/redis/execution/pipeline_conflicts.h"
 #include "kahuna/gateway/redis/execution/text_cache.h"
 #include "kahuna/gateway/redis/lua/interpreter.h"
 #include "kahuna/gateway/redis/protocol/writer.h"
@@ -60,6 +61,7 @@ struct ServerContext : std::enable_shared_from_this<ServerContext> {
   const std::shared_ptr<PortState> port;
   Commands commands;
   SeenStates seen;
+  PipelineConflicts pipeline_conflicts;
   const http::Limits& limits;
   const Time began;
   Notices notices{cluster};

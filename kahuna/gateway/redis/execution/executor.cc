@@ -49,7 +49,7 @@ Result<> fetch_parts(Suspend s, ServerContext& context, node::Response& response
 
 Result<Outcome> run_unit_at_leader(Suspend s, ServerContext& context, const Unit& unit,
                                    std::string_view key) {
-  if (unit.is_pipeline) return execute(s, context, unit);
+  if (unit.is_pipeline && key.empty()) return execute(s, context, unit);
   // A blocked client has its place among the waiters of the key that it names.
   const std::vector<std::string> written = written_keys(unit);
   if (key.empty() && unit.ticket.since_ns == 0)

@@ -13,6 +13,8 @@ namespace {
 
 // A transaction over several partitions takes as long as so many steps.
 constexpr size_t kStepsMax = 4;
+// PL4. It names the queue and places its receipts. The key itself is neither read nor written.
+constexpr std::string_view kCommonAnchor = "redis-pipelines";
 
 struct Step {
   enum class Kind : uint8_t { kReads, kBlind, kSum, kFastPath, kAtLeader, kTransaction };
@@ -59,9 +61,10 @@ std::optional<PartitionId> partition_of(const ServerContext& context, const Entr
   return is_one ? first : std::nullopt;
 }
 
-std::vector<Step> steps_of(const ServerContext& context, const Entries& entries) {
+// Stops when it has more than `limit`.
+std::vector<Step> steps_of(const ServerContext& context, const Entries& entries, size_t limit) {
   std::vector<Step> steps;
-  for (size_t i = 0; i < entries.size(); ++i) {
+  for (size_t i = 0; i < entries.size() && steps.size() <= limit; ++i) {
     const Entry& entry = *entries[i];
     const bool is_read = is_single_read(*entry.command, entry.args());
     TxnDatabase::Names keys_read;
@@ -96,11 +99,12 @@ class Run {
       : s_(s), context_(context), entries_(entries) {}
 
   void run() {
-    const std::vector<Step> steps = steps_of(context_, entries_);
+    std::vector<Step> steps = steps_of(context_, entries_, kStepsMax);
     const bool is_spread = std::any_of(steps.begin(), steps.end(), [](const Step& step) {
       return step.kind == Step::Kind::kTransaction && !step.partition;
     });
-    if ((is_spread || steps.size() > kStepsMax) && run_as_one()) return;
+    if ((is_spread || steps.size() > kStepsMax) && run_as_one(anchor_for(steps))) return;
+    if (steps.back().end < entries_.size()) steps = steps_of(context_, entries_, SIZE_MAX);
     for (const Step& step : steps) {
       if (failure_) {
         refuse(step.begin, step.end);
@@ -120,13 +124,29 @@ class Run {
     return read_response(*entry.command, entry.args(), response, context_.cluster.random);
   }
 
+  // Empty: this loop's queue. There a commit in one partition needs no second one for an anchor,
+  // and each script gets its own time.
+  std::string_view anchor_for(const std::vector<Step>& steps) const {
+    if (!context_.pipeline_conflicts.are_frequent(context_.cluster.host.clock->now()) &&
+        !FAULT_POINT(redis_pipelines_seem_to_conflict))
+      return {};
+    const auto is_with_first = [&](const Step& step) {
+      return step.partition && step.partition == steps.front().partition;
+    };
+    const auto is_script = [](const CountedPtr<Entry>& entry) { return !entry->command->run; };
+    if (std::ranges::all_of(steps, is_with_first) || std::ranges::any_of(entries_, is_script))
+      return {};
+    SOMETIMES(redis_pipeline_joins_the_common_queue);
+    return kCommonAnchor;
+  }
+
   // False: nothing was done.
-  bool run_as_one() {
+  bool run_as_one(std::string_view anchor) {
     Unit unit = unit_of(entries_);
     unit.is_pipeline = true;
     // After a long wait the steps would outlast the timeouts of clients.
     const Time late = context_.cluster.deadline() - kRequestTimeout / 2;
-    const Result<Replies> replies = submit(s_, context_, unit);
+    const Result<Replies> replies = submit(s_, context_, unit, anchor);
     if (!replies &&
         (is_own_fault(replies.error()) || (replies.error().code == ErrorCode::kOverloaded &&
                                            context_.cluster.host.clock->now() < late)))

@@ -164,6 +164,8 @@ class SharedRun {
     // Also when it writes nothing: the commit validates its reads.
     ASSIGN_OR_RETURN(const auto committed, batch_.commit(std::move(how)));
     if (!committed && !MUTANT(redis_overlooks_a_conflict)) return End::kConflict;
+    if (open_.front()->unit.is_pipeline)
+      context_.pipeline_conflicts.on_commit(batch_.conflicts() > 0, cluster_.host.clock->now());
     for (size_t i = 0; i < open_.size(); ++i) {
       outcomes[i].contended = batch_.contended_key_of(*open_[i]);
       open_[i]->done(std::move(outcomes[i]));
