@@ -125,6 +125,24 @@ Result<> redis_set(Suspend s, const Call& call) {
   return call.redis.expect(s, {"SET", key_of(call.number), value_of(call, call.round)}, "+OK\r\n");
 }
 
+constexpr size_t kPipelined = 16;
+
+Result<> redis_pipeline(Suspend s, const Call& call) {
+  std::vector<std::vector<std::string>> commands;
+  std::string replies;
+  for (size_t i = 0; i < kPipelined; ++i) {
+    commands.push_back({"SET", key_of(call.number * kPipelined + i), value_of(call, call.round)});
+    replies += "+OK\r\n";
+  }
+  return call.redis.expect_all(s, commands, replies);
+}
+
+Result<> verify_pipeline(Suspend s, const Call& call) {
+  for (size_t i = 0; i < kPipelined; ++i)
+    RETURN_IF_ERROR(read_back(s, call, key_of(call.number * kPipelined + i), call.round));
+  return {};
+}
+
 // Each client has one list. The lists are long enough to be stored in pages, and their lengths
 // differ so that their pages do not fill at the same time.
 size_t initial_length(const Call& call) {
@@ -165,6 +183,7 @@ constexpr Operation kOperations[] = {
     {"txn-1", 512, transaction<1>, verify_transaction<1>},
     {"txn-2", 256, transaction<2>, verify_transaction<2>},
     {"redis-set", 1024, redis_set, verify_put},
+    {"redis-set-16", 128, redis_pipeline, verify_pipeline},
     {"redis-lpush", 512, redis_lpush, verify_lpush, fill_list},
 };
 

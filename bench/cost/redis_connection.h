@@ -20,7 +20,12 @@ class RedisConnection final : private StreamHandler {
       : network_(network), address_(std::move(address)) {}
 
   // Sends the command, and fails unless exactly `reply` comes back.
-  Result<> expect(Suspend s, const std::vector<std::string>& command, const std::string& reply);
+  Result<> expect(Suspend s, const std::vector<std::string>& command, const std::string& reply) {
+    return expect_all(s, {command}, reply);
+  }
+  // The same for a pipeline.
+  Result<> expect_all(Suspend s, const std::vector<std::vector<std::string>>& commands,
+                      const std::string& reply);
 
  private:
   void on_data(ByteView bytes) override;
