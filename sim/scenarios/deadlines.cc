@@ -95,6 +95,42 @@ class User {
     return key ? key->ttl.value_or(Duration()) : Duration();
   }
 
+  void write_backlog(TrueTime due) {
+    constexpr int kKeys = 4'000, kAtOnce = 50;
+    for (int first = 0; first < kKeys; first += kAtOnce) {
+      s_.prove("the keys are written in time", s_.now() + 2_s < due);
+      call<client::WriteReply>([&](auto done) {
+        const auto waiting = std::make_shared<int>(kAtOnce);
+        for (int i = first; i < first + kAtOnce; ++i)
+          client::put(*durable_, fmt::format("backlog/{}", i), "v", {.ttl = due - s_.now()},
+                      [waiting, done](Result<client::WriteReply> reply) {
+                        if (--*waiting == 0) done(std::move(reply));
+                      });
+      });
+    }
+  }
+  bool has_backlog() {
+    return !call<client::Range>([&](auto done) {
+              client::range(*durable_, "backlog", {.limit = 1}, done);
+            }).page.items.empty();
+  }
+  // The result becomes true when another owner gets the lock.
+  std::shared_ptr<bool> await_lock() {
+    auto is_granted = std::make_shared<bool>(false);
+    s_.as_client([&](Host&) {
+      client::acquire_lock(
+          *durable_, kName, {.owner = "next", .wait = 100_s},
+          [is_granted](Result<client::Grant> grant) { *is_granted = grant && grant->granted; });
+    });
+    return is_granted;
+  }
+  bool has_key_in_a_snapshot() {
+    const Timestamp at = now();
+    return call<std::optional<client::Found>>(
+               [&](auto done) { client::read(*durable_, kName, {.at = at}, done); })
+        .has_value();
+  }
+
  private:
   static constexpr uint64_t kLeaseId = 7;
 
@@ -222,6 +258,34 @@ void a_stop_of_the_only_node_adds_its_downtime(Stage& s) {
   }
 }
 
+// Slow links make the backlog last for seconds.
+void locks_and_leases_overtake_due_keys(Stage& s) {
+  User user(s);
+  const TrueTime due = s.now() + 15_s;
+  user.write_backlog(due);
+  for (const User::Expiring expiring : {User::kKey, User::kLease, User::kLock})
+    user.create(expiring, due + 100_ms - s.now());
+  const uint64_t change = s.random().below(4);
+  if (change == 1) hand_over_to_another(s, 1);
+  for (size_t node = 0; node < s.nodes(); ++node) {
+    if (change == 2) s.restart(node);
+    if (change == 3) s.crash(node);
+  }
+  for (size_t node = 0; change == 3 && node < s.nodes(); ++node) s.start(node);
+  s.set_latency(20_ms, s.settle());
+  const std::shared_ptr<bool> is_granted = user.await_lock();
+  s.run(std::max(user.left(User::kLease), 500_ms) - 500_ms);
+  while (s.going() &&
+         (user.left(User::kLease) > Duration() || !*is_granted || user.has_key_in_a_snapshot())) {
+    s.must("the lease, the lock and the key end", s.now() < due + 100_s);
+    s.run(10_ms);
+  }
+  s.must("they end before the keys that were due earlier", user.has_backlog());
+  s.set_latency(Duration::micros(100), 0);
+  s.run(10_s);
+  s.must("those keys end too", !user.has_backlog());
+}
+
 void the_clock_stays_near_the_wall_clock(Stage& s) {
   User user(s);
   const auto must_be_within = [&](Duration bound) {
@@ -335,6 +399,11 @@ constexpr Scenario kDeadlineScenarios[] = {
      "rate=1,expiry=0,leases=0,quiesce=late,slow-disk-after-ms=0", "", crashes_add_little_time},
     {"ttl-restart", "L-6", "a restart of the only node adds its downtime to a time to live",
      "nodes=1,rate=1,slow-disk-after-ms=0", "", a_stop_of_the_only_node_adds_its_downtime},
+    {"ttl-backlog", "",
+     "a lock, a lease and a key in use end ahead of thousands of due keys, also under a new leader",
+     "rate=1,slow-disk-after-ms=0,disk.kind=fast,disk.tail_per_million=0,index-step=1024,"
+     "operation-records-max=65536,retention=600s",
+     "", locks_and_leases_overtake_due_keys},
     {"clock-hand-over", "L-7",
      "hand-overs of meta do not move the cluster's clock, and crashes by one window at most",
      "rate=1,slow-disk-after-ms=0", "", the_clock_stays_near_the_wall_clock},

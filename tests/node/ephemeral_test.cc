@@ -6,6 +6,7 @@
 #include "kahuna/partition/format/lock.h"
 #include "kahuna/partition/state/kinds.h"
 #include "schemas/body.h"
+#include "schemas/keys_generated.h"
 #include "schemas/locks_generated.h"
 #include "tests/node/manual_host.h"
 #include "tests/partition/replica.h"
@@ -63,6 +64,23 @@ class EphemeralTest : public testing::Test {
   std::vector<std::string> ended_;
   uint64_t sequence_ = 0;
 };
+
+TEST_F(EphemeralTest, ServesLocksAndKeysAheadOfAMassExpiry) {
+  begin(size_t{64} << 20);
+  const std::string body = make_body([](auto& builder) { return keys::CreatePut(builder, 100); });
+  const std::string value(10'000, 'v');
+  for (int i = 1000; i < 4000; ++i)
+    ASSERT_TRUE(ask(
+        {.kind = partition::kPut, .key = "b/" + std::to_string(i), .value = value, .body = body}));
+  ASSERT_TRUE(lock("later", 101));
+  const size_t full = memory_->bytes();
+  host_.advance(Duration::millis(103));
+  EXPECT_EQ(ended_.size(), 1U);
+  EXPECT_FALSE(get("b/3999"));
+  EXPECT_GT(memory_->bytes(), full / 2);
+  host_.advance(Duration::millis(100));
+  EXPECT_LT(memory_->bytes(), full / 10);
+}
 
 TEST_F(EphemeralTest, EvictsTheLeastRecentlyUsed) {
   begin(size_t{1} << 20);

@@ -225,9 +225,9 @@ class TxnNode final : private node::Partitions {
           return reader.done(fail(std::move(admitted.error())));
       if (request.ephemeral) return reader.done(half(request.partition).serve(request));
       request.query.now = log_time();
-      if (request.script)
-        return reader.done(
-            plan_in_turn(*request.script, replicas_.at(request.partition)->machine(), log_time()));
+      if (std::vector<partition::Mortal> overdue; request.script)
+        return reader.done(plan_in_turn(*request.script, replicas_.at(request.partition)->machine(),
+                                        log_time(), overdue));
       auto answer = read_applied(replicas_.at(request.partition)->machine(), request);
       if (answer) answer->uncertain = reads_are_uncertain && request.query.at != kLatest;
       reader.done(std::move(answer));

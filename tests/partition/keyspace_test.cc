@@ -267,6 +267,23 @@ TEST_F(Keyspace, KeepsTheRevisionsOfLeasesThatEndInOneEntry) {
   EXPECT_EQ(ask({kListLeases}).leases.size(), 1u);
 }
 
+TEST_F(Keyspace, OnlyLivingLeasesHaveUrgentDeadlines) {
+  const auto urgent = [&] {
+    replica.write();
+    return replica.machine().first_mortal({}, 500, partition::DeadlineSet::kUrgent).value().size();
+  };
+  for (const int64_t lease : {1, -1}) ask({.what = kGrant, .leases = {lease}, .seconds = 5});
+  run(put("key", "v", 1));
+  EXPECT_EQ(urgent(), 2U);
+  pass(3000);
+  ask({.what = kRenew, .leases = {1}});
+  EXPECT_EQ(urgent(), 2U);
+  pass(3000);
+  EXPECT_EQ(urgent(), 1U);
+  ask({.what = kRevoke, .leases = {1}});
+  EXPECT_EQ(urgent(), 0U);
+}
+
 TEST_F(Keyspace, EndsAHugeLeaseInSeveralRevisions) {
   ask({.what = kGrant, .leases = {1}, .seconds = 5});
   fill(kChangesMax + 1, 1);

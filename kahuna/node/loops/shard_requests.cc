@@ -107,9 +107,14 @@ bool Shard::expires_first(Token token, ReadRequest& request, const ReadAnswer& a
   const partition::Fields* fields = answer.record ? &answer.record->fields : nullptr;
   if (!fields || !fields->deadline || fields->deadline >= request.query.now ||
       (fields->type != 0 && fields->type != partition::kFlushableType) ||
-      request.query.at != kLatest || !partition::properties_of(request.query.kind).expires_key ||
-      request.has_expired || request.partition == kMetaPartition)
+      !partition::properties_of(request.query.kind).expires_key || request.has_expired ||
+      request.partition == kMetaPartition)
     return false;
+  if (request.query.at != kLatest) {  // the snapshot keeps the key, but later ones need not
+    groups_->maintenance().hasten_expiry(
+        request.partition, {fields->deadline, partition::position_of(request.query.key)});
+    return false;
+  }
   partition::Command expiry{
       .kind = partition::kExpire,
       .body = partition::expiry_of({partition::position_of(request.query.key)})};
@@ -144,10 +149,11 @@ void Shard::on_read(Token token, Result<> granted) {
   // J3 of partition/format/lease.h. The reply to the lease's last attachment may not have passed here yet.
   if (kind.reports_stamp) high_water_.observe({.stamp = state.last_stamp()});
   Result<ReadAnswer> answer;
+  std::vector<partition::Mortal> overdue;
   const auto read = [&] {
     std::destroy_at(&answer);  // an assignment would move each of its strings
     ::new (&answer)
-        Result<ReadAnswer>(request.script ? plan_in_turn(*request.script, state, request.query.now)
+        Result<ReadAnswer>(request.script ? plan_in_turn(*request.script, state, request.query.now, overdue)
                                           : read_applied(state, request));
   };
   const auto on_fetched = [this, token, id = request.partition] {
@@ -157,6 +163,8 @@ void Shard::on_read(Token token, Result<> granted) {
     groups_->reads().begin_fetch(request.partition, token);
     return;
   }
+  for (partition::Mortal& each : overdue)
+    groups_->maintenance().hasten_expiry(request.partition, std::move(each));
   if (answer && expires_first(token, request, *answer)) return;
   if (answer && request.query.shows_versions) {
     const Result<Index> entry = groups_->proposer().mark_shown(request, *answer);

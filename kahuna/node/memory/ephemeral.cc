@@ -18,10 +18,21 @@ namespace {
 
 constexpr size_t kBytesEach = 250;  // of an entry, beside its key and value
 constexpr size_t kDroppedAtOnce = 64;
+constexpr size_t kExpiredAtOnce = 32;
+constexpr Duration kExpiryPause = Duration::micros(100);  // the loop serves requests in between
 constexpr uint64_t kForgetAfterMs = 60'000;
 // One of the rows that the next leader takes over; no engine::RowKind is this byte. It waits for
 // its level, because an older program would pass the row on without adding names to it.
 constexpr std::string_view kForgottenRow = "\xf0";
+
+// Null: the request may see several keys.
+const std::string* only_key_of(const ReadRequest& request) {
+  if (request.script) return nullptr;
+  const partition::Kind& kind =
+      partition::properties_of(request.command ? request.command->kind : request.query.kind);
+  if (request.command) return kind.checks_itself || kind.is_inner ? nullptr : &request.command->key;
+  return kind.reads_one_key || kind.number == partition::kLockShow ? &request.query.key : nullptr;
+}
 
 partition::Limits limits_of(uint64_t losses) {
   partition::Limits limits;
@@ -147,7 +158,7 @@ Ephemeral::~Ephemeral() {
 }
 
 Result<ReadAnswer> Ephemeral::serve(const ReadRequest& request) {
-  expire();
+  expire_for(request);
   if (FAULT_POINT(ephemeral_keys_are_forgotten_early)) drop(deleted_keys(state_, uses_));
   if (request.script) return run(*request.script);
   if (request.command) {
@@ -318,16 +329,27 @@ void Ephemeral::take_over(const std::vector<std::string>& parts, uint64_t losses
                      }));
 }
 
-// Deletes expired keys before a request can see them.
-void Ephemeral::expire() {
-  for (;;) {
-    while (expiry_.loads()) CHECK(expiry_.load(state_).has_value());
-    const LogTime now = log_time_();
-    if (!expiry_.next() || expiry_.next() >= now) return;
-    const partition::Command command = expiry_.name(now, kLatest);
-    expiry_.named(last_.next());
-    if (!apply(command)) return;
-    expiry_.applied(last_);
+bool Ephemeral::has_due_keys() {
+  while (expiry_.loads()) CHECK(expiry_.load(state_).has_value());
+  return expiry_.next() && expiry_.next() < log_time_();
+}
+
+bool Ephemeral::expire(const partition::Command& command) {
+  expiry_.named(last_.next());
+  const bool is_applied = apply(command).has_value();
+  expiry_.applied(last_);
+  return is_applied;
+}
+
+// Deletes expired keys before the request can see them, and before it evicts a live one. Each
+// request takes a step, so expiry keeps up with any rate of writes.
+void Ephemeral::expire_for(const ReadRequest& request) {
+  while (has_due_keys() && expire(expiry_.name(log_time_(), kLatest, kExpiredAtOnce))) {
+    const std::string* key = only_key_of(request);
+    if (!key || memory_.is_full() || !has_due_keys()) continue;
+    expire({.kind = partition::kExpire,
+            .body = partition::expiry_of({partition::position_of(*key)}, kLatest)});
+    return;
   }
 }
 
@@ -338,8 +360,9 @@ void Ephemeral::arm() {
   if (!next) return;
   const uint64_t left = next >= now ? next.value() - now.value() + 1 : 0;
   constexpr uint64_t kFar = uint64_t{1} << 40;
-  timer_.start_after(Duration::millis(static_cast<int64_t>(std::min(left, kFar))), [this] {
-    expire();
+  const Duration wait = Duration::millis(static_cast<int64_t>(std::min(left, kFar)));
+  timer_.start_after(std::max(wait, kExpiryPause), [this] {
+    if (has_due_keys()) expire(expiry_.name(log_time_(), kLatest, kExpiredAtOnce));
     arm();
   });
 }

@@ -112,7 +112,9 @@ class Ephemeral {
   Result<> make_room();
   Result<ReadAnswer> run(const ScriptTurn& script);
   void take_over(const std::vector<std::string>& parts, uint64_t losses);
-  void expire();
+  bool has_due_keys();
+  bool expire(const partition::Command& command);
+  void expire_for(const ReadRequest& request);
   void arm();
   void save();
   void note_changes();

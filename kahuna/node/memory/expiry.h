@@ -3,6 +3,8 @@
 //
 // The leader lists due positions in a command, and the state machine validates each (partition/commands/expiry.cc): a
 // key that is listed too early stays. A missed deadline is found again within a day, or by the next leader.
+//
+// Locks and leases are also in a second queue, which goes first. So they end on time behind any number of due keys.
 #pragma once
 
 #include <optional>
@@ -21,40 +23,44 @@ class Expiry {
  public:
   static constexpr size_t kNamedMax = 500, kNamedBytesMax = 64 * 1024;  // at a time
   static constexpr size_t kKnownMax = 256;
+  static constexpr size_t kUrgentMin = 64;  // a command has room for so many at any pace
   static constexpr uint64_t kRescanMs = uint64_t{24} * 60 * 60 * 1000;
 
   // This node starts or stops leading the partition.
   void begin() {
     end();
-    loads_ = !MUTANT(next_leader_forgets_deadlines);
+    is_active_ = !MUTANT(next_leader_forgets_deadlines);
   }
   void end() {
-    order_.clear();
-    known_ = {};
-    loads_ = is_partial_ = false;
+    all_ = urgent_ = {};
+    is_active_ = is_partial_ = false;
     named_ = {};
     live_from_ = {};
   }
 
   void changed(Index entry, const partition::StateMachine::Changed& change);
+  // A request has seen this key after its deadline. It becomes urgent if it waits in a backlog.
+  void hasten(partition::Mortal mortal);
   // The names of expired leases, once in a term, and of expired locks.
   std::vector<std::string> take_ended() { return std::exchange(ended_, {}); }
   // Whether load() must read more deadlines.
-  bool loads() const { return loads_; }
+  bool loads() const { return is_active_ && (all_.loads() || urgent_.loads()); }
   Result<> load(partition::StateMachine& state);
   // load() has read an incomplete index. Call begin() once it is complete.
   bool is_partial() const { return is_partial_; }
 
   // The earliest deadline; 0: none, or an expiry command is not applied yet.
-  LogTime next() const { return named_ || order_.empty() ? LogTime() : order_.begin()->deadline; }
+  LogTime next() const { return named_ ? LogTime() : all_.next(); }
+  LogTime next_urgent() const { return named_ ? LogTime() : urgent_.next(); }
   // False only if no record of the partition has a deadline.
-  bool has_deadlines() const { return is_partial_ || !order_.empty() || known_.deadline != kAll; }
+  bool has_deadlines() const { return is_partial_ || all_.bound() != kAll; }
   // No live record has an earlier deadline; none: no live record has one. The bound may be that of
   // a tombstone until skip_tombstones() has read the records.
   std::optional<LogTime> first_live_deadline() const;
   Result<> skip_tombstones(partition::StateMachine& state);
 
-  // Returns the command that expires the due positions, and drops them from the cache.
+  // Returns the command that expires the due positions, and drops them from the cache. The urgent ones
+  // do not count towards `keys_max` and named_keys().
   partition::Command name(LogTime now, Timestamp horizon, size_t keys_max = kNamedMax);
   size_t named_keys() const { return named_keys_; }  // by the last call
   void named(Index entry) { named_ = entry; }
@@ -66,14 +72,23 @@ class Expiry {
  private:
   static constexpr LogTime kAll{UINT64_MAX};
 
-  void add(partition::Mortal mortal);
+  struct Queue {
+    std::set<partition::Mortal> order;
+    // Deadlines up to here were read, and `order` holds those that are not yet expired. Later ones are unknown.
+    partition::Mortal known;
 
-  std::set<partition::Mortal> order_;
-  // Deadlines up to here were read, and order_ holds those that are not yet expired. Later ones are unknown.
-  partition::Mortal known_;
+    bool loads() const { return order.empty() && known.deadline != kAll; }
+    LogTime next() const { return order.empty() ? LogTime() : order.begin()->deadline; }
+    LogTime bound() const { return order.empty() ? known.deadline : next(); }  // none is earlier
+  };
+
+  void add(Queue& queue, partition::Mortal mortal);
+  Result<> load(Queue& queue, partition::DeadlineSet set, partition::StateMachine& state);
+
+  Queue all_, urgent_;
   LogTime live_from_;  // all earlier deadlines are those of tombstones
   std::vector<std::string> ended_;
-  bool loads_ = false, is_partial_ = false;
+  bool is_active_ = false, is_partial_ = false;
   LogTime began_;  // the last full scan
   Index named_;    // the entry of the expiry command, until it is applied
   size_t named_keys_ = 0;

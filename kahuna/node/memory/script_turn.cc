@@ -65,6 +65,8 @@ class TurnStore final : public script::Store {
       ASSIGN_OR_RETURN(const auto gone, state_.seen(position, kLatest));
       revision = gone.revision.value();
     }
+    if (record && record->fields.deadline && record->fields.deadline < now_)
+      overdue_.push_back({record->fields.deadline, position});
     if (records_reads_)
       readings_.push_back({.from = std::move(position),
                            .revision = record ? record->revision.value() : -1,
@@ -125,6 +127,7 @@ class TurnStore final : public script::Store {
   }
   bool was_too_long() const { return too_long_; }
   const std::vector<Reading>& readings() const { return readings_; }
+  const std::vector<partition::Mortal>& overdue() const { return overdue_; }
   bool has_ranges() const { return ranges_ > 0; }
 
  private:
@@ -148,6 +151,7 @@ class TurnStore final : public script::Store {
   const int64_t wall_ms_;
   const Timestamp observed_;
   const bool records_reads_;
+  std::vector<partition::Mortal> overdue_;
   std::vector<Reading> readings_;
   size_t ranges_ = 0;
   int pauses_ = 0;
@@ -257,9 +261,10 @@ Result<partition::Reply> run_in_turn(
 }
 
 Result<partition::Answer> plan_in_turn(const ScriptTurn& turn, partition::StateMachine& state,
-                                       LogTime now) {
+                                       LogTime now, std::vector<partition::Mortal>& overdue) {
   TurnStore store(state, turn, now, /*records_reads=*/true);
   ASSIGN_OR_RETURN(auto ended, run(turn, store));
+  overdue = store.overdue();
   partition::Answer answer;
   answer.reply.emplace();
   if (!ended) {

@@ -38,8 +38,8 @@ Result<partition::Reply> run_in_turn(
     const std::function<Result<partition::Reply>(const partition::Command&)>& apply);
 
 // Of persistent keys. The answer's reply is as above, and its body that of the `commit` which is to follow; empty: the
-// script has read nothing and writes nothing.
+// script has read nothing and writes nothing. `overdue` gets the keys that it has read after their deadlines.
 Result<partition::Answer> plan_in_turn(const ScriptTurn& turn, partition::StateMachine& state,
-                                       LogTime now);
+                                       LogTime now, std::vector<partition::Mortal>& overdue);
 
 }  // namespace kahuna::node

@@ -72,6 +72,7 @@ class Groups final : SnapshotStreams::Hooks,
   DiskPolicy& disk_policy() { return disk_policy_; }
   DiskReads& disk_reads() { return disk_reads_; }
   EventLog& events() { return events_; }
+  Maintenance& maintenance() { return maintenance_; }
   StateSaver& saver() { return saver_; }
   ReplicaLifecycle& lifecycle() { return lifecycle_; }
   Reconfigurer& members() { return members_; }

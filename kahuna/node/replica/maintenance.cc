@@ -52,23 +52,34 @@ void Maintenance::arm_expiry(Group& group) {
     else
       groups_.publish(LeaseExpired{std::move(name)});
   }
-  if (own(group).expiry.loads()) return work_soon();
-  const LogTime next = own(group).expiry.next();
-  if (!next) return;
+  Deadlines& its = own(group);
+  if (its.expiry.loads()) work_soon();
+  its.expires_at = std::min({its.expires_at, time_after(group, its.expiry.next_urgent()),
+                             std::max(time_after(group, its.expiry.next()), its.expiry_turn)});
+}
+
+Time Maintenance::time_after(Group& group, LogTime deadline) {
+  if (!deadline) return Time::max();
   const LogTime now = groups_.log_time(group);
   // It has passed when log time is greater.
-  const uint64_t left = next >= now ? next.value() - now.value() + 1 : 0;
+  const uint64_t left = deadline >= now ? deadline.value() - now.value() + 1 : 0;
   constexpr uint64_t kFar = uint64_t{1} << 40;  // 35 years
-  const Time due =
-      host_.clock->now() + Duration::millis(static_cast<int64_t>(std::min(left, kFar)));
-  own(group).expires_at = std::min(own(group).expires_at, std::max(due, own(group).expiry_turn));
+  return host_.clock->now() + Duration::millis(static_cast<int64_t>(std::min(left, kFar)));
+}
+
+void Maintenance::hasten_expiry(PartitionId id, partition::Mortal mortal) {
+  Group& group = *groups_.find(id);
+  if (!group.leads() || MUTANT(read_key_expires_behind_others)) return;
+  own(group).expiry.hasten(std::move(mortal));
+  groups_.touch(group);
 }
 
 void Maintenance::expire(Group& group) {
   const bool is_stamped = stamp_if_due(group);
-  const LogTime next = own(group).expiry.next();
-  const LogTime now = groups_.log_time(group);
-  if (!next || next >= now || group.state.is_frozen()) {
+  const Time now = host_.clock->now();
+  Expiry& expiry = own(group).expiry;
+  const bool has_turn = std::max(time_after(group, expiry.next()), own(group).expiry_turn) <= now;
+  if ((!has_turn && time_after(group, expiry.next_urgent()) > now) || group.state.is_frozen()) {
     arm_expiry(group);
     if (!is_stamped) own(group).expires_at = host_.clock->now() + kExpiryRetry;
     return;
@@ -83,9 +94,9 @@ void Maintenance::expire(Group& group) {
     own(group).expires_at = host_.clock->now() + kPace;
     return;
   }
-  partition::Command command =
-      own(group).expiry.name(now, engine_.kept().horizon, pace_.step_keys(host_.clock->now()));
-  own(group).expiry_turn = pace_.on_step(own(group).expiry.named_keys(), host_.clock->now());
+  partition::Command command = expiry.name(groups_.log_time(group), engine_.kept().horizon,
+                                           has_turn ? pace_.step_keys(now) : 0);
+  if (expiry.named_keys() > 0) own(group).expiry_turn = pace_.on_step(expiry.named_keys(), now);
   if (auto accepted = proposer_.propose_now(group, command, groups_.next_own_token()); accepted) {
     own(group).expiry.named(*accepted);
     own(group).expires_at = Time::max();

@@ -35,6 +35,8 @@ class Maintenance {
   // Sets Deadlines::expires_at to the time of the next expiry or stamp. GroupTimers calls expire() then.
   void arm_expiry(Group& group);
   void expire(Group& group);
+  // See Expiry::hasten().
+  void hasten_expiry(PartitionId id, partition::Mortal mortal);
 
   // Builds derived rows (partition/indexes/derived.h) and loads deadlines, in small steps.
   void work_soon();
@@ -46,6 +48,8 @@ class Maintenance {
 
  private:
   static Deadlines& own(Group& group) { return group.leadership->deadlines.own_; }
+  // When the deadline has passed; never, if it is 0.
+  Time time_after(Group& group, LogTime deadline);
   Time next_stamp_at(Group& group);
   bool stamp_if_due(Group& group);
   void work();

@@ -90,7 +90,7 @@ class ChangingRecords final : public PlacedRecords<keyspace::MutableRecords> {
   void remove(std::string_view name) override {
     const std::string at = position(name);
     if (const Head* found = newest(at); found && found->alive)
-      bury(at, found->revision, found->fields.deadline);
+      bury(at, found->revision, found->fields);
   }
   void add_once(std::string_view name, std::string_view bytes) override {
     if (outcome())
@@ -108,8 +108,8 @@ class ChangingRecords final : public PlacedRecords<keyspace::MutableRecords> {
     if (!found) note(fail(std::move(found.error())));
     return outcome() ? *found : nullptr;
   }
-  void bury(std::string_view at, Revision revision, LogTime former_deadline) {
-    change_.change_fields(at, {.revision = revision, .fields = {former_deadline}},
+  void bury(std::string_view at, Revision revision, Fields former) {
+    change_.change_fields(at, {.revision = revision, .fields = former},
                           {LogTime(now().value() + kKeyspaceTombstoneMs)});
   }
 

@@ -139,9 +139,13 @@ void put_descriptor(const Descriptor& descriptor, engine::WriteBatch& batch) {
   value.append(record.value);
 }
 
-std::string make_mortal_row(PartitionId id, LogTime deadline, std::string_view position) {
-  std::string row(1, kind_byte(RowKind::kMortal));
+std::string make_mortal_row(PartitionId id, LogTime deadline, std::string_view position,
+                            DeadlineSet set) {
+  std::string row;
+  row.reserve(1 + 8 + 1 + 8 + position.size());
+  row += kind_byte(set == DeadlineSet::kAll ? RowKind::kMortal : RowKind::kIndexes);
   append_big(row, id.value());
+  if (set == DeadlineSet::kUrgent) row += char(IndexesPart::kUrgentDeadlines);
   append_big(row, deadline.value());
   row.append(position);
   return row;
@@ -321,7 +325,8 @@ PartitionId partition_in_row(std::string_view row) {
 }
 
 std::pair<LogTime, std::string_view> read_mortal_row(std::string_view row) {
-  return {LogTime(read_big<uint64_t>(row, 1 + 8)), row.substr(1 + 8 + 8)};
+  const size_t at = row.front() == kind_byte(RowKind::kMortal) ? 1 + 8 : 1 + 8 + 1;
+  return {LogTime(read_big<uint64_t>(row, at)), row.substr(at + 8)};
 }
 
 std::optional<Watermark> read_operations_row(std::string_view row, std::string_view value,

@@ -14,6 +14,8 @@
 //   indexes    2c · partition id 8 · 00 -> applied index u64 · names are complete u8 · mortal rows are u8 ·
 //                 Names::Trust
 //              2c · partition id 8 · 01 -> counts of keys (key_counts.cc)
+//              2c · partition id 8 · 02 · deadline 8 · position -> 01: a copy of the mortal row of a held
+//                 lock or lease (deadline_index.h)
 //   spaces     28 · partition id 8 · name -> nothing: a space in which a key was written. Only older
 //              programs keep these rows, and the next
 //   derived    29 · partition id 8 -> nothing: the partition's mortal and spaces rows are complete
@@ -134,12 +136,13 @@ std::pair<std::string, std::string> operations_rows_of(PartitionId id);
 void make_record_row(std::string_view position, Timestamp version, Index index, uint32_t ordinal,
                      std::string& row);
 void make_record_value(const RecordRow& record, SemanticLevel level, std::string& value);
-std::string make_mortal_row(PartitionId id, LogTime deadline, std::string_view position);
+std::string make_mortal_row(PartitionId id, LogTime deadline, std::string_view position,
+                            DeadlineSet set = DeadlineSet::kAll);
 std::string make_number_value(uint64_t number);  // of horizon rows
 // "" for `space`: the first.
 std::string make_space_row(PartitionId id, std::string_view space);
 std::string make_derived_row(PartitionId id);
-enum class IndexesPart : uint8_t { kProgress, kCounts };
+enum class IndexesPart : uint8_t { kProgress, kCounts, kUrgentDeadlines };
 std::string make_indexes_row(PartitionId id, IndexesPart part);
 std::string make_horizon_row(PartitionId id);
 std::string make_merges_row(PartitionId id);

@@ -139,6 +139,8 @@ struct Mortal {
   std::string position;
   friend auto operator<=>(const Mortal&, const Mortal&) = default;
 };
+// The urgent deadlines are those of held locks and leases.
+enum class DeadlineSet : uint8_t { kAll, kUrgent };
 
 struct Merges {
   uint64_t frozen_for = 0;  // the generation of the left neighbour; 0: the partition is not frozen

@@ -26,7 +26,9 @@ void remove_state(const Descriptor& descriptor, engine::WriteBatch& batch) {
 }
 
 Derived::Derived(engine::Engine& engine, const Descriptor& descriptor, size_t index_step)
-    : names(engine, descriptor, index_step),
+    : deadlines(engine, descriptor, DeadlineSet::kAll),
+      urgent_deadlines(engine, descriptor, DeadlineSet::kUrgent),
+      names(engine, descriptor, index_step),
       counts(index_step),
       tombstones(std::min(index_step, Gaps::kDeadMin)),
       engine_(engine),
@@ -84,38 +86,15 @@ Result<> Derived::drop_rows_of_older_programs() {
 
 Result<> Derived::split(const Descriptor& child, Index index, LogTime time,
                         engine::WriteBatch& batch) {
-  const PartitionId id = descriptor_.id;
-  const std::string from = make_mortal_row(id, {}, ""), to = make_mortal_row(id.next(), {}, "");
   batch.append(std::exchange(walked_, {}));
-  batch.remove_range(from, to);
-  const auto put = [&](std::string_view position, LogTime deadline) {
-    const bool is_own = descriptor_.contains(position);
-    if (deadline && (is_own || (child.contains(position) && !MUTANT(child_lacks_its_deadlines))))
-      batch.put(make_mortal_row(is_own ? id : child.id, deadline, position), {});
-  };
-  size_t read = 0;
-  // The scan would step over the rows of all past deadlines. The walk finds those that are left.
-  const bool skips_past = removed_deadlines_ > 8 * split_deadlines_;
-  const std::string first = make_mortal_row(id, skips_past ? time : LogTime(), "");
-  RETURN_IF_ERROR(engine_.scan(first, to, [&](std::string_view row, std::string_view) {
-    const auto [deadline, position] = read_mortal_row(row);
-    if (!deadlines_.contains(position) && !deadlines_saving_.contains(position))
-      put(position, deadline);
-    return ++read < split_deadlines_;
-  }));
-  for (const auto& change : deadlines_saving_.changes())
-    if (!deadlines_.contains(change.position)) put(change.position, change.now);
-  Deadlines kept;
-  for (const auto& [position, saved, now] : deadlines_.changes()) {
-    put(position, now);
-    // A later change removes the row that was just put.
-    if (descriptor_.contains(position)) kept.note(position, now, now);
-  }
-  std::swap(deadlines_, kept);
-
-  if (read == split_deadlines_) SOMETIMES(split_leaves_deadlines_to_a_walk);
+  ASSIGN_OR_RETURN(const bool has_all, deadlines.split(child, time, split_deadlines_, batch));
+  // A lock that has just become due must not wait for the walk.
+  constexpr uint64_t kOverdueMs = 1000;
+  const LogTime recent(time.value() - std::min(time.value(), kOverdueMs));
+  ASSIGN_OR_RETURN(const bool has_urgent,
+                   urgent_deadlines.split(child, recent, split_deadlines_, batch));
   // The scan has not seen the walk's unsaved rows.
-  const bool has_deadlines = saved_.has_deadlines && !skips_past && read < split_deadlines_;
+  const bool has_deadlines = saved_.has_deadlines && has_all && has_urgent;
   now_.has_deadlines = saving_.has_deadlines = saved_.has_deadlines = has_deadlines;
   cursor_.clear();
   batch.put(make_indexes_row(child.id, IndexesPart::kProgress), progress_value(index));
@@ -141,31 +120,17 @@ void Derived::on_write(std::string_view position, const Head& before, const Head
     counts.on_write(position, before, after);
   }
   if (after.alive && !before.alive) tombstones.cut(position);
-  const LogTime was = before.fields.deadline, is = after.fields.deadline;
-  if (was != is && !MUTANT(deadlines_not_saved)) deadlines_.note(position, was, is);
-}
-
-void Derived::Deadlines::note(std::string_view position, LogTime saved, LogTime now) {
-  if (const auto known = places_.find(position); known != places_.end()) {
-    known->second->now = now;
-    return;
-  }
-  changes_.push_back({std::string(position), saved, now});
-  places_[changes_.back().position] = &changes_.back();
+  if (!before.fields.deadline && !after.fields.deadline) return;
+  deadlines.on_write(position, before.fields, after.fields);
+  urgent_deadlines.on_write(position, before.fields, after.fields);
 }
 
 void Derived::collect(Index applied, engine::WriteBatch& batch) {
   const PartitionId id = descriptor_.id;
   batch.append(std::exchange(walked_, {}));
   names.collect(batch);
-  for (const auto& [position, saved, now] : deadlines_.changes()) {
-    if (saved == now) continue;
-    if (saved) batch.remove(make_mortal_row(id, saved, position));
-    removed_deadlines_ += saved ? 1 : 0;
-    if (now) batch.put(make_mortal_row(id, now, position), {});
-  }
-  std::swap(deadlines_saving_, deadlines_);
-  deadlines_.clear();
+  deadlines.collect(batch);
+  urgent_deadlines.collect(batch);
   if (const auto value = counts.collect())
     batch.put(make_indexes_row(id, IndexesPart::kCounts), *value);
   batch.put(make_indexes_row(id, IndexesPart::kProgress), progress_value(applied));
@@ -174,7 +139,8 @@ void Derived::collect(Index applied, engine::WriteBatch& batch) {
 
 void Derived::saved() {
   names.saved();
-  deadlines_saving_.clear();
+  deadlines.saved();
+  urgent_deadlines.saved();
   saved_ = saving_;
 }
 
@@ -194,8 +160,8 @@ Result<> Derived::walk(size_t records) {
     if (malformed) return false;
     const std::string_view position = position_in_record_row(row);
     if (!now_.has_names && is_user_key(position)) names.put(position, head_of(*record), walked_);
-    if (!now_.has_deadlines && record->fields.deadline)
-      walked_.put(make_mortal_row(descriptor_.id, record->fields.deadline, position), {});
+    if (!now_.has_deadlines) deadlines.rebuild(position, record->fields, walked_);
+    urgent_deadlines.rebuild(position, record->fields, walked_);
     return true;
   };
   const std::string from = cursor_.empty() ? first : cursor_;
@@ -208,26 +174,6 @@ Result<> Derived::walk(size_t records) {
   // The cursor is a position, because a later write puts its row before `next`.
   cursor_ = next.empty() ? "" : rows_from(engine::RowKind::kRecord, position_in_record_row(next));
   return {};
-}
-
-Result<std::vector<Mortal>> Derived::first_mortal(const Mortal& after, size_t count) const {
-  std::vector<Mortal> first;
-  const std::string from = make_mortal_row(descriptor_.id, after.deadline, after.position) + '\0';
-  const std::string end = make_mortal_row(descriptor_.id.next(), {}, "");
-  RETURN_IF_ERROR(engine_.scan(from, end, [&](std::string_view row, std::string_view) {
-    const auto [deadline, position] = read_mortal_row(row);
-    first.push_back({deadline, std::string(position)});
-    return first.size() < count;
-  }));
-  // Adds the unsaved deadlines that belong among the first ones.
-  const bool whole = first.size() < count;
-  const Mortal last = whole ? Mortal{LogTime(UINT64_MAX), {}} : first.back();
-  for (const Deadlines* unsaved : {&deadlines_saving_, &deadlines_})
-    for (const auto& change : unsaved->changes())
-      if (Mortal mortal{change.now, change.position};
-          change.now && mortal > after && mortal <= last)
-        first.push_back(std::move(mortal));
-  return first;
 }
 
 }  // namespace kahuna::partition

@@ -8,14 +8,13 @@
 //      another applied mark makes them void.
 #pragma once
 
-#include <deque>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <vector>
 
 #include "kahuna/engine/engine.h"
 #include "kahuna/partition/format/types.h"
+#include "kahuna/partition/indexes/deadline_index.h"
 #include "kahuna/partition/indexes/head_cache.h"
 #include "kahuna/partition/indexes/key_counts.h"
 #include "kahuna/partition/indexes/names.h"
@@ -50,33 +49,12 @@ class Derived {
   // Walks over so many more records of the engine. Not between collect() and saved().
   Result<> walk(size_t records);
 
-  // Contract: StateMachine::first_mortal.
-  Result<std::vector<Mortal>> first_mortal(const Mortal& after, size_t count) const;
-
+  DeadlineIndex deadlines, urgent_deadlines;
   Names names;
   KeyCounts counts;
   Gaps tombstones;  // among the records, without pages (tombstones.h)
 
  private:
-  // The records whose deadline changed since the last collect(), in order of first change.
-  class Deadlines {
-   public:
-    struct Change {
-      std::string position;
-      LogTime saved, now;  // that of the engine's row, and of the next one
-    };
-    void note(std::string_view position, LogTime saved, LogTime now);
-    bool contains(std::string_view position) const { return places_.contains(position); }
-    void clear() {
-      places_.clear();
-      changes_.clear();
-    }
-    const std::deque<Change>& changes() const { return changes_; }
-
-   private:
-    std::deque<Change> changes_;
-    std::unordered_map<std::string_view, Change*> places_;
-  };
   struct Progress {
     bool has_names = false, has_deadlines = false;
   };
@@ -86,11 +64,9 @@ class Derived {
   engine::Engine& engine_;
   const Descriptor& descriptor_;
   const size_t split_deadlines_;
-  size_t removed_deadlines_ = 0;  // rows, since the start
   Progress now_, saving_, saved_;
   std::string cursor_;         // the record row at which the walk goes on; empty: the first
   engine::WriteBatch walked_;  // precedes the unsaved changes, which are newer
-  Deadlines deadlines_, deadlines_saving_;
 };
 
 }  // namespace kahuna::partition

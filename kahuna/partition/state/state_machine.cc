@@ -638,8 +638,11 @@ Result<Hash128> StateMachine::digest() {
   return hash;
 }
 
-Result<std::vector<Mortal>> StateMachine::first_mortal(const Mortal& after, size_t count) {
-  return state_->derived.first_mortal(after, count);
+Result<std::vector<Mortal>> StateMachine::first_mortal(const Mortal& after, size_t count,
+                                                       DeadlineSet set) {
+  const Derived& derived = state_->derived;
+  return (set == DeadlineSet::kAll ? derived.deadlines : derived.urgent_deadlines)
+      .first(after, count);
 }
 bool StateMachine::is_derived() const {
   return !state_->derived.walks() && state_->derived.counts.is_refined();

@@ -207,7 +207,8 @@ class StateMachine {
   bool has_all_deadlines() const;  // else first_mortal() may lack later ones
   // What has a deadline: the earliest `count`, in no order, and perhaps some more of before the last of
   // them. Some may have another one by now: that is judged at apply.
-  Result<std::vector<Mortal>> first_mortal(const Mortal& after, size_t count);
+  Result<std::vector<Mortal>> first_mortal(const Mortal& after, size_t count,
+                                           DeadlineSet set = DeadlineSet::kAll);
   // One step of work on what listings, counts and expiry go by (derived.h), over about so many records.
   // Not between collect() and saved(). True: it counts once it is saved.
   Result<bool> derive(size_t records);
