@@ -9,6 +9,7 @@
 #include "kahuna/backup/prune.h"
 #include "kahuna/backup/restore.h"
 #include "kahuna/txn/timeline.h"
+#include "runtime/probe.h"
 
 namespace kahuna::backup {
 namespace {
@@ -124,6 +125,23 @@ TEST(Retention, AnArchiveDoesNotGrowForEver) {
   EXPECT_EQ(left_of(std::string(kChainMax + 2, 'A') + "F", {.count = 2}),
             ".." + std::string(kChainMax, 'A') + "F");
 }
+
+// Behind fewer archived backups it would also stay as their presumed ancestor.
+bool keeps_the_last_readable_backup() {
+  return left_of("F" + std::string(kChainMax + 2, 'A'), {}).starts_with('F');
+}
+
+TEST(Retention, KeepsTheLastReadableBackupBehindALongArchive) {
+  EXPECT_TRUE(keeps_the_last_readable_backup());
+}
+
+#ifdef KAHUNA_MUTANTS
+TEST(Retention, MutantThatReliesOnAnArchivedBackupIsSeen) {
+  set_active_mutant("retention_relies_on_an_archived_backup");
+  EXPECT_FALSE(keeps_the_last_readable_backup());
+  set_active_mutant("");
+}
+#endif
 
 TEST(Retention, ARefusalSparesTheParentsAndNoOtherChain) {
   const LetterBucket bucket("FiFliFiF");
