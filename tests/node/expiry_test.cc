@@ -126,27 +126,31 @@ TEST_F(ExpiryTest, TombstonesAreNoLiveDeadlines) {
   EXPECT_EQ(expiry_.first_live_deadline(), LogTime(1000 + 2 * kDay));
 }
 
-TEST(ExpiryPace, PartitionsTakeTurnsWhileClientsAreServed) {
+TEST(ExpiryPace, ALateLoopTakesOneStep) {
   ExpiryPace pace;
-  const Time now = Time() + Duration::seconds(1);
-  EXPECT_EQ(pace.step_keys(now), Expiry::kNamedMax);
-  EXPECT_EQ(pace.on_step(Expiry::kNamedMax, now), now);
-  pace.on_request(now);
-  ASSERT_EQ(pace.step_keys(now), ExpiryPace::kStepKeys);
-  const Time first = pace.on_step(ExpiryPace::kStepKeys, now);
-  EXPECT_GT(first, now);
-  EXPECT_EQ(pace.on_step(ExpiryPace::kStepKeys, now) - first, first - now);
+  Time now = Time() + Duration::seconds(1);
+  EXPECT_EQ(pace.step_keys(now, false), ExpiryPace::kStepKeysMax);
+  for (int turn = 0; turn < 3; ++turn, now = now + Duration::millis(50)) {
+    pace.on_request(now);
+    ASSERT_LE(pace.next_step(), now);
+    ASSERT_EQ(pace.step_keys(now, false), ExpiryPace::kStepKeys);
+    pace.on_step(ExpiryPace::kStepKeys, now);
+    EXPECT_GT(pace.next_step(), now);
+  }
 }
 
 TEST(ExpiryPace, StepsKeepUpWithTheWrites) {
   ExpiryPace pace;
   const Time now = Time() + Duration::seconds(1);
   pace.on_request(now);
-  pace.on_step(ExpiryPace::kStepKeys, now);
-  pace.on_writes(100, now);
-  EXPECT_GT(pace.step_keys(now), 200U);
-  pace.on_writes(10'000, now);
-  EXPECT_EQ(pace.on_step(pace.step_keys(now), now), now);
+  pace.on_deadlines(1000);
+  size_t expired = 0;
+  while (pace.next_step() <= now) {
+    const size_t keys = pace.step_keys(now, false);
+    pace.on_step(keys, now);
+    expired += keys;
+  }
+  EXPECT_EQ(expired, 2000 + ExpiryPace::kStepKeys);
 }
 
 }  // namespace

@@ -152,9 +152,9 @@ void Shard::on_read(Token token, Result<> granted) {
   std::vector<partition::Mortal> overdue;
   const auto read = [&] {
     std::destroy_at(&answer);  // an assignment would move each of its strings
-    ::new (&answer)
-        Result<ReadAnswer>(request.script ? plan_in_turn(*request.script, state, request.query.now, overdue)
-                                          : read_applied(state, request));
+    ::new (&answer) Result<ReadAnswer>(
+        request.script ? plan_in_turn(*request.script, state, request.query.now, overdue)
+                       : read_applied(state, request));
   };
   const auto on_fetched = [this, token, id = request.partition] {
     if (groups_->reads().end_fetch(id, token)) read_again(token);

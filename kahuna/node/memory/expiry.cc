@@ -32,7 +32,7 @@ void Expiry::hasten(partition::Mortal mortal) {
 }
 
 void Expiry::changed(Index entry, const partition::StateMachine::Changed& change) {
-  if (entry == named_ && partition::is_lock(change.position) && !MUTANT(expiry_wakes_no_waiter))
+  if (is_named(entry) && partition::is_lock(change.position) && !MUTANT(expiry_wakes_no_waiter))
     ended_.push_back(partition::key_of(change.position));
   if (change.alive && change.deadline > partition::kLeaseEnded)
     live_from_ = std::min(live_from_, change.deadline);

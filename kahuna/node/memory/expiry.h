@@ -7,6 +7,7 @@
 // Locks and leases are also in a second queue, which goes first. So they end on time behind any number of due keys.
 #pragma once
 
+#include <algorithm>
 #include <optional>
 #include <set>
 #include <string>
@@ -34,7 +35,7 @@ class Expiry {
   void end() {
     all_ = urgent_ = {};
     is_active_ = is_partial_ = false;
-    named_ = {};
+    named_.clear();
     live_from_ = {};
   }
 
@@ -50,8 +51,10 @@ class Expiry {
   bool is_partial() const { return is_partial_; }
 
   // The earliest deadline; 0: none, or an expiry command is not applied yet.
-  LogTime next() const { return named_ ? LogTime() : all_.next(); }
-  LogTime next_urgent() const { return named_ ? LogTime() : urgent_.next(); }
+  LogTime next() const { return named_.empty() ? all_.next() : LogTime(); }
+  LogTime next_urgent() const { return named_.empty() ? urgent_.next() : LogTime(); }
+  // No deadline is earlier.
+  LogTime bound() const { return all_.bound(); }
   // False only if no record of the partition has a deadline.
   bool has_deadlines() const { return is_partial_ || all_.bound() != kAll; }
   // No live record has an earlier deadline; none: no live record has one. The bound may be that of
@@ -63,11 +66,11 @@ class Expiry {
   // do not count towards `keys_max` and named_keys().
   partition::Command name(LogTime now, Timestamp horizon, size_t keys_max = kNamedMax);
   size_t named_keys() const { return named_keys_; }  // by the last call
-  void named(Index entry) { named_ = entry; }
+  void named(Index entry) { named_.push_back(entry); }
   void applied(Index entry) {
-    if (entry >= named_) named_ = {};
+    std::erase_if(named_, [entry](Index each) { return each <= entry; });
   }
-  bool is_named(Index entry) const { return entry == named_; }
+  bool is_named(Index entry) const { return std::ranges::count(named_, entry) > 0; }
 
  private:
   static constexpr LogTime kAll{UINT64_MAX};
@@ -89,8 +92,8 @@ class Expiry {
   LogTime live_from_;  // all earlier deadlines are those of tombstones
   std::vector<std::string> ended_;
   bool is_active_ = false, is_partial_ = false;
-  LogTime began_;  // the last full scan
-  Index named_;    // the entry of the expiry command, until it is applied
+  LogTime began_;             // the last full scan
+  std::vector<Index> named_;  // the entries of expiry commands, until they are applied
   size_t named_keys_ = 0;
 };
 

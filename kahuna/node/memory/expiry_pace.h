@@ -1,45 +1,36 @@
 // Paces the expiry commands of one loop, so that a mass expiry leaves the loop to clients.
 //
-// The partitions take turns with small steps. A step grows with the writes since the last one, so expiry keeps up
-// with any rate of writes. A loop without requests does not pace.
+// Steps are small, and a late loop does not make up for missed ones. So a turn of the loop begins
+// one full step at most. A step grows with the deadlines that clients add to a backlog, so expiry
+// keeps up with any rate of writes. A loop without requests takes large steps.
 #pragma once
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
 
-#include "kahuna/node/memory/expiry.h"
 #include "runtime/time.h"
 
 namespace kahuna::node {
 
 class ExpiryPace {
  public:
-  static constexpr size_t kStepKeys = 48;
-  static constexpr Duration kKeyInterval = Duration::micros(40), kIdleAfter = Duration::millis(100);
+  static constexpr size_t kStepKeys = 24, kStepKeysMax = 500, kOwedMax = 16 * kStepKeysMax;
+  static constexpr Duration kIdleAfter = Duration::millis(100);
 
   void on_request(Time now) { idle_from_ = now + kIdleAfter; }
-  // An entry other than an expiry has written so many records.
-  void on_writes(size_t records, Time now) {
-    if (now < next_turn_) owed_ += 2 * records;
-  }
+  // Clients have added so many deadlines to a backlog. Each key also leaves a tombstone to expire.
+  void on_deadlines(size_t count) { owed_ = std::min(owed_ + (2 * count), kOwedMax); }
 
-  // The most keys that a step may name now.
-  size_t step_keys(Time now) const {
-    return now >= idle_from_ ? Expiry::kNamedMax : std::min(kStepKeys + owed_, Expiry::kNamedMax);
-  }
-  // A partition has named so many keys. Returns the time of its next turn.
-  Time on_step(size_t keys, Time now) {
-    const size_t repaid = std::min(owed_, keys - std::min(keys, kStepKeys));
-    owed_ = now < next_turn_ ? owed_ - repaid : 0;
-    if (now >= idle_from_ || owed_ >= Expiry::kNamedMax) return now;
-    next_turn_ = std::max(next_turn_, now) + kKeyInterval * static_cast<int64_t>(keys - repaid);
-    return next_turn_;
-  }
+  // No step begins earlier.
+  Time next_step() const { return next_step_; }
+  // The most keys that a step may name now. `is_alone`: no other partition waits for a step.
+  size_t step_keys(Time now, bool is_alone) const;
+  void on_step(size_t keys, Time now);
 
  private:
-  Time idle_from_, next_turn_;
-  size_t owed_ = 0;  // keys
+  Time idle_from_, next_step_;
+  size_t owed_ = 0;  // keys that do not delay the next step
 };
 
 }  // namespace kahuna::node

@@ -13,6 +13,7 @@ namespace {
 constexpr Duration kPace = Duration::millis(2);          // of steps in the background
 constexpr Duration kExpiryRetry = Duration::millis(50);  // after a refusal
 constexpr Duration kPauseAfterSplit = Duration::millis(25);
+constexpr uint64_t kBacklogMs = 20;  // a partition with a deadline so long ago has a backlog
 constexpr size_t kGroupsPerStep = 64;
 constexpr Duration kTransactionsPace = Duration::seconds(1);
 // A transaction counts as abandoned after so much log time.
@@ -36,10 +37,17 @@ bool Maintenance::attempt(Step step) {
 }
 
 void Maintenance::on_applied(Group& group, Index entry) {
-  for (const auto& change : group.state.changed()) own(group).expiry.changed(entry, change);
-  if (!own(group).expiry.is_named(entry))
-    pace_.on_writes(group.state.changed().size(), host_.clock->now());
-  own(group).expiry.applied(entry);
+  Expiry& expiry = own(group).expiry;
+  size_t added = 0;
+  for (const auto& change : group.state.changed()) {
+    expiry.changed(entry, change);
+    added += change.deadline ? 1 : 0;
+  }
+  if (added > 0 && !expiry.is_named(entry)) {
+    const uint64_t now = group.state.log_time().value();
+    if (now - std::min(now, expiry.bound().value()) > kBacklogMs) pace_.on_deadlines(added);
+  }
+  expiry.applied(entry);
 }
 
 void Maintenance::arm_expiry(Group& group) {
@@ -55,7 +63,7 @@ void Maintenance::arm_expiry(Group& group) {
   Deadlines& its = own(group);
   if (its.expiry.loads()) work_soon();
   its.expires_at = std::min({its.expires_at, time_after(group, its.expiry.next_urgent()),
-                             std::max(time_after(group, its.expiry.next()), its.expiry_turn)});
+                             its.awaits_step ? Time::max() : time_after(group, its.expiry.next())});
 }
 
 Time Maintenance::time_after(Group& group, LogTime deadline) {
@@ -77,13 +85,39 @@ void Maintenance::hasten_expiry(PartitionId id, partition::Mortal mortal) {
 void Maintenance::expire(Group& group) {
   const bool is_stamped = stamp_if_due(group);
   const Time now = host_.clock->now();
-  Expiry& expiry = own(group).expiry;
-  const bool has_turn = std::max(time_after(group, expiry.next()), own(group).expiry_turn) <= now;
-  if ((!has_turn && time_after(group, expiry.next_urgent()) > now) || group.state.is_frozen()) {
-    arm_expiry(group);
-    if (!is_stamped) own(group).expires_at = host_.clock->now() + kExpiryRetry;
-    return;
+  Deadlines& its = own(group);
+  if (!group.state.is_frozen()) {
+    if (!its.awaits_step && time_after(group, its.expiry.next()) <= now) {
+      if (awaiting_step_.empty() && pace_.next_step() <= now)
+        return propose_expiry(group, pace_.step_keys(now, /*is_alone=*/true));
+      its.awaits_step = true;
+      awaiting_step_.push_back(&group);
+      if (!step_timer_.is_pending())
+        step_timer_.start_at(pace_.next_step(), [this] { take_steps(); });
+    }
+    if (time_after(group, its.expiry.next_urgent()) <= now) return propose_expiry(group, 0);
   }
+  arm_expiry(group);
+  if (!is_stamped) its.expires_at = now + kExpiryRetry;
+}
+
+void Maintenance::take_steps() {
+  const Time now = host_.clock->now();
+  while (!awaiting_step_.empty() && !groups_.stopped()) {
+    if (pace_.next_step() > now)
+      return step_timer_.start_at(pace_.next_step(), [this] { take_steps(); });
+    Group& group = *awaiting_step_.front();
+    awaiting_step_.pop_front();
+    if (!group.leadership || !std::exchange(own(group).awaits_step, false)) continue;
+    // An urgent command may be in flight. It does not cost the group its step.
+    if (group.leads() && !group.state.is_frozen() && !own(group).expiry.loads() &&
+        time_after(group, own(group).expiry.bound()) <= now)
+      propose_expiry(group, pace_.step_keys(now, awaiting_step_.empty()));
+    groups_.touch(group);
+  }
+}
+
+void Maintenance::propose_expiry(Group& group, size_t keys_max) {
   if (!group.leadership->proposals->has_timestamp) {
     SOMETIMES(expiry_waits_for_a_timestamp);
     own(group).expires_at = host_.clock->now() + kExpiryRetry;
@@ -94,9 +128,10 @@ void Maintenance::expire(Group& group) {
     own(group).expires_at = host_.clock->now() + kPace;
     return;
   }
-  partition::Command command = expiry.name(groups_.log_time(group), engine_.kept().horizon,
-                                           has_turn ? pace_.step_keys(now) : 0);
-  if (expiry.named_keys() > 0) own(group).expiry_turn = pace_.on_step(expiry.named_keys(), now);
+  Expiry& expiry = own(group).expiry;
+  partition::Command command =
+      expiry.name(groups_.log_time(group), engine_.kept().horizon, keys_max);
+  pace_.on_step(expiry.named_keys(), host_.clock->now());
   if (auto accepted = proposer_.propose_now(group, command, groups_.next_own_token()); accepted) {
     own(group).expiry.named(*accepted);
     own(group).expires_at = Time::max();

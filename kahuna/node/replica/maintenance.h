@@ -4,6 +4,8 @@
 // It writes nothing, so it needs no timestamp and delays no read.
 #pragma once
 
+#include <deque>
+
 #include "kahuna/engine/engine.h"
 #include "kahuna/node/api/options.h"
 #include "kahuna/node/memory/expiry_pace.h"
@@ -48,6 +50,10 @@ class Maintenance {
 
  private:
   static Deadlines& own(Group& group) { return group.leadership->deadlines.own_; }
+  // Gives the waiting groups their steps, at the pace of ExpiryPace.
+  void take_steps();
+  // Names the due urgent deadlines, and up to so many others.
+  void propose_expiry(Group& group, size_t keys_max);
   // When the deadline has passed; never, if it is 0.
   Time time_after(Group& group, LogTime deadline);
   Time next_stamp_at(Group& group);
@@ -70,6 +76,8 @@ class Maintenance {
   Proposer& proposer_;
   StateSaver& saver_;
   Timer work_timer_{*host_.clock}, transactions_timer_{*host_.clock};
+  std::deque<Group*> awaiting_step_;
+  Timer step_timer_{*host_.clock};
   bool is_fetching_ = false;
   uint8_t misses_ = 0;
 };

@@ -222,7 +222,9 @@ void StateSaver::flush(Callback<void()> done) {
 
 void StateSaver::on_applied(Group& group) {
   if (!std::exchange(group.unsaved.own_, true)) unsaved_.push_back(&group);
-  if (group.state.unsaved_entries() >= kSaveStepEntries && !states_due()) save_first(group);
+  // Partitions under an even load get there together, and take turns.
+  if (group.state.unsaved_entries() >= kSaveStepEntries && save_first_.empty() && !states_due())
+    save_first(group);
 }
 
 void StateSaver::on_listed(PartitionId id) {

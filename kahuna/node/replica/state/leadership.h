@@ -53,7 +53,7 @@ struct Proposals {
 struct Deadlines {
   Expiry expiry;  // reloaded after a merge, an unfreeze, a refusal or a partial load
   Time expires_at = Time::max();  // of the next expiry, stamp or retry; set by each expiry
-  Time expiry_turn;               // only urgent deadlines expire before then; set by ExpiryPace
+  bool awaits_step = false;       // in Maintenance's queue; only urgent deadlines expire meanwhile
 };
 
 // EphemeralStores::close() resets all but `shown` and `begins_outdated`. It runs at the end of the
