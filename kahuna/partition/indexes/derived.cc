@@ -149,7 +149,8 @@ Result<> Derived::walk(size_t records) {
   const auto [first, end] = rows_of(descriptor_).front();
   std::string next;
   bool malformed = false;
-  WalkBudget budget{records};
+  // Listings wait for names. No request waits for deadlines, so their steps are shorter.
+  WalkBudget budget{now_.has_names ? std::min(records, kWalkRecords / 4) : records};
   const auto look = [&](std::string_view row, std::string_view value) {
     if (!budget.spend(value.size())) {
       next = row;
