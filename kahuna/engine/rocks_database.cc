@@ -5,7 +5,9 @@
 #include <rocksdb/rate_limiter.h>
 #include <rocksdb/sst_file_reader.h>
 #include <rocksdb/version.h>
+#include <sched.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 #if ROCKSDB_MAJOR >= 8
 #include <rocksdb/advanced_cache.h>
@@ -53,6 +55,7 @@ class RocksDatabase::Listener final : public rocksdb::EventListener {
     if (full) *status = rocksdb::Status::OK();
     owner_.listened_.notify_all();
   }
+  void OnFlushBegin(rocksdb::DB*, const rocksdb::FlushJobInfo&) override { owner_.yield_to_loops(); }
   void OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo&) override {
     owner_.listened_.notify_all();
     owner_.on_new_tables();
@@ -61,6 +64,7 @@ class RocksDatabase::Listener final : public rocksdb::EventListener {
   void OnCompactionBegin(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
     constexpr int kNiceness = 5;
     if (!owner_.simulated()) ::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), kNiceness);
+    owner_.yield_to_loops();
   }
   void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
     owner_.on_new_tables();
@@ -149,6 +153,7 @@ RocksDatabase::Sweep RocksDatabase::begin_sweep() {
 // Old rows sink level by level, and meet the values that they supersede. A table of the last level
 // may hold both already, so it is rewritten in place.
 Result<bool> RocksDatabase::sweep(Sweep& sweep) {
+  yield_to_loops();
   RocksScope scope(entropy());
   std::vector<rocksdb::LiveFileMetaData> files;  // by level
   db_->GetLiveFilesMetaData(&files);
@@ -300,6 +305,21 @@ void RocksDatabase::pace() {
   const bool is_behind = memtables_waiting() >= kBehindMemtables || bytes >= kBehindBytes ||
                          std::stoi(tables) >= kBehindTables;
   limiter_->SetBytesPerSecond(is_behind ? kHurriedBytesPerSecond : kCalmBytesPerSecond);
+}
+
+// A batch thread preempts no other when it wakes. From Linux 6.12 on, a waking thread also preempts
+// one with a longer slice; the default is 3 ms at most. SCHED_IDLE would starve under full load.
+void RocksDatabase::yield_to_loops() const {
+  thread_local bool has_yielded = false;
+  if (simulated() || std::exchange(has_yielded, true) || ::sched_getscheduler(0) != SCHED_OTHER)
+    return;
+  struct {  // sched_attr, which older C libraries lack
+    uint32_t size = 48, policy = SCHED_BATCH;
+    uint64_t flags = 0;
+    int32_t nice = ::getpriority(PRIO_PROCESS, 0), priority = 0;
+    uint64_t slice_ns = 4'000'000, deadline_ns = 0, period_ns = 0;
+  } attributes;
+  ::syscall(SYS_sched_setattr, 0, &attributes, 0);
 }
 
 bool RocksDatabase::run_one() {

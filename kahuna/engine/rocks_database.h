@@ -66,6 +66,8 @@ class RocksDatabase : public std::enable_shared_from_this<RocksDatabase> {
   void cancel_jobs();
   // Sets the rate of flushes and compactions by their backlog.
   void pace();
+  // From now on event loops get a core before the calling thread, which keeps its share of the time.
+  void yield_to_loops() const;
 
   // How many are full and not flushed yet.
   uint64_t memtables_waiting();
