@@ -276,6 +276,7 @@ void RocksEngine::start_write(std::shared_ptr<const WriteBatch> batch,
   if (broken_) *result = fail(*broken_);
   offload_.run(
       [database = database_, batch, result, garbage = garbage_.total()] {
+        database->yield_to_loops();
         if (*result) *result = write_to(*database, *batch, garbage);
       },
       [this, alive = Alive(alive_), batch, result, done = std::move(done)]() mutable {
