@@ -141,13 +141,15 @@ class Runner(unittest.TestCase):
     def test_a_comparison_warms_real_clusters_and_writes_each_round(self) -> None:
         out = Path(self.enterContext(tempfile.TemporaryDirectory())) / "out.json"
         options = "--rounds 2 --seconds 0.2 --keys 100 --value-size 16 --warm-limit 200 --flag=--flush-mib=1 --flag=--partitions=2"
-        done = run(HERE / "releases/run", PROGRAM, PROGRAM, "--only", "put, 64", "--out", out, *options.split(), timeout_s=None)
+        done = run(HERE / "releases/run", PROGRAM, PROGRAM, "--only", "put, 64", "--counts", "--out", out, *options.split(), timeout_s=None)
         self.assertIn("not figures", done.stdout)
+        self.assertIn("packets", done.stdout)
         figures = json.loads(out.read_text())["figures"]
         for name in "old", "new":
             self.assertEqual([count >= 2 for count in figures[f"warm-up of {name}"]["flushes"]], [True] * 3)
             rounds = figures["put, 64 connections"]["loads"][name]["rounds"]
             self.assertEqual([each["server_seconds"] > 0 for each in rounds], [True] * 2)
+            self.assertEqual([each["switches"] > 0 and each["packets"] > 0 for each in rounds], [True] * 2)
         self.assertIn("new / old", figures["put, 64 connections"]["ratios"])
 
     def test_each_link_names_a_benchmark(self) -> None:

@@ -15,7 +15,7 @@ from . import machine
 from .loads import Load
 from .meter import Meter
 from .options import ROUND_S, Failure
-from .results import FOREIGN_CORES_MAX, Results, note
+from .results import COUNT_COLUMNS, FOREIGN_CORES_MAX, Results, note
 from .rounds import Sample, alternate, column
 from .system import SETTLE_S, System
 
@@ -136,6 +136,8 @@ class Bench:
              extra: Sequence[str] = ()) -> None:
         """Each pair names a load and its baseline. By default the first load is the baseline of the others."""
         first, *others = series
+        if self.options.counts:
+            extra = list(dict.fromkeys([*extra, *COUNT_COLUMNS]))
         self.results.table(title, series, [*extra, *(["relay_cores"] if self.options.delay_ms else [])])
         for name in series if self.options.each else ():
             print(f"  {name}:", *(f"{rate:.0f}" for rate in column(series[name], "rate")))

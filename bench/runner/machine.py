@@ -40,6 +40,13 @@ def disk_writes(directory: Path) -> int:
     return int(counters.read_bytes().split()[4]) if counters.exists() else 0
 
 
+def kernel_counts(directory: Path) -> dict[str, int]:
+    """Of all programs, by the names of the fields of a Sample."""
+    return {"disk_writes": disk_writes(directory),
+            "switches": int(Path("/proc/stat").read_bytes().partition(b"ctxt")[2].split()[0]),
+            "packets": int(Path("/proc/net/dev").read_bytes().partition(b" lo:")[2].split()[1])}
+
+
 def loopback_bytes() -> int:
     return int(Path("/proc/net/dev").read_bytes().partition(b" lo:")[2].split()[0])
 

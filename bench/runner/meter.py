@@ -30,10 +30,10 @@ class Meter:
         if not system.settle(timeout_s, min(round_s, IDLE_WINDOW_S)):
             self.results.warn(f"{system.name} was still busy {timeout_s:g} s after a load, which slowed the next turn")
 
-    def read(self, system: System) -> tuple[float, float, int, list[dict[str, float]]]:
-        """The time, the processor time, the disk's writes, and the processor time of each node's threads."""
+    def read(self, system: System) -> tuple[float, float, dict[str, int], list[dict[str, float]]]:
+        """The time, the processor time, the kernel's counts, and the processor time of each node's threads."""
         threads = list(map(machine.thread_seconds, system.pids()))
-        return time.monotonic(), system.cpu_seconds(), machine.disk_writes(self.directory), threads
+        return time.monotonic(), system.cpu_seconds(), machine.kernel_counts(self.directory), threads
 
     def take(self, load: Load, seconds: float, warmup: float) -> Sample:
         system, warmup = load.system, max(warmup, load.warmup_s)
@@ -46,7 +46,7 @@ class Meter:
                 readings.append(self.read(system))
         report, (ended, cpu, _, threads) = turn.result(), self.read(system)
         # A generator's start takes an unknown time, so the end of its warm-up is counted back from its exit.
-        _, cpu_before, writes, threads_before = min(readings, key=lambda reading: abs(ended - seconds - reading[0]))
+        _, cpu_before, counts, threads_before = min(readings, key=lambda reading: abs(ended - seconds - reading[0]))
         nodes = [[used - earlier.get(thread, 0) for thread, used in later.items()] for earlier, later in zip(threads_before, threads)]
         sample = Sample(report, cpu - cpu_before,
                         busiest_thread=max((max(node) / sum(node) for node in nodes if sum(node)), default=0),
@@ -56,7 +56,8 @@ class Meter:
         self.settle(system, seconds)
         self.close(system)  # in two parts, so that an error of the idle cost over a long pause cannot cancel this work
         self.open[system] = sample, time.monotonic(), system.cpu_seconds()
-        sample.disk_writes = machine.disk_writes(self.directory) - writes
+        for name, count in machine.kernel_counts(self.directory).items():
+            setattr(sample, name, count - counts[name])
         return sample
 
     def close(self, system: System) -> None:

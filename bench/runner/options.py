@@ -74,6 +74,7 @@ def add_rounds(parser: ArgumentParser, rounds: int, warmup: float = 0) -> None:
     add("--rounds", type=count, default=rounds, help="an even number cancels a steady drift (%(default)s)")
     add("--seconds", type=duration, default=ROUND_S, help="of each load in each round (%(default)s)")
     add("--warmup", type=number, default=warmup, help="unmeasured seconds before each of these (%(default)s)")
+    add("--counts", action="store_true", help="the tables also list context switches, packets and disk writes for an operation")
     add("--each", action="store_true", help="the tables also list the rate of each round")
 
 
