@@ -116,9 +116,10 @@ class PolicySite final : public Site {
 
  private:
   bool has_known_host(const Head& head) const {
+    if (is_grpc_call(head)) return true;
     const std::string name = host_name_in(head["host"]);
     if (is_fixed_host(name) || std::ranges::count(known_hosts_, name) > 0) return true;
-    if (is_grpc_call(head) || is_health_probe(head)) return true;
+    if (is_health_probe(head)) return true;
     // A name without a dot cannot be registered.
     return policy_.hosts.empty() && (!name.contains('.') || is_proxied(head));
   }

@@ -1,5 +1,6 @@
 #include "net/codec/grpc/message.h"
 
+#include <algorithm>
 #include <protozero/pbf_reader.hpp>
 #include <protozero/pbf_writer.hpp>
 #include <protozero/varint.hpp>
@@ -92,7 +93,12 @@ Writer& Writer::numbers(Number number, const std::vector<int64_t>& values) {
 }
 
 Writer& Writer::message(Number number, std::string_view value) {
-  if (number != 0) protozero::pbf_writer(bytes_).add_bytes(number, value.data(), value.size());
+  // The spare room is for the short fields that follow, which would copy the value again.
+  constexpr size_t kHeadBytes = 2, kSpareBytes = 64;
+  if (number == 0) return *this;
+  if (const size_t needed = bytes_.size() + kHeadBytes + value.size(); needed > bytes_.capacity())
+    bytes_.reserve(std::max(needed + kSpareBytes, 2 * bytes_.capacity()));
+  protozero::pbf_writer(bytes_).add_bytes(number, value.data(), value.size());
   return *this;
 }
 

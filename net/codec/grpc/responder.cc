@@ -22,8 +22,10 @@ void refuse(http::Response& response, Code code, std::string_view text) {
 
 void Responder::open(http::Headers more) {
   if (std::exchange(is_begun_, true) || is_finished_) return;
-  http::Headers headers{{"content-type", "application/grpc"},
-                        {"grpc-accept-encoding", "identity,gzip"}};
+  http::Headers headers;  // an initializer list would copy its strings
+  headers.reserve(2 + more.size());
+  headers.emplace_back("content-type", "application/grpc");
+  headers.emplace_back("grpc-accept-encoding", "identity,gzip");
   for (http::Header& header : more) headers.push_back(std::move(header));
   response_->begin(200, std::move(headers));
 }

@@ -78,7 +78,7 @@ void Connection::write(std::string_view bytes) {
   output_.set(memory);
   if (!holds_output()) moved_ = now();
   unsent_.add(bytes);
-  request_flush();
+  if (!is_flushing_) request_flush();
 }
 
 void Connection::request_flush() {
@@ -104,7 +104,9 @@ void Connection::recount_output() {
 void Connection::end_turn() {
   if (buffered_ > 0) recount_output();
   for (bool is_full = false; gone_ && !is_full;) {
+    is_flushing_ = true;
     if (protocol_ && !finishing_) protocol_->flush();
+    is_flushing_ = false;
     if (unsent_.empty()) break;
     while (!unsent_.empty() && !is_full) {
       const size_t taken = stream_->write(as_bytes(unsent_.front()));

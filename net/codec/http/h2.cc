@@ -34,17 +34,22 @@ const uint8_t* octets(std::string_view text) {
   return reinterpret_cast<const uint8_t*>(text.data());
 }
 
-std::vector<nghttp2_nv> fields(const Headers& headers) {
+nghttp2_nv field(std::string_view name, std::string_view value) {
+  return {const_cast<uint8_t*>(octets(name)), const_cast<uint8_t*>(octets(value)), name.size(),
+          value.size(), NGHTTP2_NV_FLAG_NONE};
+}
+
+// Trailers have no status.
+std::vector<nghttp2_nv> fields(const Headers& headers, std::string_view status = {}) {
   std::vector<nghttp2_nv> all;
   all.reserve(headers.size() + 1);
+  if (!status.empty()) all.push_back(field(":status", status));
   for (const Header& each : headers) {
+    const std::string_view name = each.name;
     // These are HTTP/1.1's own.
     const bool is_hop_by_hop =
-        each.name == "connection" || each.name == "transfer-encoding" || each.name == "keep-alive";
-    if (is_hop_by_hop || !is_sendable(each)) continue;
-    all.push_back({const_cast<uint8_t*>(octets(each.name)),
-                   const_cast<uint8_t*>(octets(each.value)), each.name.size(), each.value.size(),
-                   NGHTTP2_NV_FLAG_NONE});
+        name == "connection" || name == "transfer-encoding" || name == "keep-alive";
+    if (!is_hop_by_hop && is_sendable(each)) all.push_back(field(name, each.value));
   }
   return all;
 }
@@ -95,10 +100,11 @@ void H2Protocol::take(ByteView bytes) {
 
 void H2Protocol::flush() {
   if (ended_) return;
-  for (const int32_t id : std::exchange(touched_, {})) {
+  for (const int32_t id : touched_) {  // submit() calls no site, so the list stays as it is
     const auto it = streams_.find(id);
     if (it != streams_.end()) submit(*it->second);
   }
+  touched_.clear();
   while (transport_.unsent_bytes() < Transport::kFullBytes) {
     const uint8_t* frame = nullptr;
     const ssize_t size = nghttp2_session_mem_send(session_, &frame);
@@ -136,7 +142,7 @@ void H2Protocol::abort() {
 // --- requests ---
 
 void H2Protocol::open(H2Stream& stream) {
-  Head head = std::exchange(stream.head, {});
+  Head head = std::move(stream.head);
   // Our last GOAWAY does not name it, so the client may send it again elsewhere.
   if (closing_ == Closing::kFinal && !MUTANT(http2_runs_what_it_refuses)) {
     SOMETIMES(http2_request_after_the_goodbye);
@@ -156,9 +162,8 @@ void H2Protocol::open(H2Stream& stream) {
   head.charge = {stream.response, &stream.response->charge};
   stream.exchange = open_charged(context_, std::move(head), stream.response);
   if (!expects_continue || stream.status != 0) return;
-  const Headers interim = {{":status", "100"}};
-  nghttp2_submit_headers(session_, NGHTTP2_FLAG_NONE, stream.id, nullptr, fields(interim).data(), 1,
-                         nullptr);
+  const nghttp2_nv interim = field(":status", "100");
+  nghttp2_submit_headers(session_, NGHTTP2_FLAG_NONE, stream.id, nullptr, &interim, 1, nullptr);
 }
 
 void H2Protocol::refuse(H2Stream& stream, int status, std::string_view text) {
@@ -253,9 +258,8 @@ void H2Protocol::submit(H2Stream& stream) {
   }
   stream.is_submitted = true;
   end_running(stream);
-  const Headers status = {{":status", std::to_string(stream.status)}};
-  std::vector<nghttp2_nv> all = fields(stream.headers);
-  all.insert(all.begin(), fields(status).front());
+  const std::string status = std::to_string(stream.status);
+  const std::vector<nghttp2_nv> all = fields(stream.headers, status);
   // A response that is whole and has no body is one frame: gRPC's errors come so.
   const bool is_all = stream.has_ended && stream.body.empty() && stream.trailers.empty();
   nghttp2_data_provider body = H2Callbacks::body_of(stream);

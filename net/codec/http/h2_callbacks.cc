@@ -7,6 +7,7 @@ namespace {
 
 // RFC 9113, 6.5.2: how the size of a list of headers is counted.
 constexpr size_t kFieldOverhead = 32;
+constexpr size_t kUsualHeaders = 8;
 
 H2Protocol& protocol_of(void* user) {
   return *static_cast<H2Protocol*>(user);
@@ -67,6 +68,7 @@ int H2Callbacks::on_begin_headers(nghttp2_session* session, const nghttp2_frame*
   }
   auto stream = std::make_unique<H2Stream>(id);
   stream->head.version = 20;
+  stream->head.headers.reserve(kUsualHeaders);
   nghttp2_session_set_stream_user_data(session, id, stream.get());
   protocol.streams_[id] = std::move(stream);
   return 0;
