@@ -1,5 +1,7 @@
 #include "kahuna/node/serving/siblings.h"
 
+#include <algorithm>
+#include <bit>
 #include <utility>
 
 #include "runtime/probe.h"
@@ -19,6 +21,16 @@ size_t transit_bytes(size_t memory) {
   return memory > kSmallBytes ? memory : 0;
 }
 
+// Requests and responses are large, and a list that grows moves them all. So a new list begins with
+// room for as many as the last one had, which `length` remembers.
+template <class Item, class... Parts>
+void append_item(std::vector<Item>& list, size_t& length, Parts&&... parts) {
+  constexpr size_t kReservedMax = 64;
+  if (list.empty()) list.reserve(std::bit_ceil(std::min(length, kReservedMax)));
+  list.emplace_back(std::forward<Parts>(parts)...);
+  length = list.size();
+}
+
 }  // namespace
 
 // The way to one other loop.
@@ -35,12 +47,15 @@ class Siblings::Sibling final : public Counted {
     batch.from = from_;
     return batch;
   }
+  void request(NodeId via, Token token, Request&& sent, const void* client) {
+    append_item(batch().requests, requests_, via, token, std::move(sent), client);
+  }
   void respond(Token token, Response&& response) {
     SiblingBatch& next = batch();
     const size_t memory = memory_of(response);
     next.response_bytes += memory / 2;
     next.response_charge.add(transit_, transit_bytes(memory));
-    next.responses.emplace_back(token, std::move(response));
+    append_item(next.responses, responses_, token, std::move(response));
   }
   // Of this loop's responses to all others.
   size_t bytes_in_transit() const { return transit_->used; }
@@ -53,6 +68,7 @@ class Siblings::Sibling final : public Counted {
   const size_t from_;
   const std::shared_ptr<MemoryBudget::Totals> transit_;
   Outlet<SiblingBatch, LoopEntry> outlet_;
+  size_t requests_ = 0, responses_ = 0;  // in the latest batch that had any
 };
 
 // Receives the responses to the requests that one client of another loop has sent in a row.
@@ -112,7 +128,7 @@ Result<> Siblings::send(size_t loop, NodeId via, Token token, Request&& request,
   }
   batch.request_bytes += bytes;
   request.caller.reset();  // it belongs to this loop, which has checked its rights
-  batch.requests.emplace_back(via, token, std::move(request), client);
+  siblings_[loop]->request(via, token, std::move(request), client);
   return {};
 }
 
