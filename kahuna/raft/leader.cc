@@ -116,13 +116,13 @@ void Replica::watch_own_disk(Time now) {
 }
 
 // `answered`: all are to answer; otherwise those of whom something may be missing.
-void Replica::broadcast_heartbeat(Time now, bool answered) {
+void Replica::broadcast_heartbeat(Time now, bool answered, NodeId only) {
   ++round_;
   if (options_.reads == Reads::kLease) round_times_.sent(round_, now);
   answered = answered || !reads_.empty();
   messages_.reserve(messages_.size() + members_.size());
   for (size_t slot = 0; slot < members_.size(); ++slot) {
-    if (slot == self_slot_) continue;
+    if (slot == self_slot_ || (only && members_[slot].node != only)) continue;
     Progress& peer = progress_[slot];
     Message& message = send(MessageKind::kHeartbeat, members_[slot]);
     message.commit = MUTANT(commit_beyond_match) ? commit_ : std::min(peer.match(), commit_);
@@ -232,7 +232,9 @@ void Replica::handle_heartbeat_reply(Time now, const Message& message) {
   }
   if (message.quiesce) count_agreement(message, slot);
   if (peer.room(log_) > 0) appends_due_ = true;
+  const size_t granted = granted_.size();
   grant_reads();
+  if (granted_.size() > granted) last_confirmer_ = message.from.node;
 }
 
 void Replica::advance_commit(Time now) {
@@ -268,7 +270,10 @@ void Replica::start_read_round() {
   if (is_single()) {
     ++round_;
   } else {
-    broadcast_heartbeat(read_at_, true);
+    MemberSet pair = self_bit();
+    for (size_t slot = 0; slot < members_.size(); ++slot)
+      if (members_[slot].node == read_follower_) pair |= MemberSet{1} << slot;
+    broadcast_heartbeat(read_at_, true, members_.is_quorum(pair) ? read_follower_ : NodeId());
   }
   reads_.start(round_, index);
   grant_reads();

@@ -287,11 +287,12 @@ Result<LogPosition> Replica::propose(Time now, EntryKind kind, Payload payload, 
   return log_.last();
 }
 
-Result<> Replica::read(Time now, ReadToken token) {
+Result<> Replica::read(Time now, ReadToken token, NodeId only) {
   if (role_ != Role::kLeader) return fail(ErrorCode::kNotLeader, "this replica does not lead");
   if (has_told() && !MUTANT(serves_after_handing_over)) return fail_handing_over();
   reads_.ask(token);
   read_at_ = now;
+  read_follower_ = only;
   stir(now);
   return {};
 }

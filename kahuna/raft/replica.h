@@ -227,7 +227,12 @@ class Replica {
                               SemanticLevel level = kFirstSemanticLevel, bool is_urgent = false);
   // Starts confirming leadership for a read that arrived now; ends in granted_ or refused_reads.
   // kNotLeader at once when it does not lead. Reads asked for before one take_ready share a round.
-  Result<> read(Time now, ReadToken token);
+  // If `only` makes a quorum with the leader, the round asks no other follower. If it stays silent,
+  // a later round or heartbeat confirms the read. The last read of a round decides.
+  Result<> read(Time now, ReadToken token, NodeId only = {});
+  bool has_unconfirmed_reads() const { return !reads_.empty(); }
+  // The follower whose reply last completed the quorum of a read.
+  NodeId last_confirmer() const { return last_confirmer_; }
   // A read that arrived now needs no confirmation: it may be answered from state applied up to
   // there. nullopt: ask read().
   std::optional<Index> lease_read(Time now);
@@ -461,7 +466,7 @@ class Replica {
   void on_heartbeat_timeout(Time now);
   void rearm_heartbeat_timer(Time now);
   void watch_own_disk(Time now);
-  void broadcast_heartbeat(Time now, bool answered);
+  void broadcast_heartbeat(Time now, bool answered, NodeId only = {});
   void send_appends();
   void send_append(size_t slot, size_t room);
   void handle_append_reply(Time now, const Message& message);
@@ -540,6 +545,8 @@ class Replica {
   uint64_t round_ = 0;
   RoundTimes round_times_;  // when they were sent; not later
   Time read_at_;            // when the last read arrived
+  NodeId read_follower_;    // its `only`
+  NodeId last_confirmer_;
   int64_t asked_ = -1;      // when all were last asked to answer, in parts of an election timeout
   ReadRounds reads_;
   Transfer transfer_;

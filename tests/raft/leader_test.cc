@@ -567,6 +567,32 @@ TEST(RaftRead, SharesARoundWithTheOthersOfItsTurn) {
   EXPECT_EQ(solo.granted().size(), 5u);
 }
 
+TEST(RaftRead, AsksOneFollowerAndIsConfirmedByALaterRoundIfThatIsSilent) {
+  Solo solo;
+  solo.lead();
+  ASSERT_TRUE(solo->read(solo.now(), 1, Solo::id(3).node));
+  solo.take();
+  EXPECT_TRUE(solo.sent(Kind::kHeartbeat, 2).empty());
+  EXPECT_EQ(solo.sent(Kind::kHeartbeat, 3).size(), 1u);
+  EXPECT_TRUE(solo->has_unconfirmed_reads());
+  ASSERT_TRUE(solo->read(solo.now(), 2));
+  solo.take();
+  ASSERT_EQ(solo.sent(Kind::kHeartbeat, 2).size(), 1u);
+  solo.answer_heartbeat(2, solo.sent(Kind::kHeartbeat, 2)[0].round, 2, Solo::at(2, 2));
+  solo.take();
+  EXPECT_EQ(solo.granted().size(), 2u);
+  EXPECT_EQ(solo->last_confirmer(), Solo::id(2).node);
+}
+
+TEST(RaftRead, AsksAllIfTheNamedNodeMakesNoQuorum) {
+  Solo solo;
+  solo.lead();
+  ASSERT_TRUE(solo->read(solo.now(), 1, NodeId(9)));
+  solo.take();
+  EXPECT_EQ(solo.sent(Kind::kHeartbeat, 2).size(), 1u);
+  EXPECT_EQ(solo.sent(Kind::kHeartbeat, 3).size(), 1u);
+}
+
 TEST(RaftRead, WaitsForAnEntryOfTheOwnTerm) {
   Solo solo(Solo::with_log({2, 2}));
   solo.lead(false);

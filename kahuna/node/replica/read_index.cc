@@ -14,6 +14,7 @@ namespace {
 
 constexpr Duration kRoundTimeout = Duration::millis(2), kAwaitTimeout = Duration::seconds(2);
 constexpr size_t kReadsWaitingMax = 65'536;  // of one group, for its state machine
+constexpr size_t kNarrowRoundsMax = 15;      // in a row; then all followers race again
 
 bool reads_versions(const partition::Query* query) {
   return query && query->at != kLatest && partition::properties_of(query->kind).reads_versions;
@@ -109,16 +110,41 @@ Result<> ReadIndex::read_locally(PartitionId id, Token token) {
   return {};
 }
 
+void ReadIndex::review_round() {
+  std::erase_if(unconfirmed_, [this](PartitionId id) {
+    return !groups_.find(id)->replica.has_unconfirmed_reads();
+  });
+  if (narrow_rounds_ == 0 || unconfirmed_.empty()) return;
+  SOMETIMES(narrow_read_round_is_late);
+  narrow_rounds_ = 0;
+  // A round confirms the reads of all earlier rounds too.
+  for (const PartitionId id : unconfirmed_) confirm(*groups_.find(id), [](bool) {});
+}
+
+NodeId ReadIndex::choose_follower() {
+  const bool was_quick = unconfirmed_.empty() && host_.clock->now() < round_deadline_;
+  if (!std::exchange(has_backlog_, false) || !was_quick || narrow_rounds_ == kNarrowRoundsMax) {
+    narrow_rounds_ = 0;
+    return {};
+  }
+  SOMETIMES(read_round_is_narrow);
+  ++narrow_rounds_;
+  return quickest_;
+}
+
 void ReadIndex::start_round() {
   CHECK(round_outstanding_ == 0 || host_.clock->now() >= round_deadline_);  // G3
   round_timer_.cancel();
+  review_round();
+  const NodeId only = choose_follower();
   round_outstanding_ = 0;
   round_deadline_ = host_.clock->now() + kRoundTimeout;
   std::vector<QueuedRead> reads;
   reads.swap(queued_reads_);
   for (const QueuedRead& read : reads) {
     Group* group = groups_.find(read.group);
-    auto started = group->replica.read(host_.clock->now(), read.token);
+    if (!group->replica.has_unconfirmed_reads()) unconfirmed_.push_back(read.group);
+    auto started = group->replica.read(host_.clock->now(), read.token, only);
     if (!started) {
       end_read(*group, read.token, fail(started.error()));
       continue;
@@ -182,6 +208,7 @@ void ReadIndex::confirm(Group& group, Callback<void(bool)> done) {
 }
 
 void ReadIndex::enqueue(Group& group, Token token) {
+  has_backlog_ |= round_outstanding_ > 0;
   queued_reads_.push_back({group.id, token});
   groups_.touch(group);
 }
@@ -291,6 +318,7 @@ void ReadIndex::release_awaited(Group& group) {
 }
 
 void ReadIndex::on_ready(Group& group, const raft::Ready& ready) {
+  if (!ready.granted_reads.empty()) quickest_ = group.replica.last_confirmer();
   for (const raft::ReadGrant& granted : ready.granted_reads) {
     grant(group, granted.token, granted.index);
     round_part_done();
@@ -303,8 +331,11 @@ void ReadIndex::on_ready(Group& group, const raft::Ready& ready) {
 }
 
 void ReadIndex::arm_round_timer() {
-  if (queued_reads_.empty() || round_outstanding_ == 0 || round_timer_.is_pending()) return;
+  const bool is_awaited = !queued_reads_.empty() && round_outstanding_ > 0;
+  const bool is_narrow = narrow_rounds_ > 0 && !unconfirmed_.empty();
+  if ((!is_awaited && !is_narrow) || round_timer_.is_pending()) return;
   round_timer_.start_at(round_deadline_, [this] {
+    if (!groups_.stopped()) review_round();
     if (!queued_reads_.empty()) groups_.touch(*groups_.find(queued_reads_.front().group));
   });
 }

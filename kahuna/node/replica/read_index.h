@@ -5,6 +5,9 @@
 // it requests after its election (G7). So one confirmed snapshot covers all earlier ones for the rest of the term. It
 // also covers later ones, as long as the oracle reports no election since (ORC4 of ../clock/oracle.h).
 //
+// While reads queue behind quick rounds, a round is narrow: it asks only the follower that was quickest, which
+// halves its messages. The others are asked if that one misses the round's deadline. A lone client's rounds ask all.
+//
 // A read that waits for the next revision of a keyspace needs no confirmation, because applied events are true on
 // any replica. If its wait ends in another way, it becomes an ordinary read, which a deposed leader refuses.
 #pragma once
@@ -82,6 +85,10 @@ class ReadIndex {
 
   void enqueue(Group& group, Token token);
   void start_round();
+  // The only follower for the next round. None: all are asked.
+  NodeId choose_follower();
+  // Forgets the groups whose reads have ended. After a narrow round, the rest join the next round.
+  void review_round();
   void round_part_done();
   void end_read(Group& group, Token token, Result<> granted);
   Result<> begin_snapshot(Group& group, Token token, Timestamp at, const partition::Query* query);
@@ -104,6 +111,10 @@ class ReadIndex {
   std::vector<QueuedRead> queued_reads_;  // for the next round
   std::map<Token, Callback<void(bool)>> confirmations_;
   size_t round_outstanding_ = 0;
+  std::vector<PartitionId> unconfirmed_;  // has all groups with reads in a round
+  NodeId quickest_;                       // the follower that last completed a quorum
+  size_t narrow_rounds_ = 0;              // in a row, up to the current round
+  bool has_backlog_ = false;              // a read has arrived during the current round
   Time round_deadline_;
   Timer round_timer_{*host_.clock};
   Timestamp horizon_;
