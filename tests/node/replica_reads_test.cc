@@ -1,5 +1,6 @@
 #include "kahuna/node/replica/read_index.h"
 #include "tests/node/replica_fixture.h"
+#include "tests/raft/solo.h"
 
 namespace kahuna::node {
 namespace {
@@ -56,6 +57,81 @@ TEST_F(ReadIndexAlone, StepDownFailsSnapshotsAndUnconfirmedReadsOnly) {
   end_turn();
   EXPECT_EQ(outcomes, (Outcomes{{2, ErrorCode::kNotLeader}}));
   EXPECT_EQ(is_confirmed, false);
+}
+
+// The leader of a second group, whose followers are the nodes 2 and 3.
+struct ReadIndexOfThree : ReadIndexAlone {
+  using Solo = raft::testing::Solo;
+  using Nodes = std::vector<uint64_t>;
+
+  std::unique_ptr<Group> make_leader() {
+    Solo solo;
+    solo.lead();
+    turns.advance(solo.now() - Time());
+    const partition::Descriptor range = partition::founding_descriptors(8)[Solo::kGroup.value()];
+    return std::make_unique<Group>(1, range.id, std::move(solo.replica()),
+                                   partition::StateMachine::open(*engine, range).value(), Index(2));
+  }
+  void read() {
+    reads.confirm(leader, [](bool) {});
+  }
+  // Ends the turn, and returns the followers that it has asked.
+  Nodes asked() {
+    Nodes nodes;
+    for (reads.start_round_if_due(); leader.replica.has_ready(); reads.start_round_if_due()) {
+      const raft::Ready ready = leader.replica.take_ready();
+      for (const raft::Message& message : ready.messages) {
+        if (message.kind != raft::MessageKind::kHeartbeat) continue;
+        nodes.push_back(message.to.node.value());
+        round = message.round;
+      }
+      reads.on_ready(leader, ready);
+    }
+    reads.arm_round_timer();
+    return nodes;
+  }
+  Nodes asked_after_reply(size_t from) {
+    raft::Message reply =
+        Solo().message(raft::MessageKind::kHeartbeatReply, from, leader.replica.term().value());
+    reply.round = round;
+    reply.commit = Index(2);
+    reply.match = Solo::at(2, 2);
+    leader.replica.receive(turns.now(), std::move(reply));
+    return asked();
+  }
+
+  Group& leader = table.add(make_leader());
+  uint64_t round = 0;
+};
+
+TEST_F(ReadIndexOfThree, ALoneClientsRoundsAskAll) {
+  for (int i = 0; i < 3; ++i) {
+    read();
+    EXPECT_EQ(asked(), (Nodes{2, 3}));
+    EXPECT_EQ(asked_after_reply(3), Nodes{});
+  }
+}
+
+TEST_F(ReadIndexOfThree, ABacklogAsksTheQuickestAndSometimesAll) {
+  read();
+  asked();
+  for (int i = 1; i <= 16; ++i) {
+    read();
+    EXPECT_EQ(asked_after_reply(3), (i < 16 ? Nodes{3} : Nodes{2, 3}));
+  }
+  read();
+  EXPECT_EQ(asked_after_reply(2), Nodes{2});
+}
+
+TEST_F(ReadIndexOfThree, ASilentFollowerDelaysReadsByOneDeadline) {
+  read();
+  asked();
+  read();
+  ASSERT_EQ(asked_after_reply(3), Nodes{3});
+  turns.advance(Duration::millis(2));
+  EXPECT_EQ(asked(), (Nodes{2, 3}));
+  EXPECT_EQ(asked_after_reply(2), Nodes{});
+  EXPECT_FALSE(leader.replica.has_unconfirmed_reads());
 }
 
 }  // namespace
