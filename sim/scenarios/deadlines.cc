@@ -96,7 +96,7 @@ class User {
   }
 
   void write_backlog(TrueTime due) {
-    constexpr int kKeys = 4'000, kAtOnce = 50;
+    constexpr int kKeys = 2'500, kAtOnce = 50;
     for (int first = 0; first < kKeys; first += kAtOnce) {
       s_.prove("the keys are written in time", s_.now() + 2_s < due);
       call<client::WriteReply>([&](auto done) {

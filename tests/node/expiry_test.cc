@@ -139,6 +139,16 @@ TEST(ExpiryPace, ALateLoopTakesOneStep) {
   }
 }
 
+TEST(ExpiryPace, ReadsFromTheDiskSlowIt) {
+  ExpiryPace warm;
+  const Time now = Time() + Duration::seconds(1);
+  warm.on_request(now);
+  ExpiryPace cold = warm;
+  warm.on_step(ExpiryPace::kStepKeys, now, 0);
+  cold.on_step(ExpiryPace::kStepKeys, now, ExpiryPace::kStepKeys);
+  EXPECT_GT(cold.next_step(), warm.next_step());
+}
+
 TEST(ExpiryPace, StepsKeepUpWithTheWrites) {
   ExpiryPace pace;
   const Time now = Time() + Duration::seconds(1);

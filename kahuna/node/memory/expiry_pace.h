@@ -26,11 +26,13 @@ class ExpiryPace {
   Time next_step() const { return next_step_; }
   // The most keys that a step may name now. `is_alone`: no other partition waits for a step.
   size_t step_keys(Time now, bool is_alone) const;
-  void on_step(size_t keys, Time now);
+  // `fetches` counts the loop's reads from the disk since its start. Recent ones slow the pace.
+  void on_step(size_t keys, Time now, uint64_t fetches = 0);
 
  private:
   Time idle_from_, next_step_;
-  size_t owed_ = 0;  // keys that do not delay the next step
+  uint64_t fetches_ = 0;  // at the last step
+  size_t owed_ = 0;       // keys that do not delay the next step
 };
 
 }  // namespace kahuna::node

@@ -131,7 +131,7 @@ void Maintenance::propose_expiry(Group& group, size_t keys_max) {
   Expiry& expiry = own(group).expiry;
   partition::Command command =
       expiry.name(groups_.log_time(group), engine_.kept().horizon, keys_max);
-  pace_.on_step(expiry.named_keys(), host_.clock->now());
+  pace_.on_step(expiry.named_keys(), host_.clock->now(), disk_reads_.fetches());
   if (auto accepted = proposer_.propose_now(group, command, groups_.next_own_token()); accepted) {
     own(group).expiry.named(*accepted);
     own(group).expires_at = Time::max();

@@ -20,6 +20,15 @@ constexpr Duration kStoreTimeout = Duration::seconds(30);
 // Deleted values leave the disk only after a flush.
 constexpr Duration kFullFlushInterval = Duration::seconds(5);
 
+// A later save would merge no writes of a mass deletion, and each of its keys has five rows. The
+// sizes differ, so that the saves of partitions with equal loads spread out.
+size_t save_step_of(const Group& group) {
+  constexpr size_t kMassRecords = 16, kEntriesMin = 128, kSizes = 16;
+  const auto& changed = group.state.changed();
+  if (changed.size() < kMassRecords || changed.back().alive) return kSaveStepEntries;
+  return kEntriesMin + (group.id.value() % kSizes * kMassRecords);
+}
+
 }  // namespace
 
 bool StateSaver::too_much_unsaved() const {
@@ -223,7 +232,7 @@ void StateSaver::flush(Callback<void()> done) {
 void StateSaver::on_applied(Group& group) {
   if (!std::exchange(group.unsaved.own_, true)) unsaved_.push_back(&group);
   // Partitions under an even load get there together, and take turns.
-  if (group.state.unsaved_entries() >= kSaveStepEntries && save_first_.empty() && !states_due())
+  if (group.state.unsaved_entries() >= save_step_of(group) && save_first_.empty() && !states_due())
     save_first(group);
 }
 
