@@ -177,7 +177,7 @@ void TxnService::await_outcome(Write& write, const txn::LockRequest& request) {
     for (auto& [range, kind] : table->locks_of(kept.terms.owner))
       kept.ranges.push_back(std::move(range));
   kept.until = write.until;
-  write.on_reply = [this, id = write.partition, request,
+  write.on_reply = [this, id = write.partition, request = request,
                     kept = std::move(kept)](const Result<partition::Reply>& reply) {
     const std::string_view body = reply ? std::string_view(reply->body) : "";
     if (request.terms.is_prepare && reply && reply->outcome == partition::Outcome::kDone &&

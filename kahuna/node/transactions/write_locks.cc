@@ -47,6 +47,7 @@ txn::LockRequest lock_request_of(const partition::Command& command, bool ephemer
     terms.may_wound = body.age() != 0;
     terms.session = {client, body.session()};
     terms.restarts = body.restarts();
+    if (body.writes()) request.ranges.reserve(body.writes()->size());
     for (const txn::Write* write : all(body.writes())) {
       terms.validates |= write->at() != 0;
       if (!write->follows() || request.ranges.empty() ||

@@ -32,6 +32,11 @@ template <class T>
 size_t size_of(const T* list) {
   return list ? list->size() : 0;
 }
+// A body may have thousands of tables, and the verifier has several small functions for each field.
+template <class Table>
+[[gnu::flatten, gnu::noinline]] std::optional<Body<Table>> verified(std::string_view bytes) {
+  return Body<Table>::read(bytes);
+}
 std::vector<std::string> keys_in(const List<txn::Key>* list) {
   std::vector<std::string> keys;
   keys.reserve(size_of(list));
@@ -48,6 +53,7 @@ std::unexpected<Error> too_many(std::string_view what) {
 Result<> validate_writes(const List<txn::Write>* writes, SemanticLevel level) {
   size_t counted = 0;
   std::vector<std::string_view> keys;
+  if (size_of(writes) > 1) keys.reserve(size_of(writes));
   std::string_view previous;
   for (const txn::Write* write : all(writes)) {
     const bool is_page = !owner_of_page(view_of(write->key())).empty();
@@ -64,7 +70,8 @@ Result<> validate_writes(const List<txn::Write>* writes, SemanticLevel level) {
     if (repeats && write->follows() && !is_page && level >= kQueueLevel) continue;
     if (size_of(writes) > 1) keys.push_back(previous);
   }
-  if (!std::ranges::is_sorted(keys)) std::ranges::sort(keys);
+  if (std::ranges::adjacent_find(keys, std::greater_equal()) == keys.end()) return {};
+  std::ranges::sort(keys);
   if (std::ranges::adjacent_find(keys) != keys.end())
     return fail(ErrorCode::kInvalid, "a transaction writes each key once");
   return {};
@@ -329,7 +336,7 @@ Fields kept_fields(Fields found, Keeps keeps) {
 }
 
 bool lies_in(const Descriptor& partition, std::string_view body) {
-  const auto read = Body<txn::Transaction>::read(body);
+  const auto read = verified<txn::Transaction>(body);
   if (!read) return true;  // its partition refuses it
   const txn::Transaction& transaction = **read;
   for (const txn::Read* each : all(transaction.reads()))
@@ -338,7 +345,7 @@ bool lies_in(const Descriptor& partition, std::string_view body) {
 }
 
 bool only_reads(std::string_view body) {
-  const auto read = Body<txn::Transaction>::read(body);
+  const auto read = verified<txn::Transaction>(body);
   if (!read || size_of((*read)->writes()) > 0 || (*read)->records_outcome()) return false;
   for (const auto* steps : {(*read)->then(), (*read)->otherwise()})
     for (const txn::Step* step : all(steps))
@@ -348,10 +355,10 @@ bool only_reads(std::string_view body) {
 
 Timestamp age_of(const Command& command) {
   if (command.kind == kCommit)
-    if (const auto body = Body<txn::Transaction>::read(command.body))
+    if (const auto body = verified<txn::Transaction>(command.body))
       return Timestamp((*body)->age());
   if (command.kind == kPrepare)
-    if (const auto body = Body<txn::Prepare>::read(command.body)) return Timestamp((*body)->age());
+    if (const auto body = verified<txn::Prepare>(command.body)) return Timestamp((*body)->age());
   return {};
 }
 
@@ -360,8 +367,8 @@ void each_key_written(const Command& command, const std::function<void(std::stri
     for (const txn::Write* write : all(writes)) take(view_of(write->key()));
   };
   if (command.kind == kPrepare) {
-    if (const auto body = Body<txn::Prepare>::read(command.body)) add((*body)->writes());
-  } else if (const auto body = Body<txn::Transaction>::read(command.body)) {
+    if (const auto body = verified<txn::Prepare>(command.body)) add((*body)->writes());
+  } else if (const auto body = verified<txn::Transaction>(command.body)) {
     add((*body)->writes());
     for (const auto* steps : {(*body)->then(), (*body)->otherwise()})
       for (const txn::Step* step : all(steps))
@@ -378,7 +385,7 @@ std::vector<std::string> positions_written(const Command& command) {
 // --- commit ---
 
 Result<> validate_commit(const CommandView& command) {
-  const auto body = Body<txn::Transaction>::read(command.body);
+  const auto body = verified<txn::Transaction>(command.body);
   if (!body) return malformed();
   const txn::Transaction& transaction = **body;
   RETURN_IF_ERROR(validate_reads(transaction.reads()));
@@ -473,7 +480,7 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
 // --- prepare, decide ---
 
 Result<> validate_prepare(const CommandView& command) {
-  const auto body = Body<txn::Prepare>::read(command.body);
+  const auto body = verified<txn::Prepare>(command.body);
   if (!body || !(*body)->anchor()) return malformed();
   return validate_writes((*body)->writes(), command.level);
 }
@@ -602,7 +609,7 @@ Result<Reply> apply_decide(const CommandView& command, Change& change) {
 // --- behind the answer ---
 
 Result<> validate_resolve(const CommandView& command) {
-  const auto body = Body<txn::Resolve>::read(command.body);
+  const auto body = verified<txn::Resolve>(command.body);
   if (!body) return malformed();
   for (const txn::Resolution* each : all((*body)->transactions()))
     if (!each->id() || each->commit() % 2 != 0 || each->commit() >= kHeardMax) return malformed();
