@@ -4,9 +4,8 @@
 // that it replaced meanwhile, which snapshots and the history of the key may need.
 //
 //   H1 a pinned head is never evicted;
-//   H2 otherwise about the least recently used goes first, once the pool passes its
-//   limits; about the half
-//      that was used last stays;
+//   H2 otherwise the oldest goes first, once the pool passes its limits. One that was used meanwhile
+//      gets a second chance (the clock algorithm);
 //   H3 what is cached changes no answer, only who gives it.
 #pragma once
 

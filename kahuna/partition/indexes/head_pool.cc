@@ -10,6 +10,8 @@ namespace kahuna::partition {
 namespace {
 // Pinned heads that one eviction steps over.
 constexpr size_t kShieldsMax = 16;
+// Used heads that one eviction spares.
+constexpr size_t kSparedMax = 64;
 // A limit that has fallen is reached in steps. One step makes room for the largest value.
 constexpr size_t kDroppedMax = 8192;
 // From this size on a value stays in its log entry, if it is most of the entry.
@@ -106,13 +108,6 @@ void HeadPool::on_saved(Slot& slot) {
   bytes_ += cost(slot);
 }
 
-// One of the newer half stays where it is: moving it would touch its neighbours, for nothing yet.
-void HeadPool::use(uint32_t slot) {
-  if (slot == newest_ || links_ - (*this)[slot].linked < used_ / 2) return;
-  unlink(slot);
-  link_newest(slot);
-}
-
 void HeadPool::unlink(uint32_t slot) {
   Slot& s = (*this)[slot];
   (s.newer == kNone ? newest_ : (*this)[s.newer].older) = s.older;
@@ -124,7 +119,6 @@ void HeadPool::link_newest(uint32_t slot) {
   (*this)[slot].older = newest_;
   (newest_ == kNone ? oldest_ : (*this)[newest_].newer) = slot;
   newest_ = slot;
-  (*this)[slot].linked = ++links_;
 }
 
 void HeadPool::link_behind_newest(uint32_t slot) {
@@ -139,13 +133,17 @@ void HeadPool::link_behind_newest(uint32_t slot) {
   // One entry may write many more heads than the cache holds. Then all are pinned, and a search
   // at each write would take longer than the writes.
   if (used_ > kShieldsMax && pins_ + 1 >= used_) return;
-  // The newest stays: its caller is about to read it. A pinned oldest goes to its place's other
+  // The newest stays: its caller is about to read it. A pinned or used oldest goes to its place's other
   // end, behind the newest, where it no longer shields the others.
-  for (size_t shields = 0, dropped = 0; used_ > limits_.entries || bytes_ > limits_.bytes;) {
+  for (size_t shields = 0, spared = 0, dropped = 0;
+       used_ > limits_.entries || bytes_ > limits_.bytes;) {
     uint32_t slot = oldest_;
     if (slot == newest_) return;
-    if ((*this)[slot].unsaved || (*this)[slot].saving) {
-      if (++shields > kShieldsMax) return;
+    Slot& its = slots_[slot];
+    const bool is_pinned = its.unsaved || its.saving;
+    if (is_pinned && ++shields > kShieldsMax) return;
+    if (is_pinned || (its.is_used && ++spared <= kSparedMax)) {
+      its.is_used = false;
       unlink(slot);
       link_behind_newest(slot);
       continue;

@@ -1,4 +1,4 @@
-// The memory of the head caches (head_cache.h) of one event loop. They share one limit and one order of use, so a
+// The memory of the head caches (head_cache.h) of one event loop. They share one limit and one order of eviction, so a
 // busy partition takes the room of idle ones.
 //
 // A slot holds its head packed, in one allocation:
@@ -55,11 +55,11 @@ class HeadPool {
     FlatIndex* index = nullptr;  // of its cache
     uint32_t hash = 0;
     uint32_t unpacked = kNone;              // its place in unpacked_
-    uint32_t newer = kNone, older = kNone;  // order of use
-    uint32_t linked = 0;                    // links_ when it became the newest
+    uint32_t newer = kNone, older = kNone;  // order of eviction
     uint32_t position_bytes : 24 = 0;
     bool is_written : 1 = false;                   // only the unpacked head counts
     bool unsaved : 1 = false, saving : 1 = false;  // either: pinned
+    bool is_used : 1 = false;                      // since it took its place in the order
     bool is_prefetched : 1 = false;  // its first use belongs to that miss, and is no hit
 
     std::string_view position() const {
@@ -106,7 +106,7 @@ class HeadPool {
   void on_saved(Slot& slot);
   static void pack(Slot& slot, std::string_view position, const Head& head);
   void release_unpacked(Slot& slot);
-  void use(uint32_t slot);
+  void use(uint32_t slot) { slots_[slot].is_used = true; }
   void evict() {
     if (used_ > limits_.entries || bytes_ > limits_.bytes) evict_excess();
   }
@@ -122,7 +122,6 @@ class HeadPool {
   Chunks<Unpacked> unpacked_;
   uint32_t newest_ = kNone, oldest_ = kNone;
   uint32_t opened_ = kNone;  // the last argument of open()
-  uint32_t links_ = 0;       // wraps
   uint64_t hits_ = 0, misses_ = 0;
   size_t used_ = 0, bytes_ = 0;
   size_t pins_ = 0;  // a slot that is unsaved and being saved has two
