@@ -28,7 +28,7 @@ class Waiting {
     return token_of(slot);
   }
   // Null: it was taken.
-  Waiter* find(Token token) {
+  [[gnu::always_inline]] Waiter* find(Token token) {
     const auto slot = static_cast<uint32_t>(token);
     if (slot >= slots_.size()) return nullptr;
     Slot& found = slots_[slot];

@@ -257,7 +257,7 @@ static bool aligned(const flatbuffers::Vector<const wire::Heartbeat*>* list) {
   return !list || reinterpret_cast<uintptr_t>(list->Data()) % alignof(wire::Heartbeat) == 0;
 }
 
-const wire::PeerBatch* decode_peer_batch(ByteView bytes) {
+[[gnu::flatten]] const wire::PeerBatch* decode_peer_batch(ByteView bytes) {
   const wire::PeerBatch* batch = verified<wire::PeerBatch>(bytes);
   if (!batch || !aligned(batch->heartbeats()) || !aligned(batch->heartbeat_replies()))
     return nullptr;

@@ -1,6 +1,8 @@
 #include "kahuna/partition/format/map.h"
 
 #include <algorithm>
+#include <bit>
+#include <cstring>
 
 #include "kahuna/partition/format/position.h"
 #include "runtime/check.h"
@@ -58,7 +60,15 @@ const Descriptor* Map::learned(PartitionId id) const {
 
 [[gnu::flatten]] const Descriptor& Map::owner_of(std::string_view position) const {
   CHECK(!empty());
-  const auto behind = [](std::string_view at, const Descriptor& d) { return at < d.start; };
+  const auto behind = [](std::string_view at, const Descriptor& d) {
+    // The hash at the start of a position nearly always decides.
+    uint64_t mine = 0, its = 0;
+    if (std::min(at.size(), d.start.size()) >= sizeof mine) {
+      std::memcpy(&mine, at.data(), sizeof mine);
+      std::memcpy(&its, d.start.data(), sizeof its);
+    }
+    return mine != its ? std::byteswap(mine) < std::byteswap(its) : at < d.start;
+  };
   const auto after = std::upper_bound(std::next(begin()), end(), position, behind);
   return *std::prev(after);
 }

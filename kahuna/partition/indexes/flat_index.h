@@ -30,6 +30,11 @@ class FlatIndex {
     }
   }
 
+  // Has the processor load the cell at which a find() begins.
+  void prefetch(uint64_t hash) const {
+    if (!cells_.empty()) __builtin_prefetch(&cells_[hash & mask()]);
+  }
+
   // Cells that the slowest find() looks at.
   size_t longest_run() const {
     size_t longest = 0, run = 0;

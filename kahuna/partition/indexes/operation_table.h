@@ -30,6 +30,9 @@ class OperationTable {
   explicit OperationTable(uint64_t seed = 0) { own_.seed = seed; }
 
   std::optional<Reply> find(uint64_t client, uint64_t sequence) const;
+  void prefetch(uint64_t client, uint64_t sequence) const {
+    own_.index.prefetch(own_.hash(client, sequence));
+  }
   // Newest; evicts nothing.
   void append(uint64_t client, uint64_t sequence, Watermark stamp, const Reply& reply);
   void append(const OperationRow& row) { append(row.client, row.sequence, row.stamp, row.reply); }

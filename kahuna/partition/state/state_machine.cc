@@ -189,7 +189,7 @@ class StateMachine::Applying final : public Change {
     const bool goes_on = found.alive && state_.level > kFirstSemanticLevel;
     if (head.alive) head.created = goes_on ? found.created : Origin{head.version, revision};
     if (head.alive && !found.alive) state_.gaps.cut(at);
-    if (found.value.starts_with(kTreeBegin) && state_.level >= kDatabasesLevel)
+    if (found.value.starts_with(kTreeBegin[0]) && state_.level >= kDatabasesLevel)
       if (const auto tree = tree_of(found.value); tree && tree != tree_of(head.value))
         dropped_.emplace_back(at, *tree);
     state_.derived.on_write(at, found, head, log_time());
@@ -512,6 +512,7 @@ void StateMachine::prefetch(const raft::Entry& entry) {
   const Kind& kind = *find_kind(command->kind);
   if (kind.prefetch) return kind.prefetch(*command, *this);
   if (kind.is_inner) return;
+  state_->operations.prefetch(command->operation.client, command->operation.sequence);
   assign_position(command->key, state_->key_position);
   prefetch(state_->key_position);
 }
