@@ -103,7 +103,10 @@ class Run {
     const bool is_spread = std::any_of(steps.begin(), steps.end(), [](const Step& step) {
       return step.kind == Step::Kind::kTransaction && !step.partition;
     });
-    if ((is_spread || steps.size() > kStepsMax) && run_as_one(anchor_for(steps))) return;
+    const bool is_forced = steps.size() > 1 && FAULT_POINT(redis_pipelines_seem_to_conflict);
+    if ((is_spread || steps.size() > kStepsMax || is_forced) &&
+        run_as_one((is_forced || prefers_common_queue(steps)) && !has_scripts()))
+      return;
     if (steps.back().end < entries_.size()) steps = steps_of(context_, entries_, SIZE_MAX);
     for (const Step& step : steps) {
       if (failure_) {
@@ -124,29 +127,28 @@ class Run {
     return read_response(*entry.command, entry.args(), response, context_.cluster.random);
   }
 
-  // Empty: this loop's queue. There a commit in one partition needs no second one for an anchor,
-  // and each script gets its own time.
-  std::string_view anchor_for(const std::vector<Step>& steps) const {
-    if (!context_.pipeline_conflicts.are_frequent(context_.cluster.host.clock->now()) &&
-        !FAULT_POINT(redis_pipelines_seem_to_conflict))
-      return {};
-    const auto is_with_first = [&](const Step& step) {
-      return step.partition && step.partition == steps.front().partition;
-    };
-    const auto is_script = [](const CountedPtr<Entry>& entry) { return !entry->command->run; };
-    if (std::ranges::all_of(steps, is_with_first) || std::ranges::any_of(entries_, is_script))
-      return {};
-    SOMETIMES(redis_pipeline_joins_the_common_queue);
-    return kCommonAnchor;
+  // For keys of one partition, the common anchor would add a second one to the commit.
+  bool prefers_common_queue(const std::vector<Step>& steps) const {
+    return context_.pipeline_conflicts.are_frequent(context_.cluster.host.clock->now()) &&
+           std::ranges::any_of(steps, [&](const Step& step) {
+             return !step.partition || step.partition != steps.front().partition;
+           });
+  }
+
+  // Only the loop's own queue gives each script its own time.
+  bool has_scripts() const {
+    return std::ranges::any_of(entries_, [](const auto& entry) { return !entry->command->run; });
   }
 
   // False: nothing was done.
-  bool run_as_one(std::string_view anchor) {
+  bool run_as_one(bool in_common_queue) {
+    if (in_common_queue) SOMETIMES(redis_pipeline_joins_the_common_queue);
     Unit unit = unit_of(entries_);
     unit.is_pipeline = true;
     // After a long wait the steps would outlast the timeouts of clients.
     const Time late = context_.cluster.deadline() - kRequestTimeout / 2;
-    const Result<Replies> replies = submit(s_, context_, unit, anchor);
+    const Result<Replies> replies =
+        submit(s_, context_, unit, in_common_queue ? kCommonAnchor : "");
     if (!replies &&
         (is_own_fault(replies.error()) || (replies.error().code == ErrorCode::kOverloaded &&
                                            context_.cluster.host.clock->now() < late)))
