@@ -42,6 +42,8 @@ def measure(bench: Bench) -> None:
             systems = [Kahuna(bench, label + (" with TLS" if has_tls else ""), loops=loops, protocols=["http", "redis"],
                               prepare=with_tls if has_tls else lambda _: None)
                        for label, loops in (("1 loop", 1), (f"{given.loops} loops", given.loops)) if names]
+            for system in systems:
+                system.place_leaders()
             for name, workload in itertools.product(names, given.workloads):
                 loads = {system.name: load_of(bench, system, name, workload) for system in systems}
                 bench.compare(f"{name} {workload}", loads, extra=["busiest_thread"])
