@@ -9,7 +9,8 @@ import unittest
 from pathlib import Path
 
 from budgets import DEPENDS_ON, Budgets, compare, format_budgets, incomparable, parse_budgets
-from callgrind import instructions_by_function
+from callgrind import Profile, instructions_by_function
+from stages import by_stage
 
 TOOLCHAIN = {"compiler": "GNU 12 -O2", "libraries": "glibc 2.36", "valgrind": "3.19.0 avx2"}
 
@@ -86,6 +87,13 @@ class Profile(unittest.TestCase):
                    "fl=(2)", "fn=(2)", "7 800",
                    "ob=(2) /lib/liblz4.so", "fl=(4) ???", "fn=(4) 0x12a0", "0 3", "totals: 884"]
         self.assertEqual(instructions_by_function("\n".join(profile)), {"apply()": 11, "unnamed code in liblz4.so": 3})
+
+    def test_divides_a_function_among_the_stages_of_its_callers(self) -> None:
+        profile = ["fn=(1) kahuna::node::Applier::apply()", "1 5", "cfn=(2) copy()", "calls=1 1", "1 30",
+                   "fn=(3) kahuna::journal::Core::flush()", "cfn=(2)", "calls=1 1", "1 10",
+                   "fn=(2)", "1 32", "cfn=(4) operator new(unsigned long)", "calls=4 1", "1 8", "fn=(4)", "1 8"]
+        self.assertEqual(by_stage(Profile("\n".join(profile))), {
+            "apply": {"instructions": 35, "allocations": 3}, "journal": {"instructions": 10, "allocations": 1}})
 
 
 if __name__ == "__main__":
