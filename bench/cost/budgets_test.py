@@ -9,7 +9,8 @@ import unittest
 from pathlib import Path
 
 from budgets import DEPENDS_ON, Budgets, compare, format_budgets, incomparable, parse_budgets
-from callgrind import Profile, instructions_by_function
+from callgrind import Profile as Counts
+from callgrind import instructions_by_function
 from stages import by_stage
 
 TOOLCHAIN = {"compiler": "GNU 12 -O2", "libraries": "glibc 2.36", "valgrind": "3.19.0 avx2"}
@@ -92,7 +93,7 @@ class Profile(unittest.TestCase):
         profile = ["fn=(1) kahuna::node::Applier::apply()", "1 5", "cfn=(2) copy()", "calls=1 1", "1 30",
                    "fn=(3) kahuna::journal::Core::flush()", "cfn=(2)", "calls=1 1", "1 10",
                    "fn=(2)", "1 32", "cfn=(4) operator new(unsigned long)", "calls=4 1", "1 8", "fn=(4)", "1 8"]
-        self.assertEqual(by_stage(Profile("\n".join(profile))), {
+        self.assertEqual(by_stage(Counts("\n".join(profile))), {
             "apply": {"instructions": 35, "allocations": 3}, "journal": {"instructions": 10, "allocations": 1}})
 
 

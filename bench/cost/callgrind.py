@@ -36,7 +36,7 @@ class Profile:
                 if not inclusive:  # it was made while collection was off
                     continue
                 self.callers[current["cfn"]][current["fn"]] += inclusive
-                if current["cfn"].startswith("operator new") and is_counted and "operator new" not in current["fn"]:
+                if current["cfn"] == "operator new(unsigned long)" and is_counted:
                     self.allocations[current["fn"]] += int(calls[1])
             elif named := re.match(r"(c?(ob|fn|fl|fi|fe))=\((\d+)\) ?(.*)", line):
                 field, kind, number, name = named.groups()

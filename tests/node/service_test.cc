@@ -60,12 +60,12 @@ class ServiceTest : public testing::Test, protected Partitions, protected Forwar
   NodeId leader_of(PartitionId) const override { return leader_; }
   void wake(PartitionId) override {}
   raft::Confirmation confirmation(PartitionId id) const override { return {{NodeId(1), 0}, id, Term(4)}; }
-  Result<> propose(PartitionId, partition::Command command, Written done) override {
+  Result<> propose(PartitionId, partition::Command&& command, Written&& done) override {
     proposed_.push_back(std::move(command));
     written_ = std::move(done);
     return {};
   }
-  Result<> read(ReadRequest request, Reader reader) override {
+  Result<> read(ReadRequest&& request, Reader&& reader) override {
     read_term_ = request.confirmation.term;
     reads_.push_back(std::move(reader));
     return {};

@@ -200,7 +200,7 @@ class TxnNode final : private node::Partitions {
   NodeId leader_of(PartitionId) const override { return NodeId(1); }
   void wake(PartitionId) override {}
   raft::Confirmation confirmation(PartitionId) const override { return {}; }
-  Result<> propose(PartitionId id, partition::Command command, Written done) override {
+  Result<> propose(PartitionId id, partition::Command&& command, Written&& done) override {
     if (const auto hook = on_command; hook && !hook(command)) {
       host_.post([done = std::move(done)]() mutable {
         done(fail(ErrorCode::kUnknown, "leadership was lost"));
@@ -216,7 +216,7 @@ class TxnNode final : private node::Partitions {
         [done = std::move(done), reply = apply(id, payload)]() mutable { done(std::move(reply)); });
     return {};
   }
-  Result<> read(node::ReadRequest request, Reader reader) override {
+  Result<> read(node::ReadRequest&& request, Reader&& reader) override {
     if (request.query.at != kLatest) observed_ = std::max(observed_, request.query.at);
     if (const auto hook = on_read) hook(request);
     host_.post([this, request = std::move(request), reader = std::move(reader)]() mutable {
