@@ -109,6 +109,10 @@ TEST_F(SharedKeys, AreReadAsTheyWere) {
   ASSERT_EQ(history["versions"].items.size(), 3u);
   EXPECT_TRUE(history["versions"].items[0]["deleted"].is_true());
   EXPECT_EQ(history["versions"].items[2]["value"].text, "10");
+  for (int i = 0; i < 14; ++i) run({"put", "long-history", std::string(100'000, 'x')});
+  EXPECT_EQ(json({"history", "long-history"})["versions"].items.size(), 14u);
+  EXPECT_NE(run({"help", "history"}).out.find("--limit"), std::string::npos);
+  EXPECT_NE(run({"lease"}).err.find("grant | renew"), std::string::npos);
   const Ran future = run({"get", "shop/price", "--as-of", "2200-01-01"});
   EXPECT_EQ(future.status, 2);
   EXPECT_NE(future.err.find("in the future"), std::string::npos) << future.err;

@@ -95,7 +95,7 @@ class MembersByHand : public ::testing::Test {
   static constexpr const char* kRecorded =
       "recorded; 'kahuna members list' shows the progress\n";
   static constexpr const char* kAlready =
-      "the change is recorded already; 'kahuna members list' shows it\n";
+      "nothing to do; 'kahuna members list' shows the members\n";
 
   // A server that waits until somebody lets it in, or for what else `how` says.
   struct Waiting {

@@ -350,7 +350,7 @@ class Rights(Secured):
         for line, text in [("user add reader --no-password", "exists already"), ("user delete root", "built in"),
                            ("user grant reader none", "no role"), ("user add a/b --no-password", "is not a valid name"),
                            ("user add empty", "one line of 1 to"), ("role grant reader own a", "one of read"),
-                           ("role grant reader read", "write: kahuna role grant"), ("role revoke reader app", "no grant"),
+                           ("role grant reader read", "usage: kahuna role grant"), ("role revoke reader app", "no grant"),
                            ("role grant reader read " + "p" * 1025, "at most 1024"), ("get __kahuna:users", "reserved")]:
             done = self.kahuna("root", *line.split())
             self.assertEqual((done.returncode, text in done.stderr), (2, True), done)

@@ -125,6 +125,13 @@ Result<Words> add_verbs(CLI::App& app, std::span<Syntax> verbs, const Words& wor
 
 std::expected<size_t, int> read_command_line(std::span<Syntax> verbs, const Words& words,
                                              bool json) {
+  if (words.size() > 1 && words[1] == "help") {
+    Words moved = words;
+    moved.erase(moved.begin() + 1);
+    moved.resize(std::min<size_t>(moved.size(), 2));
+    moved.emplace_back("--help");
+    return read_command_line(verbs, moved, json);
+  }
   CLI::App app("A distributed key/value store. Start with: kahuna local", "kahuna");
   app.require_subcommand(1);
   app.set_help_all_flag("--help-all", "Help of every verb");
@@ -138,7 +145,11 @@ std::expected<size_t, int> read_command_line(std::span<Syntax> verbs, const Word
     const int status = app.exit(error, out, err);
     console::write(out.str());
     if (status == 0) return std::unexpected(kSuccess);
-    const std::string guess = suggestion(verbs, words);
+    std::string guess = suggestion(verbs, words);
+    for (const CLI::App* verb : app.get_subcommands())
+      if (const CLI::Option* action = verb->get_option_no_throw("action");
+          action && action->get_required() && action->empty())
+        guess += "The actions are: " + action->get_description() + "\n";
     if (json) print_json(error_fields({ErrorCode::kInvalid, error.what() + ("\n" + guess)}));
     console::write_error(err.str() + guess);
     return std::unexpected(kUsage);

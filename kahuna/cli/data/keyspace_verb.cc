@@ -41,7 +41,7 @@ class KeyspaceVerb final : public Verb {
         (what_ != "create" && (has_settings != (what_ == "alter") || !revision_text_.empty())))
       return fail(
           ErrorCode::kInvalid,
-          "write: kahuna keyspace list | create NAME [OPTIONS] | alter NAME OPTIONS | delete NAME");
+          "usage: kahuna keyspace list | create NAME [OPTIONS] | alter NAME OPTIONS | delete NAME");
     if (!name_.empty()) RETURN_IF_ERROR(check_keyspace_name("the keyspace's name", name_));
     if (!user_.empty()) RETURN_IF_ERROR(access::check_user_name(user_));
     if (!user_.empty() && no_user_)

@@ -34,7 +34,7 @@ class QuotaVerb final : public Verb {
     const int scopes = (prefix_.empty() && database_.empty() ? 0 : 1) + (keyspace_.empty() ? 0 : 1);
     if (scopes != (what_ == "list" ? 0 : 1) || size_text_.empty() == (what_ == "set"))
       return fail(ErrorCode::kInvalid,
-                  "write: kahuna quota list | set SIZE SCOPE | remove SCOPE, where SCOPE is "
+                  "usage: kahuna quota list | set SIZE SCOPE | remove SCOPE, where SCOPE is "
                   "--prefix P, --db N, "
                   "both, or --keyspace NAME");
     if (prefix_.starts_with(partition::kReservedPrefix) || prefix_.size() > kQuotaPrefixBytesMax)

@@ -7,6 +7,7 @@
 #include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/console/output.h"
+#include "kahuna/partition/format/types.h"
 
 namespace kahuna::cli {
 namespace {
@@ -25,9 +26,7 @@ class HistoryVerb final : public Verb {
   }
 
   int run(World& world, const ConnectOptions& connect) override {
-    const auto versions =
-        ask<std::vector<client::Version>>(world, connect, client::history, key_, std::nullopt,
-                                          static_cast<uint32_t>(limit_), std::nullopt);
+    const auto versions = read_versions(world, connect);
     if (!versions) return failed(versions.error(), connect);
     JsonListing listing(connect, "versions");
     for (const client::Version& version : *versions) {
@@ -49,6 +48,24 @@ class HistoryVerb final : public Verb {
   }
 
  private:
+  Result<std::vector<client::Version>> read_versions(World& world, const ConnectOptions& connect) {
+    std::vector<client::Version> all;
+    for (std::optional<Revision> from;;) {
+      auto page = ask<std::vector<client::Version>>(world, connect, client::history, key_, from,
+                                                    static_cast<uint32_t>(limit_ - all.size()),
+                                                    std::nullopt);
+      if (!page) return page;
+      size_t bytes = 0;
+      for (client::Version& each : *page)
+        bytes += all.emplace_back(std::move(each)).value.value.size();
+      // A page ends early only after so many bytes.
+      if (bytes <= partition::kScanBytesMax || all.size() >= limit_ ||
+          all.back().value.revision.value() == 0)
+        return all;
+      from = Revision(all.back().value.revision.value() - 1);
+    }
+  }
+
   std::string key_, limit_text_ = "100";
   uint64_t limit_ = 0;
 };

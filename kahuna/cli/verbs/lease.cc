@@ -28,7 +28,7 @@ class Lease final : public Verb {
     if (argument_.empty() != (what_ == "list"))
       return fail(
           ErrorCode::kInvalid,
-          "write: kahuna lease grant TIME | renew LEASE | revoke LEASE | show LEASE | list");
+          "usage: kahuna lease grant TIME | renew LEASE | revoke LEASE | show LEASE | list");
     if (what_ == "list") return {};
     if (what_ == "grant") {
       ASSIGN_OR_RETURN(ttl_, read_duration("the lease's time", argument_));

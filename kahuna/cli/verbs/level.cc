@@ -19,7 +19,7 @@ class LevelVerb final : public Verb {
   Result<> check() override {
     if (what_.empty()) what_ = "show";
     if (what_ == "show" || what_ == "hold" || what_ == "release") return {};
-    return fail(ErrorCode::kInvalid, "write: kahuna level show | hold | release");
+    return fail(ErrorCode::kInvalid, "usage: kahuna level show | hold | release");
   }
 
   int run(World& world, const ConnectOptions& connect) override {

@@ -172,7 +172,7 @@ class MembersVerb final : public Verb {
     const std::vector<std::string> words = {"list", "add", "remove", "promote"};
     if (options_.what.empty())
       return fail(ErrorCode::kInvalid,
-                  "write: kahuna members list | add HOST:PORT | remove NAME | promote NAME");
+                  "usage: kahuna members list | add HOST:PORT | remove NAME | promote NAME");
     RETURN_IF_ERROR(one_of("the argument after 'members'", options_.what, words));
     if (options_.name.empty() != (options_.what == "list"))
       return fail(ErrorCode::kInvalid, options_.what == "list"
@@ -209,7 +209,7 @@ class MembersVerb final : public Verb {
     if (connect.json)
       print_json(Object().truth("done", reply->done).truth("already", already));
     else if (already)
-      console::print("the change is recorded already; 'kahuna members list' shows it\n");
+      console::print("nothing to do; 'kahuna members list' shows the members\n");
     else if (reply->done)
       console::print("recorded; 'kahuna members list' shows the progress\n");
     else

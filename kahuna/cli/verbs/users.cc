@@ -36,7 +36,7 @@ class AdminVerb : public Verb {
     RETURN_IF_ERROR(one_of(fmt::format("the argument after '{}'", verb_), what_, known));
     const Form& form = forms()[std::ranges::find(known, what_) - known.begin()];
     if (std::ranges::count(form.usage, ' ') != std::ssize(words_))
-      return fail(ErrorCode::kInvalid, fmt::format("write: kahuna {} {}", verb_, form.usage));
+      return fail(ErrorCode::kInvalid, fmt::format("usage: kahuna {} {}", verb_, form.usage));
     command_.what = form.what;
     if (!words_.empty()) command_.name = words_.front();
     if (words_.size() > 1) command_.item = words_.back();
