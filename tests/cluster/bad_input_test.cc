@@ -393,7 +393,8 @@ class FullDisk : public ::testing::Test {
       last = fill();
       rooms = said("disk-has-room");
       refused = put("another", "1");
-      status = verb({"status"});
+      // The engine in memory builds its image on the loop, so a busy machine may answer late.
+      await([&] { return !(status = verb({"status"})).out.contains("unreachable"); });
       fulls = said("disk-full");
       if (refused.status == 3 && said("disk-has-room") == rooms) break;
     }

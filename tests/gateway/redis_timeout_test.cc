@@ -17,11 +17,6 @@ struct EmptyMeta final : node::Meta {
   Watermark watermark() const override { return {}; }
 };
 
-// No password is checked without users.
-struct UnusedOffload final : Offload {
-  void run(Callback<void()>, Callback<void()>) override { ADD_FAILURE(); }
-};
-
 struct RedisTimeout : ::testing::Test {
   static constexpr std::string_view kLate =
       "-ERR Protocol error: the rest of the command did not come in time\r\n";
@@ -35,12 +30,8 @@ struct RedisTimeout : ::testing::Test {
 
   const Address address{"node", 2074};
   testing::MemoryHost host;
-  node_test::TxnNode behind;
   EmptyMeta meta;
-  UnusedOffload offload;
-  Host of_gate{.clock = &host, .offload = &offload};
-  const node::Security no_users{};
-  node::Gate gate{of_gate, no_users, &meta, behind.service(), {}};
+  node_test::TxnNode behind{{}, &meta};
   Fibers fibers{host, host};
   std::unique_ptr<node::Frontend> front =
       *open_redis(address)(host.host(), fibers, behind.service());

@@ -172,7 +172,8 @@ class TypedNumbers(unittest.TestCase):
 
     def test_the_dashboard_reads_seconds_or_names_the_cause(self) -> None:
         expected = {" 010\xa0": "^10000$", "1,5": "^1500$", "0.125": "^125$", "1e3": "^1000000$", "": "^undefined$", "3,600": "ambiguous",
-                    "86.400": "ambiguous", "0x10": "no number", "-1": "no number", "5m": "no number", "0": "below", "1e99": "too long"}
+                    "86.400": "ambiguous", "0x10": "not a number", "-1": "not a number", "5m": "not a number",
+                    "0": "below", "1e99": "too long"}
         source = """const { millisIn } = require('./kahuna/gateway/operators/page/seconds');
                     for (const each of %s) try { console.log(String(millisIn(each))); } catch (error) { console.log(error.message); }"""
         script = subprocess.check_output(["esbuild", "--bundle"], input=source % json.dumps(list(expected)), cwd=HERE.parents[1], text=True)

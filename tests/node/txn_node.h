@@ -36,7 +36,8 @@ class TxnNode final : private node::Partitions {
   static constexpr size_t kBytesMax = 10'000;  // of a transaction over several partitions
   using Told = std::shared_ptr<std::optional<Response>>;
 
-  explicit TxnNode(partition::Limits limits = {}) {
+  explicit TxnNode(partition::Limits limits = {}, node::Meta* meta = nullptr)
+      : gate_(host_.host(), security_, meta, service_, {}) {
     for (const partition::Descriptor& each : map_)
       replicas_.emplace(each.id, std::make_unique<partition::TestReplica>(each, limits));
     service_.handlers().add(node::kTimestampRequest,
@@ -261,7 +262,7 @@ class TxnNode final : private node::Partitions {
   const node::ServingOptions options_;
   node::Service service_{host_.host(), *this, high_water_, options_};
   const node::Security security_{};
-  node::Gate gate_{host_.host(), security_, nullptr, service_, {}};
+  node::Gate gate_;
   node::Router router_{host_.host(), service_};
   node::Timestamps timestamps_{host_.host(), service_, [] { return std::vector<NodeId>(); },
                                [] { return false; },  // writes wait for no timestamp

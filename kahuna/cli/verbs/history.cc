@@ -7,7 +7,6 @@
 #include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/console/output.h"
-#include "kahuna/partition/format/types.h"
 
 namespace kahuna::cli {
 namespace {
@@ -55,12 +54,9 @@ class HistoryVerb final : public Verb {
                                                     static_cast<uint32_t>(limit_ - all.size()),
                                                     std::nullopt);
       if (!page) return page;
-      size_t bytes = 0;
-      for (client::Version& each : *page)
-        bytes += all.emplace_back(std::move(each)).value.value.size();
-      // A page ends early only after so many bytes.
-      if (bytes <= partition::kScanBytesMax || all.size() >= limit_ ||
-          all.back().value.revision.value() == 0)
+      for (client::Version& each : *page) all.push_back(std::move(each));
+      // A page of large values ends before the limit.
+      if (page->empty() || all.size() >= limit_ || all.back().value.revision.value() == 0)
         return all;
       from = Revision(all.back().value.revision.value() - 1);
     }
