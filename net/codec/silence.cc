@@ -12,6 +12,7 @@ void Silence::reset(Duration round_trip) {
   ping_due_ = clock_.now() + kQuiet;
   pinged_at_.reset();
   round_trips_.fill(round_trip);
+  measured_at_ = clock_.now();
 }
 
 void Silence::on_request() {
@@ -33,6 +34,7 @@ void Silence::on_pong() {
   const auto sent = std::exchange(pinged_at_, std::nullopt);
   if (!sent) return;
   round_trips_ = {round_trips_[1], clock_.now() - *sent};
+  measured_at_ = clock_.now();
   if (round_trips_[1] <= round_trips_[0] * 2 + kWait) return;
   // A second ping shows whether the link is slow, or the peer was paused.
   pinged_at_ = clock_.now();
@@ -48,6 +50,8 @@ void Silence::check() {
   if (!hooks_.is_awaited()) return;
   state_ = State::kPinged;
   pinged_at_ = clock_.now();
+  if (clock_.now() - measured_at_ > kRoundTripOldAfter)
+    for (Duration& each : round_trips_) each = std::min(each, kOldRoundTripMax);
   const Duration step = kPingTimeout / 2 + std::ranges::min(round_trips_);
   timer_.start_after(step, [this, step] {
     timer_.start_after(step, [this] {

@@ -6,6 +6,7 @@
 // 2. A peer is silent when the ping stays unanswered for kPingTimeout plus two round trips. Anything
 //    that arrives ends the silence. So a peer whose requests are merely slow is never silent.
 // 3. The timeout passes in two steps, so a process that was paused reads its input first.
+// 4. An old round trip counts as kOldRoundTripMax at most, since a fault may have caused it.
 #pragma once
 
 #include <array>
@@ -22,6 +23,8 @@ class Silence {
   static constexpr Duration kQuiet = Duration::millis(300);
   static constexpr Duration kQuietAfterPong = Duration::millis(500);  // paces long polls
   static constexpr Duration kPingTimeout = Duration::millis(150);
+  static constexpr Duration kRoundTripOldAfter = Duration::seconds(5);
+  static constexpr Duration kOldRoundTripMax = Duration::millis(200);
 
   struct Hooks {
     std::function<bool()> is_awaited;  // a request has no response yet
@@ -53,6 +56,7 @@ class Silence {
   std::optional<Time> pinged_at_;  // of the last ping, until its pong
   // The last two. The shorter one counts, since a pause of the peer says nothing about the link.
   std::array<Duration, 2> round_trips_;
+  Time measured_at_;
   Timer timer_{clock_};
 };
 

@@ -47,6 +47,22 @@ TEST_F(SilenceTest, EarlierFreezesDoNotDelayTheNextAlarm) {
   }
 }
 
+TEST_F(SilenceTest, ALinkThatWasSlowLongAgoHardlyDelaysTheAlarm) {
+  await_ping();
+  for (int pong = 0; pong < 2; ++pong) {
+    pass(2000);
+    silence_.on_pong();
+  }
+  for (int i = 0; i < 60; ++i) {
+    pass(100);
+    silence_.on_heard();
+  }
+  ASSERT_EQ(alarms_, 1);
+  await_ping();
+  pass(560);
+  EXPECT_EQ(alarms_, 2);
+}
+
 TEST_F(SilenceTest, ASlowLinkCausesOneAlarm) {
   await_ping();
   pass(400);
