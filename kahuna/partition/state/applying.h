@@ -1,0 +1,204 @@
+// The Change of the command that is being applied. Its writes go to the cache of heads. For state_machine.cc only.
+#pragma once
+
+#include <algorithm>
+#include <utility>
+
+#include "kahuna/partition/format/hidden_keys.h"
+#include "kahuna/partition/format/lock.h"
+#include "kahuna/partition/indexes/forgotten_names.h"
+#include "kahuna/partition/indexes/scan.h"
+#include "kahuna/partition/state/change.h"
+#include "kahuna/partition/state/pages.h"
+#include "kahuna/partition/state/state.h"
+#include "runtime/probe.h"
+
+namespace kahuna::partition {
+
+class StateMachine::Applying final : public Change {
+ public:
+  Applying(State& state, const raft::Entry& entry, const CommandView& command, Watermark stamp)
+      : Change(state.key_position, state.draw_version(command, stamp), stamp, state.log_time),
+        state_(state),
+        entry_(entry),
+        command_(command) {}
+
+  bool owns(std::string_view at) const override { return state_.descriptor.contains(at); }
+  bool owns(const PositionRange& range) const override { return state_.descriptor.covers(range); }
+  bool was_executed(uint64_t client, uint64_t sequence) const override {
+    return state_.operations.find(client, sequence).has_value();
+  }
+  Watermark floor() const override { return state_.floor; }
+  Result<const Head*> newest(std::string_view at) override { return state_.head(at); }
+  Result<> visit(const PositionRange& range, const RecordVisitor& visitor) override {
+    return visit_live_records(state_.engine, state_.heads, state_.gaps, range, visitor);
+  }
+  Term term() const override { return entry_.term; }
+  SemanticLevel level() const override { return state_.level; }
+  void keep_earlier_writes() override { ++ordinal_; }
+  Seen seen(std::string_view at, const Head& head) const override { return state_.seen(at, head); }
+  Revision put(std::string_view at, const Head& found, std::string_view value,
+               const Fields& fields) override {
+    return write(at, found,
+                 {.alive = true,
+                  .revision = next_revision(at, found),
+                  .fields = fields,
+                  .holder = entry_.payload,
+                  .value = value});
+  }
+  Revision put_copy(std::string_view at, const Head& found, std::string_view value,
+                    const Fields& fields) override {
+    Payload holder{value};
+    std::string_view held = holder.text();
+    return write(at, found,
+                 {.alive = true,
+                  .revision = next_revision(at, found),
+                  .fields = fields,
+                  .holder = std::move(holder),
+                  .value = held});
+  }
+  void put_at(std::string_view at, const Head& found, Revision revision, std::string_view value,
+              const Fields& fields) override {
+    CHECK_GE(revision, found.revision);
+    Payload holder{value};
+    std::string_view held = holder.text();
+    write(at, found,
+          {.alive = true,
+           .revision = revision,
+           .fields = fields,
+           .holder = std::move(holder),
+           .value = held});
+  }
+  Revision next_revision(std::string_view at, const Head& found) const override {
+    if (found.revision.value() >= 0) return found.revision.next();
+    if (const ForgottenNames* names = state_.limits.forgotten_names; names && names->is_complete())
+      return names->next_revision(at);
+    return state_.limits.revisions_never_go_back || is_lock(at) ? state_.first_token : Revision(0);
+  }
+  bool is_restored() const override { return state_.first_token.value() >= kTokenFloorMin; }
+  Result<Reply> split_or_merge(const CommandView& command) override {
+    return state_.split_or_merge(command, entry_.index, version());
+  }
+  // It depends on the log alone whether one was lost; what was left is in memory, and may be gone here.
+  Transactions& transactions() override { return state_.transactions; }
+  std::optional<Reply> executed(const OperationId& id) const override {
+    return state_.operations.find(id.client, id.sequence);
+  }
+  bool is_too_old(const OperationId& id) const override { return id.birth < state_.floor; }
+  void remember(Reply reply) override {
+    remembered_.emplace_back(command_.operation, std::move(reply));
+  }
+  void remember(const OperationId& id, Reply reply) override {
+    remembered_.emplace_back(id, std::move(reply));
+  }
+  const std::vector<std::pair<OperationId, Reply>>& remembered() const { return remembered_; }
+  void write_at(Timestamp version) override {
+    set_version(version);
+    state_.version = std::max(state_.version, version);
+  }
+  Result<bool> is_unchanged(const PositionRange& range, Timestamp at, size_t& rows) override {
+    std::string next;
+    return state_.is_unchanged(range, at, kLatest, rows, next, counts_tombstones());
+  }
+  Result<uint64_t> sum_of(const PositionRange& range, size_t& rows, bool has_identities) override {
+    return state_.sum_of(range, rows, kLatest, {.has_identities = has_identities},
+                         counts_tombstones());
+  }
+  Timestamp purged() const override { return state_.purged; }
+  void reschedule_expiry(std::string_view at, const Head& found) override {
+    if (!found.fields.deadline) return;
+    state_.add_change(at, found, found).before = {};
+  }
+  void begin_ephemeral(EphemeralBegin how) override {
+    const bool goes_on = how == EphemeralBegin::kGoesOn ||
+                         (how == EphemeralBegin::kTakesOver && state_.ephemeral_left);
+    if (!goes_on)
+      state_.ephemeral_begins = count_after_ephemeral_loss(state_.ephemeral_begins, version());
+    state_.ephemeral_taken = state_.ephemeral_parts;
+    if (!MUTANT(left_half_stays)) state_.ephemeral_parts.clear();
+    if (how != EphemeralBegin::kTakesOver || !goes_on) state_.ephemeral_taken.clear();
+    if (!MUTANT(left_half_stays)) state_.ephemeral_left = false;
+    state_.ephemeral_begin = {entry_.index, entry_.term};
+  }
+  void take_ephemeral(uint64_t number, bool is_last, std::string_view bytes) override {
+    if (number == 0) state_.ephemeral_parts.clear();
+    if (number == state_.ephemeral_parts.size()) state_.ephemeral_parts.emplace_back(bytes);
+    state_.ephemeral_whole = is_last && number + 1 == state_.ephemeral_parts.size();
+    state_.ephemeral_left = is_last;
+  }
+  void change_fields(std::string_view at, const Head& found, const Fields& fields) override {
+    Head head = found;
+    head.fields = fields;
+    write(at, found, std::move(head));
+  }
+  Revision remove(std::string_view at, const Head& found, bool expired) override {
+    const bool same = expired || MUTANT(revision_not_consumed_by_delete);
+    Head head{.revision = same ? found.revision : found.revision.next()};
+    // No client sees the revisions of a page, so only snapshots need its tombstone.
+    constexpr uint64_t kPageForgottenMs = uint64_t{15} * 60 * 1000;
+    uint64_t kept_ms = state_.limits.forget_after_ms;
+    if (owner_bytes_of_page(at) > 0) kept_ms = std::min(kept_ms, kPageForgottenMs);
+    if (state_.level > kFirstSemanticLevel)
+      head.fields.deadline = LogTime(log_time().value() + kept_ms);
+    return write(at, found, std::move(head));
+  }
+  void forget(std::string_view at, const Head& found, Timestamp horizon) override {
+    state_.horizon = std::max(state_.horizon, horizon);
+    state_.purged = std::max(state_.purged, found.version);
+    if ((is_lock(at) || state_.limits.revisions_never_go_back) && !MUTANT(tokens_begin_anew))
+      state_.first_token = std::max(state_.first_token, found.revision.next());
+    if (ForgottenNames* names = state_.limits.forgotten_names)
+      names->add(at, found.revision.next());
+    write(at, found, {});
+  }
+  // Follows the command's own writes.
+  bool drops_trees() const { return !dropped_.empty(); }
+  Result<> drop_trees() {
+    for (const auto& [at, tree] : std::exchange(dropped_, {})) {
+      ASSIGN_OR_RETURN(const Head* now, newest(at));
+      if (tree_of(now->value) != tree) RETURN_IF_ERROR(drop_tree(*this, at, tree));
+    }
+    return {};
+  }
+
+ private:
+  // An ephemeral store keeps the level of its start, and has no other replica.
+  bool counts_tombstones() const {
+    return state_.level < kLiveRowsLevel && !state_.limits.forgotten_names;
+  }
+  // `found` is where `head` goes.
+  Revision write(std::string_view at, const Head& found, Head&& head) {
+    const Revision revision = head.revision;
+    if (revision.value() >= 0) head.version = version();  // else it is as if never written
+    head.index = entry_.index;
+    head.ordinal = ordinal_;
+    // Records of the first release do not say when their key was created.
+    const bool goes_on = found.alive && state_.level > kFirstSemanticLevel;
+    if (head.alive) head.created = goes_on ? found.created : Origin{head.version, revision};
+    if (head.alive && !found.alive) state_.gaps.cut(at);
+    if (found.value.starts_with(kTreeBegin[0]) && state_.level >= kDatabasesLevel)
+      if (const auto tree = tree_of(found.value); tree && tree != tree_of(head.value))
+        dropped_.emplace_back(at, *tree);
+    state_.derived.on_write(at, found, head, log_time());
+    state_.prefix_sizes.on_write(at, found, head);
+    if (found.alive && !head.alive) {
+      const auto writes = uint64_t(found.revision.value() - found.created.revision.value()) + 1;
+      const uint64_t rows = std::min<uint64_t>(writes, state_.limits.revisions);
+      state_.garbage.add({rows * (at.size() + found.value.size()), head.version});
+    }
+    Changed& change = state_.add_change(at, found, head);
+    if (at.data() == position().data() && head.holder.data() == entry_.payload.data())
+      change.key = command_.key;
+    state_.heads.write(at, std::move(head));
+    return revision;
+  }
+
+  State& state_;
+  const raft::Entry& entry_;
+  uint32_t ordinal_ = 0;
+  const CommandView& command_;
+  std::vector<std::pair<OperationId, Reply>> remembered_;
+  std::vector<std::pair<std::string, uint64_t>> dropped_;  // positions of keys, and their trees
+};
+
+}  // namespace kahuna::partition
