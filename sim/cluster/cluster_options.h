@@ -76,7 +76,7 @@ struct ClusterOptions {
   // would hold the cluster's level down, so no disk is harmed until the level has risen.
   bool upgrades = false;
   bool holds_level = false;  // newer programs start with --hold-level
-  // What damage may hit (fault_atlas.h).
+  // The permitted targets of damage (fault_atlas.h).
   FaultAtlas::Mode atlas = FaultAtlas::Mode::kNodes;
   bool garbles_pages = false;   // at power losses
   bool distrust_tears = false;  // of the journal

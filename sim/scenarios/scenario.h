@@ -166,7 +166,7 @@ class Stage final : private ClusterListener {
   // Addresses of nodes that are down: see Members.
   void move(size_t node);
   void swap_addresses(size_t one, size_t other);
-  // Members: see Members. A dead one is lost at once, with its disk. Who takes its place comes so.
+  // See Members. A dead node is lost at once, with its disk. `next` says how its successor joins.
   void remove(size_t node, bool dead = false, Coming next = Coming::kAsks);
   // The learner there is to vote.
   void promote(size_t node);

@@ -204,7 +204,7 @@ class MembersVerb final : public Verb {
     const auto reply = ask<client::WriteReply>(
         world, *client, [&](auto& c, auto done) { c.members(*wish, std::nullopt, done); });
     if (!reply) return failed(reply.error(), connect);
-    // What is recorded has a stamp.
+    // Only a newly recorded change has a stamp.
     const bool already = reply->done && !reply->stamp;
     if (connect.json)
       print_json(Object().truth("done", reply->done).truth("already", already));

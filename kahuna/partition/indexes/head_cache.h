@@ -4,7 +4,7 @@
 // that it replaced meanwhile, which snapshots and the history of the key may need.
 //
 //   H1 a pinned head is never evicted;
-//   H2 otherwise the oldest goes first, once the pool passes its limits. One that was used meanwhile
+//   H2 otherwise the oldest head goes first, once the pool passes its limits. A recently used head
 //      gets a second chance (the clock algorithm);
 //   H3 what is cached changes no answer, only who gives it.
 #pragma once

@@ -330,11 +330,11 @@ void DiskFaults::check_fatal(size_t node, const Error& error) {
       if (!nodes_[node].node->booted()) return;  // one that runs waits for room
       break;
     case ErrorCode::kDamaged:
-      // An engine found damaged is set up anew at the next start.
+      // An engine found damaged is rebuilt at the next start.
       if (slots_[node].engine_damaged && nodes_[node].node->renews_engine() &&
           nodes_.disk(node).open("engine.damaged", OpenOptions{}))
         return;
-      // One that is alone has nobody to have its state from.
+      // A single node has no peer that could send it a snapshot.
       if (!slots_[node].damaged &&
           !(slots_[node].engine_damaged &&
             (nodes_.size() == 1 || nodes_.disk(node).open("engine.only", OpenOptions{}))))

@@ -146,8 +146,8 @@ bool Members::may_start(size_t node) {
   return true;
 }
 
-// Who joins knows the others as they are when it comes; so the others stay where they are, and
-// nobody joins when one has moved.
+// A joining node learns the members' addresses once. So the members keep their addresses, and no
+// node joins after a member has moved.
 void Members::move_at_restart(size_t node) {
   if (!options_.restarts_elsewhere || run_.is_calm() || members_changed_ || nodes_.size() < 3)
     return;

@@ -294,7 +294,7 @@ bool Inspector::beyond_repair(PartitionId id, const std::vector<size_t>& nodes) 
   for (const raft::Replica* replica : replicas) {
     const raft::FaultyTail& tail = replica->tail();
     raft::Status status = replica->status();
-    // What its lost state held is committed: it comes from a state or a log that reaches as far.
+    // The lost state was committed, so another state or log must reach as far.
     if (status.stateless && std::none_of(replicas.begin(), replicas.end(), [&](auto* other) {
           raft::Status held = other->status();
           return !held.stateless && held.last.index >= status.base.index;

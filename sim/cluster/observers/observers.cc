@@ -34,7 +34,7 @@ class Observers::Watcher final : public node::Observer {
     for (ClusterListener* listener : all_.listeners_) listener->step(node_, replica);
     if (all_.options_.repartitions.on && replica.status().stateless)
       all_.lineage_.lost_state(node_, replica.group());
-    // It begins anew with less than it promised: what it may not do then shows in what it sends.
+    // The replica restarts with less than it promised. Its messages show any violation.
     if (all_.disks_[node_].forgot) return;
     size_t group = replica.group().value();
     if (group >= seen_.size()) seen_.resize(group + 1);
