@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "runtime/error.h"
+#include "runtime/varint.h"
 
 namespace kahuna::collections {
 
@@ -17,8 +18,7 @@ inline std::unexpected<Error> damaged() {
 }
 
 inline void add_varint(std::string& out, uint64_t number) {
-  for (; number >= 0x80; number >>= 7) out += static_cast<char>(number | 0x80);
-  out += static_cast<char>(number);
+  append_varint(out, number);
 }
 
 inline bool take_varint(std::string_view& in, uint64_t& number) {

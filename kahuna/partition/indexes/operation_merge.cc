@@ -5,6 +5,7 @@
 #include <map>
 
 #include "runtime/probe.h"
+#include "runtime/varint.h"
 
 namespace kahuna::partition {
 namespace {
@@ -31,11 +32,6 @@ OperationRow operation_of(const PackedNumbers& numbers, std::string_view body) {
                     .stamp = Watermark(reply_stamp),
                     .version = Timestamp(version),
                     .body = std::string(body)}};
-}
-
-void append_varint(std::string& bytes, uint64_t number) {
-  for (; number >= 0x80; number >>= 7) bytes.push_back(static_cast<char>(number | 0x80));
-  bytes.push_back(static_cast<char>(number));
 }
 
 std::optional<uint64_t> take_varint(std::string_view& bytes) {

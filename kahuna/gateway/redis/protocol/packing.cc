@@ -1,5 +1,7 @@
 #include "kahuna/gateway/redis/protocol/packing.h"
 
+#include "runtime/varint.h"
+
 namespace kahuna::gateway::redis {
 namespace {
 
@@ -10,8 +12,7 @@ constexpr int kPackedDepthMax = 256;
 }  // namespace
 
 Packer& Packer::number(uint64_t value) {
-  for (; value >= 0x80; value >>= 7) bytes.push_back(static_cast<char>(value | 0x80));
-  bytes.push_back(static_cast<char>(value));
+  append_varint(bytes, value);
   return *this;
 }
 
