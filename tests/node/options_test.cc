@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "kahuna/node/node.h"
+#include "tests/engine/model_disk.h"
 #include "tests/node/manual_host.h"
 
 namespace kahuna::node {
@@ -11,12 +12,14 @@ struct NoOffload final : Offload {
   void run(Callback<void()>, Callback<void()>) override { ADD_FAILURE(); }
 };
 
-// The error of a node started with these options; its host has no disk.
+// The error of a node started with these options.
 Error refusal(Options options) {
   node_test::ManualHost host;
   options.name = "n1";
   options.founders = {{"n1", {"127.0.0.1", 1}}};
   Error error(ErrorCode::kOk, "");
+  engine::ModelDisk disk(host);
+  host.host().disk = &disk;
   NoOffload offload;
   host.host().offload = &offload;
   auto node = Node::start(host.host(), std::move(options), [&](Error e) { error = std::move(e); });
