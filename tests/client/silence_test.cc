@@ -57,10 +57,12 @@ TEST_F(SilenceTest, ALinkThatWasSlowLongAgoHardlyDelaysTheAlarm) {
     pass(100);
     silence_.on_heard();
   }
-  ASSERT_EQ(alarms_, 1);
+  const int during_fault = alarms_;
   await_ping();
-  pass(560);
-  EXPECT_EQ(alarms_, 2);
+  pass(540);
+  EXPECT_EQ(alarms_, during_fault);
+  pass(20);
+  EXPECT_EQ(alarms_, during_fault + 1);
 }
 
 TEST_F(SilenceTest, ASlowLinkCausesOneAlarm) {
