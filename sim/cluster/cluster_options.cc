@@ -230,6 +230,11 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
   // (node::fitted()).
   options.raft.log_bytes_max =
       std::max<size_t>(options.raft.log_bytes_max, 16 * options.value_bytes_max);
+  if (options.engine == EngineKind::kRocks) {  // its flushes take wall time
+    constexpr size_t kFlushesPerSecond = 8;
+    options.flush_bytes = std::max<size_t>(
+        options.flush_bytes, workload.rate * workload.value_bytes_max / kFlushesPerSecond);
+  }
   options.flush_bytes = std::min<size_t>(options.flush_bytes, options.raft.log_bytes_max / 8);
   options.log_keep_bytes = std::min<size_t>(options.log_keep_bytes, options.raft.log_bytes_max / 8);
   // Small batches keep up with the clients.
