@@ -353,3 +353,12 @@ uint64_t RocksDatabase::memtables_waiting() {
 }
 
 }  // namespace kahuna::engine
+
+#ifdef __has_feature
+#if __has_feature(thread_sanitizer)
+// The library is not instrumented, so the sanitizer misses the atomics that publish a memtable's rows.
+extern "C" const char* __tsan_default_suppressions() {  // NOLINT
+  return "race:rocksdb::MemTable::Add\n";
+}
+#endif
+#endif
