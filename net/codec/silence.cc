@@ -35,8 +35,11 @@ void Silence::on_pong() {
   if (!sent) return;
   round_trips_ = {round_trips_[1], clock_.now() - *sent};
   measured_at_ = clock_.now();
-  if (round_trips_[1] <= round_trips_[0] * 2 + kWait) return;
-  // A second ping shows whether the link is slow, or the peer was paused.
+  const auto [before, last] = round_trips_;
+  const bool has_risen = last > before * 2 + kWait;
+  const bool is_falling = last > kOldRoundTripMax && before > last * 2;
+  if (!has_risen && !is_falling) return;
+  // Another ping shows whether the link is slow, or one of the two nodes was paused.
   pinged_at_ = clock_.now();
   hooks_.ping();
 }

@@ -65,6 +65,18 @@ TEST_F(SilenceTest, ALinkThatWasSlowLongAgoHardlyDelaysTheAlarm) {
   EXPECT_EQ(alarms_, during_fault + 1);
 }
 
+TEST_F(SilenceTest, TwoPausesInARowAreNoSlowLink) {
+  await_ping();
+  for (const int millis : {10'000, 1200, 1}) {
+    pass(millis);
+    silence_.on_pong();
+  }
+  const int during_pauses = alarms_;
+  await_ping();
+  pass(200);
+  EXPECT_EQ(alarms_, during_pauses + 1);
+}
+
 TEST_F(SilenceTest, ASlowLinkCausesOneAlarm) {
   await_ping();
   pass(400);
