@@ -9,7 +9,7 @@ namespace kahuna {
 
 // Every member of any cluster knows it. Commands carry a log time; those of level 1 do not.
 inline constexpr SemanticLevel kFirstSemanticLevel{2};
-inline constexpr SemanticLevel kCurrentSemanticLevel{10};  // the highest that this program knows
+inline constexpr SemanticLevel kCurrentSemanticLevel{11};  // the highest that this program knows
 
 // Commands and replies have bodies, versions are timestamps, and records have further fields.
 inline constexpr SemanticLevel kBodiesLevel{3};
@@ -45,5 +45,11 @@ inline constexpr SemanticLevel kSpacingLevel{9};           // T4 of kahuna/txn/t
 inline constexpr SemanticLevel kDeadlineShiftLevel{10};  // a merge records how deadlines moved
 // Transactions take automatic locks, and a commit may write a key repeatedly.
 inline constexpr SemanticLevel kQueueLevel{10};
+
+inline constexpr SemanticLevel kEvictionLevel{11};           // a quota evicts keys
+inline constexpr SemanticLevel kLargeTransactionsLevel{11};  // they are prepared in pieces
+inline constexpr SemanticLevel kLargeValuesLevel{11};        // Redis strings and elements in pages
+inline constexpr SemanticLevel kNotificationsLevel{11};      // shard channels, events of commands
+inline constexpr SemanticLevel kStreamsLevel{11};            // Redis streams
 
 }  // namespace kahuna
