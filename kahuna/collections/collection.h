@@ -22,7 +22,7 @@
 namespace kahuna::collections {
 
 // The numbers are stored.
-enum class Type : uint8_t { kString, kHash, kList, kSet, kSortedSet };
+enum class Type : uint8_t { kString, kHash, kList, kSet, kSortedSet, kStream };
 
 inline constexpr std::string_view kHashBegin{"\xff\0kahuna hash 1\0", 16};
 // A longer flat value becomes a tree.

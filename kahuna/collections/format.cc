@@ -13,7 +13,7 @@ namespace {
 using namespace std::string_view_literals;
 
 // By Type.
-constexpr std::array kTypeNames{"string"sv, "hash"sv, "list"sv, "set"sv, "zset"sv};
+constexpr std::array kTypeNames{"string"sv, "hash"sv, "list"sv, "set"sv, "zset"sv, "stream"sv};
 constexpr std::array kFlatBegins{""sv, kHashBegin, "\xff\0kahuna list 1\0"sv,
                                  "\xff\0kahuna set 1\0"sv, "\xff\0kahuna zset 1\0"sv};
 
@@ -45,7 +45,7 @@ bool take_flat(Type type, std::string_view& in, Element& element) {
 }
 
 size_t trees_of(Type type) {
-  return type == Type::kSortedSet ? 2 : 1;
+  return type == Type::kSortedSet || type == Type::kStream ? 2 : 1;
 }
 
 }  // namespace
@@ -54,6 +54,7 @@ Type type_of(std::string_view value) {
   if (!value.starts_with(partition::kCollectionBegin)) return Type::kString;
   constexpr size_t kTypeAt = partition::kTreeBegin.size() + kTreeIdBytes;
   const bool is_tree = value.starts_with(partition::kTreeBegin) && value.size() > kTypeAt;
+  if (is_tree && value[kTypeAt] == static_cast<char>(Type::kStream)) return Type::kStream;
   for (const Type type : {Type::kList, Type::kSet, Type::kSortedSet})
     if (is_tree ? value[kTypeAt] == static_cast<char>(type)
                 : value.starts_with(kFlatBegins[static_cast<size_t>(type)]))
@@ -122,6 +123,7 @@ std::string write_header(const Header& header) {
     add_varint(out, root.leaf_bytes);
     add_string(out, root.node);
   }
+  out += header.tail;
   return out;
 }
 
@@ -136,7 +138,7 @@ Result<Header> read_header(std::string_view value) {
       !take_little_endian(value, kTreeIdBytes, header.tree) ||
       !take_little_endian(value, 1, type) || type != static_cast<uint64_t>(header.type) ||
       !take_count(header.size) || !take_count(header.next_page) || !take_count(header.sequence) ||
-      header.size == 0 || header.next_page == 0)
+      (header.size == 0 && header.type != Type::kStream) || header.next_page == 0)
     return damaged();
   for (Root& root : std::span(header.roots).first(trees_of(header.type))) {
     if (!take_varint(value, root.height) || !take_count(root.leaf_bytes) ||
@@ -144,7 +146,8 @@ Result<Header> read_header(std::string_view value) {
       return damaged();
     root.node = bytes;
   }
-  if (!value.empty()) return damaged();
+  if (!value.empty() && header.type != Type::kStream) return damaged();
+  header.tail = value;
   return header;
 }
 

@@ -22,7 +22,8 @@ struct Header {
   uint64_t tree = 0;
   Type type = Type::kHash;
   uint64_t size = 0, next_page = 1, sequence = 0;
-  std::array<Root, 2> roots;  // the second is empty except in a sorted set
+  std::array<Root, 2> roots;  // the second is empty except in a sorted set or a stream
+  std::string tail = {};      // of a stream
 };
 std::string write_header(const Header& header);
 Result<Header> read_header(std::string_view value);

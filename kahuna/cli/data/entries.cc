@@ -76,7 +76,7 @@ Result<KeyEntry> entry_of(NamedFields fields, const Json& object, bool for_keysp
   if (for_keyspace && (fields.contains("redis_type") || fields.contains("redis_db")))
     return bad_entry("a keyspace holds no databases or collections of Redis");
   RETURN_IF_ERROR(read_redis_fields(fields, object, entry));
-  if (entry.elements.empty()) {
+  if (!entry.has_parts()) {
     ASSIGN_OR_RETURN(entry.value, bytes_named(fields, "value"));
   }
   RETURN_IF_ERROR(for_keyspace ? fit_for_keyspace(entry, console::trimmed(fields["lease"]))
@@ -252,7 +252,7 @@ std::string csv_cell(const std::string& text) {
 std::string csv_line(const KeyEntry& entry) {
   const std::string ttl = entry.ttl_ms > 0 ? std::to_string(entry.ttl_ms) : "";
   if (const auto [database, key] = partition::split_database(entry.key);
-      database != 0 || !entry.elements.empty()) {
+      database != 0 || entry.has_parts()) {
     std::string json = json_line(entry);
     json.pop_back();
     return fmt::format("{},{},,json\n", is_plain_cell(key) ? csv_cell(std::string(key)) : "",
@@ -270,7 +270,7 @@ std::string json_line(const KeyEntry& entry) {
   const auto [database, key] = partition::split_database(entry.key);
   out.text_or_bytes("key", key);
   if (database != 0) out.number("redis_db", database);
-  if (entry.elements.empty())
+  if (!entry.has_parts())
     out.text_or_bytes("value", entry.value);
   else
     add_elements(out, entry);

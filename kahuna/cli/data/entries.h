@@ -1,12 +1,14 @@
 // Keys and values as JSON Lines and as CSV (RFC 4180). docs/backup.md describes both.
 #pragma once
 
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "kahuna/collections/collection.h"
+#include "kahuna/collections/whole_stream.h"
 #include "runtime/error.h"
 
 namespace kahuna::cli {
@@ -19,6 +21,9 @@ struct KeyEntry {
   // A collection of Redis has its elements in place of a value. `key` has the prefix of its database.
   collections::Type type = collections::Type::kString;
   std::vector<collections::Item> elements = {};
+  std::shared_ptr<const collections::WholeStream> stream = {};  // in place of the elements
+
+  bool has_parts() const { return stream || !elements.empty(); }
 };
 
 inline constexpr std::string_view kCsvHeader = "key,value,ttl_ms,encoding\n";

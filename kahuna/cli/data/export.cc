@@ -96,7 +96,8 @@ class Export final : public Verb {
                        static_cast<uint64_t>(found[i]->ttl.value_or(Duration()).millis())};
         if (partition::tree_of(entry.value)) pager.keep(page.at);
         // Any other bytes, such as the stub of an unfinished import, are exported as they are.
-        if (collections::size_of(entry.value) > 0)
+        if (collections::size_of(entry.value) > 0 ||
+            collections::type_of(entry.value) == collections::Type::kStream)
           RETURN_IF_ERROR(read_collection(world, client, page.at, entry));
         text += format_ == "csv" ? csv_line(entry) : json_line(entry);
       }
@@ -195,7 +196,7 @@ class Import final : public Verb {
     const auto writer = std::make_shared<BatchWriter>(client);
     size_t written = 0;
     while (!left.empty()) {
-      if (!left.front().elements.empty()) {
+      if (left.front().has_parts()) {
         const Result<bool> done = write_collection(world, client, left.front(), if_absent_);
         if (!done) return fail(stopped_in(left.first(1), done.error()));
         written += *done ? 1 : 0;
@@ -205,7 +206,7 @@ class Import final : public Verb {
       std::vector<client::BatchedWrite> writes;
       size_t bytes = 0;
       for (const KeyEntry& entry : left.first(std::min(left.size(), BatchWriter::kGatheredKeys))) {
-        if (!entry.elements.empty()) break;
+        if (entry.has_parts()) break;
         writes.push_back({entry.key, entry.value, entry.ttl_ms, if_absent_});
         bytes += entry.key.size() + entry.value.size();
         if (bytes >= BatchWriter::kGatheredBytes) break;

@@ -60,6 +60,7 @@ class LoadedPages final : public MemoryPages {
 };
 
 Result<std::string> build(MemoryPages& storage, const KeyEntry& entry) {
+  if (entry.stream) return collections::write_stream(storage, entry.key, *entry.stream);
   ASSIGN_OR_RETURN(Collection all, Collection::open(storage, entry.key, entry.type));
   for (const collections::Item& item : entry.elements) RETURN_IF_ERROR(all.put(item.view()));
   return all.save();
@@ -98,6 +99,11 @@ Result<> put_pages(World& world, client::Client& client, const std::string& key,
 Result<> read_collection(World& world, client::Client& client, Timestamp at, KeyEntry& entry) {
   LoadedPages storage(world, client, at);
   entry.type = collections::type_of(entry.value);
+  if (entry.type == collections::Type::kStream) {
+    ASSIGN_OR_RETURN(auto whole, read_stream(storage, entry.key, std::exchange(entry.value, {})));
+    entry.stream = std::make_shared<const collections::WholeStream>(std::move(whole));
+    return {};
+  }
   ASSIGN_OR_RETURN(Collection all, Collection::open(storage, entry.key, entry.type,
                                                     std::exchange(entry.value, {})));
   ASSIGN_OR_RETURN(entry.elements, all.items());
