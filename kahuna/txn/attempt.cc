@@ -154,6 +154,9 @@ void Attempt::patch(std::string_view page, std::string patch) {
   constexpr uint8_t kEnds = 3;
   state_->write(page, {.value = std::move(patch), .keeps = kEnds});
 }
+void Attempt::set_events(std::string_view key, std::string events) {
+  state_->writes.find(key)->second.events = std::move(events);
+}
 void Attempt::remove(std::string_view key) {
   state_->write(key, {});
 }

@@ -151,6 +151,8 @@ class Attempt {
   void extend(std::string_view key, std::optional<Duration> ttl);
   // Changes a page of a collection (partition/state/pages.h).
   void patch(std::string_view page, std::string patch);
+  // Sets the `events` (schemas/keys.fbs) of a key that it has written once.
+  void set_events(std::string_view key, std::string events);
 
   // The writes so far keep revisions of their own if their keys are written again. Needs level 10.
   void keep_writes();

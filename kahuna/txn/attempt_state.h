@@ -65,6 +65,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     std::optional<Duration> ttl;
     uint8_t keeps = 0;  // partition::Keeps
     uint64_t unit = 0;  // calls of keep_writes() before it
+    std::string events;
   };
   RequestSender& sender;
   const TransactionOptions options;
@@ -384,10 +385,10 @@ struct Attempt::State : std::enable_shared_from_this<State> {
         bool follows = false;
         const auto add = [&](const Write& each) {
           const auto value = each.value ? bytes_in(builder, *each.value) : 0;
-          all_writes.push_back(CreateWrite(builder, name, value, !each.value,
-                                           ttl_millis_of(each.ttl), since.at.value(),
-                                           since.revision, each.keeps, options.flushable,
-                                           since.identity, std::exchange(follows, true)));
+          all_writes.push_back(CreateWrite(
+              builder, name, value, !each.value, ttl_millis_of(each.ttl), since.at.value(),
+              since.revision, each.keeps, options.flushable, since.identity,
+              std::exchange(follows, true), bytes_in(builder, each.events)));
         };
         for (auto [kept, end] = kept_writes.equal_range(key); kept != end; ++kept)
           add(kept->second);

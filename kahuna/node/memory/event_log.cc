@@ -125,11 +125,7 @@ void EventLog::add(PartitionId partition, Index entry, const partition::StateMac
     if (watchers_.empty()) continue;
     if (const auto exact = keys_.find(event.key); exact != keys_.end())
       concern(exact->second, partition, entry);
-    if (const auto names = prefixes_.find(partition::kDatabasePrefix.size());
-        names != prefixes_.end() && what != What::kPut)
-      if (const auto databases = names->second.find(partition::kDatabasePrefix);
-          databases != names->second.end())
-        concern(databases->second, partition, entry);
+    concern_databases(partition, event);
     if (event.key.starts_with(partition::kReservedPrefix)) continue;
     for (const auto& [length, names] : prefixes_) {
       if (length > event.key.size()) break;
@@ -137,7 +133,27 @@ void EventLog::add(PartitionId partition, Index entry, const partition::StateMac
         concern(prefix->second, partition, entry);
     }
   }
+  for (const auto& noted : state.noted()) add_noted(partition, log, noted);
   if (bytes_ > bytes_max_) make_room();
+}
+
+void EventLog::add_noted(PartitionId partition, Log& log,
+                         const partition::StateMachine::Noted& noted) {
+  if (partition::split_database(noted.key).key.starts_with(partition::kReservedPrefix)) return;
+  const Payload key{std::string_view(noted.key)}, events{std::string_view(noted.events)};
+  append(log, {log.last, What::kNoted, events, key, key.text(), events.text(), {}, noted.version});
+  log.unstored_bytes += log.events.back().bytes;
+  concern_databases(partition, log.events.back());
+}
+
+void EventLog::concern_databases(PartitionId partition, const Event& event) {
+  const auto names = prefixes_.find(partition::kDatabasePrefix.size());
+  if (names == prefixes_.end()) return;
+  const auto ids = names->second.find(partition::kDatabasePrefix);
+  const auto wants_puts = [this](uint64_t id) { return watchers_.at(id).query.wants_puts; };
+  if (ids != names->second.end() &&
+      (event.what != What::kPut || std::ranges::any_of(ids->second, wants_puts)))
+    concern(ids->second, partition, event.index);
 }
 
 [[gnu::flatten]] void EventLog::append(Log& log, Event&& event) {
@@ -195,8 +211,8 @@ void EventLog::notify_watchers() {
 bool EventLog::matches(const WatchQuery& query, const Event& event) {
   // A lagging replica applies such an event after the watch has begun.
   if (event.version <= query.from) return false;
-  if (query.spans_databases()) return event.what != What::kPut;
-  if (event.key.starts_with(partition::kReservedPrefix)) return false;
+  if (query.spans_databases()) return event.what != What::kPut || query.wants_puts;
+  if (event.what == What::kNoted || event.key.starts_with(partition::kReservedPrefix)) return false;
   return query.prefix ? event.key.starts_with(query.key) : event.key == query.key;
 }
 
@@ -291,7 +307,10 @@ std::string EventLog::encode(const WatchQuery& query, const Found& found) {
     for (const auto& [partition, event] : found.events) {
       const auto key = bytes(event->key);
       flatbuffers::Offset<flatbuffers::Vector<uint8_t>> value;
-      if (event->what == What::kPut) value = bytes(event->value);
+      if (event->what == What::kPut && query.spans_databases())
+        value = bytes(event->value.substr(0, partition::kCollectionBegin.size()));
+      else if (event->what == What::kPut || event->what == What::kNoted)
+        value = bytes(event->value);
       all.push_back(watch::CreateEvent(builder, watch::What(event->what), key, value,
                                        event->revision.value(), event->version.value(),
                                        partition.value(), event->index.value()));

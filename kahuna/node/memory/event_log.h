@@ -35,7 +35,8 @@ namespace kahuna::node {
 struct WatchQuery {
   std::string key;
   bool prefix = false;
-  // It watches the keys of all databases, and gets deletions and expiries only.
+  bool wants_puts = false;  // with spans_databases()
+  // It watches the keys of all databases, and gets deletions, expiries and noted events.
   bool spans_databases() const { return prefix && key == partition::kDatabasePrefix; }
   struct Part {
     // The entry that another partition waits for (EVL4); 0: the partition is watched for itself.
@@ -95,7 +96,7 @@ class EventLog {
   bool waive_budget(PartitionId partition);
 
  private:
-  enum class What : uint8_t { kPut, kDelete, kExpire };  // as in the schema
+  enum class What : uint8_t { kPut, kDelete, kExpire, kNoted };  // as in the schema
   struct Event {
     Index index;
     What what;
@@ -167,6 +168,9 @@ class EventLog {
   bool take_budget(size_t bytes);
   Ids watchers_of(PartitionId partition) const;
   void concern(const Ids& watchers, PartitionId partition, Index entry);
+  // Concerns the watchers of all databases.
+  void concern_databases(PartitionId partition, const Event& event);
+  void add_noted(PartitionId partition, Log& log, const partition::StateMachine::Noted& noted);
   void index(uint64_t id, const WatchQuery& query);
   void unindex(uint64_t id, const WatchQuery& query);
   void answer(uint64_t id);

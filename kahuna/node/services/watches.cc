@@ -61,7 +61,7 @@ Request leg_request(const WatchQuery& query, uint64_t round,
     const auto positions = position_list(query.positions);
     return watch::CreateWatchDirect(builder, query.prefix, parts ? &positions : nullptr,
                                     query.from.value(), static_cast<uint64_t>(wait.millis()), parts,
-                                    round);
+                                    round, query.wants_puts);
   });
   return request;
 }
@@ -218,6 +218,7 @@ void Watches::serve(Request&& request, Done done) {
   auto poll = std::make_shared<Poll>();
   poll->query = {.key = request.command.key,
                  .prefix = wanted.prefix(),
+                 .wants_puts = wanted.puts(),
                  .positions = position_map(wanted.positions()),
                  .from = Timestamp(wanted.from())};
   poll->until = host_.clock->now() + wait;

@@ -51,6 +51,7 @@ struct Coordinator::Work {
     bool flushable = false;
     uint64_t identity = 0;
     bool follows = false;
+    std::string_view events;
   };
   std::optional<Body<txn::Transaction>> transaction;
   OperationId id;  // of this run
@@ -86,7 +87,8 @@ struct Coordinator::Work {
         const auto key = bytes_in(builder, write->key), value = bytes_in(builder, write->value);
         list.push_back(txn::CreateWrite(builder, key, value, write->deletes, write->ttl_ms,
                                         write->at.value(), write->revision, write->keeps,
-                                        write->flushable, write->identity, write->follows));
+                                        write->flushable, write->identity, write->follows,
+                                        bytes_in(builder, write->events)));
       }
       flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<txn::Key>>> names;
       if (has_anchor) {
@@ -155,7 +157,8 @@ Result<> Coordinator::read(const Request& request, Work& work) {
                            .revision = write->revision(),
                            .flushable = write->flushable(),
                            .identity = write->identity(),
-                           .follows = write->follows()});
+                           .follows = write->follows(),
+                           .events = view_of(write->events())});
   for (const txn::StoredReceipt* receipt : all((*body)->receipts()))
     if (const txn::Id* id = receipt->id())
       work.receipts.push_back(

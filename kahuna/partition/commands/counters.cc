@@ -7,6 +7,7 @@
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/counters_generated.h"
+#include "schemas/tables.h"
 
 namespace kahuna::partition {
 namespace {
@@ -48,6 +49,7 @@ Result<Reply> apply_add(const CommandView& command, Change& change) {
   Fields fields = found->alive ? found->fields : Fields();
   fields.type = type_written((*body)->flushable(), change);
   reply.revision = change.put_copy(change.position(), *found, std::to_string(sum), fields);
+  if ((*body)->events()) change.note_events(change.position(), view_of((*body)->events()));
   reply.version = change.version();
   reply.body = make_body([sum](auto& builder) { return counters::CreateAdded(builder, sum); });
   return reply;

@@ -27,7 +27,9 @@ Result<Reply> apply_extend(const CommandView& command, Change& change) {
   Reply reply{
       .outcome = Outcome::kNotFound, .revision = found->revision, .version = found->version};
   if (!found->alive) return reply;
-  const uint64_t ttl_ms = (*Body<keys::Extend>::read(command.body))->ttl_ms();
+  const auto body = Body<keys::Extend>::read(command.body);
+  const uint64_t ttl_ms = (*body)->ttl_ms();
+  if ((*body)->events()) change.note_events(change.position(), view_of((*body)->events()));
   Fields fields = found->fields;
   fields.deadline = ttl_ms > 0 ? deadline_of(ttl_ms, change) : LogTime();
   if (MUTANT(extension_only_shortens) && found->fields.deadline && fields.deadline)

@@ -9,6 +9,7 @@
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "schemas/table_writer.h"
+#include "schemas/tables.h"
 
 namespace kahuna::partition {
 namespace {
@@ -62,6 +63,8 @@ Result<Reply> put(const CommandView& command, Change& change, const keys::Put* o
     fields.lease = options->lease();
   }
   if (options && options->ttl_ms() > 0) fields.deadline = deadline_of(options->ttl_ms(), change);
+  if (options && options->events())
+    change.note_events(change.position(), view_of(options->events()));
   return done(change.put(change.position(), *found, command.value, fields), change);
 }
 

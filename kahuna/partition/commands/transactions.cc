@@ -293,6 +293,8 @@ void remember_all(const std::vector<const txn::StoredReceipt*>& receipts, Timest
 Result<> write_intent(Change& change, const std::string& position, const Intent& intent) {
   RETURN_IF_ERROR(write(change, position, intent.value, intent.deletes, intent.ttl_ms, intent.keeps,
                         intent.flushable));
+  if (!intent.events.empty() && !MUTANT(intent_loses_its_events))
+    change.note_events(position, intent.events);
   for (const LaterWrite& each : intent.later) {
     SOMETIMES(intent_has_several_writes);
     if (MUTANT(intent_loses_later_writes)) break;
@@ -464,6 +466,7 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
     if (its->follows() && command.level >= kQueueLevel) change.keep_earlier_writes();
     RETURN_IF_ERROR(write(change, position_of(view_of(its->key())), view_of(its->value()),
                           its->deletes(), its->ttl_ms(), Keeps(its->keeps()), its->flushable()));
+    if (its->events()) change.note_events(position_of(view_of(its->key())), view_of(its->events()));
   }
   remember_all(receipts, change.version(), change);
   ASSIGN_OR_RETURN(const std::vector<StepResult> results, carry_out(steps, change));
@@ -541,6 +544,8 @@ Result<Reply> apply_prepare(const CommandView& command, Change& change) {
                   .keeps = is_patch ? Keeps::kNothing : Keeps(write->keeps()),
                   .value = text_of(write->value()),
                   .flushable = type_written(write->flushable(), change) != 0};
+    if (write->events() && change.level() >= kNotificationsLevel)
+      intent.events = view_of(write->events());
     if (is_patch) {
       ASSIGN_OR_RETURN(const Head* found, change.newest(position));
       intent.value = patched(found->value, intent.value);

@@ -25,7 +25,7 @@ OperationId id_of(const txn::Id* id) {
 std::string encode(const Intent& intent, std::string_view key) {
   return make_body([&](auto& builder) {
     const auto anchor = bytes_in(builder, intent.anchor), its_key = bytes_in(builder, key),
-               value = bytes_in(builder, intent.value);
+               value = bytes_in(builder, intent.value), events = bytes_in(builder, intent.events);
     std::vector<flatbuffers::Offset<txn::Write>> later;
     later.reserve(intent.later.size());
     for (const LaterWrite& each : intent.later)
@@ -35,7 +35,7 @@ std::string encode(const Intent& intent, std::string_view key) {
     return txn::CreateIntent(builder, &id, anchor, intent.age.value(), its_key,
                              intent.since.value(), intent.version.value(), value, intent.deletes,
                              intent.ttl_ms, static_cast<uint8_t>(intent.keeps), intent.flushable,
-                             later.empty() ? 0 : builder.CreateVector(later));
+                             later.empty() ? 0 : builder.CreateVector(later), events);
   });
 }
 
@@ -98,7 +98,8 @@ Result<> Transactions::load(engine::Engine& engine, const Descriptor& descriptor
                                            .keeps = Keeps(intent.keeps()),
                                            .value = text_of(intent.value()),
                                            .flushable = intent.flushable(),
-                                           .later = std::move(later)});
+                                           .later = std::move(later),
+                                           .events = text_of(intent.events())});
     return true;
   }));
   const auto [first, last] = range(RowKind::kTransaction);
@@ -227,6 +228,7 @@ void Transactions::digest(Hash128& hash) const {
 std::string encode_intent_owner(std::string_view position, const Intent& intent) {
   Intent named = intent;
   named.value.clear();
+  named.events.clear();
   return encode(named, key_of(position));
 }
 

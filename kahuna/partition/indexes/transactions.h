@@ -78,6 +78,7 @@ struct Intent {
   std::string value;
   bool flushable = false;
   std::vector<LaterWrite> later;
+  std::string events;  // as in keys.Put
   // Its commit time, once this replica has proposed its resolution; else 0. It is not stored, and no
   // command depends on it. Only a plain put gets one: the fields of other writes depend on the entry.
   Timestamp commit;

@@ -36,6 +36,10 @@ class StateMachine::Applying final : public Change {
   Term term() const override { return entry_.term; }
   SemanticLevel level() const override { return state_.level; }
   void keep_earlier_writes() override { ++ordinal_; }
+  void note_events(std::string_view at, std::string_view events) override {
+    if (level() >= kNotificationsLevel)
+      state_.noted.push_back({key_of(at), std::string(events), version()});
+  }
   Seen seen(std::string_view at, const Head& head) const override { return state_.seen(at, head); }
   Revision put(std::string_view at, const Head& found, std::string_view value,
                const Fields& fields) override {

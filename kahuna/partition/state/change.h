@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/lease.h"
 #include "kahuna/partition/indexes/head_cache.h"
 #include "kahuna/partition/indexes/scan.h"
@@ -48,6 +49,8 @@ class Change {
   virtual Revision remove(std::string_view position, const Head& found, bool expired) = 0;
   // Leaves no tombstone, so the key starts again. Snapshots below `horizon` become unreadable.
   virtual void forget(std::string_view position, const Head& found, Timestamp horizon) = 0;
+  // Adds to StateMachine::noted(), from level 11 on.
+  virtual void note_events(std::string_view position, std::string_view events) = 0;
 
   // The revision of the next write there. An unknown lock starts above all forgotten locks.
   virtual Revision next_revision(std::string_view position, const Head& found) const = 0;

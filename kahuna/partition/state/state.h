@@ -71,6 +71,7 @@ struct StateMachine::State {
   std::vector<Changed> changed;
   size_t changes = 0;
   Changed& add_change(std::string_view position, const Head& before, const Head& after);
+  std::vector<Noted> noted;
   void clear_changes();
   StateRow saved_state;
   raft::LogPosition applied;              // index 0 = the engine has no applied index of this group

@@ -198,6 +198,7 @@ void StateMachine::State::clear_changes() {
   constexpr size_t kKept = 8;
   while (changes > 0) changed[--changes].holder = {};
   if (changed.size() > kKept) changed.resize(kKept);
+  if (!noted.empty()) noted = std::vector<Noted>();
 }
 
 std::optional<Reply> StateMachine::State::known(const OperationId& id) {
@@ -529,6 +530,9 @@ SemanticLevel StateMachine::level() const {
 }
 std::span<const StateMachine::Changed> StateMachine::changed() const {
   return {state_->changed.data(), state_->changes};
+}
+std::span<const StateMachine::Noted> StateMachine::noted() const {
+  return state_->noted;
 }
 raft::LogPosition StateMachine::applied() const {
   return state_->applied;

@@ -161,6 +161,12 @@ class StateMachine {
     std::string_view key;  // in `holder`; empty: only `position` has it
   };
   std::span<const Changed> changed() const;
+  // Likewise the `events` of its writes (schemas/keys.fbs), also of those that have changed nothing.
+  struct Noted {
+    std::string key, events;
+    Timestamp version;
+  };
+  std::span<const Noted> noted() const;
 
   // Saving: collect() adds to `batch` all that was applied since the last collect(), with the
   // applied mark: a restart from there replays the log behind it. A key written many times
