@@ -14,7 +14,7 @@ Timestamp Attempt::age() const {
   return state_->age;
 }
 const Restart& Attempt::restart() const {
-  if (state_->takes_automatic_locks() && state_->next.failures == 0)
+  if (state_->takes_automatic_locks() && state_->next.failures == 0 && !state_->next.is_reserved)
     state_->next.claims = state_->next_claims();
   return state_->next;
 }
@@ -34,7 +34,8 @@ bool Attempt::is_overtaken() const {
 void Attempt::look(std::string_view key, Callback<void(Result<Seen>)> done) {
   State& state = *state_;
   if (auto sound = state.check_bucket(key); !sound) return done(fail(std::move(sound.error())));
-  if (state.reads.size() >= state.options.keys_max)
+  if (state.reads.size() >= state.options.keys_max &&
+      !state.reads.contains({partition::position_of(key), {}}))
     return done(too_much("reads", state.options.keys_max, "keys and ranges"));
   if (state.options.locks && !state.holds(key)) {
     return lock(
@@ -227,8 +228,13 @@ void Attempt::commit(CommitAs how, Callback<void(Result<std::optional<Committed>
   } else {
     how.takes_place = false;
   }
-  const bool only_reads =
-      state.writes.empty() && !how.records_outcome && !state.expects && !how.takes_place;
+  const CommitSize size = state.commit_size();
+  // One request confirms only so many reads, and ends no reservation.
+  const bool confirms_in_pieces =
+      size.is_large() &&
+      (state.is_single_partition() || state.needs_confirmation() || state.restart.is_reserved);
+  const bool only_reads = state.writes.empty() && !how.records_outcome && !state.expects &&
+                          !how.takes_place && !confirms_in_pieces;
   // Its reads were not confirmed while it might still write.
   if (only_reads && state.is_single_partition() && !state.reads.empty())
     return state.read_single_partition(
@@ -245,7 +251,11 @@ void Attempt::commit(CommitAs how, Callback<void(Result<std::optional<Committed>
     state.release();
     return done(Committed{.version = state.at});
   }
-  if (state.writes.size() > state.options.keys_max)
+  const auto is_key = [](const auto& write) {
+    return partition::owner_of_page(write.first).empty();
+  };
+  if (state.writes.size() > state.options.keys_max &&
+      std::cmp_greater(std::ranges::count_if(state.writes, is_key), state.options.keys_max))
     return done(too_much("writes", state.options.keys_max, "keys"));
   if (state.bytes > state.options.bytes_max)
     return done(too_much("writes", state.options.bytes_max, "bytes"));
@@ -254,11 +264,9 @@ void Attempt::commit(CommitAs how, Callback<void(Result<std::optional<Committed>
                   .key = !how.anchor.empty()    ? how.anchor
                          : state.writes.empty() ? state.first_read
                                                 : state.anchor,
-                  .body = state.body(how),
                   .timeout = state.options.timeout};
   if (state.options.restarts) request.timeout = std::max(*request.timeout, kCommitTimeoutMin);
-  state.sender.ask(std::move(request), [its = state_,
-                                        done = std::move(done)](Result<Reply> reply) mutable {
+  auto on_reply = [its = state_, done = std::move(done)](Result<Reply> reply) mutable {
     // The commit released the locks where it wrote.
     if (reply && reply->done) {
       std::erase_if(its->locked, [&](const std::string& key) { return its->writes.contains(key); });
@@ -269,6 +277,8 @@ void Attempt::commit(CommitAs how, Callback<void(Result<std::optional<Committed>
     reply && !reply->done ? its->unlock() : its->release();
     if (!reply) return done(fail(std::move(reply.error())));
     if (!reply->done) {
+      if (!its->age) its->age = reply->age;
+      its->next.is_reserved = reply->age && its->commit_size().is_large();
       constexpr char kConflict = 4;  // partition::Verdict
       if (reply->body.starts_with(kConflict)) its->next.conflict = reply->body.substr(1);
       its->has_met_a_lock = reply->body == kLockedBody;
@@ -276,7 +286,15 @@ void Attempt::commit(CommitAs how, Callback<void(Result<std::optional<Committed>
     }
     done(Committed{
         .version = reply->version, .replayed = reply->replayed, .note = std::move(reply->body)});
-  });
+  };
+  for (const auto& [range, read] : state.reads)
+    if (!range.second.empty() && read.at != state.at)
+      state.earlier_ranges.emplace_back(range, read);
+  if (size.is_large() || how.in_pieces || FAULT_POINT(small_commit_goes_in_pieces))
+    return send_pieces(state.sender, std::move(request), state.pieces(std::move(how)),
+                       std::move(on_reply));
+  request.body = state.body(how, nullptr);
+  state.sender.ask(std::move(request), std::move(on_reply));
 }
 
 // --- in a fiber ---
@@ -308,8 +326,10 @@ Result<std::vector<Attempt::Seen>> Attempt::look_all(Suspend s,
   };
   const auto reads = std::make_shared<Reads>();
   reads->seen->resize(keys.size());
-  reads->pending.add(keys.size());
-  for (size_t i = 0; i < keys.size(); ++i)
+  constexpr size_t kAtOnce = 256;
+  for (size_t i = 0; i < keys.size() && reads->seen; ++i) {
+    if (i > 0 && i % kAtOnce == 0) reads->pending.wait(s);
+    reads->pending.add();
     look(keys[i], [reads, i](Result<Seen> seen) {
       if (reads->seen && seen)
         (*reads->seen)[i] = *std::move(seen);
@@ -317,6 +337,7 @@ Result<std::vector<Attempt::Seen>> Attempt::look_all(Suspend s,
         reads->seen = fail(std::move(seen.error()));
       reads->pending.done();
     });
+  }
   reads->pending.wait(s);
   return std::move(reads->seen);
 }

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "kahuna/txn/limits.h"
 #include "kahuna/txn/request_sender.h"
 #include "runtime/fiber.h"
 
@@ -33,9 +34,9 @@ struct TransactionOptions {
   bool locks = false;
   Duration timeout = Duration::seconds(5);  // of all attempts together; 300 seconds at most
   // Beyond these a write or a commit ends with kTooLarge. Servers have limits of their own.
-  size_t keys_max = 4096;              // written, and as many reads
-  size_t bytes_max = size_t{2} << 20;  // of keys and values written
-  int priority = 0;                    // accepted for compatibility; it has no effect
+  size_t keys_max = kKeysMax;    // written, and as many reads
+  size_t bytes_max = kBytesMax;  // of keys and values written
+  int priority = 0;              // accepted for compatibility; it has no effect
   // In one bucket or partition: a read does not check the earlier ones, so only commit() finds a conflict.
   bool checks_at_commit = false;
   // No attempt follows at once, so a failed commit requests no timestamp for its Restart.
@@ -62,6 +63,7 @@ struct CommitAs {
   // of the cluster's clock, which orders it among all transactions.
   bool takes_place = false;
   std::vector<Receipt> receipts = {};  // needs an anchor, and a write or records_outcome
+  bool in_pieces = false;  // even a small one, so that no later write shares its version
 };
 
 // Automatic locks (kahuna/node/transactions/README.md), by positions. A single key has no end.
@@ -77,7 +79,8 @@ struct Restart {
   Timestamp at;  // 0: the next attempt requests such a timestamp before its first read
   std::set<std::pair<std::string, std::string>> certain;  // reads that need no confirmation at `at`
   ClaimSet claims;
-  std::string conflict;  // the key of the last conflict, if it is known
+  std::string conflict;      // the key of the last conflict, if it is known
+  bool is_reserved = false;  // the leaders keep its keys, so it needs no claims
 };
 
 // The reads of an attempt without locks or a bucket. With them another Attempt continues it, such as on another node.
@@ -198,7 +201,7 @@ class Attempt {
   Result<> lock_bucket(Suspend s, std::string_view bucket, std::string_view from,
                        std::string_view to, LockMode how = LockMode::kExclusive);
   Result<Seen> look(Suspend s, std::string_view key);
-  // Reads them at once.
+  // Reads many of them at once.
   Result<std::vector<Seen>> look_all(Suspend s, const std::vector<std::string_view>& keys);
   Result<std::optional<Committed>> commit(Suspend s, CommitAs how);
   Result<std::optional<Committed>> commit(Suspend s) { return commit(s, {}); }

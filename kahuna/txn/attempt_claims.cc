@@ -4,8 +4,9 @@
 namespace kahuna::txn {
 
 void Attempt::State::send_read(Request request, Callback<void(Result<Reply>)> done) {
-  // A read with an age aborts younger transactions. Only explicit locks need that against deadlock.
-  if (!takes_automatic_locks()) request.age = age;
+  // A read with an age aborts younger transactions. Only explicit locks and reservations need
+  // that against deadlock.
+  if (!takes_automatic_locks() || restart.is_reserved) request.age = age;
   if (!options.queues) return sender.ask(std::move(request), std::move(done));
   std::optional<std::set<Range>> earlier = add_queue(request);
   ++reads_open;
@@ -25,7 +26,7 @@ void Attempt::State::send_read(Request request, Callback<void(Result<Reply>)> do
 }
 
 std::optional<std::set<Attempt::State::Range>> Attempt::State::add_queue(Request& request) const {
-  if (!takes_automatic_locks() || request.limit > 0 || reads_open > 0 ||
+  if (!takes_automatic_locks() || request.limit > 0 || reads_open > 0 || restart.is_reserved ||
       reads.size() > kQueuedReadsMax || !restart.certain.empty())
     return std::nullopt;
   const Range range{partition::position_of(request.key), {}};

@@ -10,6 +10,7 @@
 #include "kahuna/partition/format/position.h"
 #include "kahuna/txn/attempt.h"
 #include "kahuna/txn/receipts.h"
+#include "kahuna/txn/upload.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -75,7 +76,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   bool has_conflict = false;                   // it has seen that it cannot be committed
   bool expects = false;                        // a condition is checked at commit
   uint64_t session = 0;                        // of its locks
-  std::vector<std::string> locked;             // keys inside its locks
+  std::set<std::string, std::less<>> locked;   // keys inside its locks
   std::map<Range, std::string> locked_ranges;  // each with a key of its bucket
   std::string first_read;
   bool has_snapshot = false;  // a read at a time was sent
@@ -86,6 +87,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   Restart restart, next;      // from the attempt before, and for the next one
   bool is_uncertain = false;  // a read may show a write that was applied after `at` was issued
   std::map<Range, Read> reads;
+  std::vector<std::pair<Range, Read>> earlier_ranges;  // at the commit: those read before `at`
   std::map<std::pair<std::string, uint64_t>, Revision> fences;  // by position and identity
   std::map<std::string, Write, std::less<>> writes;
   std::multimap<std::string, Write> kept_writes;  // in their order, before those of `writes`
@@ -164,7 +166,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
             self->has_conflict = true;
             return done(conflict_error());
           }
-          self->locked.push_back(key);
+          self->locked.insert(key);
           self->on_locked();
           done({});
         });
@@ -192,12 +194,14 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     return conflict_error();
   }
   // A write there depends on the first read of the key, perhaps in a range.
-  Read read_of(const std::string& position) const {
-    const auto read = reads.find({position, {}});
+  Read read_of(std::string its_position) const {
+    const Range key{std::move(its_position), {}};
+    const std::string& position = key.first;
+    const auto read = reads.find(key);
     if (read != reads.end()) return read->second;
     if (is_single_partition()) return {};
     Read first{.at = at};
-    for (const auto& [range, its] : reads)
+    for (const auto& [range, its] : earlier_ranges)
       if (range.first <= position && position < range.second && (!first.at || its.at < first.at))
         first.at = its.at;
     return first;
@@ -273,9 +277,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     for (Callback<void()>& each : std::exchange(waiting, {})) each();
   }
 
-  bool holds(std::string_view key) const {
-    return std::find(locked.begin(), locked.end(), key) != locked.end();
-  }
+  bool holds(std::string_view key) const { return locked.contains(key); }
   void look(const std::string& key, Callback<void(Result<Seen>)> done);
 
   void write(std::string_view key, Write write) {
@@ -301,19 +303,9 @@ struct Attempt::State : std::enable_shared_from_this<State> {
                                          "' alone; '" + std::string(key) + "' is not there");
   }
 
-  auto put_reads(flatbuffers::FlatBufferBuilder& builder, bool of_commit = false) const {
-    std::vector<flatbuffers::Offset<txn::Read>> all;
-    const bool only_expected = of_commit && !validates_reads();
-    if (of_commit)
-      for (const auto& [hold, newest] : fences)
-        all.push_back(CreateRead(builder, bytes_in(builder, hold.first), 0, kLatest.value(),
-                                 newest.value(), false, 0, hold.second));
-    for (const auto& [range, read] : reads) {
-      if (only_expected && read.at != kLatest) continue;
-      const auto from = bytes_in(builder, range.first), to = bytes_in(builder, range.second);
-      all.push_back(CreateRead(builder, from, to, read.at.value(), read.revision,
-                               read.sum.has_value(), read.sum.value_or(0), read.identity));
-    }
+  auto put_reads(flatbuffers::FlatBufferBuilder& builder) const {
+    ReadList all;
+    for (const auto& [range, read] : reads) all.push_back(put_read(builder, range, read));
     return builder.CreateVector(all);
   }
   // Reads the newest value of a key, or nothing, and checks that all earlier reads still hold.
@@ -372,35 +364,20 @@ struct Attempt::State : std::enable_shared_from_this<State> {
            is_single_partition();
   }
 
-  std::string body(const CommitAs& how) const {
-    return make_body([&, this](auto& builder) {
-      flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<txn::Read>>> its_reads;
-      if (validates_reads() || expects) its_reads = put_reads(builder, /*of_commit=*/true);
-      std::vector<flatbuffers::Offset<txn::Write>> all_writes;
-      std::string position;
-      for (const auto& [key, write] : writes) {
-        const auto name = bytes_in(builder, key);
-        partition::assign_position(key, position);
-        const Read since = read_of(position);
-        bool follows = false;
-        const auto add = [&](const Write& each) {
-          const auto value = each.value ? bytes_in(builder, *each.value) : 0;
-          all_writes.push_back(CreateWrite(
-              builder, name, value, !each.value, ttl_millis_of(each.ttl), since.at.value(),
-              since.revision, each.keeps, options.flushable, since.identity,
-              std::exchange(follows, true), bytes_in(builder, each.events)));
-        };
-        for (auto [kept, end] = kept_writes.equal_range(key); kept != end; ++kept)
-          add(kept->second);
-        add(write);
-      }
-      const auto its_writes = builder.CreateVector(all_writes);
-      const auto receipts = put_receipts(builder, how.receipts);
-      return CreateTransaction(builder, age.value(), its_reads, its_writes, 0, 0, 0, session,
-                               bytes_in(builder, how.note), how.records_outcome, receipts,
-                               takes_automatic_locks());
-    });
-  }
+  bool is_validated(const Read& read) const { return validates_reads() || read.at == kLatest; }
+
+  // attempt_body.cc
+  using ReadList = std::vector<flatbuffers::Offset<txn::Read>>;
+  using WriteList = std::vector<flatbuffers::Offset<txn::Write>>;
+  static flatbuffers::Offset<txn::Read> put_read(flatbuffers::FlatBufferBuilder& builder,
+                                                 const Range& range, const Read& read);
+  void put_fences(flatbuffers::FlatBufferBuilder& builder, ReadList& list) const;
+  void put_writes(flatbuffers::FlatBufferBuilder& builder, const std::string& key,
+                  const Write& last, WriteList& list) const;
+  // With an upload it has no reads and writes.
+  std::string body(const CommitAs& how, const Upload* upload) const;
+  CommitSize commit_size() const;
+  CommitPieces pieces(CommitAs how);
 };
 
 }  // namespace kahuna::txn

@@ -1,4 +1,4 @@
-// Encodes the receipts of a transaction.
+// Encodes and decodes the receipts of a transaction.
 #pragma once
 
 #include <span>
@@ -19,6 +19,15 @@ inline flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<StoredReceipt
     list.push_back(CreateStoredReceipt(builder, &id, bytes_in(builder, note)));
   }
   return builder.CreateVector(list);
+}
+
+inline std::vector<Receipt> receipts_of(const Transaction& transaction) {
+  std::vector<Receipt> receipts;
+  for (const StoredReceipt* receipt : all(transaction.receipts()))
+    if (const Id* id = receipt->id())
+      receipts.push_back(
+          {{id->client(), id->sequence(), Watermark(id->birth())}, text_of(receipt->note())});
+  return receipts;
 }
 
 }  // namespace kahuna::txn

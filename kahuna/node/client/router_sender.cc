@@ -52,6 +52,7 @@ Request request_of(txn::Request request) {
 
 void RouterSender::ask(txn::Request request, Callback<void(Result<txn::Reply>)> done) {
   const bool writes = request.writes;
+  const Time deadline = deadline_ + request.waits;
   Request sent = request_of(std::move(request));
   const bool takes_numbers =
       sent.command.kind == partition::kSequenceNext || MUTANT(script_runs_under_new_ids);
@@ -65,7 +66,7 @@ void RouterSender::ask(txn::Request request, Callback<void(Result<txn::Reply>)> 
   auto on_response = [done = std::move(done)](Response&& response) mutable {
     done(reply_of(std::move(response)));
   };
-  router_.send(std::move(sent), deadline_, std::move(on_response), charge);
+  router_.send(std::move(sent), deadline, std::move(on_response), charge);
 }
 
 }  // namespace kahuna::node

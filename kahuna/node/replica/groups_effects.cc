@@ -108,7 +108,7 @@ void Groups::on_flushed() {
   lifecycle_.finish_installs();
 }
 
-// The cache of keys gets the memory that the exactly-once records leave.
+// The cache of keys gets the memory that the exactly-once records and the intents leave.
 void Groups::size_cache() {
   size_t taken = 0;
   for (const auto& group : groups_) taken += group->state.operation_bytes();

@@ -231,8 +231,11 @@ void Maintenance::check_transactions() {
       if (now > record.since.value() + (decided ? kDecidedMs : kUndecidedMs))
         report({}, {.id = record.id, .anchor = record.anchor, .age = record.age});
     }
+    std::set<partition::TransactionName> seen;
     for (const auto& [position, intent] : transactions.intents())
-      if (now > intent.since.value() + kUndecidedMs) report(position, intent);
+      if (now > intent.since.value() + kUndecidedMs &&
+          seen.insert(partition::name_of(intent.id)).second)
+        report(position, intent);
   }
   if (more) check_transactions_soon();
 }

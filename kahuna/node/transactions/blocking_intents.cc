@@ -11,20 +11,6 @@ namespace kahuna::node {
 
 using partition::Verdict;
 
-namespace {
-
-bool has_lost_its_coordinator(Suspend s, Router& router, const TxnRef& txn, Time deadline) {
-  if (MUTANT(orphaned_intents_are_awaited)) return false;
-  const txn::Id id = txn_id_of(txn.id);
-  Request request =
-      txn_request(partition::kTxnShow, txn.id, txn.anchor,
-                  make_body([&](auto& builder) { return txn::CreateShow(builder, &id); }));
-  request.limit = kShowOrphan;
-  return router.call(s, std::move(request), deadline).value == kOrphaned;
-}
-
-}  // namespace
-
 bool BlockingIntents::wait_for(std::string_view intent, Timestamp age, size_t bytes,
                                Callback<void()> done) {
   if (waiting_ >= kWaitingMax || waiting_bytes_ + bytes > kWaitingBytesMax) return false;
@@ -97,9 +83,11 @@ std::optional<TxnOutcome> BlockingIntents::outcome_of(Suspend s, Blocker& blocke
     auto shown = messages_.show(s, blocker.txn, host_.clock->now() + kRequestTimeout);
     if (shown && shown->is_decided()) return shown;
     yields = blocker.must_yield();
-    if (yields || host_.clock->now() - began > kAbortAfter ||
-        has_lost_its_coordinator(s, messages_.cluster(), blocker.txn,
-                                 host_.clock->now() + kRequestTimeout)) {
+    const std::string state =
+        yields ? ""
+               : messages_.coordinator_state(s, blocker.txn, host_.clock->now() + kRequestTimeout);
+    if (yields || (state != kProgressing && host_.clock->now() - began > kAbortAfter) ||
+        (state == kOrphaned && !MUTANT(orphaned_intents_are_awaited))) {
       SOMETIMES(undecided_transaction_is_aborted);
       if (MUTANT(undecided_taken_for_aborted)) return TxnOutcome{.verdict = Verdict::kAborted};
       auto outcome = messages_.decide(s, blocker.txn.id, blocker.txn.anchor, Timestamp(),

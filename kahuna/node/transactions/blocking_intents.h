@@ -2,8 +2,8 @@
 // from its anchor, and resolves the intent. The request is then retried. Each loop has one.
 //
 //   BLK1 an undecided transaction is aborted at once if an older one waits, after kPause if its coordinator no longer
-//        leads the anchor, and otherwise after kAbortAfter. So there is no deadlock, and no request waits for a dead
-//        coordinator;
+//        leads the anchor, and otherwise after kAbortAfter without progress. So there is no deadlock, and no request
+//        waits for a dead coordinator;
 //   BLK2 the entry that resolves an intent wakes its waiters. The anchor is asked only if that takes long, and the
 //        coordinator then still gets a moment to resolve a decided transaction.
 #pragma once
@@ -18,11 +18,6 @@
 #include "runtime/sync.h"
 
 namespace kahuna::node {
-
-// As the limit of a `txn-show`: the anchor's leader responds with kOrphaned if another node or an earlier boot has
-// begun the transaction. Older releases ignore it.
-inline constexpr uint32_t kShowOrphan = 1;
-inline constexpr std::string_view kOrphaned = "orphaned";
 
 class BlockingIntents {
  public:

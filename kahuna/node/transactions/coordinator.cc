@@ -3,10 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/node/transactions/blocking_intents.h"
+#include "kahuna/node/transactions/large_commit.h"
 #include "kahuna/node/transactions/read_confirmation.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/state/kinds.h"
+#include "kahuna/txn/receipts.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -20,15 +23,6 @@ using partition::Verdict;
 
 constexpr partition::CommandKind kRead = partition::kind_of(partition::RequestKind::Read);
 constexpr size_t kEarlierReadsMax = 4096;
-
-CheckedRead checked_read(const txn::Read& read) {
-  return {text_of(read.from()),
-          text_of(read.to()),
-          Timestamp(read.at()),
-          read.revision(),
-          read.has_sum() ? std::optional(read.sum()) : std::nullopt,
-          read.identity()};
-}
 
 Request read_at(const std::string& key, Timestamp at, Timestamp age) {
   Request request = txn_request(kRead, {}, key,
@@ -122,6 +116,25 @@ void Coordinator::commit(Call&& call) {
   serve(std::move(call), std::bind_front(&Coordinator::run, this));
 }
 
+void Coordinator::commit(Call&& call, std::shared_ptr<const Uploaded> uploaded) {
+  serve(std::move(call), [this, uploaded = std::move(uploaded)](Suspend s, Request& request) {
+    const OperationId id = ids_.next(service_.view().watermark());
+    Time& progress = progress_[id.sequence] = host_.clock->now();
+    Response response =
+        LargeCommit(s, service_, messages_, timestamps_, request, id, bytes_max_, progress)
+            .run(uploaded.get(), locks_.new_age());
+    progress_.erase(id.sequence);
+    return response;
+  });
+}
+
+bool Coordinator::is_progressing(const OperationId& run) const {
+  const auto found = progress_.find(run.sequence);
+  return run.client == client_ && found != progress_.end() &&
+         host_.clock->now() - found->second < BlockingIntents::kAbortAfter &&
+         !MUTANT(progress_is_ignored);
+}
+
 void Coordinator::read(Call&& call) {
   serve(std::move(call), std::bind_front(&Coordinator::serve_txn_read, this));
 }
@@ -158,11 +171,8 @@ Result<> Coordinator::read(const Request& request, Work& work) {
                            .flushable = write->flushable(),
                            .identity = write->identity(),
                            .follows = write->follows(),
-                           .events = view_of(write->events())});
-  for (const txn::StoredReceipt* receipt : all((*body)->receipts()))
-    if (const txn::Id* id = receipt->id())
-      work.receipts.push_back(
-          {{id->client(), id->sequence(), Watermark(id->birth())}, text_of(receipt->note())});
+.events = view_of(write->events())});
+  work.receipts = txn::receipts_of(**body);
   work.note = text_of((*body)->note());
   work.restarts = (*body)->restarts();
   return {};
@@ -191,25 +201,13 @@ Response Coordinator::run(Suspend s, Request& request) {
   const Time until = std::max(work.deadline, host_.clock->now() + Duration::seconds(1));
   const auto outcome = messages_.decide(s, work.id, work.anchor, commit, until,
                                         commit ? work.note : std::string(), work.of, work.receipts);
-  if (!outcome)
-    return refuse(
-        {ErrorCode::kUnknown, "it is not known in time whether the transaction was committed"});
   // Another run of the same operation may have committed instead.
-  const bool its = outcome->is_this_run;
-  resolver_.resolve(work.id, work.anchor, its ? commit : Timestamp(), work.keys());
-  if (!outcome->is_decided() && !MUTANT(too_old_taken_for_aborted))
-    return refuse({ErrorCode::kTooOld,
-                   "the transaction's id is too old for its anchor; whether an earlier attempt was "
-                   "committed is not known"});
-  if (outcome->verdict != Verdict::kCommitted) {
-    if (!valid) return refuse(std::move(valid.error()));
-    return {.answer = Answer::kNotSet, .stamp = service_.view().watermark(), .body = work.refusal};
-  }
-  return {.answer = Answer::kDone,
-          .stamp = service_.view().watermark(),
-          .version = outcome->commit,
-          .replayed = !its,
-          .body = its ? work.note : outcome->note};
+  if (outcome)
+    resolver_.resolve(work.id, work.anchor, outcome->is_this_run ? commit : Timestamp(),
+                      work.keys());
+  Response response = commit_response(outcome, std::move(valid), work.note, work.refusal);
+  response.stamp = service_.view().watermark();
+  return response;
 }
 
 // A transaction that has read at several times, and writes nothing.
@@ -347,6 +345,8 @@ void Coordinator::recover(std::string_view left) {
 
 void Coordinator::resolve_abandoned(Suspend s, const TxnRef& txn) {
   const Time until = host_.clock->now() + kRecoveryTimeout;
+  const bool lists_intents = service_.view().level() >= kLargeTransactionsLevel;
+  if (lists_intents && messages_.coordinator_state(s, txn, until) == kProgressing) return;
   const auto shown = messages_.show(s, txn, until);
   if (!shown) return;
   TxnOutcome outcome = *shown;
@@ -357,12 +357,17 @@ void Coordinator::resolve_abandoned(Suspend s, const TxnRef& txn) {
     // As in BlockingIntents.
     if (!outcome.is_decided()) outcome.verdict = Verdict::kAborted;
   }
-  if (!txn.key.empty()) {
-    (void)messages_.resolve(s, txn.id, outcome, {txn.key}, until);
-    return;
-  }
-  if (messages_.resolve(s, txn.id, outcome, shown->keys, until))
-    (void)messages_.forget(s, txn.id, txn.anchor, until);
+  const bool is_record = txn.key.empty();
+  partition::PositionRange range = is_record ? shown->extent : partition::PositionRange();
+  if (!is_record && lists_intents) range.start = range.end = partition::position_of(txn.key);
+  const bool is_resolved =
+      range.start.empty() ? messages_.resolve(s, txn.id, outcome,
+                                              is_record ? shown->keys : std::vector{txn.key}, until)
+                          : PieceSender(s, messages_.cluster(), map_, bytes_max_)
+                                .resolve(txn.id, outcome.commit, range, kRecoveryTimeout)
+                                .has_value();
+  if (is_record && is_resolved)
+    (void)messages_.forget(s, txn.id, txn.anchor, host_.clock->now() + kRecoveryTimeout);
 }
 
 }  // namespace kahuna::node

@@ -29,6 +29,8 @@
 
 namespace kahuna::node {
 
+struct Uploaded;
+
 class Coordinator {
  public:
   static constexpr Duration kRecoveryTimeout = Duration::seconds(5);
@@ -49,6 +51,10 @@ class Coordinator {
 
   // `request.timeout` bounds the whole transaction.
   void commit(Call&& call);
+  // For a transaction in pieces (large_commit.h). Null: they are lost.
+  void commit(Call&& call, std::shared_ptr<const Uploaded> uploaded);
+  // Whether it is such a run of this coordinator, and has made a step lately.
+  bool is_progressing(const OperationId& run) const;
   void read(Call&& call);
   void confirm(Call&& call);
   // Recovers the transaction of an abandoned intent or record (txn::Intent; without a key: a record).
@@ -80,6 +86,7 @@ class Coordinator {
   OperationIds ids_;  // of its runs
   const uint64_t client_ = ids_.next({}).client;
   const size_t bytes_max_;
+  std::map<uint64_t, Time> progress_;                // the last step of each run in pieces
   std::set<partition::TransactionName> recovering_;  // transactions
 };
 

@@ -1,8 +1,11 @@
 #include "kahuna/node/transactions/plans.h"
 
 #include <set>
+#include <span>
 
 #include "kahuna/node/memory/shown_versions.h"
+#include "kahuna/node/transactions/txn_messages.h"
+#include "kahuna/node/transactions/uploads.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/partition/state/steps.h"
 #include "schemas/body.h"
@@ -20,19 +23,27 @@ class PlanKeys {
  public:
   PlanKeys(Suspend s, txn::Attempt& attempt) : s_(s), attempt_(attempt) {}
 
-  Result<> read(const std::set<std::string_view>& keys) {
-    constexpr size_t kReadsAtOnce = 16, kBytesMax = size_t{4} << 20;
+  using Needed = std::map<std::string_view, bool>;  // whether with its value
+
+  Result<> read(const Needed& keys) {
+    constexpr size_t kReadsAtOnceMin = 16, kReadsAtOnceMax = 256, kBytesMax = size_t{4} << 20;
+    size_t at_once = kReadsAtOnceMin;
     for (auto next = keys.begin(); next != keys.end();) {
       std::vector<std::string_view> some;
-      for (; next != keys.end() && some.size() < kReadsAtOnce; ++next)
-        if (!heads_.contains(*next)) some.push_back(*next);
-      ASSIGN_OR_RETURN(const auto seen, attempt_.look_all(s_, some));
+      for (; next != keys.end() && some.size() < at_once; ++next)
+        if (!heads_.contains(next->first)) some.push_back(next->first);
+      ASSIGN_OR_RETURN(auto seen, attempt_.look_all(s_, some));
+      size_t received = 0;
       for (size_t i = 0; i < some.size(); ++i) {
-        bytes_ += seen[i].value.value.size();
+        std::string& value = seen[i].value.value;
+        received += value.size();
+        if (!keys.at(some[i])) value.clear();
+        bytes_ += value.size();
         heads_[some[i]] = head_of(seen[i]);
       }
       if (bytes_ > kBytesMax)
         return fail(ErrorCode::kTooLarge, "the transaction would read more than 4 MiB");
+      at_once = received > kBytesMax / 8 ? kReadsAtOnceMin : std::min(2 * at_once, kReadsAtOnceMax);
     }
     return {};
   }
@@ -84,13 +95,16 @@ class PlanKeys {
 
 class PlanUnit final : public TxnUnit {
  public:
-  PlanUnit(Call&& call, Time now)
-      : call_(std::move(call)),
-        plan_(*Body<txn::Transaction>::read(call_.request.command.body)),
-        shows_versions_(!keys_shown(call_.request.command).empty()) {
+  PlanUnit(Call&& call, Time now, std::shared_ptr<const Uploaded> uploaded = nullptr)
+      : call_(std::move(call)), uploaded_(std::move(uploaded)) {
     const Request& request = call_.request;
-    // A plan that might have written is remembered, whatever it did.
-    if (!partition::only_reads(request.command.body)) receipt = request.command.operation;
+    for (const Request& piece : uploaded_ ? std::span(uploaded_->pieces) : std::span(&request, 1)) {
+      parts_.push_back(Body<txn::Transaction>::read_again(piece.command.body));
+      shows_versions_ = !uploaded_ && !keys_shown(piece.command).empty();
+      // A plan that might have written is remembered, whatever it did.
+      if (receipt.client == 0 && !partition::only_reads(piece.command.body))
+        receipt = request.command.operation;
+    }
     no_wait = request.age == kNoWait;
     deadline = now + request.timeout * 9 / 10;
     observed = request.command.heard;
@@ -106,13 +120,13 @@ class PlanUnit final : public TxnUnit {
     ASSIGN_OR_RETURN(txn::Attempt * attempt,
                      batch.begin({.keys_max = SIZE_MAX, .bytes_max = SIZE_MAX}));
     const std::vector<PlanUnit*> units = batch.units<PlanUnit>();
-    std::set<std::string_view> needed;
-    for (const PlanUnit* unit : units) unit->add_needed(needed);
+    PlanKeys::Needed needed;
+    for (const PlanUnit* unit : units) unit->add_needed(batch.s, needed);
     PlanKeys keys(batch.s, *attempt);
     RETURN_IF_ERROR(keys.read(needed));
-    txn::CommitAs how;
+    txn::CommitAs how{.in_pieces = uploaded_ != nullptr};
     for (PlanUnit* unit : units) {
-      ASSIGN_OR_RETURN(const bool held, unit->evaluate(keys));
+      ASSIGN_OR_RETURN(const bool held, unit->evaluate(batch.s, keys));
       attempt->keep_writes();
       if (unit->receipt.client != 0)
         how.receipts.push_back({unit->receipt, partition::results_of(held, {})});
@@ -139,46 +153,69 @@ class PlanUnit final : public TxnUnit {
                 .body = body});
   }
 
-  void add_needed(std::set<std::string_view>& needed) const {
-    for (const txn::Condition* condition : all(plan_->conditions()))
-      needed.insert(view_of(condition->key()));
-    for (const auto* steps : {plan_->then(), plan_->otherwise()})
-      for (const txn::Step* step : all(steps))
-        if (StepKind{step->what()} != StepKind::kPut) needed.insert(view_of(step->key()));
+  void add_needed(Suspend s, PlanKeys::Needed& needed) const {
+    for (const auto& part : parts_) {
+      const size_t before = needed.size();
+      for (const txn::Condition* each : all(part->conditions()))
+        needed[view_of(each->key())] |=
+            partition::Condition::Of{each->of()} == partition::Condition::Of::kValue;
+      for (const auto* steps : {part->then(), part->otherwise()})
+        for (const txn::Step* step : all(steps))
+          if (const StepKind kind{step->what()}; kind != StepKind::kPut)
+            needed[view_of(step->key())] |= kind == StepKind::kGet;
+      if (uploaded_ && needed.size() > before) let_others_run(s);
+    }
   }
 
   // Returns whether the conditions held.
-  Result<bool> evaluate(PlanKeys& keys) {
-    const bool held =
-        std::ranges::all_of(all(plan_->conditions()), [&](const txn::Condition* each) {
-          return partition::holds(*each, keys.head(view_of(each->key())));
-        });
+  Result<bool> evaluate(Suspend s, PlanKeys& keys) {
+    constexpr size_t kResponseBytesMax = size_t{7} << 20;
+    const auto too_large = [] {
+      return kahuna::fail(ErrorCode::kTooLarge, "the transaction's results would exceed 7 MiB");
+    };
+    bool held = true;
+    for (const auto& part : parts_)
+      for (const txn::Condition* each : all(part->conditions()))
+        held = held && partition::holds(*each, keys.head(view_of(each->key())));
     std::vector<partition::StepResult> results;
-    std::set<std::string_view> own, others;
-    for (const txn::Step* step : all(held ? plan_->then() : plan_->otherwise())) {
-      const std::string_view key = view_of(step->key());
-      const partition::Head& head = keys.head(key);
-      if (StepKind{step->what()} != StepKind::kGet) {
-        own.insert(key);
-        results.push_back({.done = keys.write(*step)});
-      } else if (own.contains(key)) {
-        results.push_back({.done = head.alive, .value = std::string(head.value)});
-      } else {
-        results.push_back(partition::result_of(head));
+    std::set<std::string_view> own;
+    size_t values = 0;
+    for (const auto& part : parts_) {
+      for (const txn::Step* step : all(held ? part->then() : part->otherwise())) {
+        ASSIGN_OR_RETURN(partition::StepResult result, run_step(*step, keys, own));
+        values += results.emplace_back(std::move(result)).value.size();
+        if (values > kResponseBytesMax) return too_large();
       }
+      if (uploaded_) let_others_run(s);
     }
     // With the other branch's keys the commit spans partitions, so no later write shares its version.
+    PlanKeys::Needed others;
     if (shows_versions_ && !own.empty())
-      for (const txn::Step* step : all(held ? plan_->otherwise() : plan_->then()))
-        others.insert(view_of(step->key()));
+      for (const txn::Step* step : all(held ? parts_[0]->otherwise() : parts_[0]->then()))
+        others.emplace(view_of(step->key()), false);
     RETURN_IF_ERROR(keys.read(others));
     results_ = partition::results_of(held, results);
+    if (results_.size() > kResponseBytesMax) return too_large();
     return held;
   }
 
+  // `own`: the keys that this plan has written.
+  static Result<partition::StepResult> run_step(const txn::Step& step, PlanKeys& keys,
+                                                std::set<std::string_view>& own) {
+    const std::string_view key = view_of(step.key());
+    if (StepKind{step.what()} != StepKind::kGet) {
+      if (own.insert(key).second) return partition::StepResult{.done = keys.write(step)};
+      return kahuna::fail(ErrorCode::kInvalid, "a transaction writes each key once");
+    }
+    const partition::Head& head = keys.head(key);
+    if (!own.contains(key)) return partition::result_of(head);
+    return partition::StepResult{.done = head.alive, .value = std::string(head.value)};
+  }
+
   Call call_;
-  const Body<txn::Transaction> plan_;
-  const bool shows_versions_;
+  const std::shared_ptr<const Uploaded> uploaded_;  // null: the request has the whole plan
+  std::vector<Body<txn::Transaction>> parts_;
+  bool shows_versions_ = false;
   std::string results_;
 };
 
@@ -187,6 +224,11 @@ class PlanUnit final : public TxnUnit {
 bool is_plan(const Request& request) {
   const auto body = Body<txn::Transaction>::read(request.command.body);
   return body && ((*body)->conditions() || (*body)->then() || (*body)->otherwise());
+}
+
+void run_plan(Runner& runner, Time now, Call&& call, std::shared_ptr<const Uploaded> pieces) {
+  const std::string anchor = call.request.command.key;
+  runner.run_alone(anchor, std::make_shared<PlanUnit>(std::move(call), now, std::move(pieces)));
 }
 
 void run_plan(Runner& runner, SemanticLevel level, Time now, Call&& call) {

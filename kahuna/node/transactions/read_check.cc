@@ -10,6 +10,15 @@
 
 namespace kahuna::node {
 
+CheckedRead checked_read(const txn::Read& read) {
+  return {text_of(read.from()),
+          text_of(read.to()),
+          Timestamp(read.at()),
+          read.revision(),
+          read.has_sum() ? std::optional(read.sum()) : std::nullopt,
+          read.identity()};
+}
+
 Result<> validate(const CheckedRead& read) {
   if (read.from >= partition::user_positions() && (read.to.empty() || read.from < read.to))
     return {};

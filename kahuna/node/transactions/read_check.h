@@ -9,6 +9,10 @@
 #include "kahuna/node/transactions/txn_messages.h"
 #include "kahuna/partition/format/map.h"
 
+namespace kahuna::txn {
+struct Read;  // schemas/txn.fbs
+}
+
 namespace kahuna::node {
 
 // As txn::Read (schemas/txn.fbs).
@@ -30,6 +34,7 @@ struct ReadCheck {
   std::string* conflict = nullptr;  // gets the key that has changed
 };
 
+CheckedRead checked_read(const txn::Read& read);
 // For the positions that a client names.
 Result<> validate(const CheckedRead& read);
 Request check_request(const ReadCheck& check, PartitionId partition,

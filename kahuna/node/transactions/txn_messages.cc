@@ -38,6 +38,29 @@ Request txn_request(partition::CommandKind kind, const OperationId& id, std::str
   return request;
 }
 
+Response commit_response(const std::optional<TxnOutcome>& outcome, Result<bool> valid,
+                         const std::string& note, const std::string& refusal) {
+  if (!outcome)
+    return {.error = {ErrorCode::kUnknown,
+                      "it is not known in time whether the transaction was committed"}};
+  if (!outcome->is_decided() && !MUTANT(too_old_taken_for_aborted))
+    return {.error = {ErrorCode::kTooOld,
+                      "the transaction's id is too old for its anchor; whether an earlier attempt "
+                      "was committed is not known"}};
+  if (outcome->verdict != Verdict::kCommitted) {
+    if (!valid) return {.error = std::move(valid.error())};
+    return {.answer = Answer::kNotSet, .body = refusal};
+  }
+  return {.answer = Answer::kDone,
+          .version = outcome->commit,
+          .replayed = !outcome->is_this_run,
+          .body = outcome->is_this_run ? note : outcome->note};
+}
+
+void let_others_run(Suspend s) {
+  s.sleep_until(s.fibers().clock().now() + Duration::millis(1));
+}
+
 Result<> Regrouping::pause(Suspend s) {
   SOMETIMES(transaction_meets_another_map);
   const Time again = s.fibers().clock().now() + backoff_.next();
@@ -60,7 +83,18 @@ std::optional<TxnOutcome> TxnMessages::show(Suspend s, const TxnRef& txn, Time d
                      .commit = Timestamp((*shown)->commit())};
   if ((*shown)->keys())
     for (const txn::Key* key : *(*shown)->keys()) outcome.keys.push_back(text_of(key->bytes()));
+  if (const txn::Extent* extent = (*shown)->extent())
+    outcome.extent = {text_of(extent->from()), text_of(extent->to())};
   return outcome;
+}
+
+std::string TxnMessages::coordinator_state(Suspend s, const TxnRef& txn, Time deadline) {
+  const txn::Id id = txn_id_of(txn.id);
+  Request request =
+      txn_request(partition::kTxnShow, txn.id, txn.anchor,
+                  make_body([&](auto& builder) { return txn::CreateShow(builder, &id); }));
+  request.limit = kShowOrphan;
+  return router_.call(s, std::move(request), deadline).value;
 }
 
 std::optional<TxnOutcome> TxnMessages::decide(Suspend s, const OperationId& id,

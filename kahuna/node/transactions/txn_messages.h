@@ -18,6 +18,11 @@ struct Id;  // schemas/txn.fbs
 
 namespace kahuna::node {
 
+// As the limit of a `txn-show`: the anchor's leader responds with kOrphaned if another node or an earlier boot has
+// begun the transaction, and with kProgressing while it sends the pieces of a large one. Older releases ignore it.
+inline constexpr uint32_t kShowOrphan = 1;
+inline constexpr std::string_view kOrphaned = "orphaned", kProgressing = "progressing";
+
 // Identifies a transaction, from one of its intents or from its record.
 struct TxnRef {
   OperationId id;
@@ -36,6 +41,7 @@ struct TxnOutcome {
   std::string note;               // of a committed one
   // Set by decide(): this run has committed, and not an earlier run of the same operation.
   bool is_this_run = false;
+  partition::PositionRange extent;  // of its record, in place of `keys`
 
   bool is_decided() const { return verdict != partition::Verdict::kUndecided; }
 };
@@ -49,6 +55,8 @@ class TxnMessages {
 
   // Reads the anchor's record. nullopt: no reply.
   std::optional<TxnOutcome> show(Suspend s, const TxnRef& txn, Time deadline);
+  // kOrphaned, kProgressing or empty.
+  std::string coordinator_state(Suspend s, const TxnRef& txn, Time deadline);
   // Proposes a commit, or an abort if `commit` is 0. The anchor's reply is the outcome; nullopt: unknown. `of` is the
   // client's operation, which gets the same outcome.
   std::optional<TxnOutcome> decide(Suspend s, const OperationId& id, const std::string& anchor,
@@ -76,6 +84,12 @@ class Regrouping {
   const Time deadline_;
   Backoff backoff_{Router::kPauseMin, Router::kPauseMax};
 };
+
+// The client's response after decide(). `valid` and `refusal` say why this run has aborted.
+Response commit_response(const std::optional<TxnOutcome>& outcome, Result<bool> valid,
+                         const std::string& note, const std::string& refusal);
+// Between the steps of long work on a loop.
+void let_others_run(Suspend s);
 
 txn::Id txn_id_of(const OperationId& id);
 Request txn_request(partition::CommandKind kind, const OperationId& id, std::string key,

@@ -23,7 +23,15 @@ TxnService::TxnService(Host& host, Fibers& fibers, Service& service, Router& rou
               .now = [&service] { return service.view().marks().version; }}),
       coordinator_(host, fibers, service, router, timestamps, messages_, locks_, map, bytes_max),
       automatic_(fibers, service, timestamps, messages_, locks_),
-      runner_(host, fibers, service, router, locks_) {
+      runner_(host, fibers, service, router, locks_),
+      reservations_(host, service),
+      uploads_(host, service, bytes_max / 2,
+               [this, &host](Call&& call, std::shared_ptr<const Uploaded> uploaded) {
+                 if (uploaded && uploaded->is_plan)
+                   return run_plan(runner_, host.clock->now(), std::move(call),
+                                   std::move(uploaded));
+                 coordinator_.commit(std::move(call), std::move(uploaded));
+               }) {
   service.links().barrier = this;
   const auto lock = [this](Call&& call) {
     locks_.serve(std::move(call.request), std::move(call.done));
@@ -40,6 +48,8 @@ TxnService::TxnService(Host& host, Fibers& fibers, Service& service, Router& rou
   const auto show_orphan = [this, &service](const Request& request,
                                             PartitionId id) -> std::optional<Response> {
     if (request.limit != kShowOrphan || !service.view().leads(id)) return std::nullopt;
+    if (coordinator_.is_progressing(request.command.operation))
+      return Response{.answer = Answer::kFound, .value = std::string(kProgressing)};
     const bool is_own = request.command.operation.client == coordinator_.client();
     return Response{.answer = Answer::kFound, .value = std::string(is_own ? "" : kOrphaned)};
   };
@@ -53,13 +63,16 @@ TxnService::TxnService(Host& host, Fibers& fibers, Service& service, Router& rou
                {.check = check,
                 .accepts =
                     [needs_coordinator, &service](const Request& request, PartitionId id) {
-                      const bool is_spread = needs_coordinator(request, id);
+                      const bool is_spread =
+                          Uploads::has_pieces(request) || needs_coordinator(request, id);
                       // Such a plan sends a commit for each of its attempts.
                       if (!is_spread || !is_plan(request)) ++service.activity().contention.attempts;
                       return is_spread;
                     },
                 .serve =
                     [this, &service, &host](Call&& call) {
+                      if (Uploads::has_pieces(call.request))
+                        return uploads_.commit(std::move(call));
                       if (!is_plan(call.request)) return coordinator_.commit(std::move(call));
                       run_plan(runner_, service.view().level(), host.clock->now(), std::move(call));
                     }});
@@ -107,6 +120,9 @@ bool TxnService::concerns(PartitionId partition, const partition::Command& comma
                           bool ephemeral) const {
   const partition::Kind& kind = partition::properties_of(command.kind);
   if (kind.keys == partition::KeyPlace::kInWrites || kind.resolves_intents) return true;
+  if (!reservations_.empty() &&
+      reservations_.blocks(partition, partition::position_of(command.key), kLatest))
+    return true;
   const txn::LockTable* table = locks_.table(partition);
   return table != nullptr && !MUTANT(writes_pass_locks) &&
          table->covers(lock_position(partition::position_of(command.key), ephemeral));
@@ -127,6 +143,37 @@ void TxnService::admit(Write& write, Callback<void(std::optional<Response>)> the
   if (!write.age) write.age = request.terms.age ? request.terms.age : locks_.new_age();
   request.terms.age = write.age;
   request.until = write.until;
+  if (!reservations_.empty() && !write.ephemeral && reservations_.blocks(write.partition, request))
+    return await_reservation(write, std::move(then));
+  const PartitionId id = write.partition;
+  const txn::LockTerms terms = request.terms;
+  if (terms.lasts > Duration()) {
+    await_locks(write, std::move(request), std::move(then));
+    // This attempt has become small.
+    if (!reservations_.empty()) reservations_.release(id, terms.age);
+  } else if (locks_.is_locked(id, request)) {
+    await_locks(write, std::move(request), std::move(then));
+  } else {
+    // A piece passes automatic locks, since their holders may be waiting for its reservation.
+    then(std::nullopt);
+    locks_.release(id, txn::automatic_owner(terms.age));
+    if (terms.session.session != 0) locks_.release(id, terms.session);
+  }
+}
+
+void TxnService::await_reservation(Write& write, Callback<void(std::optional<Response>)> then) {
+  reservations_.wait(
+      write.partition, write.until, [this, &write, then = std::move(then)](bool has_ended) mutable {
+        if (has_ended) return admit(write, std::move(then));
+        then(
+            Response{.error = {ErrorCode::kOverloaded,
+                               "the write timed out in a queue: a large transaction has its key"}});
+      });
+}
+
+void TxnService::await_locks(Write& write, txn::LockRequest request,
+                             Callback<void(std::optional<Response>)> then) {
+  const partition::Kind& kind = partition::properties_of(write.command.kind);
   if (kind.keys == partition::KeyPlace::kInWrites) await_outcome(write, request);
   // Explicit locks on ephemeral keys bind only the writes that do not wait.
   if (request.ranges.empty() || (!kind.writes_intents && !locks_.table(write.partition)) ||
@@ -153,7 +200,8 @@ std::vector<partition::TransactionName> TxnService::await_resolution(Write& writ
   std::vector<partition::TransactionName> names;
   if (write.command.kind == partition::kDecide)
     names.push_back(partition::name_of(write.command.operation));
-  else if (const auto body = Body<txn::Resolve>::read(write.command.body))
+  else if (const auto body = Body<txn::Resolve>::read(write.command.body);
+           body && !(*body)->more_follow())
     for (const txn::Resolution* each : all((*body)->transactions()))
       names.emplace_back(each->id()->client(), each->id()->sequence());
   write.on_reply = [this, id = write.partition, names](const auto& reply) {

@@ -4,8 +4,10 @@
 #include "kahuna/node/transactions/automatic_locks.h"
 #include "kahuna/node/transactions/blocking_intents.h"
 #include "kahuna/node/transactions/coordinator.h"
+#include "kahuna/node/transactions/reservations.h"
 #include "kahuna/node/transactions/runner.h"
 #include "kahuna/node/transactions/txn_locks.h"
+#include "kahuna/node/transactions/uploads.h"
 
 namespace kahuna::node {
 
@@ -30,6 +32,9 @@ class TxnService final : public WriteBarrier {
     return intents_.wait_for(intent, age, bytes, std::move(retry));
   }
 
+  void await_reservation(Write& write, Callback<void(std::optional<Response>)> then);
+  void await_locks(Write& write, txn::LockRequest request,
+                   Callback<void(std::optional<Response>)> then);
   // These two set Write::on_reply.
   std::vector<partition::TransactionName> await_resolution(Write& write);
   void await_outcome(Write& write, const txn::LockRequest& request);
@@ -45,6 +50,8 @@ class TxnService final : public WriteBarrier {
   Coordinator coordinator_;
   AutomaticLocks automatic_;
   Runner runner_;
+  Reservations reservations_;
+  Uploads uploads_;
 };
 
 }  // namespace kahuna::node

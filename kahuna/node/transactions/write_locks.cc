@@ -57,8 +57,10 @@ txn::LockRequest lock_request_of(const partition::Command& command, bool ephemer
   };
   if (command.kind == partition::kPrepare) {
     terms.is_prepare = true;
-    if (const auto body = Body<txn::Prepare>::read(command.body))
+    if (const auto body = Body<txn::Prepare>::read(command.body)) {
       add_transaction(**body, (*body)->client());
+      if ((*body)->is_piece()) terms.lasts = {};
+    }
   } else if (command.kind != partition::kCommit) {
     const partition::Kind* kind = partition::find_kind(command.kind);
     if (kind && !kind->checks_itself) add(command.key, true);

@@ -103,6 +103,7 @@ Result<Reply> apply_txn_forget(const CommandView& command, Change& change);
 void prefetch_commit(const CommandView& command, StateMachine& state);
 void prefetch_prepare(const CommandView& command, StateMachine& state);
 void prefetch_resolve(const CommandView& command, StateMachine& state);
+Result<Answer> read_intents(StateMachine& state, const Query& query);
 Result<Answer> read_transaction(StateMachine& state, const Query& query);
 Result<Answer> read_single_partition(StateMachine& state, const Query& query);
 Result<Answer> read_check(StateMachine& state, const Query& query);

@@ -69,8 +69,40 @@ Result<Answer> read_transaction(StateMachine& state, const Query& query) {
       }
     const auto list = builder.CreateVector(keys);
     const auto note = bytes_in(builder, reply ? std::string_view(reply->body) : std::string_view());
+    flatbuffers::Offset<txn::Extent> extent;
+    if (record && !record->extent.start.empty()) {
+      const auto from = bytes_in(builder, record->extent.start);
+      extent = txn::CreateExtent(builder, from, bytes_in(builder, record->extent.end));
+    }
     return txn::CreateShown(builder, static_cast<uint8_t>(verdict), commit.value(), list, note,
-                            !reply && state.is_too_old(id));
+                            !reply && state.is_too_old(id), extent);
+  });
+  return answer;
+}
+
+Result<Answer> read_intents(StateMachine& state, const Query& query) {
+  constexpr size_t kIntentsMax = 2048, kIntentBytesMax = size_t{1} << 20;
+  const auto body = Body<txn::Show>::read(query.body);
+  if (!body || !(*body)->id()) return malformed();
+  if (!state.descriptor().contains(query.cursor))
+    return fail(ErrorCode::kWrongPartition, "the keys belong to another partition");
+  const TransactionName name = name_of(operation_in(*(*body)->id()));
+  const Transactions::Intents& intents = state.transactions().intents();
+  Answer answer;
+  answer.body = make_body([&](auto& builder) {
+    std::vector<flatbuffers::Offset<txn::ListedIntent>> list;
+    auto next = intents.lower_bound(query.cursor);
+    for (size_t seen = 0, total = 0;
+         next != intents.end() && seen < kIntentsMax && total < kIntentBytesMax; ++next, ++seen) {
+      if (name_of(next->second.id) != name) continue;
+      const size_t bytes = next->first.size() + next->second.value.size();
+      total += bytes;
+      list.push_back(txn::CreateListedIntent(builder, bytes_in(builder, key_of(next->first)),
+                                             static_cast<uint32_t>(bytes)));
+    }
+    const auto rest =
+        bytes_in(builder, next == intents.end() ? state.descriptor().end : next->first);
+    return txn::CreateIntents(builder, builder.CreateVector(list), rest);
   });
   return answer;
 }

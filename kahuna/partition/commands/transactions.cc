@@ -290,6 +290,22 @@ void remember_all(const std::vector<const txn::StoredReceipt*>& receipts, Timest
                     {.outcome = Outcome::kDone, .version = at, .body = text_of(receipt->note())});
 }
 
+TransactionRecord new_record(const OperationId& id, const txn::Prepare& prepare, Change& change) {
+  TransactionRecord record{.id = id,
+                           .anchor = text_of(prepare.anchor()),
+                           .age = Timestamp(prepare.age()),
+                           .since = change.log_time(),
+                           .keys = keys_in(prepare.all_keys())};
+  const txn::Extent* extent = prepare.extent();
+  if (!extent) return record;
+  record.extent = {text_of(extent->from()), text_of(extent->to())};
+  if (extent->operations())
+    for (const txn::Id* each : *extent->operations())
+      if (const OperationId its = operation_in(*each); !known(its, change))
+        record.pending.push_back(name_of(its));
+  return record;
+}
+
 Result<> write_intent(Change& change, const std::string& position, const Intent& intent) {
   RETURN_IF_ERROR(write(change, position, intent.value, intent.deletes, intent.ttl_ms, intent.keeps,
                         intent.flushable));
@@ -501,7 +517,7 @@ Result<Reply> apply_prepare(const CommandView& command, Change& change) {
   const auto body = Body<txn::Prepare>::read_again(command.body);
   const OperationId& id = command.operation;
   const std::string anchor(view_of(body->anchor()));
-  const bool names_anchor = body->all_keys() != nullptr;
+  const bool names_anchor = body->all_keys() != nullptr || body->extent() != nullptr;
   std::vector<std::pair<std::string, const txn::Write*>> writes;  // null: it has its intent
   writes.reserve(size_of(body->writes()));
   for (const txn::Write* write : all(body->writes()))
@@ -553,11 +569,7 @@ Result<Reply> apply_prepare(const CommandView& command, Change& change) {
     transactions.lay(std::move(position), std::move(intent));
   }
   if (names_anchor && !transactions.record(name_of(id)))
-    transactions.put({.id = id,
-                      .anchor = anchor,
-                      .age = Timestamp(body->age()),
-                      .since = change.log_time(),
-                      .keys = keys_in(body->all_keys())});
+    transactions.put(new_record(id, *body, change));
   return verdict(Outcome::kDone, Verdict::kPrepared, change.version());
 }
 

@@ -1,5 +1,6 @@
 #include "kahuna/partition/indexes/transactions.h"
 
+#include <algorithm>
 #include <optional>
 
 #include "kahuna/partition/format/rows.h"
@@ -44,11 +45,24 @@ std::string encode(const TransactionRecord& record) {
     std::vector<flatbuffers::Offset<txn::Key>> keys;
     for (const std::string& key : record.keys)
       keys.push_back(txn::CreateKey(builder, bytes_in(builder, key)));
+    flatbuffers::Offset<txn::Extent> extent;
+    if (!record.extent.start.empty() || !record.pending.empty()) {
+      std::vector<txn::Id> pending;
+      for (const auto& [client, sequence] : record.pending)
+        pending.emplace_back(client, sequence, 0);
+      const auto from = bytes_in(builder, record.extent.start);
+      const auto to = bytes_in(builder, record.extent.end);
+      extent = txn::CreateExtent(builder, from, to, builder.CreateVectorOfStructs(pending));
+    }
     const txn::Id id = id_of(record.id);
     return txn::CreateRecord(builder, &id, record.age.value(), builder.CreateVector(keys),
                              static_cast<uint8_t>(record.verdict), record.commit.value(),
-                             record.since.value());
+                             record.since.value(), extent);
   });
+}
+
+size_t memory_of_intent(const Transactions::Intents::value_type& each) {
+  return sizeof each + each.first.size() + each.second.anchor.size() + each.second.value.size();
 }
 
 std::string row_of(const TransactionRecord& record) {
@@ -87,7 +101,6 @@ Result<> Transactions::load(engine::Engine& engine, const Descriptor& descriptor
     for (const txn::Write* each : all(intent.later()))
       later.push_back(
           {text_of(each->value()), each->deletes(), each->ttl_ms(), Keeps{each->keeps()}});
-    intent_rows_.emplace(row.substr(1), true);
     intents_.emplace(row.substr(1), Intent{.id = id_of(intent.id()),
                                            .anchor = text_of(intent.anchor()),
                                            .age = Timestamp(intent.age()),
@@ -102,6 +115,7 @@ Result<> Transactions::load(engine::Engine& engine, const Descriptor& descriptor
                                            .events = text_of(intent.events())});
     return true;
   }));
+  for (const auto& each : intents_) bytes_ += memory_of_intent(each);
   const auto [first, last] = range(RowKind::kTransaction);
   RETURN_IF_ERROR(engine.scan(first, last, [&](std::string_view row, std::string_view value) {
     const auto found = Body<txn::Record>::read(value);
@@ -116,6 +130,11 @@ Result<> Transactions::load(engine::Engine& engine, const Descriptor& descriptor
                             .commit = Timestamp(record.commit())};
     if (record.keys())
       for (const txn::Key* key : *record.keys()) known.keys.push_back(text_of(key->bytes()));
+    if (const txn::Extent* extent = record.extent(); extent && extent->operations()) {
+      known.extent = {text_of(extent->from()), text_of(extent->to())};
+      for (const txn::Id* id : *extent->operations()) known.pending.push_back(name_of(id_of(id)));
+      with_pending_.insert(name_of(known.id));
+    }
     records_.emplace(name_of(known.id), std::move(known));
     return true;
   }));
@@ -160,7 +179,11 @@ void Transactions::note_commits(std::string_view resolve) {
 }
 
 void Transactions::lay(std::string position, Intent intent) {
-  CHECK(intents_.emplace(std::move(position), std::move(intent)).second);
+  const auto [laid, is_new] = intents_.emplace(std::move(position), std::move(intent));
+  CHECK(is_new);
+  unsaved_.push_back(&*laid);
+  laid->second.unsaved = static_cast<uint32_t>(unsaved_.size());
+  bytes_ += memory_of_intent(*laid);
 }
 
 Transactions::Intents::node_type Transactions::take(std::string_view position,
@@ -168,13 +191,21 @@ Transactions::Intents::node_type Transactions::take(std::string_view position,
   const auto found = intents_.find(position);
   if (found == intents_.end()) SOMETIMES(intent_is_gone_when_resolved);
   if (found == intents_.end() || name_of(found->second.id) != name) return {};
-  if (const auto row = intent_rows_.find(position); row != intent_rows_.end()) row->second = false;
+  bytes_ -= memory_of_intent(*found);
+  if (const uint32_t place = found->second.unsaved; place > 0) {
+    unsaved_.back()->second.unsaved = place;
+    unsaved_[place - 1] = unsaved_.back();
+    unsaved_.pop_back();
+  } else {
+    stale_rows_.insert(found->first);
+  }
   return intents_.extract(found);
 }
 
 void Transactions::put(TransactionRecord record) {
   const TransactionName name = name_of(record.id);
   changed_records_.emplace(name, row_of(record));
+  if (!record.pending.empty()) with_pending_.insert(name);
   records_.insert_or_assign(name, std::move(record));
 }
 
@@ -190,16 +221,32 @@ void Transactions::forget(const TransactionName& name) {
   const auto found = records_.find(name);
   if (found == records_.end()) return;
   changed_records_.emplace(name, row_of(found->second));
+  with_pending_.erase(name);
   records_.erase(found);
 }
 
+bool Transactions::is_pending(const TransactionName& operation) const {
+  return std::ranges::any_of(with_pending_, [&](const TransactionName& name) {
+    return std::ranges::count(records_.at(name).pending, operation) > 0;
+  });
+}
+
+void Transactions::on_executed(const TransactionName& operation) {
+  for (const TransactionName& name : with_pending_)
+    if (TransactionRecord& record = records_.at(name); std::erase(record.pending, operation) > 0)
+      changed_records_.emplace(name, row_of(record));
+}
+
 void Transactions::collect(engine::WriteBatch& batch) {
-  for (const auto& [position, intent] : intents_)
-    if (!std::exchange(intent_rows_[position], true) && !MUTANT(intents_not_saved))
-      batch.put(rows_from(RowKind::kIntent, position), encode(intent, {}));
-  for (const auto& [position, exists] : intent_rows_)
-    if (!exists) batch.remove(rows_from(RowKind::kIntent, position));
-  std::erase_if(intent_rows_, [](const auto& row) { return !row.second; });
+  for (Intents::value_type* each : unsaved_) {
+    each->second.unsaved = 0;
+    stale_rows_.erase(each->first);
+    if (!MUTANT(intents_not_saved))
+      batch.put(rows_from(RowKind::kIntent, each->first), encode(each->second, {}));
+  }
+  unsaved_.clear();
+  for (const std::string& position : std::exchange(stale_rows_, {}))
+    batch.remove(rows_from(RowKind::kIntent, position));
   for (const auto& [name, row] : changed_records_) {
     if (const TransactionRecord* its = record(name))
       batch.put(row, encode(*its));
@@ -210,11 +257,13 @@ void Transactions::collect(engine::WriteBatch& batch) {
 }
 
 void Transactions::end_at(const std::string& position) {
-  CHECK_EQ(intent_rows_.size(), intents_.size());
-  intent_rows_.erase(intent_rows_.lower_bound(position), intent_rows_.end());
+  CHECK(unsaved_.empty());
+  for (auto each = intents_.lower_bound(position); each != intents_.end(); ++each)
+    bytes_ -= memory_of_intent(*each);
   intents_.erase(intents_.lower_bound(position), intents_.end());
   std::erase_if(records_,
                 [&](const auto& each) { return position_of(each.second.anchor) >= position; });
+  std::erase_if(with_pending_, [&](const TransactionName& name) { return !record(name); });
 }
 
 void Transactions::digest(Hash128& hash) const {
@@ -226,9 +275,11 @@ void Transactions::digest(Hash128& hash) const {
 }
 
 std::string encode_intent_owner(std::string_view position, const Intent& intent) {
-  Intent named = intent;
-  named.value.clear();
-  named.events.clear();
+  const Intent named{.id = intent.id,
+                     .anchor = intent.anchor,
+                     .age = intent.age,
+                     .version = intent.version,
+                     .since = intent.since};
   return encode(named, key_of(position));
 }
 

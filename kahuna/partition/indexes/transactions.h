@@ -3,10 +3,12 @@
 //
 //   I1 a key has an intent from Prepare to Resolve, and no other write to it succeeds meanwhile. The
 //      transaction commits, if at all, above the version that the intent's entry drew;
-//   I2 a record names every key that its transaction writes, in any partition. It is removed when
-//      all their intents are resolved;
+//   I2 a record names every key that its transaction writes, in any partition, or a range around
+//      them. It is removed when all their intents are resolved;
 //   I3 the first decision in the anchor's log is the outcome. It is recorded like any operation;
-//   I4 all of this is in memory. The engine stores it for restarts and for other replicas.
+//   I4 all of this is in memory. The engine stores it for restarts and for other replicas;
+//   I5 an operation that a record lists as pending has not run, however old it is. So a long
+//      transaction outlasts the partition's memory of operations.
 #pragma once
 
 #include <cstdint>
@@ -82,7 +84,14 @@ struct Intent {
   // Its commit time, once this replica has proposed its resolution; else 0. It is not stored, and no
   // command depends on it. Only a plain put gets one: the fields of other writes depend on the entry.
   Timestamp commit;
+  uint32_t unsaved = 0;  // its place among those without a row, from 1
 };
+
+// Transactions are identified by client and sequence.
+using TransactionName = std::pair<uint64_t, uint64_t>;
+constexpr TransactionName name_of(const OperationId& id) {
+  return {id.client, id.sequence};
+}
 
 struct TransactionRecord {
   OperationId id;
@@ -92,6 +101,9 @@ struct TransactionRecord {
   std::vector<std::string> keys;
   Verdict verdict = Verdict::kUndecided;
   Timestamp commit;
+  // Of a transaction in pieces, which has no `keys`:
+  PositionRange extent;
+  std::vector<TransactionName> pending;  // I5
 };
 
 // The most keys in a range that a transaction over several partitions may depend on.
@@ -101,22 +113,22 @@ inline constexpr size_t kCheckedRowsMax = 100'000;
 // operation may request the same time.
 inline constexpr Revision kThisRun{0};
 
-// Transactions are identified by client and sequence.
-using TransactionName = std::pair<uint64_t, uint64_t>;
-constexpr TransactionName name_of(const OperationId& id) {
-  return {id.client, id.sequence};
-}
-
 class Transactions {
  public:
   using Intents = std::map<std::string, Intent, std::less<>>;  // by position
   using Records = std::map<TransactionName, TransactionRecord>;
+
+  Transactions() = default;
+  Transactions(Transactions&&) = default;
+  Transactions& operator=(Transactions&&) = default;
 
   Result<> load(engine::Engine& engine, const Descriptor& descriptor);
 
   bool empty() const { return intents_.empty() && records_.empty(); }
   const Intents& intents() const { return intents_; }
   const Records& records() const { return records_; }
+  size_t bytes() const { return bytes_; }  // of the intents, in memory
+  bool is_pending(const TransactionName& operation) const;
   const Intent* find(std::string_view position) const;
   // The first intent in the range that blocks a read at `at`, except `own`'s. Empty end: no bound.
   const Intents::value_type* blocker_of(const PositionRange& range, Timestamp at,
@@ -136,6 +148,7 @@ class Transactions {
   // The record must exist. `commit` 0: the transaction is aborted.
   void decide(const TransactionName& name, Timestamp commit, LogTime now);
   void forget(const TransactionName& name);
+  void on_executed(const TransactionName& operation);
 
   // Adds the changes since the last call.
   void collect(engine::WriteBatch& batch);
@@ -146,8 +159,10 @@ class Transactions {
  private:
   Intents intents_;
   Records records_;
-  // By position: whether the row's intent still exists. Most intents end before they get a row.
-  std::map<std::string, bool, std::less<>> intent_rows_;
+  size_t bytes_ = 0;
+  std::vector<Intents::value_type*> unsaved_;  // most intents end before they get a row
+  std::set<std::string> stale_rows_;           // positions of saved intents that have ended
+  std::set<TransactionName> with_pending_;     // records
   std::map<TransactionName, std::string> changed_records_;  // their rows
 };
 

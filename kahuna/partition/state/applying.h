@@ -88,7 +88,9 @@ class StateMachine::Applying final : public Change {
   std::optional<Reply> executed(const OperationId& id) const override {
     return state_.operations.find(id.client, id.sequence);
   }
-  bool is_too_old(const OperationId& id) const override { return id.birth < state_.floor; }
+  bool is_too_old(const OperationId& id) const override {
+    return id.birth < state_.floor && !state_.transactions.is_pending(name_of(id));
+  }
   void remember(Reply reply) override {
     remembered_.emplace_back(command_.operation, std::move(reply));
   }

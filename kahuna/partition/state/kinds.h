@@ -169,7 +169,8 @@ inline constexpr CommandKind
     kTxnLock = kind_of(RequestKind::TxnLock), kTxnUnlock = kind_of(RequestKind::TxnUnlock),
     kTxnRead = kind_of(RequestKind::TxnRead), kTxnConfirm = kind_of(RequestKind::TxnConfirm),
     kTxnBarrier = kind_of(RequestKind::TxnBarrier), kTxnClaim = kind_of(RequestKind::TxnClaim),
-    kTxnAcquire = kind_of(RequestKind::TxnAcquire);
+    kTxnAcquire = kind_of(RequestKind::TxnAcquire), kTxnStage = kind_of(RequestKind::TxnStage),
+    kTxnReserve = kind_of(RequestKind::TxnReserve), kTxnIntents = kind_of(RequestKind::TxnIntents);
 
 // The body of an expiry. The records at these positions are removed; a tombstone is removed if its key was
 // deleted at that horizon. Without positions the command changes nothing.

@@ -171,6 +171,7 @@ Result<Reply> StateMachine::State::run(const Kind& kind, const CommandView& comm
     Reply known = remembered;
     known.stamp = reply->stamp;
     remember(its, last, known);
+    transactions.on_executed(name_of(its));
   }
   return reply;
 }
@@ -541,7 +542,7 @@ size_t StateMachine::operation_records() const {
   return state_->operations.size();
 }
 size_t StateMachine::operation_bytes() const {
-  return state_->operations.bytes();
+  return state_->operations.bytes() + state_->transactions.bytes();
 }
 
 }  // namespace kahuna::partition

@@ -271,7 +271,7 @@ class StateMachine {
   // every member can read them.
   SemanticLevel level() const;
   size_t operation_records() const;
-  size_t operation_bytes() const;  // in memory
+  size_t operation_bytes() const;  // in memory, with the intents
 
  private:
   struct State;

@@ -23,7 +23,7 @@ class UnusedScheduler final : public Scheduler {
 
 auto fields_of(const partition::Intent& intent) {
   const auto& [id, anchor, age, version, since, deletes, ttl_ms, keeps, value, flushable, later,
-               events, commit] = intent;
+               events, commit, unsaved] = intent;
   return std::tie(id.client, id.sequence, id.birth, anchor, age, version, since, deletes, ttl_ms,
                   keeps, value, flushable, later, events);
 }

@@ -1,0 +1,103 @@
+#include "kahuna/node/transactions/uploads.h"
+
+#include <algorithm>
+
+#include "kahuna/node/routing/requests.h"
+#include "kahuna/txn/limits.h"
+#include "runtime/hash.h"
+#include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/txn_generated.h"
+
+namespace kahuna::node {
+
+Uploads::Uploads(Host& host, Service& service, size_t value_bytes_max, Run run)
+    : host_(host), service_(service), value_bytes_max_(value_bytes_max), run_(std::move(run)) {
+  const auto serve = [this](Call&& call) {
+    const Result<bool> staged = stage(std::move(call.request));
+    if (!staged) return call.done({.error = staged.error()});
+    call.done({.answer = *staged ? Answer::kFound : Answer::kNotFound});
+  };
+  service.handlers().add(partition::kTxnStage, {.serve = serve});
+}
+
+bool Uploads::has_pieces(const Request& commit) {
+  return Body<txn::Transaction>::read_again(commit.command.body)->upload() != nullptr;
+}
+
+Result<> Uploads::charge(Open& open, size_t writes, size_t bytes, size_t anchor_bytes) {
+  // Senders apply the exact limits. These leave room for pages, reads and the encoding.
+  if (writes > 4 * txn::kKeysMax || bytes > 3 * txn::kBytesMax)
+    return fail(ErrorCode::kTooLarge, "a transaction has at most " + std::to_string(txn::kKeysMax) +
+                                          " keys and " + std::to_string(txn::kBytesMax >> 20) +
+                                          " MiB; do it in parts");
+  constexpr size_t kIntentBytes = 400;  // with the coordinator's index
+  const size_t total = bytes + (writes > 0 ? bytes + (writes * (kIntentBytes + anchor_bytes)) : 0);
+  MemoryCharge& its = open.uploaded.charge;
+  if (total <= its.bytes()) return {};
+  // The sender may hold a copy on this node, and would wait for that memory in vain.
+  if (total + bytes > service_.budget()->request_bytes_max())
+    RETURN_IF_ERROR(its.admit(total + bytes));
+  return its.take(total - its.bytes());
+}
+
+Result<bool> Uploads::stage(Request piece) {
+  if (service_.view().level() < kLargeTransactionsLevel)
+    return fail(ErrorCode::kVersion, "some members do not know this request yet");
+  piece.command.kind = partition::kCommit;
+  piece.command.operation = {.client = 1, .sequence = 1};
+  RETURN_IF_ERROR(validate_write(piece.command, value_bytes_max_));
+  const auto body = Body<txn::Transaction>::read_again(piece.command.body);
+  const txn::Upload* upload = body->upload();
+  if (!upload || upload->id() == 0 || !piece.command.value.empty() || !piece.cursor.empty())
+    return fail(ErrorCode::kInvalid, "the transaction is malformed");
+  const Name name{piece.command.key, upload->id()};
+  const auto [found, is_new] = open_.try_emplace(name, *host_.clock);
+  Open& open = found->second;
+  std::vector<Request>& pieces = open.uploaded.pieces;
+  if (upload->number() < pieces.size()) return true;
+  if (upload->hash() != open.hash && !MUTANT(upload_goes_on_after_a_loss)) {
+    SOMETIMES(upload_is_lost);
+    open_.erase(found);
+    return false;
+  }
+  if (is_new)
+    open.uploaded.charge =
+        MemoryCharge(make_counted<MemoryAccount>(service_.budget(), MemoryAccount::Kind::kSession));
+  open.writes += body->writes() ? body->writes()->size() : 0;
+  open.bytes += sizeof piece + name.first.size() + piece.command.body.size();
+  Result<> taken = charge(open, std::max<size_t>(open.writes, upload->writes()),
+                          std::max<size_t>(open.bytes, upload->bytes()), name.first.size());
+  const bool has_steps = body->conditions() || body->then() || body->otherwise();
+  if (is_new) open.uploaded.is_plan = has_steps;
+  if (has_steps != open.uploaded.is_plan || (has_steps && body->reads()))
+    taken = fail(ErrorCode::kInvalid, "the transaction is malformed");
+  if (!taken) {
+    open_.erase(found);
+    return fail(std::move(taken.error()));
+  }
+  open.hash = hash64(as_bytes(piece.command.body), upload->hash());
+  pieces.push_back(std::move(piece));
+  open.idle.start_after(kIdleMax, [this, name] { open_.erase(Name(name)); });
+  return true;
+}
+
+void Uploads::commit(Call&& call) {
+  const partition::Command& command = call.request.command;
+  const std::pair operation{command.operation.client, command.operation.sequence};
+  const txn::Upload upload = *Body<txn::Transaction>::read_again(command.body)->upload();
+  std::shared_ptr<const Uploaded> uploaded;
+  if (auto open = open_.extract({command.key, upload.id()});
+      open && open.mapped().hash == upload.hash())
+    uploaded = std::make_shared<Uploaded>(std::move(open.mapped().uploaded));
+  std::vector<Respond>& waiting = running_[operation];
+  waiting.push_back(std::move(call.done));
+  if (waiting.size() > 1) return;
+  call.done = [this, operation](Response&& response) {
+    auto ended = running_.extract(operation);
+    for (Respond& each : ended.mapped()) each(Response(response));
+  };
+  run_(std::move(call), std::move(uploaded));
+}
+
+}  // namespace kahuna::node
