@@ -25,7 +25,8 @@ void Attempt::State::put_writes(flatbuffers::FlatBufferBuilder& builder, const s
     const auto value = each.value ? bytes_in(builder, *each.value) : 0;
     list.push_back(CreateWrite(builder, name, value, !each.value, ttl_millis_of(each.ttl),
                                since.at.value(), since.revision, each.keeps, options.flushable,
-                               since.identity, std::exchange(follows, true), bytes_in(builder, each.events)));
+                               since.identity, std::exchange(follows, true),
+                               bytes_in(builder, each.events)));
   };
   for (auto [kept, end] = kept_writes.equal_range(key); kept != end; ++kept) add(kept->second);
   add(last);

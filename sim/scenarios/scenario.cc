@@ -470,7 +470,8 @@ std::vector<Scenario> scenarios() {
                      deadline_scenarios(),
                      split_scenarios(), merge_scenarios(), balance_scenarios(), power_loss_scenarios(),
                      addresses_scenarios(), copy_scenarios(), learners_scenarios(), slow_scenarios(), bad_disk_scenarios(),
-                     journal_scenarios(), upgrade_scenarios(), transaction_scenarios()})
+                     journal_scenarios(), upgrade_scenarios(), transaction_scenarios(),
+                     large_transaction_scenarios()})
     all.insert(all.end(), part.begin(), part.end());
   for (auto part : {link_scenarios(), silence_scenarios(), redis_scenarios(), order_scenarios(), operator_scenarios(),
                     round_trip_scenarios()})

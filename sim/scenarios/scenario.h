@@ -384,6 +384,7 @@ std::span<const Scenario> split_scenarios();
 std::span<const Scenario> merge_scenarios();
 std::span<const Scenario> balance_scenarios();
 std::span<const Scenario> upgrade_scenarios();
+std::span<const Scenario> large_transaction_scenarios();
 std::span<const Scenario> transaction_scenarios();
 
 }  // namespace kahuna::sim

@@ -36,8 +36,9 @@ class TxnNode final : private node::Partitions {
   static constexpr size_t kBytesMax = 10'000;  // of a transaction over several partitions
   using Told = std::shared_ptr<std::optional<Response>>;
 
-  explicit TxnNode(partition::Limits limits = {}, node::Meta* meta = nullptr)
-      : gate_(host_.host(), security_, meta, service_, {}) {
+  explicit TxnNode(partition::Limits limits = {}, node::Meta* meta = nullptr,
+                   size_t bytes_max = kBytesMax)
+      : bytes_max_(bytes_max), gate_(host_.host(), security_, meta, service_, {}) {
     for (const partition::Descriptor& each : map_)
       replicas_.emplace(each.id, std::make_unique<partition::TestReplica>(each, limits));
     service_.handlers().add(node::kTimestampRequest,
@@ -252,6 +253,7 @@ class TxnNode final : private node::Partitions {
     std::string address_of(NodeId) const override { return ""; }
   };
 
+  const size_t bytes_max_;
   NoPeers peers_;
   node::HighWater high_water_;
   partition::Map map_{partition::founding_descriptors(4)};
@@ -268,8 +270,8 @@ class TxnNode final : private node::Partitions {
                                [] { return false; },  // writes wait for no timestamp
                                options_.keep_fresh};
   node::Listing listing_{host_.host(), service_.handlers(), router_, timestamps_, map_};
-  node::TxnService transactions_{host_.host(), fibers_, service_, router_,
-                                 timestamps_,  map_,    kBytesMax};
+  node::TxnService transactions_{host_.host(), fibers_, service_,  router_,
+                                 timestamps_,  map_,    bytes_max_};
   node::EphemeralMemory memory_{size_t{64} << 20};
   std::map<PartitionId, std::unique_ptr<node::Ephemeral>> halves_;
   node::Scripts scripts_{{.host = host_.host(),

@@ -171,7 +171,7 @@ Result<> Coordinator::read(const Request& request, Work& work) {
                            .flushable = write->flushable(),
                            .identity = write->identity(),
                            .follows = write->follows(),
-.events = view_of(write->events())});
+                           .events = view_of(write->events())});
   work.receipts = txn::receipts_of(**body);
   work.note = text_of((*body)->note());
   work.restarts = (*body)->restarts();

@@ -77,6 +77,7 @@ Result<bool> Uploads::stage(Request piece) {
     return fail(std::move(taken.error()));
   }
   open.hash = hash64(as_bytes(piece.command.body), upload->hash());
+  SOMETIMES(piece_is_uploaded);
   pieces.push_back(std::move(piece));
   open.idle.start_after(kIdleMax, [this, name] { open_.erase(Name(name)); });
   return true;
