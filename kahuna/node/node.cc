@@ -4,6 +4,7 @@
 
 #include "kahuna/node/memory/fair_shares.h"
 #include "kahuna/node/node_impl.h"
+#include "kahuna/partition/indexes/read_times.h"
 
 namespace kahuna::node {
 namespace {
@@ -180,6 +181,8 @@ std::unique_ptr<Node> Node::start(Host& host, Options options, Callback<void(Err
   if (host.loops && host.loops->count() > 1)
     options.ephemeral_shares =
         std::make_shared<FairShares>(host.loops->count(), options.ephemeral_bytes);
+  const size_t loops = host.loops ? host.loops->count() : 1;
+  options.limits.read_times = std::make_shared<partition::ReadTimes>(options.cache_bytes / 32 * loops);
   auto node =
       std::make_unique<NodeImpl>(host, fitted(std::move(options)), std::move(on_fatal), observer);
   node->start();

@@ -53,6 +53,11 @@ class Operator {
     return code_of(call<client::WriteReply>(
         [&](auto done) { client::put(*client_, key, std::string(100, 'v'), {}, done); }));
   }
+  bool has(const std::string& key) {
+    const auto found =
+        call<std::optional<client::Value>>([&](auto done) { client_->get(key, {}, done); });
+    return found && found->has_value();
+  }
   ErrorCode remove(const std::string& key) {
     return code_of(call<client::WriteReply>([&](auto done) { client_->remove(key, {}, done); }));
   }
@@ -103,6 +108,34 @@ void a_quota_outlasts_splits_and_crashes(Stage& s) {
     s.must("a deletion succeeds", user.remove(key(i)) == ErrorCode::kOk);
   s.run(5_s);
   s.must("the prefix takes writes again", user.put(key(0)) == ErrorCode::kOk);
+}
+
+void a_cache_keeps_its_used_keys(Stage& s) {
+  Operator user(s);
+  const auto key = [](size_t i) { return fmt::format("cache/{:02}", i); };
+  // Ten keys fit.
+  const node::Quota cache{
+      .name = "cache/", .bytes_max = 1100, .policy = partition::EvictionPolicy::kAllKeysLru};
+  user.set(node::kQuotasWithPoliciesSetting, encode(node::Quotas{{cache}}));
+  size_t written = 0;
+  const auto add_and_check = [&](size_t count) {
+    for (; count > 0; --count)
+      s.must("the cache takes a write", user.put(key(written++)) == ErrorCode::kOk);
+    s.run(10_s);
+    const auto quotas = user.report("quotas").objects("quotas");
+    s.must("ten keys remain", quotas && quotas->at(0).natural("keys") == 10);
+    s.must("the key that was read remains", user.has(key(0)));
+    s.run(3_s);
+  };
+  add_and_check(10);
+  s.split(key(5));
+  add_and_check(6);
+  const size_t leader = s.settle();
+  s.crash(leader);
+  s.settle();
+  s.settle(kMeta);
+  add_and_check(6);
+  s.start(leader);
 }
 
 void one_node_at_a_time_takes_backups(Stage& s) {
@@ -169,6 +202,9 @@ constexpr std::array kOperatorScenarios{
     Scenario{"quota-full", "O-1",
              "a full prefix refuses writes through a split and a crash, until keys are deleted",
              "repartitions=on,rate=10", "", a_quota_outlasts_splits_and_crashes},
+    Scenario{"cache-evicts", "O-5",
+             "a cache keeps its size and its recently read key through a split and a crash",
+             "repartitions=on,rate=10", "", a_cache_keeps_its_used_keys},
     Scenario{"backup-takeover", "O-2",
              "another node takes the scheduled backup of one that crashes or is cut off", "rate=5",
              "", one_node_at_a_time_takes_backups},

@@ -1,10 +1,12 @@
 // Clients put and delete keys of known sizes below a prefix, change its quota, and ask for the bytes
 // that it uses. Each report must lie between the least and the most that the writes allow. Now and
 // then they also set or remove a schedule of backups, so that the scheduler meets the faults.
+// Further keys lie in caches. A read may miss only a key that its cache was allowed to evict.
 
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
 #include <map>
 
 #include "kahuna/client/transactions.h"
@@ -24,6 +26,37 @@ constexpr std::string_view kUsedPrefix = "used-", kUsedSetting = "usage-setting"
 constexpr uint64_t kUsedKeys = 6, kUsedValueBytesMax = 100;
 // Operation::value of a write in a transaction, and of a report that need not count its intents.
 constexpr ValueId kLeavesIntents = 1, kIgnoresIntents = 1;
+constexpr ValueId kMayBeEvicted = 2;
+
+struct CachedKeys {
+  std::string_view prefix;
+  bool needs_ttl = false, is_kept = false;
+};
+constexpr std::array kCachedKeys{CachedKeys{.prefix = "cache-all-"},
+                                 CachedKeys{.prefix = "cache-all-kept-", .is_kept = true},
+                                 CachedKeys{.prefix = "cache-ttl-", .needs_ttl = true},
+                                 CachedKeys{.prefix = "roomy-", .is_kept = true}};
+
+// The first is that of kUsedPrefix.
+node::Quotas draw_quotas(RandomStream& draws) {
+  using enum partition::EvictionPolicy;
+  if (draws.chance(1, 5)) return {};
+  node::Quotas quotas;
+  const auto add = [&](std::string_view prefix, partition::EvictionPolicy policy, bool is_tight) {
+    quotas.all.push_back(
+        {.name = std::string(prefix),
+         .bytes_max = is_tight ? draws.between(1, kUsedKeys * kUsedValueBytesMax) : 10'000,
+         .policy = policy});
+  };
+  add(kUsedPrefix, kNone, true);
+  if (draws.chance(1, 4)) return quotas;
+  add("cache-all-", kAllKeysLru, true);
+  add("cache-all-kept-", kNone, false);
+  add("cache-ttl-", draws.chance(1, 2) ? kVolatileLru : kVolatileTtl, true);
+  add("cache-", kAllKeysLru, draws.chance(1, 2));
+  add("roomy-", kAllKeysLru, false);
+  return quotas;
+}
 
 // Half of the keys lie directly below the prefix.
 std::string used_key(uint64_t i) {
@@ -39,17 +72,14 @@ class UsageGenerator final : public Generator {
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
     const std::string key = used_key(draws.below(kUsedKeys));
-    const uint64_t kind = issuer_.state().workload.has_older_members ? 0 : draws.below(20);
+    const uint64_t kind = issuer_.state().workload.has_older_members ? 0 : draws.below(36);
+    if (kind >= 20) return use_cache(arrival);
     if (kind < 5) return put(key, arrival, draws.between(1, kUsedValueBytesMax));
     if (kind < 8) return transact(arrival);
     if (kind < 11) return remove(key, arrival);
     if (kind < 18) return measure(arrival, draws.chance(1, 2));
-    if (kind < 19) {
-      const node::Quota quota{.name = std::string(kUsedPrefix),
-                              .bytes_max = draws.between(1, kUsedKeys * kUsedValueBytesMax)};
-      return set(arrival, node::kQuotasSetting,
-                 encode(draws.chance(1, 5) ? node::Quotas() : node::Quotas{{quota}}));
-    }
+    if (kind < 19)
+      return set(arrival, node::kQuotasWithPoliciesSetting, encode(draw_quotas(draws)));
     set(arrival, node::kBackupScheduleSetting,
         encode(node::BackupSchedule{
             .target = draws.chance(1, 3) ? "" : "/b", .every_seconds = 2, .kept = 1}));
@@ -58,6 +88,28 @@ class UsageGenerator final : public Generator {
   void stop() override { is_stopped_ = true; }
 
  private:
+  void use_cache(uint64_t arrival) {
+    RandomStream& draws = issuer_.draws();
+    const CachedKeys& keys = kCachedKeys[draws.below(kCachedKeys.size())];
+    const std::string key = fmt::format("{}{}", keys.prefix, draws.below(keys.is_kept ? 1 : 4));
+    if (draws.chance(1, 2)) {
+      const auto bytes_of = [](const std::optional<client::Value>& found) {
+        return Reply{.done = true, .value = found ? std::ssize(found->value) : 0};
+      };
+      return issuer_.client().get(
+          key, std::nullopt,
+          record(issuer_.begin(operation(key, arrival, Function::kRead)), bytes_of));
+    }
+    client::PutOptions options;
+    if (!keys.is_kept && draws.chance(1, 2)) options.ttl = Duration::seconds(10);
+    const std::string value(draws.between(1, kUsedValueBytesMax), 'c');
+    Operation op = operation(key, arrival, Function::kWrite);
+    op.argument = std::ssize(value);
+    if (!keys.is_kept && (options.ttl || !keys.needs_ttl)) op.value = kMayBeEvicted;
+    client::put(issuer_.client(), key, value, options,
+                record(issuer_.begin(op), unstamped_reply_of));
+  }
+
   // Puts or deletes three keys. `du` follows at once, while some intents are still unresolved.
   void transact(uint64_t arrival) {
     RandomStream& draws = issuer_.draws();
@@ -135,7 +187,7 @@ std::pair<int64_t, int64_t> possible_bytes(const Operations& writes, const Opera
   int64_t most = 0;
   for (const Operation* op : writes) {
     if (op->invoked > report.completed || (op->is_ok() && op->completed < newest)) continue;
-    least = std::min(least, op->argument);
+    least = std::min(least, op->value == kMayBeEvicted ? 0 : op->argument);
     most = std::max(most, op->argument);
   }
   return {least, most};
@@ -153,6 +205,15 @@ Judgement check_usage(const History& history, const Family* family) {
     if (op->function <= Function::kDelete && op->completion != Completion::kFail)
       writes[op->key].push_back(op);
   }
+  for (const Operation* op : all) {
+    if (op->function != Function::kRead || !op->is_ok()) continue;
+    const auto [least, most] = possible_bytes(writes[op->key], *op);
+    if (const auto bytes = op->reply.value; bytes < least || bytes > most)
+      return failed(fmt::format("a key of a cache has {} bytes, not {} to {}", bytes, least, most),
+                    op);
+  }
+  std::erase_if(
+      writes, [&](const auto& each) { return !history.text(each.first).starts_with(kUsedPrefix); });
   for (const Operation* op : all) {
     if (op->function != Function::kExists || !op->is_ok() || !op->reply.done) continue;
     int64_t least = 0;

@@ -207,6 +207,26 @@ class Quotas(WithClients):
         self.await_all_nodes("team/new", 0)
         self.refused(1, "has no quota", "quota", "remove", "--prefix=team/")
 
+    def test_a_database_becomes_a_cache(self) -> None:
+        self.start_cluster()
+        redis = self.redis(5)
+        redis("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+        self.assertRegex(self.done("quota", "list"), "none .* allkeys-lru")
+        redis("CONFIG", "SET", "maxmemory", "1mb")
+        self.assertIn("1048576", str(redis("CONFIG", "GET", "maxmemory")))
+        self.assertIn("noeviction", str(self.redis(4)("CONFIG", "GET", "maxmemory-policy")))
+        self.assertRegex(self.done("quota", "set", "10500", "--db=5"), "allkeys-lru")
+        for i in range(30):
+            redis("SET", f"page:{i}", "v" * 1000)
+        until("the cache has its size", lambda: redis("DBSIZE") == 10)
+        until("INFO counts the evictions", lambda: "evicted_keys:20" in str(redis("INFO", "stats")))
+        for setting in ("maxmemory", "-1"), ("maxmemory", "1tb"), ("maxmemory-policy", "allkeys-lfu"):
+            self.assertRaisesRegex(ErrorReply, "CONFIG SET failed", redis, "CONFIG", "SET", *setting)
+        self.refused(2, "allkeys-lru", "quota", "set", "1MB", "--db=5", "--evict=lru")
+        self.refused(2, "--prefix or --db", "quota", "set", "1MB", "--keyspace=a", "--evict=allkeys-lru")
+        redis("CONFIG", "SET", "maxmemory", "0", "maxmemory-policy", "noeviction")
+        until("the quota is gone", lambda: not self.json("quota", "list")["quotas"])
+
     def test_a_full_database_lets_clients_remove_elements(self) -> None:
         self.start_cluster()
         redis = self.redis(5)

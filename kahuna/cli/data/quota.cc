@@ -28,6 +28,9 @@ class QuotaVerb final : public Verb {
                   Takes::kKey);
     syntax.option("--db", database_, "this Redis database");
     syntax.option("--keyspace", keyspace_, "this keyspace of etcd's clients, with its history");
+    syntax.option(
+        "--evict", policy_,
+        "set: make room by allkeys-lru, volatile-lru or volatile-ttl; noeviction: refuse writes");
   }
   Result<> check() override {
     RETURN_IF_ERROR(one_of("the argument after 'quota'", what_, {"list", "set", "remove"}));
@@ -47,15 +50,22 @@ class QuotaVerb final : public Verb {
     if (what_ == "set") {
       ASSIGN_OR_RETURN(quota_.bytes_max, text::read_size(size_text_));
     }
+    if (policy_.empty()) return {};
+    if (what_ != "set" || !keyspace_.empty())
+      return fail(ErrorCode::kInvalid, "--evict is for 'quota set' with --prefix or --db");
+    const auto policy = node::policy_named(policy_);
+    if (!policy) return fail(ErrorCode::kInvalid, "--evict takes one of " + node::policy_names());
+    quota_.policy = *policy;
     return {};
   }
 
   int run(World& world, const ConnectOptions& connect) override {
     OperatorClient client(world, connect);
     const Result<> changed =
-        what_ == "list" ? Result<>()
-                        : client.edit(node::kQuotasSetting,
-                                      [this](const std::string& its) { return change(its); });
+        what_ == "list"
+            ? Result<>()
+            : client.edit(policy_.empty() ? node::kQuotasSetting : node::kQuotasWithPoliciesSetting,
+                          [this](const std::string& its) { return change(its); });
     if (!changed && changed.error().code == ErrorCode::kNotFound)
       return report_error(changed.error(), connect.json), kNegative;
     if (!changed) return failed(changed.error(), connect);
@@ -65,17 +75,32 @@ class QuotaVerb final : public Verb {
     if (what_ == "set" && prefix_.ends_with('*'))
       console::write_error(
           "kahuna: a prefix is no pattern, so this quota concerns keys with a *\n");
-    std::vector<std::vector<std::string>> rows{{"QUOTA", "USED", "KEYS", "STATE", "NAME"}};
-    for (const Json& each : report->json["quotas"].items)
-      rows.push_back({placement::bytes_text(whole_number(each["quota_bytes"])),
-                      placement::bytes_text(whole_number(each["bytes"])), each["keys"].text,
-                      each["full"].is_true() ? "full" : "ok", name_in_report(each)});
-    console::write(connect.json ? report->text + "\n" : table(rows));
+    console::write(connect.json ? report->text + "\n" : table_of(report->json["quotas"]));
     return kSuccess;
   }
 
  private:
   static constexpr size_t kQuotaPrefixBytesMax = 1024;
+
+  static bool evicts(const Json& quota) { return !quota["policy"].text.empty(); }
+
+  static std::string table_of(const Json& quotas) {
+    const bool has_caches = std::ranges::any_of(quotas.items, evicts);
+    std::vector<std::vector<std::string>> rows{
+        {"QUOTA", "USED", "KEYS", "POLICY", "EVICTED", "STATE", "NAME"}};
+    for (const Json& each : quotas.items) {
+      const auto bytes_max = whole_number(each["quota_bytes"]);
+      const char* unless_full = each["behind"].is_true() ? "behind" : "ok";
+      rows.push_back({bytes_max == 0 ? "none" : placement::bytes_text(bytes_max),
+                      placement::bytes_text(whole_number(each["bytes"])), each["keys"].text,
+                      evicts(each) ? each["policy"].text : "noeviction",
+                      evicts(each) ? each["evicted_keys"].text : "-",
+                      each["full"].is_true() ? "full" : unless_full, name_in_report(each)});
+    }
+    if (!has_caches)
+      for (auto& row : rows) row.erase(row.begin() + 3, row.begin() + 5);
+    return table(rows);
+  }
 
   void warn_without_keyspace(World& world, const ConnectOptions& connect) const {
     const auto status =
@@ -94,12 +119,15 @@ class QuotaVerb final : public Verb {
     if (found == quotas.all.end() && what_ == "remove")
       return fail(ErrorCode::kNotFound,
                   quota_.describe() + " has no quota; see 'kahuna quota list'");
-    if (found == quotas.all.end())
+    if (found == quotas.all.end()) {
       quotas.all.push_back(quota_);
-    else if (what_ == "remove")
+    } else if (what_ == "remove") {
       quotas.all.erase(found);
-    else
+    } else {
       found->bytes_max = quota_.bytes_max;
+      if (!policy_.empty()) found->policy = quota_.policy;
+      if (found->evicts()) found->is_full = false;
+    }
     return encode(quotas);
   }
 
@@ -113,14 +141,14 @@ class QuotaVerb final : public Verb {
       ASSIGN_OR_RETURN(OperatorClient::Report report, client.report("quotas"));
       const bool is_settled =
           std::ranges::all_of(report.json["quotas"].items, [](const Json& each) {
-            return each["full"].is_true() ==
-                   (whole_number(each["bytes"]) >= whole_number(each["quota_bytes"]));
+            return evicts(each) || each["full"].is_true() == (whole_number(each["bytes"]) >=
+                                                              whole_number(each["quota_bytes"]));
           });
       if (is_settled || attempt == kAttemptsMax) return report;
     }
   }
 
-  std::string what_ = "list", size_text_, prefix_, database_, keyspace_;
+  std::string what_ = "list", size_text_, prefix_, database_, keyspace_, policy_;
   node::Quota quota_;
 };
 

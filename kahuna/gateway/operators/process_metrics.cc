@@ -36,6 +36,18 @@ void add_quotas(Exposition& out, const node::Quotas& quotas) {
   out.gauge("kahuna_quotas_full",
             "Prefixes, databases and keyspaces that refuse writes for their quotas.",
             std::ranges::count_if(quotas.all, &node::Quota::is_full));
+  uint64_t used_bytes = 0, bytes_max = 0;
+  for (const node::Quota& quota : quotas.all) {
+    used_bytes += quota.evicts() ? quota.used_bytes : 0;
+    bytes_max += quota.evicts() ? quota.bytes_max : 0;
+  }
+  out.gauge("kahuna_cache_used_bytes", "Sum of the bytes below quotas that evict.", used_bytes);
+  out.gauge("kahuna_cache_quota_bytes", "Sum of the quotas that evict.", bytes_max);
+  out.gauge("kahuna_caches_behind", "Quotas whose writes wait for eviction.",
+            std::ranges::count_if(quotas.all, &node::Quota::is_behind));
+  out.family("kahuna_evicted_keys_total", Exposition::Kind::kCounter,
+             "Keys that the present quotas have evicted, in the whole cluster.");
+  out.sample(quotas.evicted_keys());
 }
 
 }  // namespace kahuna::gateway::operators

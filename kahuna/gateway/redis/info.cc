@@ -7,6 +7,7 @@
 
 #include "kahuna/gateway/redis/execution/context.h"
 #include "kahuna/gateway/redis/execution/listing.h"
+#include "kahuna/gateway/redis/maxmemory.h"
 #include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/node/loops/status.h"
 
@@ -94,12 +95,14 @@ void add_server(InfoText& out, const ServerContext& context) {
   out.line("blocked_clients", context.port->blocked);
 }
 
-void add_figures(InfoText& out, const ServerContext& context) {
+void add_figures(InfoText& out, const ServerContext& context, int database) {
   const NodeFigures& figures = context.figures;
+  const auto quotas = context.cluster.service.view().quotas().get();
+  const node::Quota quota = quota_of_database(*quotas, database);
   out.section("Memory");
-  out.bytes("used_memory", figures.memory);
-  out.bytes("maxmemory", figures.memory_max);
-  out.line("maxmemory_policy", "noeviction");
+  out.bytes("used_memory", quota.bytes_max > 0 ? quota.used_bytes : figures.memory);
+  out.bytes("maxmemory", quota.bytes_max > 0 ? quota.bytes_max : figures.memory_max);
+  out.line("maxmemory_policy", node::policy_name(quota.policy));
   out.line("number_of_cached_scripts", context.port->scripts.size());
   out.section("Persistence");
   out.line("loading", context.cluster.service.view().is_open() ? 0 : 1);
@@ -118,7 +121,7 @@ void add_figures(InfoText& out, const ServerContext& context) {
   out.line("total_commands_processed", commands);
   out.line("total_error_replies", errors);
   out.line("rejected_connections", context.port->refused_clients);
-  out.line("evicted_keys", 0);
+  out.line("evicted_keys", quotas->evicted_keys());
   out.section("Replication");
   out.line("role", "master");
   out.line("connected_slaves", 0);
@@ -163,15 +166,24 @@ std::optional<std::string> events_setting(std::string_view flags) {
 }
 
 Result<Reply> config_set(Args args, Scope& scope) {
-  for (size_t i = 2; i < args.size(); i += 2)
+  MaxmemoryChange maxmemory;
+  std::optional<std::string> setting;
+  for (size_t i = 2; i < args.size(); i += 2) {
+    if (MaxmemoryChange::is_setting(args[i])) {
+      if (auto refusal = maxmemory.add(args[i], args[i + 1])) return *std::move(refusal);
+      continue;
+    }
     if (!is_keyword(args[i], "notify-keyspace-events"))
       return Reply::error("ERR Unknown option or number of arguments for CONFIG SET - '" +
                           printable(args[i]) + "'");
-  const std::optional<std::string> setting = events_setting(args.back());
-  if (!setting)
-    return Reply::error(
-        "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - Invalid "
-        "event class character. Use 'Ag$lshzxeKEtmdn'.");
+    setting = events_setting(args[i + 1]);
+    if (!setting)
+      return Reply::error(
+          "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - Invalid "
+          "event class character. Use 'Ag$lshzxeKEtmdn'.");
+  }
+  RETURN_IF_ERROR(maxmemory.apply(scope));
+  if (!setting) return Reply::ok();
   Cluster& cluster = scope.context.cluster;
   RETURN_IF_ERROR(cluster.is_upgraded());
   const node::Response response =
@@ -194,10 +206,14 @@ Result<Reply> config_get(Args args, Scope& scope) {
       {"appendonly", "yes"},
       {"databases", std::to_string(partition::kDatabases)},
       {"maxclients", std::to_string(context.limits.connections_max)},
-      {"maxmemory-policy", "noeviction"},
       {"replica-read-only", "yes"},
       {"save", ""},
       {"timeout", "0"}};
+  if (is_wanted("maxmemory") || is_wanted("maxmemory-policy")) {
+    ASSIGN_OR_RETURN(const node::Quota quota, read_maxmemory(scope));
+    settings.emplace_back("maxmemory", std::to_string(quota.bytes_max));
+    settings.emplace_back("maxmemory-policy", node::policy_name(quota.policy));
+  }
   if (is_wanted("notify-keyspace-events") && context.cluster.is_upgraded()) {
     node::Response response = context.cluster.call(
         scope.s, {.command = {.kind = partition::CommandKind::kGet, .key = events_setting_key()}});
@@ -218,7 +234,9 @@ void needs_to_inform(Args args, const NeedRight& need) {
 }
 
 void needs_to_configure(Args args, const NeedRight& need) {
-  if (is_keyword(args[1], "set")) need(access::Right::kWrite, "", true);
+  if (!is_keyword(args[1], "set")) return;
+  const bool sets_quota = std::ranges::any_of(args, MaxmemoryChange::is_setting);
+  need(sets_quota ? access::Right::kAdmin : access::Right::kWrite, "", true);
 }
 
 Result<Reply> info(Args args, Scope& scope) {
@@ -230,7 +248,7 @@ Result<Reply> info(Args args, Scope& scope) {
       (args.size() > 1 || clock.now() >= context.figures_until))
     measure_node(scope.s, context);
   add_server(out, context);
-  add_figures(out, context);
+  add_figures(out, context, scope.database);
   out.section("Keyspace");
   if (!is_open || !out.shows("keyspace") ||
       (scope.grants && access::right_on(*scope.grants, "") < access::Right::kRead))
@@ -256,8 +274,9 @@ Result<Reply> config(Args args, Scope& scope) {
   if (is_keyword(args[1], "get") && args.size() >= 3) return config_get(args, scope);
   if (is_keyword(args[1], "set") && args.size() >= 4 && args.size() % 2 == 0)
     return config_set(args, scope);
-  return other_subcommand(args,
-                          {"GET pattern [pattern ...]", "SET notify-keyspace-events classes"});
+  return other_subcommand(
+      args, {"GET pattern [pattern ...]", "SET maxmemory bytes", "SET maxmemory-policy policy",
+             "SET notify-keyspace-events classes"});
 }
 
 Reply role(Args, Client&) {

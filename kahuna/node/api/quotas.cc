@@ -1,6 +1,7 @@
 #include "kahuna/node/api/quotas.h"
 
 #include <algorithm>
+#include <array>
 
 #include "kahuna/access/users.h"
 #include "kahuna/partition/format/hidden_keys.h"
@@ -10,6 +11,29 @@
 #include "kahuna/text/writer.h"
 
 namespace kahuna::node {
+namespace {
+
+constexpr std::array<std::string_view, 4> kPolicyNames{"noeviction", "allkeys-lru", "volatile-lru",
+                                                       "volatile-ttl"};
+
+}  // namespace
+
+std::string_view policy_name(partition::EvictionPolicy policy) {
+  return kPolicyNames.at(static_cast<size_t>(policy));
+}
+
+std::optional<partition::EvictionPolicy> policy_named(std::string_view name) {
+  const auto* found = std::ranges::find(kPolicyNames, name);
+  if (found == kPolicyNames.end()) return std::nullopt;
+  return static_cast<partition::EvictionPolicy>(found - kPolicyNames.begin());
+}
+
+std::string policy_names() {
+  std::string names;
+  for (const std::string_view name : kPolicyNames)
+    names.append(names.empty() ? "" : ", ").append(name);
+  return names;
+}
 
 std::string Quota::describe() const {
   if (is_of_keyspace) return "the keyspace " + access::shown(name);
@@ -24,9 +48,24 @@ Result<> Quotas::admit(std::string_view key) const {
     if (quota.is_full && !quota.is_of_keyspace && partition::lies_below(key, quota.name))
       return fail(ErrorCode::kTooLarge,
                   "the quota of " + placement::bytes_text(quota.bytes_max) + " for " +
-                      quota.describe() +
-                      " is used up; delete keys there, or raise it with 'kahuna quota set'");
+                      quota.describe() + " is used up" +
+                      (quota.evicts() ? " by keys that its policy cannot evict" : "") +
+                      "; delete keys there, or raise it with 'kahuna quota set'");
   return {};
+}
+
+Result<> Quotas::throttle(std::string_view key) const {
+  for (const Quota& quota : all)
+    if (quota.is_behind && partition::lies_below(key, quota.name))
+      return fail(ErrorCode::kOverloaded,
+                  quota.describe() + " grows faster than its keys are evicted; try again");
+  return {};
+}
+
+const Quota* Quotas::of_prefix(std::string_view prefix) const {
+  for (const Quota& quota : all)
+    if (!quota.is_of_keyspace && quota.name == prefix) return &quota;
+  return nullptr;
 }
 
 uint64_t Quotas::of_keyspace(std::string_view name) const {
@@ -35,9 +74,16 @@ uint64_t Quotas::of_keyspace(std::string_view name) const {
   return 0;
 }
 
+uint64_t Quotas::evicted_keys() const {
+  uint64_t keys = 0;
+  for (const Quota& quota : all) keys += quota.evicted_keys;
+  return keys;
+}
+
 bool Quotas::has_full_prefix() const {
-  return std::ranges::any_of(
-      all, [](const Quota& each) { return each.is_full && !each.is_of_keyspace; });
+  return std::ranges::any_of(all, [](const Quota& each) {
+    return (each.is_full || each.is_behind) && !each.is_of_keyspace;
+  });
 }
 
 std::string encode(const Quotas& quotas) {
@@ -49,6 +95,10 @@ std::string encode(const Quotas& quotas) {
                       .bytes("name", quota.name)
                       .number("bytes", quota.bytes_max)
                       .truth("full", quota.is_full)
+                      .text("policy", policy_name(quota.policy))
+                      .truth("behind", quota.is_behind)
+                      .number("used", quota.used_bytes)
+                      .number("evicted", quota.evicted_keys)
                       .take());
   return text::Object().list("quotas", std::move(all)).take();
 }
@@ -58,8 +108,13 @@ Result<Quotas> decode_quotas(std::string_view text) {
   ASSIGN_OR_RETURN(const text::Reader in, text::Reader::parse(text.empty() ? "{}" : text));
   for (const text::Reader& each : in.objects("quotas").value_or(std::vector<text::Reader>())) {
     const bool is_of_keyspace = each.truth("keyspace");
+    const auto policy = policy_named(each.text_if("policy").value_or("noeviction"));
+    if (!policy) return fail(ErrorCode::kInvalid, "the policies are " + policy_names());
     quotas.all.push_back({is_of_keyspace, each.bytes("name").value_or(""), each.natural("bytes"),
-                          each.truth("full")});
+                          *policy, each.truth("full"), each.truth("behind"), each.natural("used"),
+                          each.natural("evicted")});
+    if (is_of_keyspace && quotas.all.back().evicts())
+      return fail(ErrorCode::kInvalid, "a keyspace cannot evict");
   }
   if (!in.wrong().empty()) return fail(ErrorCode::kInvalid, in.wrong());
   return quotas;

@@ -4,22 +4,38 @@
 #include <atomic>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "kahuna/partition/format/eviction.h"
 #include "runtime/error.h"
 
 namespace kahuna::node {
 
 inline constexpr std::string_view kQuotasSetting = "quotas";
+// The same record, from kEvictionLevel on. A write under the name above keeps the stored policies,
+// because older programs drop the fields that they do not know.
+inline constexpr std::string_view kQuotasWithPoliciesSetting = "quotas-with-policies";
+
+// The names are those of Redis' maxmemory-policy.
+std::string_view policy_name(partition::EvictionPolicy policy);
+std::optional<partition::EvictionPolicy> policy_named(std::string_view name);
+std::string policy_names();
 
 struct Quota {
   // A prefix includes that of its database.
   bool is_of_keyspace = false;
   std::string name;
-  uint64_t bytes_max = 0;
-  bool is_full = false;  // the leader of meta sets it (operations/quota_monitor.h)
+  uint64_t bytes_max = 0;  // 0: no limit, since CONFIG SET has chosen only a policy
+  partition::EvictionPolicy policy = partition::EvictionPolicy::kNone;
+  // The leader of meta sets these (operations/quota_monitor.h).
+  bool is_full = false;
+  bool is_behind = false;                     // writes wait for eviction
+  uint64_t used_bytes = 0, evicted_keys = 0;  // of a prefix; about a second old
 
+  bool evicts() const { return policy != partition::EvictionPolicy::kNone; }
+  uint64_t limit() const { return bytes_max == 0 ? UINT64_MAX : bytes_max; }
   // "the prefix 'a/' in database 3".
   std::string describe() const;
   friend bool operator==(const Quota&, const Quota&) = default;
@@ -30,8 +46,14 @@ struct Quotas {
 
   // Fails with kTooLarge if the key lies below a full prefix.
   Result<> admit(std::string_view key) const;
+  // Fails with kOverloaded if the key lies in a cache that is behind.
+  Result<> throttle(std::string_view key) const;
+  // Null: there is none with exactly this prefix.
+  const Quota* of_prefix(std::string_view prefix) const;
   // 0: it has no quota.
   uint64_t of_keyspace(std::string_view name) const;
+  uint64_t evicted_keys() const;
+  // A cache that is behind counts too.
   bool has_full_prefix() const;
 };
 std::string encode(const Quotas& quotas);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/partition/state/eviction.h"
 #include "kahuna/partition/state/kinds.h"
 
 namespace kahuna::node {
@@ -56,6 +57,8 @@ void ReadBarriers::expire(Time now) {
 }
 
 bool ReadBarriers::covers(const partition::Command& command) const {
+  // A stream of evictions would remove every barrier before its reader is done.
+  if (command.kind == partition::kEvict) return !empty();
   if (partition::find_kind(command.kind)->is_inner) return false;
   const std::vector<std::string> written = drawn_at(command);
   return std::ranges::any_of(barriers_,

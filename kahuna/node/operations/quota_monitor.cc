@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "kahuna/node/operations/usage_walk.h"
+#include "kahuna/partition/state/eviction.h"
+#include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -14,14 +16,31 @@ constexpr Duration kCountingPause = Duration::millis(10), kMeasureTimeout = Dura
 // Each measurement asks all partitions, so the monitor pauses longer while no quota is near.
 constexpr uint64_t kAmpleRoomBytes = uint64_t{256} << 20;
 constexpr Duration kAmpleRoomPause = Duration::millis(450);
+constexpr Duration kEvictingPause = Duration::millis(1), kEvictionTimeout = Duration::seconds(2);
+constexpr Duration kFiguresInterval = Duration::seconds(1);
+// An offer is valid for so much log time, so a late command takes no key of a former cache.
+constexpr uint64_t kOfferValidMs = 5'000;
+
+// The pages have counted all keys.
+void set_used_bytes(Quotas& quotas, const std::vector<partition::UsagePage>& pages) {
+  size_t row = 0;
+  for (Quota& quota : quotas.all) {
+    if (quota.is_of_keyspace) continue;
+    quota.used_bytes = 0;
+    for (const partition::UsagePage& page : pages) quota.used_bytes += page.rows[row].bytes;
+    if (!quota.evicts()) quota.is_full = quota.used_bytes >= quota.limit();
+    ++row;
+  }
+}
+
+bool has_ample_room(const Quota& quota) {
+  return quota.is_of_keyspace || quota.used_bytes + kAmpleRoomBytes < quota.limit();
+}
 
 }  // namespace
 
-std::vector<std::string> QuotaMonitor::prefixes_of(const Quotas& quotas) {
-  std::vector<std::string> prefixes;
-  for (const Quota& quota : quotas.all)
-    if (!quota.is_of_keyspace) prefixes.push_back(quota.name);
-  return prefixes;
+bool QuotaMonitor::has_work() const {
+  return meta_.leads() && !std::ranges::all_of(shared_.get()->all, &Quota::is_of_keyspace);
 }
 
 void QuotaMonitor::update() {
@@ -29,19 +48,20 @@ void QuotaMonitor::update() {
       setting && setting->revision != published_) {
     published_ = setting->revision;
     shared_.publish(decode_quotas(setting->value).value_or(Quotas()));
+    std::erase_if(evicted_keys_,
+                  [this](const auto& each) { return !shared_.get()->of_prefix(each.first); });
   }
   if (keyspace_fibers_.live() == 0 && has_keyspaces())
     keyspace_fibers_.spawn("keyspace quotas", [this](Suspend s) { watch_keyspaces(s); });
   if (fibers_.live() > 0 || !has_work()) return;
   fibers_.spawn("quotas", [this](Suspend s) {
     while (has_work()) {
-      const bool is_open = service_.view().is_open();
-      const auto partitions = static_cast<int64_t>(is_open ? service_.view().map()->size() : 0);
-      const Duration pause = is_open && !measure(s)
-                                 ? kCountingPause
-                                 : std::max(kMeasureInterval, kIntervalPerPartition * partitions);
+      const Duration pause = service_.view().is_open() && service_.view().level() >= kUsageLevel
+                                 ? measure(s)
+                                 : kMeasureInterval;
       s.sleep_until(clock_.now() + pause);
     }
+    planner_ = {};
   });
 }
 
@@ -68,27 +88,74 @@ void QuotaMonitor::watch_keyspaces(Suspend s) {
   }
 }
 
-bool QuotaMonitor::measure(Suspend s) {
+Duration QuotaMonitor::measure(Suspend s) {
+  const NodeView& view = service_.view();
   const Revision revision = published_;
   const std::shared_ptr<const Quotas> before = shared_.get();
-  const Time deadline = clock_.now() + kMeasureTimeout;
-  const auto sizes = UsageWalk{service_, router_, deadline}.try_prefixes(s, prefixes_of(*before));
-  if (!sizes) return false;
+  const size_t partitions = view.map()->size();
+  // The timeline stands still while nobody writes.
+  const auto now_ms = std::max<int64_t>(static_cast<int64_t>(txn::millis_of(view.marks().version)),
+                                        view.agreed_clock().wall().nanos() / 1'000'000);
+  PrefixPoll::Answers answers =
+      poll_.run(s, planner_.next_query(*before, partitions, static_cast<uint64_t>(now_ms)));
+  if (published_ != revision || !meta_.leads()) return kCountingPause;
+
   Quotas after = *before;
-  auto size = sizes->begin();
-  bool has_ample_room = true;
-  for (Quota& quota : after.all) {
-    if (quota.is_of_keyspace) continue;
-    const uint64_t bytes = (size++)->bytes;
-    quota.is_full = bytes >= quota.bytes_max;
-    has_ample_room = has_ample_room && bytes + kAmpleRoomBytes < quota.bytes_max;
+  for (Quota& quota : after.all) quota.is_behind = false;
+  if (answers.is_complete) set_used_bytes(after, answers.pages);
+  EvictionPlanner::Plan plan = planner_.plan(after, answers.pages, answers.is_complete);
+  const bool is_relaxed = answers.is_complete && std::ranges::all_of(after.all, has_ample_room);
+  evict(s, after, plan, answers);
+  record(s, revision, *before, std::move(after));
+
+  if (plan.needs_more && !plan.victims.empty()) return kEvictingPause;
+  if (plan.needs_more || answers.is_counting) return kCountingPause;
+  return std::max(kMeasureInterval, kIntervalPerPartition * static_cast<int64_t>(partitions)) +
+         (is_relaxed ? kAmpleRoomPause : Duration());
+}
+
+void QuotaMonitor::evict(Suspend s, const Quotas& quotas, EvictionPlanner::Plan& plan,
+                         PrefixPoll::Answers& answers) {
+  std::vector<Request> requests;
+  const auto add = [&](size_t index, std::vector<partition::Victim> victims) {
+    partition::UsagePage& page = answers.pages[index];
+    const partition::Eviction eviction{std::move(victims),
+                                       LogTime(page.log_time.value() + kOfferValidMs),
+                                       std::exchange(page.reads, {})};
+    requests.push_back({.command = {.kind = partition::kEvict, .body = encode(eviction)},
+                        .partition = answers.partitions[index],
+                        .own = true,
+                        .regroups = true});
+  };
+  for (auto& [place, victims] : plan.victims) add(place.second, std::move(victims));
+  for (size_t i = 0; i < answers.pages.size(); ++i)
+    if (!answers.pages[i].reads.empty()) add(i, {});
+  const auto responses = router_.call_all(s, std::move(requests), clock_.now() + kEvictionTimeout);
+  auto next = responses.begin();
+  for (const auto& [place, victims] : plan.victims) {
+    const Response& response = *next++;
+    const Quota& quota = quotas.all[place.first];
+    if (!response.ok() || !shared_.get()->of_prefix(quota.name)) continue;
+    uint64_t& total = evicted_keys_[quota.name];
+    total = std::max(total, quota.evicted_keys) + static_cast<uint64_t>(response.revision.value());
   }
-  if (after.all == before->all) {
-    if (has_ample_room) s.sleep_until(clock_.now() + kAmpleRoomPause);
-    return true;
+}
+
+void QuotaMonitor::record(Suspend s, Revision revision, const Quotas& before, Quotas after) {
+  for (Quota& quota : after.all)
+    if (const auto found = evicted_keys_.find(quota.name);
+        found != evicted_keys_.end() && !quota.is_of_keyspace)
+      quota.evicted_keys = std::max(quota.evicted_keys, found->second);
+  const auto marks = [](const Quota& each) { return std::pair(each.is_full, each.is_behind); };
+  const bool has_figures = service_.view().level() >= kEvictionLevel;
+  if (std::ranges::equal(before.all, after.all, {}, marks, marks)) {
+    if (!has_figures || clock_.now() < next_figures_ || before.all == after.all) return;
+  } else {
+    SOMETIMES(quota_changes_its_mark);
   }
-  SOMETIMES(quota_changes_its_mark);
-  return settings_.replace(s, kQuotasSetting, revision, encode(after), deadline).has_value();
+  (void)settings_.replace(s, has_figures ? kQuotasWithPoliciesSetting : kQuotasSetting, revision,
+                          encode(after), clock_.now() + kMeasureTimeout);
+  next_figures_ = clock_.now() + kFiguresInterval;
 }
 
 }  // namespace kahuna::node

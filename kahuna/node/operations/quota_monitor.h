@@ -1,14 +1,16 @@
 // Publishes the quotas of this node's replica of meta to its loops. On the leader of meta it also
-// measures them, and records which of them are full.
+// measures them, evicts keys (eviction_plan.h), and records which of them are full.
 //
-//   QTA1 a prefix is full while its last measured bytes reach its quota. Writes that were admitted
-//        before a node has learnt that may pass the quota;
+//   QTA1 a prefix that does not evict is full while its last measured bytes reach its quota. Writes
+//        that were admitted before a node has learnt that may pass the quota;
 //   QTA2 a prefix keeps its mark while it cannot be measured;
 //   QTA3 a cluster without quotas sends no request;
 //   QTA4 a keyspace enforces its own quota, so its mark is only shown.
 #pragma once
 
 #include "kahuna/node/api/quotas.h"
+#include "kahuna/node/operations/eviction_plan.h"
+#include "kahuna/node/operations/prefix_poll.h"
 #include "kahuna/node/operations/settings.h"
 #include "kahuna/node/routing/service.h"
 
@@ -30,14 +32,16 @@ class QuotaMonitor {
 
   // Meta has applied entries, or has another leader.
   void update();
-  // The prefixes in the order in which partitions count them.
-  static std::vector<std::string> prefixes_of(const Quotas& quotas);
 
  private:
-  bool has_work() const { return meta_.leads() && !prefixes_of(*shared_.get()).empty(); }
+  bool has_work() const;
   bool has_keyspaces() const;
-  // False: it has no result.
-  bool measure(Suspend s);
+  // Returns the pause before the next round.
+  Duration measure(Suspend s);
+  void evict(Suspend s, const Quotas& quotas, EvictionPlanner::Plan& plan,
+             PrefixPoll::Answers& answers);
+  // Stores changed marks at once, and changed figures now and then.
+  void record(Suspend s, Revision revision, const Quotas& before, Quotas after);
   void watch_keyspaces(Suspend s);
 
   Clock& clock_;
@@ -47,6 +51,10 @@ class QuotaMonitor {
   Settings& settings_;
   SharedQuotas& shared_;
   Revision published_;
+  PrefixPoll poll_{clock_, service_.view(), router_};
+  EvictionPlanner planner_;
+  std::map<std::string, uint64_t> evicted_keys_;  // by prefix; the stored totals may lag
+  Time next_figures_;
   Fibers fibers_;
   Fibers keyspace_fibers_;
 };

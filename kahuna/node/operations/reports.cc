@@ -4,7 +4,7 @@
 
 #include "kahuna/keyspace/prefixes.h"
 #include "kahuna/node/api/reports.h"
-#include "kahuna/node/operations/quota_monitor.h"
+#include "kahuna/node/operations/eviction_plan.h"
 #include "kahuna/node/services/activity_report.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/placement/survey.h"
@@ -223,7 +223,8 @@ Result<std::string> Reports::quotas(Suspend s, const UsageWalk& walk) {
   for (;; s.sleep_until(clock_.now() + kCountingRetry)) {
     // The monitor must not count other prefixes meanwhile.
     quotas = service_.view().quotas().get();
-    sizes = walk.try_prefixes(s, QuotaMonitor::prefixes_of(*quotas));
+    sizes = walk.try_prefixes(
+        s, EvictionPlanner::counting_query(*quotas, service_.view().map()->size()));
     if (sizes) break;
     if (sizes.error().code != ErrorCode::kUnavailable || clock_.now() >= walk.deadline)
       return fail(sizes.error());
@@ -243,6 +244,10 @@ Result<std::string> Reports::quotas(Suspend s, const UsageWalk& walk) {
     out.number("quota_bytes", quota.bytes_max)
         .number("bytes", used.bytes)
         .number("keys", used.keys);
+    if (quota.evicts())
+      out.text("policy", policy_name(quota.policy))
+          .number("evicted_keys", quota.evicted_keys)
+          .truth("behind", quota.is_behind);
     list.push_back(
         out.truth("full", quota.is_of_keyspace ? used.bytes >= quota.bytes_max : quota.is_full)
             .take());

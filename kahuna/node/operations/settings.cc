@@ -11,6 +11,7 @@ constexpr size_t kSettingBytesMax = size_t{512} << 10;
 
 // kahuna/partition/commands/dump.cc names the key of the quotas.
 std::string setting_key(std::string_view name) {
+  if (name == kQuotasWithPoliciesSetting) name = kQuotasSetting;
   return std::string("__kahuna:setting:").append(name);
 }
 
@@ -20,11 +21,24 @@ Result<> validate_setting(std::string_view name, std::string_view value) {
   if (name == kBackupScheduleSetting) RETURN_IF_ERROR(decode_backup_schedule(value));
   if (name == kBackupStateSetting) RETURN_IF_ERROR(decode_backup_state(value));
   if (name == kBackupScheduleSetting || name == kBackupStateSetting) return {};
-  if (name != kQuotasSetting) return fail(ErrorCode::kVersion, "this server has no such setting");
+  if (name != kQuotasSetting && name != kQuotasWithPoliciesSetting)
+    return fail(ErrorCode::kVersion, "this server has no such setting");
   ASSIGN_OR_RETURN(const Quotas quotas, decode_quotas(value));
   if (quotas.all.size() <= partition::kQuotasMax) return {};
   return fail(ErrorCode::kTooLarge,
               "a cluster has at most " + std::to_string(partition::kQuotasMax) + " quotas");
+}
+
+// `written` is valid.
+std::string with_stored_policies(std::string_view written, std::string_view stored) {
+  Quotas quotas = decode_quotas(written).value();
+  const Quotas before = decode_quotas(stored).value_or(Quotas());
+  for (Quota& quota : quotas.all) {
+    const Quota* old = quota.is_of_keyspace ? nullptr : before.of_prefix(quota.name);
+    quota.policy = old ? old->policy : partition::EvictionPolicy::kNone;
+    quota.evicted_keys = old ? old->evicted_keys : 0;
+  }
+  return encode(quotas);
 }
 
 }  // namespace
@@ -49,19 +63,24 @@ std::optional<Setting> Settings::local(std::string_view name) const {
 }
 
 void Settings::serve(Call&& call) {
-  const partition::Command& command = call.request.command;
+  partition::Command& command = call.request.command;
   if (Result<> valid = validate_setting(command.key, command.body); !valid)
     return call.done({.error = std::move(valid.error())});
   if (service_.view().level() < kUsageLevel)
     return call.done(
         {.error = {ErrorCode::kVersion, "quotas and schedules need this version on all members"}});
+  if (command.key == kQuotasWithPoliciesSetting && service_.view().level() < kEvictionLevel)
+    return call.done(
+        {.error = {ErrorCode::kVersion, "eviction needs this version on all members"}});
+  std::optional<Setting> setting = local(command.key);
+  if (!setting) return call.done({.error = {ErrorCode::kUnavailable, "meta cannot be read now"}});
+  if (command.key == kQuotasSetting && !command.body.empty())
+    command.body = with_stored_policies(command.body, setting->value);
   if (!command.body.empty())
     return service_.write_meta(
         call, partition::Command{.key = setting_key(command.key),
                                  .value = command.body,
                                  .conditions = {.if_revision = command.conditions.if_revision}});
-  std::optional<Setting> setting = local(command.key);
-  if (!setting) return call.done({.error = {ErrorCode::kUnavailable, "meta cannot be read now"}});
   call.done(
       {.answer = Answer::kDone, .revision = setting->revision, .body = std::move(setting->value)});
 }

@@ -22,18 +22,13 @@ std::vector<partition::PositionRange> user_ranges(const Service& service) {
   return ranges;
 }
 
-Result<std::vector<UsagePage>> read_pages(Suspend s, const UsageWalk& walk, UsageQuery query,
+Result<std::vector<UsagePage>> read_pages(Suspend s, const UsageWalk& walk, const UsageQuery& query,
                                           std::span<const partition::PositionRange> ranges) {
   if (walk.service.view().level() < kUsageLevel)
     return fail(ErrorCode::kVersion, "this needs the current version on all members");
   std::vector<Request> requests;
-  for (const auto& [start, end] : ranges) {
-    query.from = start;
-    query.to = end;
-    requests.push_back(
-        {.command = {.kind = partition::kUsage, .key = "usage", .body = encode(query)},
-         .own = true});
-  }
+  for (const partition::PositionRange& range : ranges)
+    requests.push_back(usage_request(query, range));
   std::vector<UsagePage> pages;
   for (Response& response : walk.router.call_all(s, std::move(requests), walk.deadline)) {
     if (!response.ok()) return fail(std::move(response.error));
@@ -89,6 +84,13 @@ class RowSums {
 
 }  // namespace
 
+Request usage_request(UsageQuery query, partition::PositionRange range) {
+  query.from = std::move(range.start);
+  query.to = std::move(range.end);
+  return {.command = {.kind = partition::kUsage, .key = "usage", .body = encode(query)},
+          .own = true};
+}
+
 Result<std::vector<UsageRow>> UsageWalk::rows(Suspend s, UsageQuery query) const {
   RowSums sums;
   std::vector<partition::PositionRange> left = user_ranges(service);
@@ -108,10 +110,8 @@ Result<std::vector<UsageRow>> UsageWalk::rows(Suspend s, UsageQuery query) const
   return sums.take();
 }
 
-Result<std::vector<UsageRow>> UsageWalk::try_prefixes(Suspend s,
-                                                      std::vector<std::string> prefixes) const {
-  std::vector<UsageRow> sums(prefixes.size());
-  const UsageQuery query{.what = UsageQuery::What::kPrefixes, .prefixes = std::move(prefixes)};
+Result<std::vector<UsageRow>> UsageWalk::try_prefixes(Suspend s, const UsageQuery& query) const {
+  std::vector<UsageRow> sums(query.prefixes.size());
   const std::vector<partition::PositionRange> ranges = user_ranges(service);
   bool is_complete = true;
   for (size_t first = 0; first < ranges.size() && !sums.empty(); first += kMeasuredAtOnce) {

@@ -10,6 +10,9 @@
 
 namespace kahuna::node {
 
+// The request that sends the query for these positions.
+Request usage_request(partition::UsageQuery query, partition::PositionRange range);
+
 struct UsageWalk {
   // So many rows of prefixes or leases remain. The smallest prefixes become kOtherPrefixes.
   static constexpr size_t kRowsMax = 5'000;
@@ -19,7 +22,7 @@ struct UsageWalk {
   Result<std::vector<partition::UsageRow>> rows(Suspend s, partition::UsageQuery query) const;
   // One row for each prefix. kUnavailable: a partition still counts, or has just been split or merged.
   Result<std::vector<partition::UsageRow>> try_prefixes(Suspend s,
-                                                        std::vector<std::string> prefixes) const;
+                                                        const partition::UsageQuery& query) const;
   Result<keyspace::Status> keyspace_status(Suspend s, const std::string& name) const;
 
   Service& service;

@@ -13,20 +13,27 @@ namespace {
 
 using partition::KeyPlace;
 
+Result<> admit_key(const Quotas& quotas, std::string_view key) {
+  RETURN_IF_ERROR(quotas.admit(key));
+  return quotas.throttle(key);
+}
+
 Result<> admit_commit(const Quotas& quotas, const Request& request) {
   const auto transaction = Body<txn::Transaction>::read(request.command.body);
   if (!transaction) return {};
+  bool is_admitted = false;
   for (const txn::Write* write : all((*transaction)->writes())) {
     // Only the Redis frontend can tell a pop from a push, so it checks its own transactions.
-    if (request.own && write->flushable()) return {};
+    is_admitted = is_admitted || (request.own && write->flushable());
     if (write->deletes() || partition::Keeps{write->keeps()} == partition::Keeps::kValue) continue;
     const std::string_view owner = partition::owner_of_page(view_of(write->key()));
-    RETURN_IF_ERROR(quotas.admit(owner.empty() ? view_of(write->key()) : owner));
+    const std::string_view key = owner.empty() ? view_of(write->key()) : owner;
+    RETURN_IF_ERROR(is_admitted ? quotas.throttle(key) : admit_key(quotas, key));
   }
   for (const auto* steps : {(*transaction)->then(), (*transaction)->otherwise()})
     for (const txn::Step* step : all(steps))
       if (partition::Step::What{step->what()} == partition::Step::What::kPut)
-        RETURN_IF_ERROR(quotas.admit(view_of(step->key())));
+        RETURN_IF_ERROR(admit_key(quotas, view_of(step->key())));
   return {};
 }
 
@@ -59,7 +66,7 @@ Result<> admit_by_quotas(const Quotas& quotas, const Request& request) {
   // A retry is refused, too: any client may call its request one. Its sender reports an unknown outcome.
   if (request.ephemeral || !kind.needs_quota) return {};
   return kind.keys == KeyPlace::kInWrites ? admit_commit(quotas, request)
-                                          : quotas.admit(request.command.key);
+                                          : admit_key(quotas, request.command.key);
 }
 
 std::string sampled_key(const Request& request, uint64_t choice) {

@@ -6,7 +6,7 @@
 
 namespace kahuna::node {
 
-// Fails if the request stores a value below a full prefix.
+// Fails if the request stores a value below a full prefix, or in a cache that is behind.
 Result<> admit_by_quotas(const Quotas& quotas, const Request& request);
 
 // A key that a client's request concerns; `choice` selects one of several. That of a keyspace has the

@@ -184,6 +184,7 @@ Result<std::vector<StepResult>> carry_out(const List<txn::Step>* steps, Change& 
     if (what == Step::What::kGet) {
       ASSIGN_OR_RETURN(const Head* found, change.newest(position));
       results.push_back(result_of(*found));
+      if (found->alive) change.note_read(position);
       // A commit over several partitions could not validate it either.
       if (written.contains(position))
         results.back() = {.done = found->alive, .value = results.back().value};

@@ -7,6 +7,7 @@
 #include "kahuna/partition/commands/commands.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/lease.h"
+#include "kahuna/partition/indexes/caches.h"
 #include "kahuna/partition/state/keyspaces.h"
 #include "kahuna/partition/state/state.h"
 #include "runtime/probe.h"
@@ -20,6 +21,23 @@ namespace {
 constexpr size_t kUsageRecords = 8192, kUsageReadBytes = size_t{4} << 20;
 constexpr size_t kUsageNameBytes = size_t{256} << 10;
 
+auto offer_in(flatbuffers::FlatBufferBuilder& builder, const Offer& offer) {
+  std::vector<flatbuffers::Offset<usage::Victim>> victims;
+  for (const Victim& each : offer.victims)
+    victims.push_back(usage::CreateVictim(builder, bytes_in(builder, each.position),
+                                          each.fingerprint, each.rank, each.bytes));
+  return usage::CreateOfferDirect(builder, offer.bytes, offer.dropped_bytes, &victims,
+                                  offer.next_rank, offer.has_more);
+}
+
+Offer offer_of(const usage::Offer& table) {
+  Offer offer{table.bytes(), table.dropped_bytes(), {}, table.next_rank(), table.has_more()};
+  for (const usage::Victim* each : all(table.victims()))
+    offer.victims.push_back(
+        {text_of(each->position()), each->fingerprint(), each->rank(), each->bytes()});
+  return offer;
+}
+
 std::string encode_usage_page(const UsagePage& page) {
   return make_body([&](auto& builder) {
     std::vector<flatbuffers::Offset<usage::Row>> rows;
@@ -31,7 +49,14 @@ std::string encode_usage_page(const UsagePage& page) {
     const auto list = builder.CreateVector(rows);
     const auto from = bytes_in(builder, page.from);
     const auto next = bytes_in(builder, page.next);
-    return usage::CreatePage(builder, from, next, list);
+    std::vector<flatbuffers::Offset<usage::Offer>> offers;
+    for (const Offer& offer : page.offers) offers.push_back(offer_in(builder, offer));
+    const auto offer_list = builder.CreateVector(offers);
+    std::vector<flatbuffers::Offset<usage::Read>> reads;
+    for (const KeyRead& read : page.reads)
+      reads.push_back(usage::CreateRead(builder, read.hash, read.at_ms));
+    return usage::CreatePage(builder, from, next, list, offer_list, builder.CreateVector(reads),
+                             page.log_time.value());
   });
 }
 
@@ -157,6 +182,26 @@ Result<UsagePage> walk_usage(engine::Engine& engine, const HeadCache& heads, std
   return page;
 }
 
+Result<UsagePage> measure_prefixes(PrefixSizes& sizes, const Caches::Partition& partition,
+                                   const UsageQuery& query) {
+  UsagePage page{.from = partition.descriptor.start,
+                 .next = partition.descriptor.end,
+                 .log_time = partition.now};
+  ASSIGN_OR_RETURN(const bool is_complete,
+                   sizes.measure(partition.engine, partition.heads, partition.descriptor,
+                                 query.prefixes, query.caches));
+  if (is_complete)
+    for (const PrefixSizes::Size& size : sizes.counted())
+      page.rows.push_back(
+          {.keys = static_cast<uint64_t>(size.keys), .bytes = static_cast<uint64_t>(size.bytes)});
+  if (!sizes.caches() || query.caches.now_ms == 0) return page;
+  ASSIGN_OR_RETURN(page.offers, sizes.caches()->offer(partition, query.caches));
+  for (size_t i = 0; i < page.offers.size(); ++i)
+    page.offers[i].bytes = static_cast<uint64_t>(sizes.counted()[i].bytes);
+  page.reads = sizes.caches()->take_reads();
+  return page;
+}
+
 // The repeated query ignores later intents, so a stream of transactions cannot starve it.
 std::unique_ptr<BlockedRead> block_on_intent(const Transactions& transactions,
                                              const PositionRange& page, Query query) {
@@ -188,7 +233,12 @@ std::string encode(const UsageQuery& query) {
     const auto from = bytes_in(builder, query.from);
     const auto to = bytes_in(builder, query.to);
     const auto after = bytes_in(builder, query.after);
-    return usage::CreateQuery(builder, static_cast<uint8_t>(query.what), from, to, list, after);
+    std::vector<flatbuffers::Offset<usage::Cache>> caches;
+    for (const auto& [policy, victims] : query.caches.prefixes)
+      caches.push_back(usage::CreateCache(builder, static_cast<uint8_t>(policy), victims));
+    return usage::CreateQuery(builder, static_cast<uint8_t>(query.what), from, to, list, after,
+                              builder.CreateVector(caches), query.caches.now_ms,
+                              query.caches.partitions);
   });
 }
 
@@ -206,6 +256,13 @@ std::optional<UsageQuery> decode_usage_query(std::string_view body) {
       return std::nullopt;
     query.prefixes.push_back(text_of(prefix->bytes()));
   }
+  query.caches = {.now_ms = its.now_ms(), .partitions = its.partitions()};
+  for (const usage::Cache* cache : all(its.caches())) {
+    const EvictionPolicy policy{cache->policy()};
+    if (policy > EvictionPolicy::kVolatileTtl || its.caches()->size() != query.prefixes.size())
+      return std::nullopt;
+    query.caches.prefixes.push_back({policy, cache->victims()});
+  }
   const bool is_sound = query.what <= UsageQuery::What::kLeasedKeys &&
                         query.from >= user_positions() && query.from.size() <= 8 * kKeyBytesMax &&
                         (query.to.empty() || query.from < query.to);
@@ -219,6 +276,10 @@ Result<UsagePage> decode_usage_page(std::string_view body) {
   for (const usage::Row* row : all((*table)->rows()))
     page.rows.push_back({UsageRow::Kind{row->kind()}, text_of(row->name()), row->keys(),
                          row->bytes(), row->granted_ms(), row->left_ms()});
+  for (const usage::Offer* offer : all((*table)->offers())) page.offers.push_back(offer_of(*offer));
+  for (const usage::Read* read : all((*table)->reads()))
+    page.reads.push_back({read->hash(), read->at_ms()});
+  page.log_time = LogTime((*table)->log_time());
   return page;
 }
 
@@ -229,16 +290,14 @@ Result<Answer> read_usage(StateMachine& machine, const Query& query) {
   const Descriptor& descriptor = state.descriptor;
   if (!descriptor.contains(usage->from))
     return fail(ErrorCode::kWrongPartition, "the position belongs to another partition");
-  UsagePage page{descriptor.start, descriptor.end};
+  const LogTime now = std::max(query.now, state.log_time);
+  UsagePage page;
   if (usage->what == UsageQuery::What::kPrefixes) {
-    ASSIGN_OR_RETURN(const auto sizes, state.prefix_sizes.measure(state.engine, state.heads,
-                                                                  descriptor, usage->prefixes));
-    for (const PrefixSizes::Size& size : sizes)
-      page.rows.push_back(
-          {.keys = static_cast<uint64_t>(size.keys), .bytes = static_cast<uint64_t>(size.bytes)});
+    const Caches::Partition partition{state.engine, state.heads, descriptor, state.transactions,
+                                      now};
+    ASSIGN_OR_RETURN(page, measure_prefixes(state.prefix_sizes, partition, *usage));
   } else {
-    ASSIGN_OR_RETURN(page, walk_usage(state.engine, state.heads, descriptor.end, *usage,
-                                      std::max(query.now, state.log_time)));
+    ASSIGN_OR_RETURN(page, walk_usage(state.engine, state.heads, descriptor.end, *usage, now));
     if (auto blocked = block_on_intent(state.transactions, {page.from, page.next}, query))
       return Answer{.blocked_read = std::move(blocked)};
   }

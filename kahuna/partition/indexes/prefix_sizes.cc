@@ -2,6 +2,7 @@
 
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/rows.h"
+#include "kahuna/partition/indexes/caches.h"
 #include "kahuna/partition/indexes/names.h"
 #include "kahuna/partition/indexes/scan.h"
 #include "runtime/probe.h"
@@ -20,6 +21,19 @@ bool lies_below(std::string_view name, std::string_view prefix) {
          (!name.starts_with(kReservedPrefix) || prefix.starts_with(kReservedPrefix));
 }
 
+size_t counted_key_bytes(std::string_view position) {
+  // A name ends with 00 01, and the prefix of its database does not count.
+  return split_database(name_in(position)).key.size() - 2;
+}
+
+PrefixSizes::PrefixSizes(std::shared_ptr<ReadTimes> read_times)
+    : read_times_(std::move(read_times)) {}
+PrefixSizes::~PrefixSizes() = default;
+
+void PrefixSizes::note_read(std::string_view position, Timestamp version) {
+  caches_->on_read(position, version);
+}
+
 void PrefixSizes::add(std::vector<Size>& sizes, std::string_view position, const Head& head,
                       int64_t sign) const {
   if (!head.alive) return;
@@ -29,47 +43,52 @@ void PrefixSizes::add(std::vector<Size>& sizes, std::string_view position, const
     const bool is_key = is_user_key(position);
     if (!is_key && owner_bytes_of_page(position) == 0) return;
     sizes[i].keys += is_key ? sign : 0;
-    // A name ends with 00 01, and the prefix of its database does not count.
-    const size_t key_bytes = is_key ? split_database(name).key.size() - 2 : 0;
+    const size_t key_bytes = is_key ? counted_key_bytes(position) : 0;
     sizes[i].bytes += sign * static_cast<int64_t>(key_bytes + head.value.size());
   }
 }
 
 void PrefixSizes::note_write(std::string_view position, const Head& before, const Head& after) {
-  if (++writes_since_measure_ > kUnmeasuredWritesMax) return bounds_.clear();
+  if (++writes_since_measure_ > kUnmeasuredWritesMax) {
+    caches_.reset();
+    return bounds_.clear();
+  }
+  if (caches_) caches_->on_write(position, before, after);
   if (!cursor_.empty() && position >= cursor_) return;
   if (!MUTANT(quota_forgets_no_bytes)) add(sizes_, position, before, -1);
   add(sizes_, position, after, 1);
 }
 
-Result<std::vector<PrefixSizes::Size>> PrefixSizes::measure(
-    engine::Engine& engine, const HeadCache& heads, const Descriptor& descriptor,
-    const std::vector<std::string>& prefixes) {
+Result<bool> PrefixSizes::measure(engine::Engine& engine, const HeadCache& heads,
+                                  const Descriptor& descriptor,
+                                  const std::vector<std::string>& prefixes,
+                                  const CacheQuery& caches) {
   writes_since_measure_ = 0;
   std::vector<std::string> bounds;
   bounds.reserve(prefixes.size());
   for (const std::string& prefix : prefixes) bounds.push_back(name_bound(prefix));
-  if (bounds != bounds_ || descriptor.generation != generation_) {
+  const bool evicts = read_times_ && !caches.prefixes.empty();
+  const bool has_policies = caches_ ? caches_->has_policies_of(caches) : !evicts;
+  if (bounds != bounds_ || !has_policies || descriptor.generation != generation_) {
     bounds_ = std::move(bounds);
     sizes_.assign(bounds_.size(), {});
     generation_ = descriptor.generation;
     cursor_ = descriptor.start;
+    caches_ = evicts ? std::make_unique<Caches>(bounds_, caches, read_times_) : nullptr;
   }
-  if (cursor_.empty()) return sizes_;
+  if (caches_) caches_->on_query(caches);
+  if (cursor_.empty()) return true;
   std::vector<Size> sizes = sizes_;
-  std::string next;
-  WalkBudget budget{FAULT_POINT(quota_walk_is_slow) ? 2 : kMeasuredRecords, size_t{4} << 20};
+  RecordWalk walk{
+      engine, heads, {FAULT_POINT(quota_walk_is_slow) ? 2 : kMeasuredRecords, size_t{4} << 20}};
   const auto count = [&](std::string_view position, const Head& head) {
-    if (budget.spend(head.value.size()))
-      add(sizes, position, head, 1);
-    else
-      next = position;
-    return next.empty();
+    add(sizes, position, head, 1);
+    if (caches_) caches_->on_found(position, head);
+    return true;
   };
-  RETURN_IF_ERROR(visit_records(engine, heads, {.range = {cursor_, descriptor.end}}, count));
+  ASSIGN_OR_RETURN(cursor_, walk.step({cursor_, descriptor.end}, count));
   sizes_ = std::move(sizes);
-  cursor_ = std::move(next);
-  return cursor_.empty() ? sizes_ : std::vector<Size>();
+  return cursor_.empty();
 }
 
 }  // namespace kahuna::partition

@@ -7,6 +7,7 @@
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/lock.h"
 #include "kahuna/partition/indexes/forgotten_names.h"
+#include "kahuna/partition/indexes/read_times.h"
 #include "kahuna/partition/indexes/scan.h"
 #include "kahuna/partition/state/change.h"
 #include "kahuna/partition/state/pages.h"
@@ -147,6 +148,18 @@ class StateMachine::Applying final : public Change {
     if (state_.level > kFirstSemanticLevel)
       head.fields.deadline = LogTime(log_time().value() + kept_ms);
     return write(at, found, std::move(head));
+  }
+  void evict(std::string_view at, const Head& found) override {
+    // The tombstones of a whole day could take far more room than the cache.
+    constexpr uint64_t kEvictedForgottenMs = uint64_t{15} * 60 * 1000;
+    const uint64_t kept_ms = std::min(state_.limits.forget_after_ms, kEvictedForgottenMs);
+    write(at, found,
+          {.revision = found.revision,
+           .fields = {.deadline = LogTime(log_time().value() + kept_ms)}});
+  }
+  void note_read(std::string_view at) override { state_.prefix_sizes.on_read(at, version()); }
+  void note_read_of_leader(KeyRead read) override {
+    if (state_.limits.read_times) state_.limits.read_times->note(read);
   }
   void forget(std::string_view at, const Head& found, Timestamp horizon) override {
     state_.horizon = std::max(state_.horizon, horizon);

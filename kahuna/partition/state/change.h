@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "kahuna/partition/format/eviction.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/lease.h"
 #include "kahuna/partition/indexes/head_cache.h"
@@ -47,6 +48,11 @@ class Change {
                              const Fields& fields) = 0;
   // Leaves a tombstone: one revision above, or the same one when the key has expired.
   virtual Revision remove(std::string_view position, const Head& found, bool expired) = 0;
+  // As an expiry, but the tombstone is forgotten sooner.
+  virtual void evict(std::string_view position, const Head& found) = 0;
+  // Both only postpone the key's eviction, and change no replicated state.
+  virtual void note_read(std::string_view position) = 0;
+  virtual void note_read_of_leader(KeyRead read) = 0;
   // Leaves no tombstone, so the key starts again. Snapshots below `horizon` become unreadable.
   virtual void forget(std::string_view position, const Head& found, Timestamp horizon) = 0;
   // Adds to StateMachine::noted(), from level 11 on.

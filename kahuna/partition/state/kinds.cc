@@ -10,6 +10,7 @@
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/partition/state/dump.h"
+#include "kahuna/partition/state/eviction.h"
 #include "kahuna/partition/state/keyspaces.h"
 #include "kahuna/partition/state/split_merge.h"
 #include "kahuna/partition/state/usage.h"
@@ -506,6 +507,19 @@ constexpr std::array kKinds{
          .reach = reach_of_walk<decode_usage_query>,
          .keys = KeyPlace::kNone,
          .counts_as_load = false},
+    Kind{.number = kEvict,
+         .name = "evict",
+         .permission = Permission::kAdmin,
+         .level = kEvictionLevel,
+         .validate = validate_evict,
+         .apply = apply_evict,
+         .prefetch = prefetch_evict,
+         .is_inner = true,
+         .is_durable = true,
+         .checks_itself = true,
+         .is_of_nodes = true,
+         .names_a_partition = true,
+         .keys = KeyPlace::kNone},
     Kind{.number = kDump,
          .name = "backup",
          .permission = Permission::kAdmin,

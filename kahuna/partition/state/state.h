@@ -63,7 +63,7 @@ struct StateMachine::State {
   bool ephemeral_whole = false;  // all its parts are here
   std::vector<std::string> ephemeral_parts, ephemeral_taken;
   Derived derived;
-  PrefixSizes prefix_sizes;
+  PrefixSizes prefix_sizes{limits.read_times};
   Gaps gaps;
   Transactions transactions;
   Timestamp purged;  // as in the header

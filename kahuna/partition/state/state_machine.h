@@ -61,12 +61,14 @@ struct Version {
 class ForgottenNames;
 class HeadPool;
 class OperationTable;
+class ReadTimes;
 
 struct Limits {
   // Must be the same on every replica of a partition: it decides when the floor rises.
   size_t operation_records_max = kOperationRecordsMax;
   size_t heads_max = 64 * 1024;  // recently used positions in memory; changes no answer
   std::shared_ptr<HeadPool> head_pool = {};  // shared with others, in place of heads_max
+  std::shared_ptr<ReadTimes> read_times = {};  // the node's; null: it offers no keys for eviction
   // The scale of the derived indexes, such as the records in a chunk of counts; changes no answer.
   size_t index_step = 1024;
   uint32_t revisions = 16;       // of each key, that outlast their retention; this replica's own

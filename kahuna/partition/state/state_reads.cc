@@ -101,6 +101,7 @@ Result<> StateMachine::get(std::string_view key, Timestamp at, std::optional<Rec
   Result<Head> head = state.head_at(state.key_position, at);
   if (!head) return fail(std::move(head.error()));
   if (!head->alive) return {};
+  state.prefix_sizes.on_read(state.key_position, state.version);
   append_all(record.emplace().value, head->value);
   record->revision = head->revision;
   record->stamp = state.stamp_of(head->version);
@@ -182,6 +183,9 @@ Result<ScanPage> StateMachine::scan(const ScanRequest& request) {
   auto page = scan_bucket(state.engine, state.heads, state.derived, state.descriptor, request);
   if (page)
     for (ScanItem& item : page->items) item.record.stamp = state.stamp_of(item.record.version);
+  if (page && state.prefix_sizes.caches() && request.only == ScanRequest::Only::kAll)
+    for (const ScanItem& item : page->items)
+      state.prefix_sizes.on_read(position_of(item.key), state.version);
   return page;
 }
 

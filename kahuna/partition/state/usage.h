@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/partition/format/eviction.h"
 #include "kahuna/partition/state/kinds.h"
 
 namespace kahuna::partition {
@@ -33,6 +34,7 @@ struct UsageQuery {
   std::string from = {}, to = {};  // positions; `to` empty: no bound
   std::vector<std::string> prefixes = {};
   std::string after = {};  // kGroups: only later keys get rows of their own
+  CacheQuery caches = {};  // kPrefixes
 
   bool lists_leases() const { return what == What::kLeases || what == What::kLeasedKeys; }
 };
@@ -60,6 +62,10 @@ struct UsageRow {
 struct UsagePage {
   std::string from = {}, next = {};  // the positions that it covers; `next` empty: all that follow
   std::vector<UsageRow> rows = {};
+  // For caches, also while the partition still counts.
+  std::vector<Offer> offers = {};
+  std::vector<KeyRead> reads = {};
+  LogTime log_time = {};
 };
 
 // The length of the group of `name` below a prefix of that length, with its separator. 0: it has none.

@@ -17,6 +17,13 @@ interface Top {
   contended_keys?: (Named & { conflicts_per_second: number; waits_per_second: number })[];
   lock_waits: (Named & { owner: string; waited_ms: number; state: string })[];
 }
+interface Quota extends Size {
+  quota_bytes: number;
+  full: boolean;
+  policy?: string;
+  evicted_keys?: number;
+  behind?: boolean;
+}
 interface Size extends Named {
   keys: number;
   bytes: number;
@@ -85,6 +92,12 @@ export async function showLoad(): Promise<void> {
     [described(each), count(each.conflicts_per_second), count(each.waits_per_second)]), "No transactions compete for a key."));
 }
 
+function quotaState(quota: Quota): string {
+  if (quota.full) return "full";
+  if (quota.behind) return "behind";
+  return quota.quota_bytes ? `${Math.floor((100 * quota.bytes) / quota.quota_bytes)} %` : "ok";
+}
+
 export async function showSizes(): Promise<void> {
   const labels: Record<string, string> = { keys: "keys without / or :", other_prefixes: "smaller prefixes" };
   await Promise.all([
@@ -94,10 +107,11 @@ export async function showSizes(): Promise<void> {
         each.kind === "prefix" ? shown(nameOf(each)) : `(${`${labels[each.kind ?? ""] ?? each.kind} ${each.name ?? ""}`.trim()})`,
         whole(each.keys), bytes(each.bytes)]), "There is no key."), rows.length > 20, "kahuna du --limit 0");
     }),
-    fill("quotas", async () => figures(["Name", "State", "Used", "Quota"],
-      (await report<{ quotas: (Size & { quota_bytes: number; full: boolean })[] }>("quotas")).quotas.map((each) =>
-        [described(each), each.full ? "full" : `${Math.floor((100 * each.bytes) / each.quota_bytes)} %`, bytes(each.bytes), bytes(each.quota_bytes)]),
-      'There is no quota; "kahuna quota set" adds one.', 2)),
+    fill("quotas", async () => figures(["Name", "State", "Policy", "Used", "Quota", "Evicted"],
+      (await report<{ quotas: Quota[] }>("quotas")).quotas.map((each) =>
+        [described(each), quotaState(each), each.policy ?? "noeviction", bytes(each.bytes),
+          each.quota_bytes ? bytes(each.quota_bytes) : "none", String(each.evicted_keys ?? "")]),
+      'There is no quota; "kahuna quota set" adds one.', 3)),
   ]);
 }
 

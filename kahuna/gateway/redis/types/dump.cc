@@ -13,7 +13,7 @@ struct RestoreOptions {
   bool replaces = false, is_moment = false;
 };
 
-// IDLETIME and FREQ are for eviction, which Kahuna does not do.
+// IDLETIME and FREQ are ignored: a restored key counts as just used.
 Result<RestoreOptions> parse_restore_options(Args args) {
   RestoreOptions options;
   for (size_t i = 4; i < args.size(); ++i) {
