@@ -7,6 +7,7 @@
 
 #include "kahuna/collections/encoding.h"
 #include "kahuna/collections/format.h"
+#include "kahuna/collections/paged_string.h"
 #include "kahuna/partition/format/hidden_keys.h"
 
 namespace kahuna::collections {
@@ -20,9 +21,17 @@ constexpr size_t kScannedAtOnceMax = 128, kSortedIntegersMax = 512;
 // Pages that a command writes by its own choice. A transaction takes a little more.
 constexpr size_t kRewrittenBytesMax = size_t{7} << 18;
 
-Result<> check_size(Type type, const Element& element) {
-  const size_t size = element.name.size() + element.value.size();
-  const size_t size_max = type == Type::kSortedSet ? kSortedMemberBytesMax : kElementBytesMax;
+// A new score rewrites three leaves of a sorted set, so short members get smaller leaves. Ranges
+// read only the tree by rank.
+constexpr size_t kRankedLeafEntries = 24, kNamedLeafEntries = 12;
+
+Result<> check_size(const Storage& storage, Type type, const Element& element) {
+  size_t size = element.name.size() + element.value.size();
+  size_t size_max = type == Type::kSortedSet ? size_t{128} << 10 : kStoredBytesMax - 24;
+  if (size > size_max && storage.has_large_values()) {
+    size = std::max(element.name.size(), element.value.size());
+    size_max = kElementBytesMax;
+  }
   if (size <= size_max) return {};
   const std::string what = type == Type::kHash        ? "a field with its value"
                            : type == Type::kList      ? "an element of a list"
@@ -84,15 +93,20 @@ Result<std::string> copy(Storage& storage, std::string_view from_key, std::strin
     return fail(ErrorCode::kTooLarge,
                 "the collection is too large to copy or rename: " + std::to_string(bytes) +
                     " bytes, at most " + std::to_string(kCopiedBytesMax));
-  ASSIGN_OR_RETURN(Collection collection,
-                   Collection::open(storage, from_key, type_of(value), std::string(value)));
-  Pages to(storage, to_key, {}, collection.pages_.next());
-  size_t budget = 2 * kCopiedBytesMax;  // bytes_of() leaves out long separators
-  RETURN_IF_ERROR(collection.by_rank().copy_pages(to, budget));
-  if (collection.type() == Type::kSortedSet)
-    RETURN_IF_ERROR(collection.by_name().copy_pages(to, budget));
-  collection.pages_ = std::move(to);
-  return collection.save_tree();
+  if (is_paged_string(value)) {
+    ASSIGN_OR_RETURN(const std::string text, read_string(storage, from_key, std::string(value)));
+    return write_string(storage, to_key, text);
+  }
+  ASSIGN_OR_RETURN(Header header, read_header(value));
+  Pages from(storage, from_key, header.tree, header.next_page);
+  Pages to(storage, to_key, {}, header.next_page);
+  size_t budget = kCopiedBytesMax;  // bytes_of() leaves out long separators
+  for (Root& root : header.roots)
+    RETURN_IF_ERROR(Tree(from, root, /*is_counted=*/false).copy_pages(to, budget));
+  RETURN_IF_ERROR(to.flush());
+  header.tree = *to.tree();
+  header.next_page = to.next();
+  return write_header(header);
 }
 
 Result<Collection> Collection::open(Storage& storage, std::string_view key, Type type,
@@ -113,8 +127,20 @@ Result<Collection> Collection::open(Storage& storage, std::string_view key, Type
   return collection;
 }
 
+// Without large transactions, more pages would lower the limit of a command.
+size_t Collection::leaf_bytes_for(const Root& root, size_t entries) const {
+  if (type_ != Type::kSortedSet || root.height < 2 || !pages_.storage().has_large_values())
+    return kPageBytes;
+  return std::clamp<size_t>(root.leaf_bytes * entries / (size_ + 1), kPageBytes / 4, kPageBytes);
+}
+
+Tree Collection::by_rank() {
+  return {pages_, roots_[0], /*is_counted=*/true, leaf_bytes_for(roots_[0], kRankedLeafEntries)};
+}
+
 Tree Collection::by_name() {
-  return type_ == Type::kSortedSet ? Tree(pages_, roots_[1], /*is_counted=*/false) : by_rank();
+  if (type_ != Type::kSortedSet) return by_rank();
+  return {pages_, roots_[1], /*is_counted=*/false, leaf_bytes_for(roots_[1], kNamedLeafEntries)};
 }
 
 std::string_view Collection::keep(std::string_view text) {
@@ -122,8 +148,10 @@ std::string_view Collection::keep(std::string_view text) {
 }
 
 // Called once for each linear operation.
-Result<bool> Collection::stays_flat() {
-  if (is_flat_ && ++flat_operations_ > kFlatOperationsMax && flat_.size() > kFlatElementsMax)
+Result<bool> Collection::stays_flat(size_t added_bytes) {
+  if (added_bytes > kPageBytes) RETURN_IF_ERROR(pages_.storage().spend(work_of_bytes(added_bytes)));
+  if (is_flat_ && ((added_bytes > kPartBytes && pages_.storage().has_large_values()) ||
+                   (++flat_operations_ > kFlatOperationsMax && flat_.size() > kFlatElementsMax)))
     RETURN_IF_ERROR(make_tree());
   return is_flat_;
 }
@@ -215,8 +243,8 @@ Result<std::optional<Element>> Collection::find(std::string_view name) {
 }
 
 Result<bool> Collection::put(const Element& element) {
-  RETURN_IF_ERROR(check_size(type_, element));
-  ASSIGN_OR_RETURN(const bool is_flat, stays_flat());
+  RETURN_IF_ERROR(check_size(pages_.storage(), type_, element));
+  ASSIGN_OR_RETURN(const bool is_flat, stays_flat(element.name.size() + element.value.size()));
   if (!is_flat) return put_in_tree(element);
   auto place =
       type_ == Type::kList ? flat_.end() : std::ranges::find(flat_, element.name, &Element::name);
@@ -293,8 +321,8 @@ Result<uint64_t> Collection::scan(uint64_t cursor, uint64_t count, const Visit& 
 }
 
 Result<> Collection::insert_at(uint64_t rank, std::string_view name) {
-  RETURN_IF_ERROR(check_size(type_, {.name = name}));
-  ASSIGN_OR_RETURN(const bool is_flat, stays_flat());
+  RETURN_IF_ERROR(check_size(pages_.storage(), type_, {.name = name}));
+  ASSIGN_OR_RETURN(const bool is_flat, stays_flat(name.size()));
   if (is_flat) {
     flat_.insert(flat_.begin() + static_cast<ptrdiff_t>(rank), {.name = keep(name)});
     return {};
@@ -304,7 +332,7 @@ Result<> Collection::insert_at(uint64_t rank, std::string_view name) {
 }
 
 Result<> Collection::replace_at(uint64_t rank, std::string_view name) {
-  RETURN_IF_ERROR(check_size(type_, {.name = name}));
+  RETURN_IF_ERROR(check_size(pages_.storage(), type_, {.name = name}));
   if (!is_flat_) return by_rank().replace_at(rank, {.payload = name});
   flat_[rank].name = keep(name);
   return {};

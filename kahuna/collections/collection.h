@@ -27,10 +27,9 @@ enum class Type : uint8_t { kString, kHash, kList, kSet, kSortedSet, kStream };
 inline constexpr std::string_view kHashBegin{"\xff\0kahuna hash 1\0", 16};
 // A longer flat value becomes a tree.
 inline constexpr size_t kFlatBytesMax = 512;
-// Of a name and its value together: the most that a flat hash can hold.
-inline constexpr size_t kElementBytesMax = kStoredBytesMax - 24;
-inline constexpr size_t kSortedMemberBytesMax = size_t{128} << 10;
-inline constexpr size_t kCopiedBytesMax = size_t{3} << 19;
+// Of a name, and of a value.
+inline constexpr size_t kElementBytesMax = kStringBytesMax, kSortedMemberBytesMax = kStringBytesMax;
+inline constexpr size_t kCopiedBytesMax = size_t{80} << 20;
 
 // These three look only at the value. A damaged collection of no known type counts as a hash.
 Type type_of(std::string_view value);
@@ -95,7 +94,7 @@ class Collection {
   Result<std::vector<Item>> items(const std::function<Result<>(size_t)>& reserve = {});
 
   // Appends to a list. Otherwise adds the element, or replaces the one of its name. False: an
-  // equal element was there. Fails with kTooLarge above kElementBytesMax or kSortedMemberBytesMax.
+  // equal element was there. Fails with kTooLarge above kElementBytesMax.
   Result<bool> put(const Element& element);
   void clear();
 
@@ -125,18 +124,17 @@ class Collection {
   Result<std::string> save();
 
  private:
-  friend Result<std::string> copy(Storage&, std::string_view, std::string_view, std::string_view);
-
   Collection(Storage& storage, std::string_view key, Type type)
       : type_(type), pages_(storage, key) {}
 
   // A sorted set has two trees. In the other types, these are the same.
-  Tree by_rank() { return {pages_, roots_[0], /*is_counted=*/true}; }
+  Tree by_rank();
   Tree by_name();
+  size_t leaf_bytes_for(const Root& root, size_t entries) const;
   uint64_t leaf_bytes() const { return roots_[0].leaf_bytes + roots_[1].leaf_bytes; }
 
   std::string_view keep(std::string_view text);
-  Result<bool> stays_flat();
+  Result<bool> stays_flat(size_t added_bytes = 0);
   Result<> make_tree();
   Result<> make_flat();
   bool is_cheaper_to_rebuild(uint64_t kept) const;

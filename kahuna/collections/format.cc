@@ -55,6 +55,7 @@ Type type_of(std::string_view value) {
   constexpr size_t kTypeAt = partition::kTreeBegin.size() + kTreeIdBytes;
   const bool is_tree = value.starts_with(partition::kTreeBegin) && value.size() > kTypeAt;
   if (is_tree && value[kTypeAt] == static_cast<char>(Type::kStream)) return Type::kStream;
+  if (is_tree && value[kTypeAt] == static_cast<char>(Type::kString)) return Type::kString;
   for (const Type type : {Type::kList, Type::kSet, Type::kSortedSet})
     if (is_tree ? value[kTypeAt] == static_cast<char>(type)
                 : value.starts_with(kFlatBegins[static_cast<size_t>(type)]))
@@ -67,7 +68,7 @@ std::string_view name_of(Type type) {
 }
 
 uint64_t size_of(std::string_view value) {
-  if (!value.starts_with(partition::kCollectionBegin)) return 0;
+  if (type_of(value) == Type::kString) return 0;
   if (value.starts_with(partition::kTreeBegin)) return read_header(value).value_or(Header{}).size;
   const auto elements = read_flat(type_of(value), value);
   return elements ? elements->size() : 0;

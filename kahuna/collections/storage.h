@@ -18,6 +18,9 @@
 
 namespace kahuna::collections {
 
+// Of a string, and of each part of an element.
+inline constexpr size_t kStringBytesMax = size_t{16} << 20;
+
 struct PageId {
   uint64_t tree = 0;
   uint64_t page = 0;  // above 0
@@ -45,6 +48,8 @@ class Storage {
   virtual void remove_page(std::string_view key, PageId id) = 0;
   // False: an older member could not read pages, lists, sets or sorted sets.
   virtual bool has_collections() const = 0;
+  // False: an older member could not read strings and elements above 1 MiB.
+  virtual bool has_large_values() const { return has_collections(); }
   // For the ids of trees, and for commands that choose elements.
   virtual uint64_t random() = 0;
   // Counts estimated processor time. Every loop whose length a client controls calls it. May

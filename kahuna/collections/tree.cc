@@ -11,7 +11,6 @@
 namespace kahuna::collections {
 namespace {
 
-constexpr size_t kUnderfullBytes = kPageBytes / 4;
 constexpr uint64_t kLastRank = std::numeric_limits<uint64_t>::max();
 // A longer walk checks that it meets no page twice.
 constexpr size_t kUncheckedPagesMax = 16;
@@ -91,6 +90,7 @@ Result<> set_first_bound(std::string& node, std::string_view bound) {
 
 // The entries of a node that is being split.
 struct Layout {
+  size_t bytes_max = 0;
   std::vector<Entry> entries;
   std::vector<size_t> offsets{0};  // of each entry, and of the end
   std::vector<uint64_t> ranks{0};  // likewise
@@ -108,7 +108,7 @@ struct Layout {
 
   // Halves the entries [begin, end) until TRE3 holds, and appends the end of each part.
   void cut(size_t begin, size_t end, size_t entries_min, std::vector<size_t>& ends) const {
-    if (offsets[end] - offsets[begin] <= kPageBytes || end - begin < 2 * entries_min)
+    if (offsets[end] - offsets[begin] <= bytes_max || end - begin < 2 * entries_min)
       return ends.push_back(end);
     const auto half = std::ranges::lower_bound(offsets, (offsets[begin] + offsets[end]) / 2);
     const size_t middle = std::clamp(static_cast<size_t>(half - offsets.begin()),
@@ -301,7 +301,8 @@ Result<bool> Tree::edit_node(std::string& node, uint64_t height, Edit& edit) {
     pages_.remove(page.number);
     return unlink();
   }
-  if (is_changed && size > kPageBytes) return split(node, spot, std::move(page), height - 1, edit);
+  if (is_changed && size > bytes_max(height - 1))
+    return split(node, spot, std::move(page), height - 1, edit);
   page.is_dirty |= is_changed;
   pages_.put(std::move(page));
   const size_t size_before = node.size();
@@ -311,7 +312,7 @@ Result<bool> Tree::edit_node(std::string& node, uint64_t height, Edit& edit) {
     spot.child.count += edit.added() - edit.erased;
     node.replace(spot.begin, spot.end - spot.begin, encode(spot.child));
   }
-  if (is_changed && edit.shrinks && size < kUnderfullBytes && has_sibling)
+  if (is_changed && edit.shrinks && size < bytes_max(height - 1) / 4 && has_sibling)
     RETURN_IF_ERROR(merge(node, spot.previous, height - 1));
   return is_recounted || node.size() != size_before;
 }
@@ -333,17 +334,20 @@ Result<bool> Tree::edit_leaf(std::string& node, const Spot& spot, Edit& edit) {
 // False: `parent` is unchanged.
 Result<bool> Tree::split(std::string& parent, const Spot& spot, Pages::Page page, uint64_t height,
                          const Edit& edit) {
-  Layout layout;
+  Layout layout{.bytes_max = bytes_max(height)};
   if (!layout.read(page.bytes, height)) return damaged();
   const size_t count = layout.entries.size(), entries_min = height == 0 ? 1 : 2;
-  // An insertion at an end of the tree starts a new page, and leaves the old one full.
-  const bool extends = edit.erased == 0 && (edit.is_first || edit.is_last) &&
-                       page.bytes.size() > kPageBytes && count >= 2 * entries_min;
-  const size_t first_end = !extends ? count : edit.is_first ? 1 : count - 1;
+  // An insertion at an end of the tree starts a new page, and leaves the old one full. So does one
+  // beside a single entry, which may be large.
+  const bool is_pair = height == 0 && count == 2;
+  const bool is_first = is_pair ? page.bytes.starts_with(edit.inserted) : edit.is_first;
+  const bool extends = edit.erased == 0 && (is_pair || edit.is_first || edit.is_last) &&
+                       page.bytes.size() > layout.bytes_max && count >= 2 * entries_min;
+  const size_t first_end = !extends ? count : is_first ? 1 : count - 1;
   std::vector<size_t> ends;
   layout.cut(0, first_end, entries_min, ends);
   if (extends) layout.cut(first_end, count, entries_min, ends);
-  const size_t keeps_number = extends && edit.is_first ? count : ends.front();
+  const size_t keeps_number = extends && is_first ? count : ends.front();
   const bool keeps_bytes = extends && height == 0 && ends.size() == 2 && !page.is_dirty;
 
   std::string links;
@@ -358,9 +362,6 @@ Result<bool> Tree::split(std::string& parent, const Spot& spot, Pages::Page page
       child.bound = height == 0 ? separator(layout.entries[begin - 1].key, first) : first;
       if (height > 0) RETURN_IF_ERROR(set_first_bound(bytes, {}));
     }
-    if (child.bound.size() > kSeparatorBytesMax)
-      return fail(ErrorCode::kTooLarge,
-                  "two elements have the same hash and the same first 128 KiB");
     if (end != keeps_number) {
       ASSIGN_OR_RETURN(child.page, pages_.allocate());
     }
@@ -380,11 +381,11 @@ Result<> Tree::merge(std::string& parent, size_t left_at, uint64_t height) {
   if (!take_child(rest, left) || !take_child(rest, right)) return damaged();
   size_t size = height > 0 ? right.bound.size() + 1 : 0;
   for (const uint64_t number : {left.page, right.page}) {
-    ASSIGN_OR_RETURN(const std::string_view bytes, pages_.read(number));
-    size += bytes.size();
+    ASSIGN_OR_RETURN(const size_t bytes, pages_.size_of(number));
+    size += bytes;
   }
   // The room that is left keeps the next insertion from splitting the page again.
-  if (size > kPageBytes - kPageBytes / 8) return {};
+  if (size > bytes_max(height) / 8 * 7) return {};
   ASSIGN_OR_RETURN(Pages::Page joined, pages_.take(left.page));
   ASSIGN_OR_RETURN(Pages::Page gone, pages_.take(right.page));
   if (height > 0) RETURN_IF_ERROR(set_first_bound(gone.bytes, right.bound));
@@ -411,9 +412,9 @@ Result<> Tree::fit_root(const Edit& edit) {
     Child only;
     if (!take_child(rest, only)) return damaged();
     if (!rest.empty()) break;
-    ASSIGN_OR_RETURN(const std::string_view bytes, pages_.read(only.page));
-    if (bytes.size() > kRootBytesMax / 2) break;
-    root_.node = bytes;
+    ASSIGN_OR_RETURN(const size_t size, pages_.size_of(only.page));
+    if (size > kRootBytesMax / 2) break;
+    ASSIGN_OR_RETURN(root_.node, pages_.read(only.page));
     --root_.height;
     pages_.remove(only.page);
   }
@@ -422,9 +423,13 @@ Result<> Tree::fit_root(const Edit& edit) {
 
 Result<> Tree::drop(std::string_view parent, uint64_t number, uint64_t height) {
   const auto siblings = [&] { return siblings_of(parent, number); };
-  ASSIGN_OR_RETURN(const std::string_view bytes, pages_.read(number, siblings));
-  if (height == 0) root_.leaf_bytes -= bytes.size();
-  const std::string children(height == 0 ? std::string_view() : bytes);
+  std::string children;
+  if (height == 0) {
+    ASSIGN_OR_RETURN(const size_t size, pages_.size_of(number, siblings));
+    root_.leaf_bytes -= size;
+  } else {
+    ASSIGN_OR_RETURN(children, pages_.read(number, siblings));
+  }
   pages_.remove(number);
   for (std::string_view rest = children; !rest.empty();) {
     Child child;

@@ -22,8 +22,6 @@ namespace kahuna::collections {
 
 inline constexpr size_t kPageBytes = 1024, kRootBytesMax = 448;
 inline constexpr uint64_t kHeightMax = 48;
-// Neighbouring keys may share a prefix of so many bytes. Three separators fit in a page.
-inline constexpr size_t kSeparatorBytesMax = size_t{129} << 10;
 
 struct Root {
   std::string node;
@@ -47,9 +45,10 @@ enum class Direction : uint8_t { kForward, kBackward };
 // After an error the tree must not be used or stored.
 class Tree {
  public:
-  // Without counts, ranks cannot be used, and most changes write only a leaf.
-  Tree(Pages& pages, Root& root, bool is_counted)
-      : pages_(pages), root_(root), is_counted_(is_counted) {}
+  // Without counts, ranks cannot be used, and most changes write only a leaf. A leaf splits above
+  // `leaf_bytes_max`, which is at most kPageBytes and may differ each time.
+  Tree(Pages& pages, Root& root, bool is_counted, size_t leaf_bytes_max = kPageBytes)
+      : pages_(pages), root_(root), is_counted_(is_counted), leaf_bytes_max_(leaf_bytes_max) {}
 
   struct Found {
     uint64_t rank = 0;                        // the number of smaller keys
@@ -78,6 +77,7 @@ class Tree {
   struct Spot;
   struct Walk;
 
+  size_t bytes_max(uint64_t height) const { return height == 0 ? leaf_bytes_max_ : kPageBytes; }
   static Result<Spot> locate(std::string_view node, uint64_t height, Position& position);
   Result<bool> walk_node(std::string_view node, uint64_t height, Position from, Walk& walk);
   Result<> apply(Edit& edit);
@@ -93,6 +93,7 @@ class Tree {
   Pages& pages_;
   Root& root_;
   bool is_counted_;
+  size_t leaf_bytes_max_;
 };
 
 }  // namespace kahuna::collections

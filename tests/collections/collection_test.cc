@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "kahuna/collections/format.h"
+#include "kahuna/collections/paged_string.h"
 #include "runtime/check.h"
 #include "runtime/random.h"
 
@@ -235,19 +236,64 @@ TEST(Collection, OneElementTouchesFewPages) {
   }
 }
 
-TEST(Collection, HoldsTheLargestElements) {
+TEST(Collection, LargeElementsLieInPartsThatGoWithThem) {
+  const std::string large(kStoredBytesMax + 100, 'x');
   for (const Type type : kTypes) {
     StoredKey key(type);
-    const size_t size = type == Type::kSortedSet ? kSortedMemberBytesMax : kElementBytesMax;
-    for (char last = 'a'; last < 'm'; ++last) {
+    key.fill(100);
+    std::vector<Item> items = key.open().items().value();
+    for (const char last : {'a', 'b', 'c'}) {
       Collection collection = key.open();
-      ASSERT_TRUE(collection.put({.name = std::string(size - 1, 'x') + last}));
+      items.push_back({large + last, "", type == Type::kSortedSet ? 100.0 : 0});
+      ASSERT_TRUE(collection.put(items.back().view()));
       key.save(collection);
     }
-    EXPECT_EQ(key.open().items().value().size(), 12U);
-    EXPECT_EQ(key.open().put({.name = std::string(size + 1, 'x')}).error().code,
+    key.value = copy(key, "key", key.value, "other").value();
+    for (; items.size() > 100; items.pop_back()) {
+      Collection collection = key.open();
+      ASSERT_TRUE(collection.items().value() == items);
+      ASSERT_TRUE(type == Type::kList ? collection.erase_at(items.size() - 1, 1).has_value()
+                                      : collection.erase(items.back().name).value());
+      key.save(collection);
+    }
+    EXPECT_LT(key.pages.size(), kStoredBytesMax / kPartBytes) << name_of(type);
+    EXPECT_EQ(key.open().put({.name = std::string(kElementBytesMax + 1, 'x')}).error().code,
               ErrorCode::kTooLarge);
   }
+}
+
+TEST(Collection, ASmallElementDoesNotRewriteItsLargeNeighbour) {
+  StoredKey key(Type::kHash);
+  const std::string large(2 * kStoredBytesMax, 'x');
+  for (size_t i = 0; i < 20; ++i) {
+    Collection collection = key.open();
+    ASSERT_TRUE(collection.put({std::to_string(i), i == 0 ? large : "small"}));
+    key.save(collection);
+    EXPECT_TRUE(i == 0 || key.writes <= 2) << i;
+  }
+}
+
+TEST(StoredString, FollowsAStringAcrossItsPages) {
+  RandomStream random(1, "string");
+  StoredKey key(Type::kString);
+  std::string model(kStoredBytesMax - 50'000, 'm');
+  key.value = write_string(key, "key", model);
+  for (int i = 0; i < 60; ++i) {
+    const std::string bytes(random.below(40'000), static_cast<char>('a' + i));
+    const size_t at = model.size() - 60'000 + random.below(90'000);
+    model.resize(std::max(model.size(), at + bytes.size()));
+    model.replace(at, bytes.size(), bytes);
+    key.read.clear();
+    StoredString text = StoredString::open(key, "key", key.value).value();
+    ASSERT_TRUE(text.write(at, bytes));
+    ASSERT_TRUE(text.read(at - 5, 50'000).value() == model.substr(at - 5, 50'000));
+    EXPECT_LE(key.read.size(), 6U);
+    key.value = text.save();
+  }
+  ASSERT_TRUE(is_paged_string(key.value));
+  EXPECT_TRUE(read_string(key, "key", key.value).value() == model);
+  key.pages.erase(key.pages.begin());
+  EXPECT_EQ(read_string(key, "key", key.value).error().code, ErrorCode::kInvalid);
 }
 
 TEST(Collection, CopyHasItsOwnPages) {

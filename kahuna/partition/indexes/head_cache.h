@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "kahuna/partition/format/position.h"
 #include "kahuna/partition/indexes/head_pool.h"
 #include "runtime/check.h"
 #include "runtime/hash.h"
@@ -59,7 +60,8 @@ class HeadCache {
       const std::string_view position = its.position();
       visit(position, s.head);
       const Head* next = &s.head;
-      uint32_t newer = 1;
+      // No client reads the revisions of a page, so only snapshots need its older rows.
+      uint32_t newer = s.replaced_saving != kNone && owner_bytes_of_page(position) > 0 ? revisions : 1;
       // What came before the key was forgotten goes with it.
       bool forgotten = s.head.revision.value() < 0;
       for (uint32_t at = s.replaced_saving; at != kNone && !forgotten;
