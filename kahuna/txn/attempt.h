@@ -107,6 +107,8 @@ class Attempt {
   // transactions. After an error it holds none. It may still run then, unless is_overtaken().
   using ContendedKeys = std::vector<std::string>;
   void claim(Callback<void(Result<ContendedKeys>)> done);
+  // Keeps those locks through a long attempt.
+  void renew_claims();
 
   // The stored state of a key, ignoring this attempt's writes.
   struct Seen {

@@ -117,6 +117,11 @@ ClaimSet Attempt::State::next_claims() const {
   return all;
 }
 
+void Attempt::renew_claims() {
+  if (state_->has_claimed)
+    state_->sender.ask(state_->claims_request(/*releases=*/false), [](const Result<Reply>&) {});
+}
+
 void Attempt::claim(Callback<void(Result<ContendedKeys>)> done) {
   if (state_->claims.empty() || MUTANT(retry_claims_nothing)) return done(ContendedKeys());
   auto on_reply = [state = state_, done = std::move(done)](Result<Reply> reply) mutable {

@@ -460,6 +460,46 @@ void pops_while_leaders_move(Stage& s) {
   }
 }
 
+// The replies of each pipeline are too long for a receipt.
+void leader_of_the_common_queue_dies(Stage& s) {
+  constexpr size_t kKeys = 8;
+  s.settle();
+  s.lead_all(0);
+  RedisConnection client(s, 1);
+  const std::string old(100, 'o');
+  std::vector<std::string> commands;
+  for (size_t i = 0; i < kKeys; ++i) {
+    must_answer(s, client, {"SET swapped" + std::to_string(i) + " " + old}, "OK");
+    commands.push_back("GETSET swapped" + std::to_string(i) + " new");
+  }
+  s.hold("redis_pipelines_seem_to_conflict", 1);
+  const uint64_t before = s.last(0);
+  const auto replies = std::make_shared<Replies>();
+  s.as_client(
+      [&](Host&) { client.send(commands, [replies](Replies all) { *replies = std::move(all); }); });
+  s.until("the followers have the commit", [&] { return std::min(s.last(1), s.last(2)) > before; });
+  s.crash(0, CrashKind::kProcess);
+  s.must("the pipeline is answered", [&] { return !replies->empty(); });
+  s.hold("redis_pipelines_seem_to_conflict", 1, false);
+  s.start(0);
+  s.must("it gets the replies of its first run", *replies == Replies(kKeys, old));
+}
+
+// The script begins in the queue of its key's leader.
+void script_outgrows_its_queue(Stage& s) {
+  s.settle();
+  RedisConnection writer(s, 0), reader(s, 1);
+  must_answer(s, writer,
+              {R"(EVAL "local s = ('x'):rep(1100000) redis.call('set', 'text', s) )"
+               R"(return redis.call('rpush', KEYS[1], s) " 1 jobs)"},
+              "1");
+  s.must("the leader has returned it", s.probe("redis_unit_returns_to_its_node") > 0);
+  must_answer(s, reader, {"SETRANGE text 16383 ab"}, "1100000");
+  must_answer(s, writer, {"GETRANGE text 16382 16385", "RPUSH jobs last"}, "xabx | 2");
+  s.must("the element is whole",
+         reader.call({"LPOP jobs"}) == Replies{std::string(1'100'000, 'x')});
+}
+
 // The port has room for one connection.
 void clients_retry_at_a_full_port(Stage& s) {
   s.settle();
@@ -522,6 +562,13 @@ constexpr Scenario kRedisScenarios[] = {
      heavy_commands},
     {"redis-long-pops", "R-10", "leaders move while a Redis client pops long elements", kQuietRedis,
      "", pops_while_leaders_move},
+    {"redis-queue-failover", "R-10-queue",
+     "the leader of the pipelines' common queue dies during a commit",
+     "groups=1,protocol=redis,rate=0,sessions-spare=0,disk.kind=fast", "",
+     leader_of_the_common_queue_dies},
+    {"redis-large-values", "R-10-large", "a script writes a string and an element above 1 MiB",
+     "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,value-bytes-max=1048576", "",
+     script_outgrows_its_queue},
     {"redis-failed-state", "R-11",
      "commands that set the state of a Redis connection fail inside pipelines",
      "protocol=redis,rate=20,sessions-spare=0,disk.kind=fast,request-memory-bytes=1048576", "",

@@ -99,6 +99,23 @@ TEST_F(RedisCommands, RenameTakesPagesAndExpiryAlong) {
   EXPECT_EQ(run({"RENAME", "l", "m"}), "ERR no such key");
 }
 
+TEST_F(RedisCommands, APagedStringIsAString) {
+  const std::string large(partition::kValueBytesMax, '\0');
+  run({"SET", "k", large, "PX", "5000"});
+  EXPECT_EQ(run({"APPEND", "k", "a"}), "1048577");
+  EXPECT_TRUE(collections::is_paged_string(work_.keys["k"].value));
+  EXPECT_EQ(run({"RENAME", "k", "l"}), "OK");
+  EXPECT_EQ(run({"TYPE", "l"}), "string");
+  EXPECT_EQ(run({"PTTL", "l"}), "5000");
+  EXPECT_EQ(run({"BITPOS", "l", "1"}), "8388609");
+  EXPECT_EQ(run({"BITOP", "NOT", "m", "l"}), "1048577");
+  EXPECT_EQ(run({"BITCOUNT", "m", "3", "-1", "BIT"}), "8388610");
+  EXPECT_TRUE(run({"SETBIT", "l", "134217728", "1"}).starts_with("ERR string exceeds"));
+  EXPECT_TRUE(run({"LPUSH", "l", "a"}).starts_with("WRONGTYPE"));
+  EXPECT_TRUE(run({"SET", "l", "short", "IFEQ", large + "a", "GET"}) == large + "a");
+  EXPECT_EQ(run({"GET", "l"}), "short");
+}
+
 TEST_F(RedisCommands, HashesHaveALimitBesideOlderMembers) {
   work_.is_upgraded = false;
   const std::string half(partition::kValueBytesMax / 2, 'x');

@@ -220,6 +220,20 @@ class AcrossNodes(Nodes):
         self.assertEqual(client("SORT_RO", "few", "GET", "weight:*"), [b"-1", b"-2"])
         self.assertEqual(client("SORT", "numbers", "BY", "weight:*", "LIMIT", 0, 2), [b"8999", b"8998"])
 
+    def test_commands_and_values_beyond_one_log_entry(self) -> None:
+        first, second, third = self.clients
+        keys, value = [b"page:%0100d" % i for i in range(25_000)], bytes(range(251)) * 20_000
+        first("MSET", *(word for key in keys for word in (key, key[-5:])))
+        self.assertTrue(second("MGET", *keys) == [key[-5:] for key in keys])
+        self.assertEqual(third("SADD", "pages", *keys), len(keys))
+        first("RENAME", "pages", "stale")
+        script = """local all, n = redis.call('smembers', 'stale'), 0
+            for i = 1, #all, 1000 do n = n + redis.call('del', unpack(all, i, i + 999)) end return n"""
+        self.assertEqual(second("EVAL", script, 1, "stale"), len(keys))
+        first("SET", "large", value)
+        second("RPUSH", "jobs", value)
+        self.assertTrue(third("GET", "large") == third("BLPOP", "jobs", 0)[1] == value)
+
     def test_scripts_draw_different_random_numbers(self) -> None:
         self.assertGreater(len({self.clients[0]("EVAL", "return math.random(1e9)", 0) for _ in range(5)}), 1)
 

@@ -112,18 +112,25 @@ TEST(RedisReader, RefusesLinesWithoutEnd) {
 TEST(RedisReader, SkipsOversizedRequests) {
   const std::string large(kArgBytesMax + 1, 'v'), largest(kArgBytesMax, 'v');
   const std::string bytes = array({"SET", "a", large, "EX", "5"}) + array({"GET", "a"});
-  const std::string said = "(ERR value is too long: 1048577 bytes, at most 1048576)[GET|a]";
+  const std::string said = "(ERR value is too long: 16777217 bytes, at most 16777216)[GET|a]";
   for (const size_t piece : {size_t{1000}, size_t{65'536}, bytes.size()})
     EXPECT_EQ(read_pieces(bytes, piece), said) << piece;
   EXPECT_EQ(read_pieces(array({largest}), 65'536), "[" + largest + "]");
 
-  const std::vector<std::string> much(5, largest);
+  const std::vector<std::string> much(6, largest);
   EXPECT_EQ(read_pieces(array(much) + array({"PING"}), 65'536),
-            "(ERR the command is too long: it may have 4194304 bytes)[PING]");
+            "(ERR the command is too long: it may have 83886080 bytes)[PING]");
 
   std::vector<std::string> many(kArgsMax + 1, "x");
   EXPECT_EQ(read_pieces(array(many) + array({"PING"}), 65'536),
-            "(ERR too many arguments: 100001, at most 100000)[PING]");
+            "(ERR too many arguments: 500001, at most 500000)[PING]");
+}
+
+// RD4
+TEST(RedisReader, JoinsTheBlocksOfALongRequest) {
+  const std::string a(700'000, 'a'), b(900'000, 'b'), payload(kArgBytesMax + 1, 'p');
+  EXPECT_TRUE(read_pieces(array({"RESTORE", a, b, payload, a, "z"}) + array({"PING"}), 65'536) ==
+              "[RESTORE|" + a + "|" + b + "|" + payload + "|" + a + "|z][PING]");
 }
 
 // RD1

@@ -155,7 +155,7 @@ TEST(LuaLimits, DeepDataDoesNotOverflowTheFiber) {
 
 TEST(LuaLimits, GreedyScriptsEndAtTheMemoryLimit) {
   Sandbox box;
-  const std::string many = "local s, t = ('x'):rep(2^20), {} for i = 1, 100 do t[i] = s end ";
+  const std::string many = "local s, t = ('x'):rep(2^20), {} for i = 1, 200 do t[i] = s end ";
   for (const std::string& script : std::initializer_list<std::string>{
            "local s = 'x' while true do s = s .. s end",
            "local t = {} for i = 1, 1e9 do t[i] = ('x'):rep(i) end",
@@ -164,9 +164,9 @@ TEST(LuaLimits, GreedyScriptsEndAtTheMemoryLimit) {
            many + "cjson.encode(t)",
            many + "redis.call(unpack(t))",
            many + "string.gsub(s, '.', s)",
-           many + "struct.pack(('s'):rep(100), unpack(t))",
+           many + "struct.pack(('s'):rep(200), unpack(t))",
        }) {
-    box.expect_parts({{script, "ended: the script needs more than 64 MiB"}});
+    box.expect_parts({{script, "ended: the script needs more than 128 MiB"}});
     EXPECT_LE(box.bytes_max, kMemoryBytesMax);
   }
 }

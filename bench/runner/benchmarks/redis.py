@@ -20,7 +20,7 @@ from ..loads import Load, Report, kahuna_bench
 from ..rounds import ratio
 from ..servers import Kahuna
 
-CONNECTIONS, GOAL, SMALL, BATCH = 64, 0.5, 10, 1000
+CONNECTIONS, GOAL, SMALL, BATCH = 64, 0.5, 10, 100_000
 DEPTH, KEYS = 16, 10_000
 LOADS = "limiter", "lists", "zadd", "set", "get", "incr", "mset"
 RANDOM = "__rand_int__"  # redis-benchmark puts 12 digits in its place

@@ -83,6 +83,9 @@ Command with(Keys keys, Command command) {
 Command blind(Command command) {
   return with(&Command::may_be_blind, std::move(command));
 }
+Command peeking(Command command) {
+  return with(&Command::ignores_values, std::move(command));
+}
 Command at_leader(Command command) {
   return with(&Command::runs_at_leader, std::move(command));
 }
@@ -98,8 +101,8 @@ std::vector<Command> key_commands(const Clock& clock) {
   return {
       reads("get", 2, kFirst, get, &kFastGet),
       reads("mget", -2, kAll, mget),
-      reads("exists", -2, kAll, exists),
-      reads("touch", -2, kAll, exists),
+      peeking(reads("exists", -2, kAll, exists)),
+      peeking(reads("touch", -2, kAll, exists)),
       reads("type", 2, kFirst, type),
       reads("strlen", 2, kFirst, strlen),
       reads("digest", 2, kFirst, digest),
@@ -113,8 +116,8 @@ std::vector<Command> key_commands(const Clock& clock) {
       blind(writes("mset", -3, kPairs, mset)),
       writes("msetnx", -3, kPairs, msetnx),
       blind(with(kCountedPairs, writes_at("msetex", -4, msetex, clock))),
-      writes("del", -2, kAll, del, &kFastDel),
-      writes("unlink", -2, kAll, del, &kFastDel),
+      peeking(writes("del", -2, kAll, del, &kFastDel)),
+      peeking(writes("unlink", -2, kAll, del, &kFastDel)),
       writes("delex", -2, kFirst, delex, &kFastDelex),
       writes("append", 3, kFirst, append),
 
@@ -139,15 +142,15 @@ std::vector<Command> key_commands(const Clock& clock) {
       reads("object", -2, kSecond, object),
       reads("memory", -2, kSecond, memory),
 
-      writes_at("expire", -3, expire, clock, &kFastExpire),
-      writes_at("pexpire", -3, expire, clock, &kFastExpire),
-      writes_at("expireat", -3, expire, clock),
-      writes_at("pexpireat", -3, expire, clock),
-      writes("persist", 2, kFirst, persist),
-      reads("ttl", 2, kFirst, ttl),
-      reads("pttl", 2, kFirst, ttl),
-      reads_at("expiretime", expiretime, clock),
-      reads_at("pexpiretime", expiretime, clock),
+      peeking(writes_at("expire", -3, expire, clock, &kFastExpire)),
+      peeking(writes_at("pexpire", -3, expire, clock, &kFastExpire)),
+      peeking(writes_at("expireat", -3, expire, clock)),
+      peeking(writes_at("pexpireat", -3, expire, clock)),
+      peeking(writes("persist", 2, kFirst, persist)),
+      peeking(reads("ttl", 2, kFirst, ttl)),
+      peeking(reads("pttl", 2, kFirst, ttl)),
+      peeking(reads_at("expiretime", expiretime, clock)),
+      peeking(reads_at("pexpiretime", expiretime, clock)),
 
       writes("incr", 2, kFirst, incr, &kFastIncr),
       writes("decr", 2, kFirst, incr, &kFastIncr),

@@ -169,11 +169,14 @@ void Connection::add(Reader::Found found) {
     entry = std::move(context_.spare.back());
     context_.spare.pop_back();
   }
+  // The entry takes over the blocks, and their charge.
+  if (reader_.blocks()) input_.set(reader_.kept_bytes());
   size_t bytes = 0;
   for (const std::string_view arg : reader_.args()) bytes += arg.size();
   const Result<> admitted =
       account() ? account()->admit(Entry::memory_for(bytes, reader_.args().size())) : Result<>();
-  entry->begin(this, admitted ? Args(reader_.args()) : Args());
+  entry->begin(this, admitted ? Args(reader_.args()) : Args(),
+               admitted && found == Reader::Found::kRequest ? reader_.blocks() : nullptr);
   if (found == Reader::Found::kTooLarge) entry->refusal = reader_.refusal();
   if (found == Reader::Found::kRequest && admitted) validate(*entry);
   if (found == Reader::Found::kRequest && !admitted) {
@@ -359,7 +362,8 @@ void Connection::start_writes(const CountedPtr<Entry>& first) {
       break;
   }
   if (end == begin && first->command->fast_path) return send_request(first);
-  if (end == begin && first->command->runs_at_leader) return run_transaction(context_, first);
+  if (end == begin && (first->command->runs_at_leader || first->size() > kTogetherBytesMax))
+    return run_transaction(context_, first);
   SOMETIMES(redis_writes_go_together);
   Entries together{first};
   for (; next_ < end; ++next_, ++running_) together.push_back(entries_[next_]);

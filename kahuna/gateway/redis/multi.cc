@@ -27,7 +27,7 @@ void Connection::control(const CountedPtr<Entry>& entry) {
         watched_ = std::make_shared<std::vector<Watched>>();
         watched_memory_ = 0;
       }
-      if (watched_->size() + entry->args().size() > kKeysMax)
+      if (watched_->size() + entry->args().size() - 1 > kKeysMax)
         return entry->reply(
             Reply::error("ERR too many keys are watched; at most " + std::to_string(kKeysMax)));
       watched_memory_ += entry->memory();
@@ -49,17 +49,22 @@ void Connection::queue(Entry& entry) {
   const Control control = entry.command->control;
   if (control == Control::kSubscribe || control == Control::kUnsubscribe || !has_room) {
     queued_->is_void = true;
-    return entry.reply(Reply::error(
-        has_room ? "ERR this command is not allowed inside MULTI"
-                 : "ERR there are too many commands since MULTI: at most 4096, of 4 MiB together"));
+    return entry.reply(
+        Reply::error(has_room ? "ERR this command is not allowed inside MULTI"
+                              : "ERR there are too many commands since MULTI: at most " +
+                                    std::to_string(kQueuedMax) + ", of " +
+                                    std::to_string(kRequestBytesMax >> 20) + " MiB together"));
   }
   if (entry.command->sets_state && entry.command->run_locally && !before_exec_)
     before_exec_ = std::make_unique<Settings>(client_.name, client_.version, client_.database);
   auto kept = make_counted<Entry>();
-  kept->begin(nullptr, entry.args());
+  kept->begin(nullptr, entry.args(), entry.blocks());
   kept->command = entry.command;
   queued_->bytes += kept->size();
-  queued_->memory += kept->memory();
+  const bool is_large =
+      queued_->bytes > txn::kEntryBytesMax || queued_->entries.size() > txn::kEntryKeysMax;
+  queued_->memory +=
+      is_large ? Entry::held_memory_for(kept->size(), kept->args().size()) : kept->memory();
   queued_->entries.push_back(std::move(kept));
   entry.reply(Reply::simple("QUEUED"));
 }
@@ -82,6 +87,7 @@ void Connection::exec(const CountedPtr<Entry>& entry) {
         watched && !watched->empty()
             ? Reply{.kind = Reply::Kind::kNilList}
             : Reply::error("EXECABORT Transaction discarded because its WATCH has failed."));
+  queued->replies.reserve(queued->entries.size());
   if (!watched) watched = std::make_shared<std::vector<Watched>>();
   for (const CountedPtr<Entry>& each : queued->entries) {
     std::optional<Reply>& reply = queued->replies.emplace_back();

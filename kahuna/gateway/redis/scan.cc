@@ -122,8 +122,9 @@ Result<> flush_inside(Scope& scope, const std::string& prefix) {
   if (names.size() > kKeysMax)
     return fail(ErrorCode::kTooLarge, "a transaction deletes " + std::to_string(kKeysMax) +
                                           " keys at most; flush outside MULTI and scripts");
+  RETURN_IF_ERROR(scope.txn->fetch({names.begin(), names.end()}, /*keeps_values=*/false));
   for (const std::string& name : names) {
-    RETURN_IF_ERROR(scope.txn->lookup(name));
+    RETURN_IF_ERROR(scope.txn->peek(name));
     if (!prefix.empty() || scope.txn->is_flushable(name)) scope.txn->remove(name);
   }
   return {};

@@ -135,6 +135,12 @@ class ScriptHost final : public lua::Host {
       RETURN_IF_ERROR(scope_.txn->spend(collections::work_of_bytes(reply.text.size())));
       return reply;
     }
+    // Each key of a command such as DEL would otherwise take a round trip.
+    if (command->keys.last < 0 && command->keys.step == 1 && args.size() > 2) {
+      TxnDatabase::Names keys;
+      add_keys_read({command, args, scope_.database}, keys);
+      RETURN_IF_ERROR(scope_.txn->fetch(keys, !command->ignores_values));
+    }
     Result<Reply> reply = run_inside(*command, args, scope_);
     outer_.is_slow |= scope_.is_slow;
     calls_ += scope_.txn->release_reserved() / kBytesInOneCall;
@@ -149,7 +155,8 @@ class ScriptHost final : public lua::Host {
       outer_.is_slow = true;
       return fail(ErrorCode::kOverloaded, "the script is too slow for a batch");
     }
-    if (cluster.host.clock->now() >= scope_.deadline)
+    if (cluster.host.clock->now() >= scope_.txn->limit().deadline() &&
+        !scope_.txn->limit().is_large())
       return fail(ErrorCode::kTooLarge, "the script did not end within " +
                                             std::to_string(kRequestTimeout.millis()) +
                                             " ms; nothing was done");

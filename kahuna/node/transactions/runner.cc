@@ -314,6 +314,11 @@ Result<std::optional<txn::Committed>> Batch::commit(txn::CommitAs how) {
   return committed;
 }
 
+void Batch::extend_deadline(Time until) {
+  units_.front()->deadline = deadline_ = std::max(deadline_, until);
+  sender_->extend_deadline(deadline_);
+}
+
 void Batch::remove(const TxnUnit& unit) {
   std::erase_if(units_, [&](const auto& each) { return each.get() == &unit; });
 }

@@ -80,6 +80,8 @@ class Batch {
   // Other units wait for it.
   bool is_queued() const { return is_queued_; }
   Time deadline() const { return deadline_; }
+  // For a unit that runs alone, after begin().
+  void extend_deadline(Time until);
   size_t conflicts() const { return conflicts_; }
 
   // Begins an attempt, and waits for its locks. Units whose time is over leave meanwhile.

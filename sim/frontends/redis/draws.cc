@@ -62,7 +62,8 @@ constexpr std::string_view kWholeKeyPatterns[] = {
 // $d the spare database and $D that of the session.
 constexpr std::string_view kBitPatterns[] = {
     "SETRANGE $b $s $V", "SETBIT $b $o $B", "SETBIT $b $o 1", "GETBIT $b $o", "BITCOUNT $b",
-    "BITOP AND|OR|XOR $b $8 $9", "BITFIELD $b INCRBY u8 $o $I", "SET $b $V $X", "PSETEX $b $P $V"};
+    "BITOP AND|OR|XOR $b $8 $9", "BITFIELD $b INCRBY u8 $o $I", "SET $b $V $X", "PSETEX $b $P $V",
+    "APPEND $b $V", "GET|STRLEN|TYPE $b"};
 constexpr std::string_view kTransferPatterns[] = {
     "MOVE $C|$S $d", "COPY $C $C DB $d _|REPLACE", "EVAL $e 1 $C $d MOVE $C $D",
     "EVAL $u 2 $C $C 0|$P", "EVAL $u 2 $S $S 0|$P", "MSETEX 2 $S $V $S $V _|NX|XX $X",

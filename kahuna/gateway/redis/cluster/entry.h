@@ -1,11 +1,14 @@
 // A pending command of a client: its arguments, its state, and the receiver of its reply.
 #pragma once
 
+#include <algorithm>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "kahuna/gateway/redis/cluster/unit.h"
+#include "kahuna/gateway/redis/protocol/limits.h"
+#include "kahuna/gateway/redis/protocol/reader.h"
 #include "kahuna/node/api/frontend_api.h"
 
 namespace kahuna::gateway::redis {
@@ -32,11 +35,23 @@ class Sender {
 class Entry final : public node::Responder {
  public:
   // `sender`: null if no client waits for its reply.
-  void begin(Sender* sender, Args args) {
+  // `blocks` owns the first arguments, which are not copied.
+  void begin(Sender* sender, Args args, std::shared_ptr<const ArgBlocks> blocks = nullptr) {
     sender_ = sender;
     bytes_.clear();
-    for (const std::string_view arg : args) bytes_ += arg;
     args_.clear();
+    blocks_ = std::move(blocks);
+    size_ = 0;
+    if (blocks_) {
+      args_ = blocks_->args;
+      args = args.subspan(args_.size());
+      for (const std::string_view arg : args_) size_ += arg.size();
+    }
+    size_t copied = 0;
+    for (const std::string_view arg : args) copied += arg.size();
+    if (copied > bytes_.capacity()) bytes_.reserve(copied);
+    size_ += copied;
+    for (const std::string_view arg : args) bytes_ += arg;
     size_t at = 0;
     for (const std::string_view arg : args) {
       args_.push_back(std::string_view(bytes_).substr(at, arg.size()));
@@ -62,19 +77,28 @@ class Entry final : public node::Responder {
   std::string key() const { return partition::database_key(database, args_[1]); }
 
   Args args() const { return args_; }
-  size_t size() const { return bytes_.size(); }
+  size_t size() const { return size_; }
+  const std::shared_ptr<const ArgBlocks>& blocks() const { return blocks_; }
   // The charge for the command: the copies that running it makes, and a request for each argument.
   size_t memory() const { return memory_for(size(), args_.size()); }
   static size_t memory_for(size_t bytes, size_t args) {
-    constexpr size_t kEntryBytes = 512, kCopies = 5, kArgBytes = 128;
-    return kEntryBytes + kCopies * bytes + kArgBytes * args;
+    // A larger command is not forwarded, and its transaction charges for its own copies.
+    constexpr size_t kRunBytes = 192, kCopies = 4, kArgBytes = 112;
+    return held_memory_for(bytes, args) + kRunBytes +
+           (kCopies * std::min(bytes, txn::kEntryBytesMax)) +
+           (kArgBytes * std::min(args, kForwardedArgsMax));
+  }
+  // The part of it that the entry itself takes.
+  static size_t held_memory_for(size_t bytes, size_t args) {
+    constexpr size_t kEntryBytes = 320;
+    return kEntryBytes + bytes + (sizeof(std::string_view) * args);
   }
   // An empty charge on its connection's account, for the data that the command reads.
   std::shared_ptr<MemoryCharge> make_charge() const {
     return std::make_shared<MemoryCharge>(sender_ ? sender_->account() : nullptr);
   }
   size_t capacity() const {
-    return bytes_.capacity() + args_.capacity() * sizeof(std::string_view);
+    return std::max(size_, bytes_.capacity()) + args_.capacity() * sizeof(std::string_view);
   }
 
   void answer(uint64_t, node::Response&& response) override {
@@ -111,7 +135,9 @@ class Entry final : public node::Responder {
  private:
   Sender* sender_ = nullptr;
   std::string bytes_;
-  std::vector<std::string_view> args_;  // in bytes_
+  std::vector<std::string_view> args_;  // in blocks_ and bytes_
+  std::shared_ptr<const ArgBlocks> blocks_;
+  size_t size_ = 0;
 };
 
 using Entries = std::vector<CountedPtr<Entry>>;

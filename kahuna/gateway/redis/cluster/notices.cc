@@ -28,7 +28,7 @@ void Notices::on(Notice kind, Answer answer, const Loops* loops) {
 void Notices::serve(node::Call&& call) {
   Unpacker in(call.request.command.value);
   const uint64_t kind = in.number();
-  if (kind >= handlers_.size())
+  if (kind >= handlers_.size() || !handlers_.at(kind).answer)
     return call.done({.error = {ErrorCode::kVersion, "unknown notice"}});
   if ((Notice(kind) == Notice::kMessages || Notice(kind) == Notice::kSettings) &&
       FAULT_POINT(redis_messages_are_lost))

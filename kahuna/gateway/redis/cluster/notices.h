@@ -26,6 +26,7 @@ enum class Notice : uint8_t {
   kPart = 7,
   kOutcome = 8,
   kMessagesAfterGap = 9,
+  kKeepOutcome = 15,
   kCount
 };
 // The notice's own values follow.

@@ -32,7 +32,7 @@ class Read final : public KeyRecorder {
   // Only a command that names a field many times returns more than the value holds.
   Result<> reserve(size_t bytes) override {
     reserved_ += bytes;
-    if (reserved_ <= kRequestBytesMax) return spend(collections::work_of_bytes(bytes));
+    if (reserved_ <= 4 * partition::kValueBytesMax) return spend(collections::work_of_bytes(bytes));
     needs_transaction = true;  // which charges for the reply
     return fail(ErrorCode::kTooLarge, "the reply is large");
   }

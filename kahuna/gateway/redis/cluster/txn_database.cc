@@ -15,8 +15,12 @@ namespace kahuna::gateway::redis {
 namespace {
 
 // Reads at once: few until it is known that the values are small.
-constexpr size_t kFewAtOnce = 64, kManyAtOnce = 1'000;
+constexpr size_t kFewAtOnce = 64, kManyAtOnce = 256;
 constexpr size_t kSmallBytes = size_t{16} << 10;
+
+// A command that ignores values keeps all of them up to this sum, and then only short ones.
+constexpr size_t kPeekedBytesMax = size_t{1} << 20, kShortValueBytes = 128;
+constexpr Duration kSlotWork = Duration::nanos(500);
 
 // The reply, and its text in the protocol.
 constexpr size_t kReplyCopies = 2;
@@ -34,11 +38,21 @@ std::optional<Duration> duration_of(std::optional<int64_t> ttl_ms) {
 
 }  // namespace
 
-Result<> TxnDatabase::note_found(std::string_view key, txn::Attempt::Seen&& its) {
-  bytes_ += its.value.value.size();
+Result<> TxnDatabase::note_found(std::string_view key, txn::Attempt::Seen&& its, bool keeps_value) {
+  const size_t size = its.value.value.size();
+  const bool drops = !keeps_value && !its.value.value.starts_with(partition::kCollectionBegin) &&
+                     ((size > kShortValueBytes && bytes_ > kPeekedBytesMax) ||
+                      FAULT_POINT(redis_peeked_value_is_dropped));
+  (drops ? dropped_bytes_ : bytes_) += size;
+  limit_.earn(1, size);
+  if (drops) {
+    std::string().swap(its.value.value);
+    charge_.set(charge_.bytes() - std::min(charge_.bytes(), kReplyCopies * size));
+  }
   Found& found = slot_of(key).found.emplace(
       Found{.state = {its.exists, its.value.revision, its.exists ? its.value.version : Timestamp()},
-            .flushable = its.flushable});
+            .flushable = its.flushable,
+            .lacks_value = drops && size > 0});
   if (its.exists) found.seen = {.exists = true, .value = std::move(its.value.value), .ttl_ms = {}};
   if (its.exists && its.ttl > Duration()) found.seen.ttl_ms = its.ttl.millis();
   if (found.seen.ttl_ms == 1 && attempt_.snapshot()) ending_.emplace_back(key);
@@ -54,7 +68,10 @@ Result<> TxnDatabase::note_found(std::string_view key, txn::Attempt::Seen&& its)
 
 TxnDatabase::Slot& TxnDatabase::slot_to_write(std::string_view key) {
   ++writes_;
-  return slot_of(key);
+  pacer_.spend(kSlotWork);
+  Slot& slot = slot_of(key);
+  if (!slot.is_written()) limit_.earn(1, 0);
+  return slot;
 }
 
 TxnDatabase::Slot& TxnDatabase::slot_of(std::string_view key) {
@@ -63,30 +80,38 @@ TxnDatabase::Slot& TxnDatabase::slot_of(std::string_view key) {
   return slots_.try_emplace(slot, std::string(key))->second;
 }
 
-Result<> TxnDatabase::fetch(const Names& keys) {
+Result<> TxnDatabase::fetch(const Names& keys, bool keeps_values) {
   size_t count = 0;
   for (auto next = keys.begin(); next != keys.end();) {
-    const size_t at_once = count > 0 && bytes_ / count < kSmallBytes ? kManyAtOnce : kFewAtOnce;
+    const size_t at_once =
+        count > 0 && (bytes_ + dropped_bytes_) / count < kSmallBytes ? kManyAtOnce : kFewAtOnce;
     std::vector<std::string_view> some;
-    for (; next != keys.end() && some.size() < at_once; ++next) some.push_back(*next);
+    for (; next != keys.end() && some.size() < at_once; ++next)
+      if (const auto known = slots_.find(*next);
+          known == slots_.end() ||
+          (keeps_values && known->second.found && known->second.found->lacks_value))
+        some.push_back(*next);
     count += some.size();
-    RETURN_IF_ERROR(fetch_at_once(some));
+    RETURN_IF_ERROR(fetch_at_once(some, keeps_values));
   }
   return {};
 }
 
 Result<> TxnDatabase::prefetch(std::span<const std::string> keys) {
   Names unknown;
-  for (const std::string& key : keys)
-    if (!key.empty() && !slots_.contains(key)) unknown.insert(key);
+  for (const std::string& key : keys) {
+    pacer_.spend(kSlotWork);
+    if (!key.empty()) unknown.insert(key);
+  }
   return fetch(unknown);
 }
 
-Result<> TxnDatabase::fetch_at_once(const std::vector<std::string_view>& keys) {
+Result<> TxnDatabase::fetch_at_once(const std::vector<std::string_view>& keys, bool keeps_values) {
   constexpr Duration kReadWork = Duration::micros(1);
-  pacer_.spend(kReadWork * std::ssize(keys));
+  RETURN_IF_ERROR(spend(kReadWork * std::ssize(keys)));
   ASSIGN_OR_RETURN(auto seen, attempt_.look_all(s_, keys));
-  for (size_t i = 0; i < keys.size(); ++i) RETURN_IF_ERROR(note_found(keys[i], std::move(seen[i])));
+  for (size_t i = 0; i < keys.size(); ++i)
+    RETURN_IF_ERROR(note_found(keys[i], std::move(seen[i]), keeps_values));
   return {};
 }
 
@@ -106,17 +131,21 @@ Result<std::map<std::string, bool>> TxnDatabase::changed_names(std::string_view 
   for (auto it = slots_.lower_bound(prefix); it != slots_.end() && it->first.starts_with(prefix);
        ++it) {
     if (!it->second.removes && !it->second.value) continue;
-    if (!it->second.found) RETURN_IF_ERROR(fetch_at_once({it->first}));
+    if (!it->second.found) RETURN_IF_ERROR(fetch_at_once({it->first}, false));
     if (it->second.found->seen.exists == it->second.removes) names[it->first] = !it->second.removes;
   }
   return names;
 }
 
-Result<Database::Seen> TxnDatabase::lookup(std::string_view key) {
+Result<Database::Seen> TxnDatabase::read(std::string_view key, bool needs_value) {
   Slot& slot = slot_of(key);
-  if (!slot.found && !slot.is_whole()) {
+  const bool reads_again = needs_value && slot.found && slot.found->lacks_value && !slot.value &&
+                           !MUTANT(redis_dropped_value_is_empty);
+  if ((!slot.found || reads_again) && !slot.is_whole()) {
+    const Time sent = cluster_.host.clock->now();
     ASSIGN_OR_RETURN(auto seen, attempt_.look(s_, key));
-    RETURN_IF_ERROR(note_found(key, std::move(seen)));
+    limit_.earn(0, 0, cluster_.host.clock->now() - sent);
+    RETURN_IF_ERROR(note_found(key, std::move(seen), needs_value));
   }
   if (slot.removes) return Seen();
   Seen seen =
@@ -128,12 +157,30 @@ Result<Database::Seen> TxnDatabase::lookup(std::string_view key) {
 
 Result<> TxnDatabase::spend(Duration work) {
   pacer_.spend(work);
+  // Writes cannot fail, so their charge is checked here.
+  constexpr size_t kUncheckedBytes = size_t{4} << 20;
+  if (charge_.bytes() > admitted_ + kUncheckedBytes) {
+    RETURN_IF_ERROR(charge_.admit(0));
+    admitted_ = charge_.bytes();
+  }
   // With less work, the cluster has caused the delay, and the commit reports it.
   constexpr Duration kLongWork = Duration::millis(10);
-  if (pacer_.done() < kLongWork || cluster_.host.clock->now() < deadline_) return {};
+  return pacer_.done() < kLongWork && !limit_.is_large() ? Result<>() : check_time();
+}
+
+Result<> TxnDatabase::check_time() {
+  constexpr Duration kCommitTime = Duration::seconds(1), kRenewal = Duration::millis(100);
+  const Time now = cluster_.host.clock->now();
+  if (limit_.is_large()) {
+    needs_more_time_ = limit_.is_fixed() && now + kCommitTime >= limit_.deadline();
+    if (now >= renews_at_ && std::exchange(renews_at_, now + kRenewal) != Time())
+      attempt_.renew_claims();
+  }
+  if (now < limit_.deadline() && !needs_more_time_) return {};
   return fail(ErrorCode::kTooLarge, "the command, script or transaction did not end within " +
-                                        std::to_string(kRequestTimeout.millis()) +
-                                        " ms; nothing was done; do it in parts");
+                                        std::to_string(kRequestTimeout.millis()) + " ms" +
+                                        (limit_.is_large() ? " and the time for its size" : "") +
+                                        "; nothing was done; do it in parts");
 }
 
 Result<> TxnDatabase::reserve(size_t bytes) {
@@ -143,8 +190,8 @@ Result<> TxnDatabase::reserve(size_t bytes) {
 }
 
 Result<> TxnDatabase::charge_for(const Reply& reply) {
-  const size_t bytes = reply_bytes(reply);
-  return charge_.take(kReplyCopies * (bytes - std::min(bytes, std::exchange(reserved_, 0))));
+  release_reserved();
+  return charge_.take(kReplyCopies * reply_bytes(reply));
 }
 
 size_t TxnDatabase::release_reserved() {
@@ -157,6 +204,7 @@ void TxnDatabase::set_value(Slot& slot, std::string_view value) {
   const size_t before = slot.value ? slot.value->capacity() : 0;
   slot.value = value;
   charge_.add(slot.value->capacity() - before);
+  limit_.earn(0, slot.value->capacity() - before);
 }
 
 void TxnDatabase::put(std::string_view key, std::string_view value, std::optional<int64_t> ttl_ms) {
@@ -226,23 +274,47 @@ void TxnDatabase::write_value(std::string_view key, const Slot& slot) {
 Result<> TxnDatabase::finish(size_t other_bytes) {
   RETURN_IF_ERROR(spend({}));  // a command may have turned the timeout into its reply
   RETURN_IF_ERROR(admit_by_quotas());
-  size_t keys = 0, bytes = other_bytes;
-  for (const auto& [key, slot] : slots_) {
+  size_t keys = 0, pages = 0, bytes = 0;
+  for (auto& [key, slot] : slots_) {
     if (!slot.is_written()) continue;
+    const size_t size = slot.value ? slot.value->size() : 0;
+    if (size > partition::kValueBytesMax)
+      return fail(ErrorCode::kTooLarge,
+                  "this cluster does not know values above 1 MiB yet: it will once all of its "
+                  "members run a version that does");
+    pacer_.spend(kSlotWork + collections::work_of_bytes(size));
     ++keys;
-    bytes += finish_pages(key, slot);
-    bytes += key.size() + (slot.value ? slot.value->size() : 0) + kPerKeyBytes;
+    pages += finish_pages(key, slot, bytes);
+    bytes += key.size() + size;
     if (slot.removes)
       attempt_.remove(key);
     else if (slot.value)
       write_value(key, slot);
     else if (slot.sets_expiry)
       attempt_.extend(key, duration_of(slot.ttl_ms));
+    if (slot.value) std::string().swap(*slot.value);
   }
-  if (keys <= kKeysMax && bytes <= kWrittenBytesMax) return {};
-  return fail(ErrorCode::kTooLarge,
-              "one command or transaction may write " + std::to_string(kKeysMax) + " keys and " +
-                  std::to_string(kWrittenBytesMax) + " bytes at most; do it in parts");
+  return check_size(keys, bytes,
+                    bytes + other_bytes + (keys * kPerKeyBytes) + (pages * kPerPageBytes));
+}
+
+Result<> TxnDatabase::check_size(size_t keys, size_t bytes, size_t entry_bytes) {
+  const auto too_large = [](size_t keys_max, size_t bytes_max) {
+    return fail(ErrorCode::kTooLarge,
+                "one command or transaction may write " + std::to_string(keys_max) + " keys and " +
+                    std::to_string(bytes_max) + " bytes at most; do it in parts");
+  };
+  const bool has_level = cluster_.service.view().level() >= kLargeTransactionsLevel;
+  if (has_level && (keys > kKeysMax || bytes > kWrittenBytesMax))
+    return too_large(kKeysMax, kWrittenBytesMax);
+  if (has_level && !limit_.is_fixed()) return {};
+  if (keys <= txn::kEntryKeysMax && entry_bytes <= txn::kEntryBytesMax) return {};
+  needs_more_time_ = has_level;
+  return too_large(txn::kEntryKeysMax, txn::kEntryBytesMax);
+}
+
+void TxnDatabase::clear() {
+  for (; !slots_.empty(); slots_.erase(slots_.begin())) pacer_.spend(kSlotWork);
 }
 
 std::string NumberedDatabase::name(std::string_view key) const {
@@ -256,11 +328,12 @@ Result<> NumberedDatabase::prefetch(std::span<const std::string> keys) {
   return all_.prefetch(names);
 }
 
-void add_keys_read(const Job& job, TxnDatabase::Names& keys) {
+void add_keys_read(const Job& job, TxnDatabase::Names& keys, Pacer* pacer) {
   const Command& command = *job.command;
   if (!command.run) return;
   if (!command.may_be_blind) {
     each_key(command, job.args, [&](std::string_view key) {
+      if (pacer) pacer->spend(kSlotWork);
       keys.insert(partition::database_key(job.database, key));
     });
     return;

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "kahuna/gateway/redis/cluster/time_limit.h"
 #include "kahuna/gateway/redis/cluster/unit.h"
 #include "kahuna/gateway/redis/commands/database.h"
 #include "kahuna/gateway/redis/protocol/reply.h"
@@ -25,17 +26,21 @@ class TxnDatabase final : public Database {
  public:
   // `sender` is the attempt's. Written values and replies are added to `charge`.
   TxnDatabase(Suspend s, Cluster& cluster, txn::RequestSender& sender, txn::Attempt& attempt,
-              MemoryCharge& charge, Time deadline)
+              MemoryCharge& charge, TimeLimit limit)
       : s_(s),
         cluster_(cluster),
         sender_(sender),
         attempt_(attempt),
         charge_(charge),
-        deadline_(deadline) {}
+        limit_(std::move(limit)) {}
 
   using Names = std::set<std::string, std::less<>>;
-  // Reads them together, so that lookup() need not wait for each.
-  Result<> fetch(const Names& keys);
+  // Reads them together, so that lookup() need not wait for each. Without `keeps_values`, that
+  // holds only for peek() and for short values.
+  Result<> fetch(const Names& keys, bool keeps_values = true);
+  TimeLimit& limit() { return limit_; }
+  // It has failed because its deadline is fixed, and its work is large.
+  bool needs_more_time() const { return needs_more_time_; }
   // Of a key that was fetched. None: this transaction has written it.
   std::optional<KeyState> state_of(std::string_view key) const;
   // Whether the key's last write came from a Redis client, after lookup().
@@ -53,7 +58,8 @@ class TxnDatabase final : public Database {
   size_t writes() const { return writes_; }
   MemoryCharge& charge() { return charge_; }
 
-  Result<Seen> lookup(std::string_view key) override;
+  Result<Seen> lookup(std::string_view key) override { return read(key, true); }
+  Result<Seen> peek(std::string_view key) override { return read(key, false); }
   Result<> prefetch(std::span<const std::string> keys) override;
   Result<> reserve(size_t bytes) override;
   void put(std::string_view key, std::string_view value, std::optional<int64_t> ttl_ms) override;
@@ -70,6 +76,7 @@ class TxnDatabase final : public Database {
   void write_page(std::string_view key, collections::PageId id, std::string bytes) override;
   void remove_page(std::string_view key, collections::PageId id) override;
   bool has_collections() const override;
+  bool has_large_values() const override;
   uint64_t random() override { return sender_.draw(); }
   Result<> spend(Duration work) override;
   Duration work() const { return pacer_.done(); }
@@ -79,13 +86,17 @@ class TxnDatabase final : public Database {
   // After a script's command, whose reply is gone. Returns the bytes.
   size_t release_reserved();
   // Passes the buffered writes to the attempt. kTooLarge: with so many other bytes, they exceed a limit.
+  // Afterwards the written values are gone.
   Result<> finish(size_t other_bytes);
+  // Frees its keys without a stall of the loop.
+  void clear();
 
  private:
   struct Found {
     Seen seen;
     KeyState state;
     bool flushable = false;
+    bool lacks_value = false;  // of a string
   };
   struct Page {
     std::optional<std::string> stored, written;  // empty: there is no such page
@@ -103,8 +114,11 @@ class TxnDatabase final : public Database {
     bool is_whole() const { return removes || (value && sets_expiry); }
     bool is_written() const { return removes || value || sets_expiry; }
   };
-  Result<> fetch_at_once(const std::vector<std::string_view>& keys);
-  Result<> note_found(std::string_view key, txn::Attempt::Seen&& seen);
+  Result<> fetch_at_once(const std::vector<std::string_view>& keys, bool keeps_values);
+  Result<Seen> read(std::string_view key, bool needs_value);
+  Result<> check_time();
+  Result<> check_size(size_t keys, size_t bytes, size_t entry_bytes);
+  Result<> note_found(std::string_view key, txn::Attempt::Seen&& seen, bool keeps_value);
   Slot& slot_of(std::string_view key);
   Slot& slot_to_write(std::string_view key);
   void write_value(std::string_view key, const Slot& slot);
@@ -118,8 +132,8 @@ class TxnDatabase final : public Database {
   std::string_view keep_page(Slot& slot, collections::PageId id, std::string bytes);
   Result<> admit_by_quotas() const;
   void forget_read_pages();
-  // Returns the bytes that they add to the commit.
-  size_t finish_pages(const std::string& key, const Slot& slot);
+  // Returns their number, and adds their names and contents to `bytes`.
+  size_t finish_pages(const std::string& key, Slot& slot, size_t& bytes);
 
   Suspend s_;
   Pacer pacer_{s_};
@@ -127,14 +141,17 @@ class TxnDatabase final : public Database {
   txn::RequestSender& sender_;
   txn::Attempt& attempt_;
   MemoryCharge& charge_;
-  const Time deadline_;
-  size_t reserved_ = 0;  // by the command that runs
+  TimeLimit limit_;
+  Time renews_at_;          // its automatic locks
+  size_t admitted_ = 0;     // the charge when the budget was last asked
+  size_t page_charge_ = 0;  // for pages that were read
+  size_t reserved_ = 0;     // by the command that runs
   std::map<std::string, Slot, std::less<>> slots_;
   std::vector<std::string> ending_;
-  size_t bytes_ = 0;                        // read
-  size_t page_reads_ = 0, page_bytes_ = 0;  // the bytes: read since forget_read_pages()
+  size_t bytes_ = 0, dropped_bytes_ = 0;  // read
+  size_t page_bytes_ = 0;                 // read since forget_read_pages()
   size_t reads_ = 0, writes_ = 0;
-  bool is_overtaken_ = false;
+  bool is_overtaken_ = false, needs_more_time_ = false;
 };
 
 // One numbered database of another Database.
@@ -145,6 +162,7 @@ class NumberedDatabase final : public Database {
   Database& all() override { return all_; }
   int number() const override { return number_; }
   Result<Seen> lookup(std::string_view key) override { return all_.lookup(name(key)); }
+  Result<Seen> peek(std::string_view key) override { return all_.peek(name(key)); }
   Result<> prefetch(std::span<const std::string> keys) override;
   Result<> reserve(size_t bytes) override { return all_.reserve(bytes); }
   void put(std::string_view key, std::string_view value, std::optional<int64_t> ttl_ms) override {
@@ -174,6 +192,7 @@ class NumberedDatabase final : public Database {
     all_.remove_page(name(key), id);
   }
   bool has_collections() const override { return all_.has_collections(); }
+  bool has_large_values() const override { return all_.has_large_values(); }
   uint64_t random() override { return all_.random(); }
   Result<> spend(Duration work) override { return all_.spend(work); }
 
@@ -202,6 +221,7 @@ class KeyRecorder : public Database {
   void write_page(std::string_view, collections::PageId, std::string) override {}
   void remove_page(std::string_view, collections::PageId) override {}
   bool has_collections() const override { return true; }
+  bool has_large_values() const override { return false; }  // spares the copies
   uint64_t random() override { return 0; }
 
   TxnDatabase::Names keys;
@@ -209,6 +229,6 @@ class KeyRecorder : public Database {
 };
 
 // Adds the keys that the job will read, as far as they are known before it runs.
-void add_keys_read(const Job& job, TxnDatabase::Names& keys);
+void add_keys_read(const Job& job, TxnDatabase::Names& keys, Pacer* pacer = nullptr);
 
 }  // namespace kahuna::gateway::redis

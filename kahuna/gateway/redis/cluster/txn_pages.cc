@@ -19,7 +19,6 @@
 namespace kahuna::gateway::redis {
 namespace {
 
-constexpr size_t kManyPages = 64;
 constexpr size_t kReadPagesBytesMax = size_t{8} << 20;
 constexpr size_t kAheadPerSibling = 16;
 // By the size of the key's largest page so far.
@@ -56,6 +55,10 @@ bool TxnDatabase::has_collections() const {
   return cluster_.is_upgraded().has_value();
 }
 
+bool TxnDatabase::has_large_values() const {
+  return cluster_.service.view().level() >= kLargeValuesLevel;
+}
+
 std::vector<collections::PageId> TxnDatabase::pages_to_fetch(
     std::string_view key, collections::PageId id, const collections::Siblings& siblings) {
   std::vector ids{id};
@@ -90,6 +93,8 @@ Result<std::string_view> TxnDatabase::fetch_pages(std::string_view key,
   reads->pending.add(ids.size());
   Slot& slot = slot_of(key);
   const Timestamp snapshot = attempt_.snapshot();
+  const Time sent = cluster_.host.clock->now();
+  const size_t charged = charge_.bytes();
   for (size_t i = 0; i < ids.size(); ++i)
     sender_.ask(page_request(key, slot.found->state.revision,
                              partition::page_key(key, ids[i].tree, ids[i].page), snapshot),
@@ -98,6 +103,8 @@ Result<std::string_view> TxnDatabase::fetch_pages(std::string_view key,
                   reads->pending.done();
                 });
   reads->pending.wait(s_);
+  page_charge_ += charge_.bytes() - charged;
+  limit_.earn(0, 0, cluster_.host.clock->now() - sent);
   ASSIGN_OR_RETURN(txn::Reply needed, std::move(reads->replies.front()));
   if (!snapshot && !is_page_current(needed)) {
     is_overtaken_ = true;
@@ -109,6 +116,7 @@ Result<std::string_view> TxnDatabase::fetch_pages(std::string_view key,
     if (!reply || reply->value.empty() || (!snapshot && !is_page_current(*reply))) continue;
     SOMETIMES(redis_page_is_read_ahead);
     page_bytes_ += reply->value.size();
+    limit_.earn(1, reply->value.size());
     slot.largest_page = std::max(slot.largest_page, reply->value.size());
     slot.pages[ids[i]] = {.stored = std::move(reply->value), .is_unused = true};
     ++slot.pages_unused;
@@ -120,6 +128,7 @@ std::string_view TxnDatabase::keep_page(Slot& slot, collections::PageId id, std:
   if (page_bytes_ > kReadPagesBytesMax || FAULT_POINT(redis_read_pages_are_forgotten))
     forget_read_pages();
   page_bytes_ += bytes.size();
+  limit_.earn(1, bytes.size());
   slot.largest_page = std::max(slot.largest_page, bytes.size());
   return slot.pages[id].stored.emplace(std::move(bytes));
 }
@@ -134,9 +143,7 @@ Result<std::string_view> TxnDatabase::read_child(std::string_view key, collectio
   }
   if (!slot.found || partition::tree_of(slot.found->seen.value) != id.tree)
     return std::string_view();
-  if (++page_reads_ + slot.pages_used >= kManyPages && cluster_.host.clock->now() >= deadline_)
-    return fail(ErrorCode::kTooLarge,
-                "the command reads too much of a collection to end in time; request a part of it");
+  RETURN_IF_ERROR(spend({}));
   if (!FAULT_POINT(redis_page_is_not_cached))
     if (const auto page = cluster_.service.view().cached_page(
             partition::page_key(key, id.tree, id.page), slot.found->state.revision))
@@ -148,10 +155,14 @@ void TxnDatabase::forget_read_pages() {
   for (auto& [key, slot] : slots_)
     std::erase_if(slot.pages, [](const auto& each) { return !each.second.written; });
   page_bytes_ = 0;
+  charge_.set(charge_.bytes() - std::exchange(page_charge_, 0));
 }
 
 void TxnDatabase::write_page(std::string_view key, collections::PageId id, std::string bytes) {
-  std::optional<std::string>& written = slot_to_write(key).pages[id].written;
+  ++writes_;
+  pacer_.spend(collections::work_of_bytes(bytes.size()));
+  std::optional<std::string>& written = slot_of(key).pages[id].written;
+  if (!written) limit_.earn(1, bytes.size());
   charge_.add(bytes.size() - (written ? written->size() : 0));
   written = std::move(bytes);
 }
@@ -161,13 +172,16 @@ void TxnDatabase::remove_page(std::string_view key, collections::PageId id) {
 }
 
 // The partition removes the pages of a tree that the key no longer names.
-size_t TxnDatabase::finish_pages(const std::string& key, const Slot& slot) {
+size_t TxnDatabase::finish_pages(const std::string& key, Slot& slot, size_t& bytes) {
   const std::optional<uint64_t> tree = slot.value ? partition::tree_of(*slot.value) : std::nullopt;
-  size_t bytes = 0;
-  for (const auto& [id, page] : slot.pages) {
+  size_t count = 0;
+  for (; !slot.pages.empty(); slot.pages.erase(slot.pages.begin())) {
+    const auto& [id, page] = *slot.pages.begin();
     if (id.tree != tree || !page.written || page.written == page.stored) continue;
     const std::string name = partition::page_key(key, id.tree, id.page);
-    bytes += name.size() + kPerPageBytes;
+    pacer_.spend(collections::work_of_bytes(2 * page.written->size()));
+    ++count;
+    bytes += name.size();
     if (page.written->empty()) {
       attempt_.remove(name);
       continue;
@@ -177,7 +191,7 @@ size_t TxnDatabase::finish_pages(const std::string& key, const Slot& slot) {
     bytes += is_patched ? patch.size() : page.written->size();
     is_patched ? attempt_.patch(name, std::move(patch)) : attempt_.put(name, *page.written);
   }
-  return bytes;
+  return count;
 }
 
 }  // namespace kahuna::gateway::redis

@@ -3,6 +3,7 @@
 #include "kahuna/gateway/redis/commands/commands.h"
 #include "kahuna/gateway/redis/protocol/packing.h"
 #include "kahuna/partition/format/hidden_keys.h"
+#include "kahuna/txn/limits.h"
 
 namespace kahuna::gateway::redis {
 
@@ -22,9 +23,20 @@ std::vector<std::string> written_keys(const Unit& unit) {
   for (const Job& job : unit.jobs)
     if (job.command->writes)
       each_key(*job.command, job.args, [&](std::string_view key) {
-        keys.push_back(partition::database_key(job.database, key));
+        if (keys.size() < txn::kEntryKeysMax)
+          keys.push_back(partition::database_key(job.database, key));
       });
   return keys;
+}
+
+UnitSize unit_size(const Unit& unit) {
+  UnitSize size{.args = unit.watched.size()};
+  for (const Watched& each : unit.watched) size.bytes += each.key.size();
+  for (const Job& job : unit.jobs) {
+    size.args += job.args.size();
+    for (const std::string_view arg : job.args) size.bytes += arg.size();
+  }
+  return size;
 }
 
 std::string pack(const Unit& unit) {

@@ -66,8 +66,13 @@ struct Outcome {
 
 // The first key that it names, with the prefix of its database; empty: there is none.
 std::string first_key(const Unit& unit);
-// Those of its commands that may write, likewise.
+// Those of its commands that may write, likewise. It stops at the keys of one log entry.
 std::vector<std::string> written_keys(const Unit& unit);
+
+struct UnitSize {
+  size_t args = 0, bytes = 0;  // watched keys count, too
+};
+UnitSize unit_size(const Unit& unit);
 
 std::string pack(const Unit& unit);
 // The jobs' arguments are views into `args`, and these into `bytes`. False: the bytes are malformed.

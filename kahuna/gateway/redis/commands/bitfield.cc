@@ -114,17 +114,20 @@ Result<Reply> bitfield(Args args, Database& db) {
       written_end = std::max<size_t>(written_end, (each.offset + each.bits + 7) / 8);
   if (written_end > 0 && is_keyword(args[0], "bitfield_ro"))
     return Reply::error("ERR BITFIELD_RO only supports the GET subcommand");
-  ASSIGN_OR_RETURN(Text found, lookup_text(db, args[1]));
+  ASSIGN_OR_RETURN(OpenText found, open_text(db, args[1]));
   if (found.refusal) return *found.refusal;
   if (written_end > kArgBytesMax) return string_too_long();
-  std::string& text = found.seen.value;
-  text.resize(std::max(text.size(), written_end));
+  if (written_end > found.text.size()) RETURN_IF_ERROR(found.text.write(written_end, {}));
   Reply reply = Reply::list({});
-  for (const FieldOperation& each : operations) reply.items.push_back(apply_to_field(each, text));
+  for (FieldOperation each : operations) {
+    const int64_t first = each.offset / 8;
+    each.offset %= 8;
+    ASSIGN_OR_RETURN(std::string bytes, found.text.read(first, (each.offset + each.bits + 7) / 8));
+    reply.items.push_back(apply_to_field(each, bytes));
+    if (each.verb != FieldVerb::kGet) RETURN_IF_ERROR(found.text.write(first, bytes));
+  }
   if (written_end == 0) return reply;
-  if (auto refusal = refuse_text(text)) return *std::move(refusal);
-  db.replace(args[1], text);
-  return reply;
+  return store_text(db, args[1], found.text, std::move(reply));
 }
 
 }  // namespace kahuna::gateway::redis

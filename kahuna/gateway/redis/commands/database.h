@@ -22,6 +22,8 @@ class Database : public collections::Storage {
 
   // Sees the earlier writes of this Database. Errors are the cluster's, and end the command.
   virtual Result<Seen> lookup(std::string_view key) = 0;
+  // As lookup(), for a command with Command::ignores_values. The value may be missing.
+  virtual Result<Seen> peek(std::string_view key) { return lookup(key); }
   // Reads those that are not empty together, so that lookup() need not wait for each.
   virtual Result<> prefetch(std::span<const std::string> /*keys*/) { return {}; }
   // A command calls it before it adds a value to its reply, if it may add the same one many times.

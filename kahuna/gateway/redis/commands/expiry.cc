@@ -116,7 +116,7 @@ Result<Reply> expire(Args args, Database& db, Now now) {
   const ExpiryRead read = read_expiry(args[2], unit_of_expire(args[0]), lower_case(args[0]),
                                       /*takes_past=*/true);
   if (read.refusal) return *read.refusal;
-  ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(args[1]));
+  ASSIGN_OR_RETURN(const Database::Seen seen, db.peek(args[1]));
   const int64_t ttl_ms = read.expiry.left(now);
   if (!seen.exists || !options.allow(seen.ttl_ms, ttl_ms)) return Reply::integer(0);
   set_expiry(db, args[1], ttl_ms);
@@ -124,7 +124,7 @@ Result<Reply> expire(Args args, Database& db, Now now) {
 }
 
 Result<Reply> ttl(Args args, Database& db) {
-  ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(args[1]));
+  ASSIGN_OR_RETURN(const Database::Seen seen, db.peek(args[1]));
   if (!seen.exists) return Reply::integer(-2);
   if (!seen.ttl_ms) return Reply::integer(-1);
   if (is_keyword(args[0], "pttl")) return Reply::integer(*seen.ttl_ms);
@@ -132,7 +132,7 @@ Result<Reply> ttl(Args args, Database& db) {
 }
 
 Result<Reply> expiretime(Args args, Database& db, Now now) {
-  ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(args[1]));
+  ASSIGN_OR_RETURN(const Database::Seen seen, db.peek(args[1]));
   if (!seen.ttl_ms) return Reply::integer(seen.exists ? -1 : -2);
   const int64_t ms = now + *seen.ttl_ms;
   if (is_keyword(args[0], "pexpiretime")) return Reply::integer(ms);
@@ -140,7 +140,7 @@ Result<Reply> expiretime(Args args, Database& db, Now now) {
 }
 
 Result<Reply> persist(Args args, Database& db) {
-  ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(args[1]));
+  ASSIGN_OR_RETURN(const Database::Seen seen, db.peek(args[1]));
   if (!seen.ttl_ms) return Reply::integer(0);
   db.expire(args[1], std::nullopt);
   return Reply::integer(1);

@@ -51,7 +51,7 @@ std::string_view encoding_of(std::string_view value) {
   switch (collections::type_of(value)) {
     case collections::Type::kString:
       if (read_integer(value)) return "int";
-      return value.size() <= kEmbeddedBytesMax ? "embstr" : "raw";
+      return !is_tree && value.size() <= kEmbeddedBytesMax ? "embstr" : "raw";
     case collections::Type::kList: return is_tree ? "quicklist" : "listpack";
     case collections::Type::kSortedSet: return is_tree ? "skiplist" : "listpack";
     default: return is_tree ? "hashtable" : "listpack";

@@ -102,12 +102,12 @@ Reply value_or_nil(Database::Seen&& seen) {
 void put_until(Database& db, std::string_view key, std::string_view value,
                std::optional<int64_t> ttl_ms) {
   if (ttl_ms && *ttl_ms <= 0) return db.remove(key);
-  db.put(key, value, ttl_ms);
+  db.put(key, StoredText(db, key, value), ttl_ms);
 }
 
 void put_as(Database& db, std::string_view key, std::string_view value, const SetOptions& options,
             Now now) {
-  if (options.keeps_expiry) return db.put_keeping_ttl(key, value);
+  if (options.keeps_expiry) return db.put_keeping_ttl(key, StoredText(db, key, value));
   put_until(db, key, value,
             options.expiry ? std::optional(options.expiry->left(now)) : std::nullopt);
 }
@@ -128,13 +128,20 @@ bool encode_get(Args args, partition::Command& command) {
 
 std::optional<Reply> decode_get(Args, node::Response& response) {
   if (response.answer != node::Answer::kFound) return Reply::nil();
-  return is_collection(response.value) ? wrong_type() : Reply::bulk(std::move(response.value));
+  if (!is_marked(response.value)) return Reply::bulk(std::move(response.value));
+  return is_collection(response.value) ? std::optional(wrong_type()) : std::nullopt;
 }
 
-// False: a transaction reports the error.
+// Whether a request can store or compare the text as it is.
+bool is_plain(std::string_view text) {
+  constexpr size_t kBodyBytes = 128;  // count towards the limit of a request
+  return text.size() + kBodyBytes <= partition::kValueBytesMax && !is_marked(text);
+}
+
+// False: a transaction writes pages, or reports the error.
 bool write_text(std::string_view key, std::string_view value, partition::Command& command,
                 int64_t ttl_ms = 0, bool keeps_expiry = false) {
-  if (refuse_text(value)) return false;
+  if (!is_plain(value)) return false;
   const auto body_of = [](int64_t ms, bool keeps) {
     return make_body([&](auto& builder) {
       return keys::CreatePut(builder, static_cast<uint64_t>(ms), keeps, 0, 0, 0,
@@ -154,8 +161,9 @@ bool encode_set(Args args, partition::Command& command) {
   if (args.size() > 3 && read_options(args, options)) return false;
   const std::optional<Comparison>& comparison = options.comparison;
   if (options.gets || (options.expiry && options.expiry->is_moment) ||
-      (comparison && (!comparison->wants_same || comparison->is_of_digest ||
-                      is_collection(comparison->with) || args[2].size() > kArgBytesMax / 2)))
+      (comparison &&
+       (!comparison->wants_same || comparison->is_of_digest || !is_plain(comparison->with) ||
+        args[2].size() > partition::kValueBytesMax / 2)))
     return false;
   command.conditions.if_absent = options.if_absent;
   // An empty value is that of an absent key, too.
@@ -210,7 +218,7 @@ bool encode_delex(Args args, partition::Command& command) {
   command.kind = partition::CommandKind::kDelete;
   command.key = args[1];
   if (args.size() == 2) return true;
-  if (args.size() != 4 || !is_keyword(args[2], "ifeq") || is_collection(args[3])) return false;
+  if (args.size() != 4 || !is_keyword(args[2], "ifeq") || !is_plain(args[3])) return false;
   command.conditions.if_value = args[3];
   return true;
 }
@@ -234,9 +242,8 @@ Result<Reply> get(Args args, Database& db) {
 }
 
 Result<Reply> strlen(Args args, Database& db) {
-  ASSIGN_OR_RETURN(Text found, lookup_text(db, args[1]));
-  if (found.refusal) return *std::move(found.refusal);
-  return Reply::integer(static_cast<int64_t>(found.seen.value.size()));
+  ASSIGN_OR_RETURN(const OpenText found, open_text(db, args[1]));
+  return found.refusal ? *found.refusal : Reply::integer(std::ssize(found.text));
 }
 
 Result<Reply> type(Args args, Database& db) {
@@ -254,7 +261,7 @@ Result<Reply> digest(Args args, Database& db) {
 Result<Reply> exists(Args args, Database& db) {
   int64_t count = 0;
   for (const std::string_view key : args.subspan(1)) {
-    ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(key));
+    ASSIGN_OR_RETURN(const Database::Seen seen, db.peek(key));
     count += seen.exists ? 1 : 0;
   }
   return Reply::integer(count);
@@ -263,9 +270,9 @@ Result<Reply> exists(Args args, Database& db) {
 Result<Reply> mget(Args args, Database& db) {
   std::vector<Reply> values;
   for (const std::string_view key : args.subspan(1)) {
-    ASSIGN_OR_RETURN(Database::Seen seen, db.lookup(key));
-    RETURN_IF_ERROR(db.reserve(seen.value.size()));
-    values.push_back(is_collection(seen.value) ? Reply::nil() : value_or_nil(std::move(seen)));
+    ASSIGN_OR_RETURN(Text found, lookup_text(db, key));
+    RETURN_IF_ERROR(db.reserve(found.seen.value.size()));
+    values.push_back(found.refusal ? Reply::nil() : value_or_nil(std::move(found.seen)));
   }
   return Reply::list(std::move(values));
 }
@@ -278,11 +285,13 @@ Result<Reply> set(Args args, Database& db, Now now) {
   if (auto refusal = refuse_text(args[2])) return *std::move(refusal);
   const std::string_view key = args[1];
   Database::Seen seen;
-  if (options.has_condition() || options.gets) {
+  if (options.gets || options.comparison) {
+    ASSIGN_OR_RETURN(Text found, lookup_text(db, key));
+    if (found.refusal) return *std::move(found.refusal);
+    seen = std::move(found.seen);
+  } else if (options.has_condition()) {
     ASSIGN_OR_RETURN(seen, db.lookup(key));
   }
-  const bool reads_text = options.gets || options.comparison;
-  if (reads_text && is_collection(seen.value)) return wrong_type();
   if (seen.exists && options.comparison)
     if (auto refusal = options.comparison->refusal()) return *std::move(refusal);
   const bool is_allowed = options.allow(seen);
@@ -294,7 +303,7 @@ Result<Reply> set(Args args, Database& db, Now now) {
 Result<Reply> setnx(Args args, Database& db) {
   if (auto refusal = refuse_text(args[2])) return *std::move(refusal);
   ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(args[1]));
-  if (!seen.exists) db.put(args[1], args[2], std::nullopt);
+  if (!seen.exists) put_until(db, args[1], args[2], std::nullopt);
   return Reply::integer(seen.exists ? 0 : 1);
 }
 
@@ -303,7 +312,7 @@ Result<Reply> setex(Args args, Database& db) {
                                       /*takes_past=*/false);
   if (read.refusal) return *read.refusal;
   if (auto refusal = refuse_text(args[3])) return *std::move(refusal);
-  db.put(args[1], args[3], read.expiry.ms);
+  put_until(db, args[1], args[3], read.expiry.ms);
   return Reply::ok();
 }
 
@@ -311,7 +320,7 @@ Result<Reply> getset(Args args, Database& db) {
   if (auto refusal = refuse_text(args[2])) return *std::move(refusal);
   ASSIGN_OR_RETURN(Text found, lookup_text(db, args[1]));
   if (found.refusal) return *std::move(found.refusal);
-  db.put(args[1], args[2], std::nullopt);
+  put_until(db, args[1], args[2], std::nullopt);
   return value_or_nil(std::move(found.seen));
 }
 
@@ -352,7 +361,7 @@ Result<Reply> mset(Args args, Database& db) {
   if (args.size() % 2 == 0) return wrong_arity("mset");
   for (size_t i = 2; i < args.size(); i += 2)
     if (auto refusal = refuse_text(args[i])) return *std::move(refusal);
-  for (size_t i = 1; i < args.size(); i += 2) db.put(args[i], args[i + 1], std::nullopt);
+  for (size_t i = 1; i < args.size(); i += 2) put_until(db, args[i], args[i + 1], std::nullopt);
   return Reply::ok();
 }
 
@@ -363,7 +372,7 @@ Result<Reply> msetnx(Args args, Database& db) {
     ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(args[i]));
     if (seen.exists) return Reply::integer(0);
   }
-  for (size_t i = 1; i < args.size(); i += 2) db.put(args[i], args[i + 1], std::nullopt);
+  for (size_t i = 1; i < args.size(); i += 2) put_until(db, args[i], args[i + 1], std::nullopt);
   return Reply::integer(1);
 }
 
@@ -387,7 +396,7 @@ Result<Reply> msetex(Args args, Database& db, Now now) {
 Result<Reply> del(Args args, Database& db) {
   int64_t count = 0;
   for (const std::string_view key : args.subspan(1)) {
-    ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(key));
+    ASSIGN_OR_RETURN(const Database::Seen seen, db.peek(key));
     if (!seen.exists) continue;
     db.remove(key);
     ++count;
@@ -411,14 +420,13 @@ Result<Reply> delex(Args args, Database& db) {
 }
 
 Result<Reply> append(Args args, Database& db) {
-  ASSIGN_OR_RETURN(Text found, lookup_text(db, args[1]));
+  ASSIGN_OR_RETURN(OpenText found, open_text(db, args[1]));
   if (found.refusal) return *std::move(found.refusal);
-  std::string& value = found.seen.value;
-  value += args[2];
-  if (auto refusal = refuse_text(value)) return *std::move(refusal);
-  db.replace(args[1], value);
+  if (found.text.size() + args[2].size() > kArgBytesMax) return string_too_long();
+  RETURN_IF_ERROR(found.text.write(found.text.size(), args[2]));
+  Result<Reply> reply = store_text(db, args[1], found.text, Reply::integer(std::ssize(found.text)));
   if (MUTANT(redis_append_ends_expiry)) db.expire(args[1], std::nullopt);
-  return Reply::integer(static_cast<int64_t>(value.size()));
+  return reply;
 }
 
 }  // namespace kahuna::gateway::redis

@@ -23,6 +23,18 @@ size_t part_bytes(size_t whole) {
                   FAULT_POINT(redis_reply_parts_are_short) ? (whole / 3) + 1 : whole);
 }
 
+// The charge belongs to this loop, and any loop may serve the last part.
+void hold_parts(Clock& clock, std::shared_ptr<PortState> port, uint64_t id, MemoryCharge charge,
+                Time until) {
+  constexpr Duration kPause = Duration::millis(50);
+  if (clock.now() >= until) port->parts.remove(id);
+  if (!port->parts.find(id)) return;
+  clock.call_at(clock.now() + kPause,
+                [&clock, port = std::move(port), id, charge = std::move(charge), until]() mutable {
+                  hold_parts(clock, std::move(port), id, std::move(charge), until);
+                });
+}
+
 // The response has the first part. Its body names the node that has the whole, the key there, and its size,
 // which is 0 without parts. The contended key may follow.
 Result<> fetch_parts(Suspend s, ServerContext& context, node::Response& response) {
@@ -34,7 +46,9 @@ Result<> fetch_parts(Suspend s, ServerContext& context, node::Response& response
   if (size == 0) return {};
   MemoryCharge charge(make_counted<MemoryAccount>(context.cluster.service.budget(),
                                                   MemoryAccount::Kind::kSignedIn));
-  RETURN_IF_ERROR(charge.take(size));
+  // A refusal would lose the result of a write, such as a popped element.
+  RETURN_IF_ERROR(charge.hold(size));
+  response.value.reserve(size);
   while (response.value.size() < size) {
     const std::string notice =
         make_notice(Notice::kPart).number(id).number(response.value.size()).bytes;
@@ -49,7 +63,10 @@ Result<> fetch_parts(Suspend s, ServerContext& context, node::Response& response
 
 Result<Outcome> run_unit_at_leader(Suspend s, ServerContext& context, const Unit& unit,
                                    std::string_view key) {
-  if (unit.is_pipeline && key.empty()) return execute(s, context, unit);
+  const UnitSize size = unit_size(unit);
+  if ((unit.is_pipeline && key.empty()) || size.args > kForwardedArgsMax ||
+      size.bytes > kSentBytesMax)
+    return execute(s, context, unit);
   // A blocked client has its place among the waiters of the key that it names.
   const std::vector<std::string> written = written_keys(unit);
   if (key.empty() && unit.ticket.since_ns == 0)
@@ -66,8 +83,11 @@ Result<Outcome> run_unit_at_leader(Suspend s, ServerContext& context, const Unit
                   .value = pack(unit)}};
   if (request.command.key.empty() || request.command.value.size() > kSentBytesMax)
     return execute(s, context, unit);
+  if (const auto& view = context.cluster.service.view();
+      unit.is_pipeline && view.level() >= kLargeValuesLevel)
+    request.command.body = Packer().number(view.self().value()).bytes;
   node::Response response = context.cluster.call(s, std::move(request));
-  // The leader has no Redis port.
+  // The leader has no Redis port, or the unit is large.
   if (response.error.code == ErrorCode::kVersion) return execute(s, context, unit);
   if (!response.ok()) return fail(std::move(response.error));
   if (!response.body.empty())
@@ -115,9 +135,11 @@ struct Executor::Pending {
 Executor::Executor(ServerContext& context) : context_(context) {
   serve_kept_outcomes(context);
   context.notices.on(Notice::kPart, [&context](Unpacker& in, Packer& out) {
-    const auto whole = context.port->parts.find(in.number());
-    if (const uint64_t from = in.number(); whole && from < whole->size())
-      out.bytes = whole->substr(from, part_bytes(whole->size()));
+    const uint64_t id = in.number(), from = in.number();
+    const auto whole = context.port->parts.find(id);
+    if (!whole || from >= whole->size()) return;
+    out.bytes = whole->substr(from, part_bytes(whole->size()));
+    if (from + out.bytes.size() == whole->size()) context.port->parts.remove(id);
   });
 }
 
@@ -151,8 +173,10 @@ void Executor::enqueue(const Shared& pending) {
   auto execution = std::make_shared<Execution>(
       context_, pending->unit, pending->deadline,
       [this, pending](Result<Outcome> result) { finish(*pending, std::move(result)); });
+  execution->is_forwarded = true;
   if (const node::Request& request = pending->call.request;
       request.kind() == node::kRedisRunRequest) {
+    execution->origin = NodeId(Unpacker(request.command.body).number());
     execution->receipt = request.command.operation;
     execution->again = execution->may_have_run = request.again;
   }
@@ -179,9 +203,9 @@ void Executor::finish(Pending& pending, Result<Outcome> result) {
     std::string first = response.value.substr(0, sent);
     context_.port->parts.add(id, std::exchange(response.value, std::move(first)));
     pending.charge.set(size);
-    context_.cluster.host.clock->call_at(
-        context_.cluster.host.clock->now() + kPartsKept,
-        [port = context_.port, id, charge = std::move(pending.charge)] { port->parts.remove(id); });
+    Clock& clock = *context_.cluster.host.clock;
+    hold_parts(clock, context_.port, id, std::move(pending.charge),
+               clock.now() + kPartsKept + txn::time_for(0, size));
   }
   if (const std::string& key = result->contended; !key.empty()) {
     if (response.body.empty()) response.body = Packer().number(0).number(0).number(0).bytes;

@@ -17,28 +17,41 @@ void serve_kept_outcomes(ServerContext& context) {
   context.notices.on(Notice::kOutcome, [&context](Unpacker& in, Packer& out) {
     if (const auto kept = context.port->outcomes.find(in.number())) out.bytes = *kept;
   });
+  context.notices.on(Notice::kKeepOutcome, [&context](Unpacker& in, Packer&) {
+    const uint64_t id = in.number();
+    context.port->outcomes.add(id, std::string(in.text()));
+  });
 }
 
-std::string make_note(ServerContext& context, const Outcome& outcome) {
+std::string make_note(ServerContext& context, const Outcome& outcome, NodeId origin) {
   std::string packed = pack(outcome);
   if (packed.size() <= partition::kReplyBodyBytesMax) return packed;
   if (packed.size() > kKeptOutcomeBytesMax || MUTANT(redis_long_reply_is_not_kept)) return "";
   const OperationId operation = context.cluster.next_operation();
   const uint64_t id = operation.client ^ operation.sequence;
+  // The commit takes several round trips, so this needs no wait.
+  if (origin && origin != context.cluster.service.view().self() &&
+      !MUTANT(redis_reply_dies_with_the_queue))
+    context.notices.send(origin, make_notice(Notice::kKeepOutcome).number(id).text(packed).bytes,
+                         kFetchTimeout, [](node::Response&&) {});
   context.port->outcomes.add(id, std::move(packed));
   return std::string(kKeptElsewhere) +
          Packer().number(context.cluster.service.view().self().value()).number(id).bytes;
 }
 
-Result<Outcome> outcome_of_note(Suspend s, ServerContext& context, std::string_view note) {
+Result<Outcome> outcome_of_note(Suspend s, ServerContext& context, std::string_view note,
+                                NodeId origin) {
   SOMETIMES(redis_unit_finds_its_first_run);
   node::Response fetched;
   if (note.starts_with(kKeptElsewhere)) {
     Unpacker in(note.substr(kKeptElsewhere.size()));
-    const NodeId node(in.number());
+    const NodeId runner(in.number());
     const std::string notice = make_notice(Notice::kOutcome).number(in.number()).bytes;
-    fetched = await<node::Response>(
-        s, [&](auto done) { context.notices.send(node, notice, kFetchTimeout, std::move(done)); });
+    for (const NodeId node : {origin, runner})
+      if (node && fetched.value.empty())
+        fetched = await<node::Response>(s, [&](auto done) {
+          context.notices.send(node, notice, kFetchTimeout, std::move(done));
+        });
     note = fetched.value;
   }
   if (std::optional<Outcome> outcome = unpack_outcome(note)) return *std::move(outcome);

@@ -1,6 +1,8 @@
 // The note of a receipt gives a unit that is sent again the outcome of its first run. A short
 // outcome is the note itself. A longer one stays in the memory of the node that has run the unit,
 // and the note names it. So only that node's failure loses it, and not a change of leader.
+//
+// A unit with an `origin`, its client's node, also leaves the outcome there before the commit.
 #pragma once
 
 #include <string>
@@ -13,8 +15,9 @@ namespace kahuna::gateway::redis {
 
 void serve_kept_outcomes(ServerContext& context);
 
-std::string make_note(ServerContext& context, const Outcome& outcome);
+std::string make_note(ServerContext& context, const Outcome& outcome, NodeId origin);
 // kInvalid: the outcome is lost.
-Result<Outcome> outcome_of_note(Suspend s, ServerContext& context, std::string_view note);
+Result<Outcome> outcome_of_note(Suspend s, ServerContext& context, std::string_view note,
+                                NodeId origin);
 
 }  // namespace kahuna::gateway::redis

@@ -32,7 +32,7 @@ struct Queued {
   Entries entries;
   std::vector<std::optional<Reply>> replies;  // of commands without keys
   size_t bytes = 0;
-  size_t memory = 0;     // Entry::memory() of all
+  size_t memory = 0;     // the charge for all
   bool is_void = false;  // a command was wrong
 };
 void run_exec(ServerContext& context, CountedPtr<Entry> exec, Queued queued, WatchList watched);

@@ -20,6 +20,8 @@ constexpr size_t kEndingAttemptsMax = 3;
 // A unit with more work leaves its key's queue, and runs alone.
 constexpr Duration kQueuedWorkMax = Duration::millis(50);
 constexpr Duration kArgumentWork = Duration::nanos(200);
+// So many attempts of a unit earn time, and so many arguments earn that of a key.
+constexpr size_t kTimedAttemptsMax = 3, kArgumentsPerKey = 4;
 
 // One attempt at the units of a batch.
 class SharedRun {
@@ -44,22 +46,54 @@ class SharedRun {
                                    .checks_at_commit = !reads_snapshot,
                                    .flushable = true}));
     open_ = batch_.units<Execution>();
-    TxnDatabase db(s_, cluster_, batch_.sender(), *attempt, *batch_.sender().charge,
-                   batch_.deadline());
+    TxnDatabase db(s_, cluster_, batch_.sender(), *attempt, *batch_.sender().charge, time_limit());
     Result<End> end = try_once(*attempt, db);
+    if (db.limit().is_large()) db.clear();
+    if (!end && db.needs_more_time() && !batch_.is_shared() && open_.front()->is_forwarded)
+      return return_to_sender(*open_.front());
     // A reader of a snapshot needs no locks.
     batch_.needs_snapshot |= (batch_.conflicts() > 0 && db.writes() == 0) ||
+                             db.limit().is_large() ||
                              db.reads() > TxnDatabase::kReadsWithoutSnapshotMax;
     return !end && db.is_overtaken() ? End::kConflict : std::move(end);
   }
 
  private:
-  // Fills to_read_, and returns whether these keys need a snapshot.
+  TimeLimit time_limit() {
+    const Execution& first = *open_.front();
+    if (first.is_forwarded || first.unit.is_pipeline) {
+      TimeLimit fixed(batch_.deadline());
+      fixed.may_be_large = !first.unit.is_pipeline;  // it can run in steps
+      return fixed;
+    }
+    TimeLimit limit(batch_.deadline(), [this](Duration earned) {
+      const auto attempts =
+          static_cast<int64_t>(std::min(batch_.conflicts() + 1, kTimedAttemptsMax));
+      batch_.extend_deadline(open_.front()->usual_deadline +
+                             std::min(earned * attempts, TimeLimit::kEarnedMax * 2));
+      return batch_.deadline();
+    });
+    const UnitSize size = unit_size(first.unit);
+    limit.earn(size.args / kArgumentsPerKey, size.bytes);
+    return limit;
+  }
+
+  // RT4. The sender treats it as a leader that cannot run the unit.
+  End return_to_sender(Execution& execution) {
+    SOMETIMES(redis_unit_returns_to_its_node);
+    execution.fail({ErrorCode::kVersion, "the command is too large for the queue of its key"});
+    batch_.remove(execution);
+    return End::kAgain;
+  }
+
+  // Fills to_read_ and to_peek_, and returns whether these keys need a snapshot.
   bool find_reads() {
     bool needs_none = batch_.is_queued();
+    Pacer pacer(s_);
     for (const Execution* each : open_) {
       for (const Job& job : each->unit.jobs) {
-        add_keys_read(job, to_read_);
+        pacer.spend(kArgumentWork);
+        add_keys_read(job, job.command->ignores_values ? to_peek_ : to_read_, &pacer);
         const bool is_script = job.command->runs_at_leader && !job.command->run;
         needs_none = needs_none || is_script || job.command->writes;
         // Otherwise each script of many would wait for its own reads.
@@ -68,10 +102,19 @@ class SharedRun {
             if (to_read_.size() < kBatchKeysMax)
               to_read_.insert(partition::database_key(job.database, key));
           });
+        else if (is_script && end_of_keys(*job.command, job.args) > kBatchKeysMax)
+          each_key(*job.command, job.args, [&](std::string_view key) {
+            pacer.spend(kArgumentWork);
+            if (!key.empty()) to_peek_.insert(partition::database_key(job.database, key));
+          });
       }
-      for (const Watched& watched : each->unit.watched) to_read_.insert(watched.key);
+      for (const Watched& watched : each->unit.watched) {
+        pacer.spend(kArgumentWork);
+        to_peek_.insert(watched.key);
+      }
     }
-    return needs_none ? to_read_.size() > kBatchKeysMax : !lies_in_one_partition();
+    return needs_none ? to_read_.size() + to_peek_.size() > kBatchKeysMax
+                      : !lies_in_one_partition();
   }
 
   bool lies_in_one_partition() const {
@@ -80,7 +123,8 @@ class SharedRun {
       const PartitionId partition = cluster_.service.view().partition_of(key);
       return *(first ? first : first = partition) != partition;
     };
-    if (to_read_.size() > kSinglePartitionKeysMax || std::ranges::any_of(to_read_, is_elsewhere))
+    if (to_read_.size() + to_peek_.size() > kSinglePartitionKeysMax ||
+        std::ranges::any_of(to_peek_, is_elsewhere) || std::ranges::any_of(to_read_, is_elsewhere))
       return false;
     bool is_one = true;
     for (const Execution* each : open_)
@@ -94,6 +138,7 @@ class SharedRun {
   Result<Outcome> run_unit(const Unit& unit, Scope& scope) {
     Outcome outcome;
     const bool has_changed = std::ranges::any_of(unit.watched, [&](const Watched& each) {
+      (void)scope.txn->spend(kArgumentWork);  // finish() reports its error
       return scope.txn->state_of(each.key) != each.state &&
              (&each == unit.watched.data() || !MUTANT(redis_checks_one_watched_key));
     });
@@ -135,7 +180,10 @@ class SharedRun {
   }
 
   Result<End> try_once(txn::Attempt& attempt, TxnDatabase& db) {
-    RETURN_IF_ERROR(db.fetch(to_read_));
+    // Few keys share one round trip.
+    if (!to_read_.empty() && to_peek_.size() <= kSinglePartitionKeysMax) to_read_.merge(to_peek_);
+    RETURN_IF_ERROR(db.fetch(std::exchange(to_read_, {})));
+    RETURN_IF_ERROR(db.fetch(std::exchange(to_peek_, {}), /*keeps_values=*/false));
     std::vector<Outcome> outcomes;
     txn::CommitAs how;
     for (Execution* each : open_) {
@@ -148,6 +196,10 @@ class SharedRun {
                   .earlier_work = db.work()};
       Result<Outcome> outcome = run_unit(each->unit, scope);
       if (db.is_overtaken()) return End::kConflict;
+      const bool is_large = db.needs_more_time() || db.reads() > txn::kEntryKeysMax;
+      if (each->is_forwarded && (is_large || (!each->again && each->unit.ticket.since_ns == 0 &&
+                                              FAULT_POINT(redis_unit_seems_large))))
+        return return_to_sender(*each);
       // The scripts of a pipeline each get their own time.
       if (scope.is_slow && !each->unit.is_pipeline) {
         batch_.separate(*each);
@@ -156,7 +208,7 @@ class SharedRun {
       if (!outcome) return refuse(*each, std::move(outcome.error()), attempt);
       // A receipt also stops an earlier attempt that is still under way.
       if (each->receipt.client != 0 && (db.writes() > writes || each->again))
-        how.receipts.push_back({each->receipt, make_note(context_, *outcome)});
+        how.receipts.push_back({each->receipt, make_note(context_, *outcome, each->origin)});
       outcomes.push_back(*std::move(outcome));
     }
     if (awaits_expiry(db)) return End::kAgain;
@@ -178,7 +230,7 @@ class SharedRun {
   Cluster& cluster_;
   node::Batch& batch_;
   std::vector<Execution*> open_;
-  TxnDatabase::Names to_read_;
+  TxnDatabase::Names to_read_, to_peek_;
 };
 
 }  // namespace
@@ -189,6 +241,7 @@ Result<Reply> run_inside(const Command& command, Args args, Scope& scope) {
     return fail(ErrorCode::kOverloaded, "the transaction is too slow for a batch");
   }
   RETURN_IF_ERROR(scope.txn->spend(kArgumentWork * std::ssize(args)));
+  scope.deadline = scope.txn->limit().deadline();
   if (!command.run) return command.run_in_scope(args, scope);
   if (scope.database == 0) return command.run(args, *scope.txn);
   NumberedDatabase db(*scope.txn, scope.database);
@@ -197,12 +250,13 @@ Result<Reply> run_inside(const Command& command, Args args, Scope& scope) {
 
 Execution::Execution(ServerContext& its_context, const Unit& its_unit, Time until,
                      Callback<void(Result<Outcome>)> its_done)
-    : context(its_context.shared_from_this()), unit(its_unit), done(std::move(its_done)) {
+    : context(its_context.shared_from_this()),
+      unit(its_unit),
+      done(std::move(its_done)),
+      usual_deadline(until) {
   deadline = until;
   written = written_keys(unit);
-  bytes = written.size() * kPerKeyBytes;
-  for (const Job& job : unit.jobs)
-    for (const std::string_view arg : job.args) bytes += arg.size();
+  bytes = (written.size() * kPerKeyBytes) + unit_size(unit).bytes;
 }
 
 Result<node::AttemptEnd> Execution::attempt(node::Batch& batch) {
@@ -210,7 +264,7 @@ Result<node::AttemptEnd> Execution::attempt(node::Batch& batch) {
 }
 
 void Execution::replay(Suspend s, const txn::Committed& first) {
-  done(outcome_of_note(s, *context, first.note));
+  done(outcome_of_note(s, *context, first.note, origin));
 }
 
 Result<Outcome> execute(Suspend s, ServerContext& context, const Unit& unit) {
@@ -232,13 +286,24 @@ Result<std::vector<Watched>> watch(Suspend s, Cluster& cluster, int database,
   sender.charge = std::make_shared<MemoryCharge>(
       make_counted<MemoryAccount>(cluster.service.budget(), MemoryAccount::Kind::kSignedIn));
   txn::Attempt attempt(sender, {.timeout = kRequestTimeout, .keys_max = kKeysMax});
-  TxnDatabase db(s, cluster, sender, attempt, *sender.charge, cluster.deadline());
+  const auto extend = [&sender, usual = cluster.deadline()](Duration earned) {
+    sender.extend_deadline(usual + earned);
+    return usual + earned;
+  };
+  TxnDatabase db(s, cluster, sender, attempt, *sender.charge,
+                 TimeLimit(cluster.deadline(), extend));
   TxnDatabase::Names names;
-  for (const std::string_view key : keys) names.insert(partition::database_key(database, key));
-  RETURN_IF_ERROR(db.fetch(names));
+  for (const std::string_view key : keys) {
+    RETURN_IF_ERROR(db.spend(kArgumentWork));
+    names.insert(partition::database_key(database, key));
+  }
+  RETURN_IF_ERROR(db.fetch(names, /*keeps_values=*/false));
   std::vector<Watched> watched;
-  for (const std::string& name : names)
+  for (const std::string& name : names) {
+    RETURN_IF_ERROR(db.spend(kArgumentWork));
     watched.push_back({name, db.state_of(name).value_or(KeyState())});
+  }
+  db.clear();
   return watched;
 }
 

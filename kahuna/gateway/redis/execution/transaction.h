@@ -3,7 +3,9 @@
 //   RT1 a slow script leaves its batch, and runs beside the queue;
 //   RT2 a command with an error reply has written nothing, unless it is a script. The other commands
 //       still run, as in Redis' MULTI;
-//   RT3 a unit that passes a limit has no effect, and the transaction runs again without it.
+//   RT3 a unit that passes a limit has no effect, and the transaction runs again without it;
+//   RT4 only a unit that runs alone on its client's node has a deadline that grows. A leader
+//       returns a unit that turns out large, without any effect.
 #pragma once
 
 #include <cstdint>
@@ -34,6 +36,9 @@ class Execution final : public node::TxnUnit {
   const std::shared_ptr<ServerContext> context;
   const Unit& unit;
   Callback<void(Result<Outcome>)> done;
+  const Time usual_deadline;
+  bool is_forwarded = false;   // to the queue of a leader
+  NodeId origin;               // of a pipeline in the common queue
   bool again = false;          // it may have run before
   size_t ending_attempts = 0;  // that began again because a key of the snapshot may have ended
 };

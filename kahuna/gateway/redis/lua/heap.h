@@ -16,8 +16,8 @@ namespace kahuna::gateway::redis::lua {
 
 class Heap {
  public:
-  // Multiples of 8 up to 256 bytes, then four sizes for each power of two up to 64 MiB.
-  using FreeLists = std::array<void*, 33 + 4 * 18>;
+  // Multiples of 8 up to 256 bytes, then four sizes for each power of two up to 128 MiB.
+  using FreeLists = std::array<void*, 33 + 4 * 19>;
   // Valid only for the Heap that has saved it.
   struct Image {
     std::string bytes;

@@ -12,7 +12,7 @@ inline constexpr uint64_t kStepsPerPause = 20'000;
 inline constexpr size_t kBytesPerStep = 16;
 
 // Includes garbage that is not yet collected, the buffers of libraries, and the reply.
-inline constexpr size_t kMemoryBytesMax = size_t{64} << 20;
+inline constexpr size_t kMemoryBytesMax = size_t{128} << 20;
 
 // Checked in every library function and allocation, and before every call of the host. Between two
 // checks, Lua's own limit of 200 nested C calls bounds the growth to less than 64 KiB.

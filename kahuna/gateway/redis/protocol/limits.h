@@ -3,7 +3,9 @@
 
 #include <cstddef>
 
+#include "kahuna/collections/storage.h"
 #include "kahuna/partition/state/state_machine.h"
+#include "kahuna/txn/limits.h"
 #include "net/codec/http/limits.h"
 
 namespace kahuna::gateway::redis {
@@ -12,10 +14,10 @@ inline constexpr size_t kNameBytesMax = 32;  // of a command
 
 // An argument that is longer, or a request with more of them or more bytes, is skipped and refused,
 // and its connection continues. All arguments of a request that is served are held until it is
-// answered.
-inline constexpr size_t kArgBytesMax = partition::kValueBytesMax;
-inline constexpr size_t kArgsMax = 100'000;
-inline constexpr size_t kRequestBytesMax = size_t{4} << 20;
+// answered. Only the request's size limits the payload of RESTORE.
+inline constexpr size_t kArgBytesMax = collections::kStringBytesMax;
+inline constexpr size_t kArgsMax = 500'000;
+inline constexpr size_t kRequestBytesMax = txn::kBytesMax;
 // Lengths beyond these are damage, as they are for Redis, and end the connection.
 inline constexpr size_t kAnnouncedArgsMax = size_t{1} << 20;
 inline constexpr size_t kAnnouncedBytesMax = size_t{512} << 20;
@@ -37,17 +39,21 @@ inline constexpr size_t kTogetherBytesMax = size_t{512} << 10;
 inline constexpr size_t kRoundBytesMax = size_t{16} << 20, kRoundReadsMin = 4;
 // Keys whose last state a node remembers for these rounds, in 8 bytes each.
 inline constexpr size_t kSeenStates = size_t{1} << 19;
-// Commands between MULTI and EXEC. Together they have kRequestBytesMax at most.
-inline constexpr size_t kQueuedMax = 4096;
+// Commands between MULTI and EXEC. Together they have kRequestBytesMax at most. A key
+// often takes two, such as SET and EXPIRE.
+inline constexpr size_t kQueuedMax = 2 * txn::kKeysMax;
+
+// A unit with more arguments runs on its client's node.
+inline constexpr size_t kForwardedArgsMax = 20'000;
 
 // Keys of one command, and of one transaction.
-inline constexpr size_t kKeysMax = 10'000;
+inline constexpr size_t kKeysMax = txn::kKeysMax;
 // Values that one transaction reads, MGET among them.
-inline constexpr size_t kReadBytesMax = size_t{64} << 20;
-// Bytes that one transaction writes: keys and values, and kPerKeyBytes for each. Nodes take no more.
-inline constexpr size_t kWrittenBytesMax = size_t{2} << 20, kPerKeyBytes = 100;
-// ... and so many for each page of a collection beside its name, and for each receipt.
-inline constexpr size_t kPerPageBytes = 72, kPerReceiptBytes = 320;
+inline constexpr size_t kReadBytesMax = txn::kBytesMax;
+// Bytes that one transaction writes: keys, values and pages.
+inline constexpr size_t kWrittenBytesMax = txn::kBytesMax;
+// A log entry needs so many more for each key, page and receipt.
+inline constexpr size_t kPerKeyBytes = 100, kPerPageBytes = 72, kPerReceiptBytes = 320;
 
 // The product of the lengths of the two strings of LCS.
 inline constexpr size_t kLcsCellsMax = size_t{1} << 24;
@@ -66,7 +72,7 @@ inline constexpr size_t kSubscriptionsMax = 100'000, kUnreadMessagesBytesMax = s
 
 // How long the cluster may take over a command when it has no leader, or others change the same
 // keys. Clients send a command again when they have waited for 3 seconds: they must have learnt of
-// an unknown outcome by then.
+// an unknown outcome by then. Large work gets more (cluster/time_limit.h).
 inline constexpr Duration kRequestTimeout = Duration::millis(2'500);
 
 }  // namespace kahuna::gateway::redis

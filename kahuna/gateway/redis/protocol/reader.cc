@@ -13,6 +13,7 @@ namespace {
 
 // Memory that an idle connection keeps.
 constexpr size_t kKeptBytes = 1024;
+constexpr size_t kBlockBytesMin = size_t{1} << 20;
 constexpr std::string_view kLineEnd = "\r\n";
 
 std::unexpected<Error> damaged(std::string_view what) {
@@ -73,6 +74,9 @@ void Reader::keep() {
     text_.remove_prefix(at_);
     at_ = searched_ = 0;
     spans_.clear();
+    blocks_.reset();
+  } else if (at_ >= kBlockBytesMin) {
+    move_into_block();
   }
   // The lists of a command with many arguments must not stay with an idle connection.
   if (spans_.empty() && spans_.capacity() * sizeof(Span) > kKeptBytes) {
@@ -83,11 +87,28 @@ void Reader::keep() {
       !kept_.empty() && text_.data() >= kept_.data() && text_.data() <= kept_.data() + kept_.size();
   if (text_.empty())
     kept_.capacity() > kKeptBytes ? std::string().swap(kept_) : kept_.clear();
+  else if (kept_.capacity() > 4 * std::max(text_.size(), kBlockBytesMin))
+    std::string(text_).swap(kept_);
   else if (is_kept)
     kept_.erase(0, static_cast<size_t>(text_.data() - kept_.data()));
   else
     kept_ = text_;
   text_ = kept_;
+}
+
+void Reader::move_into_block() {
+  if (!blocks_) blocks_ = std::make_shared<ArgBlocks>();
+  const std::string_view block = blocks_->blocks.emplace_front(text_.substr(0, at_));
+  for (const Span& span : spans_) blocks_->args.push_back(block.substr(span.at, span.size));
+  blocks_->bytes += block.size();
+  spans_.clear();
+  drop_read();
+}
+
+std::optional<std::string_view> Reader::first_arg() const {
+  if (blocks_) return blocks_->args.front();
+  if (spans_.empty()) return std::nullopt;
+  return text_.substr(spans_[0].at, spans_[0].size);
 }
 
 void Reader::drop_read() {
@@ -100,6 +121,7 @@ Result<Reader::Found> Reader::next() {
     drop_read();
     args_.clear();
     spans_.clear();
+    blocks_.reset();
     typed_.clear();
     refusal_.clear();
     bytes_ = 0;
@@ -115,6 +137,7 @@ Result<Reader::Found> Reader::next() {
   }
   ended_ = true;
   if (!refusal_.empty()) return Found::kTooLarge;
+  if (blocks_) args_ = blocks_->args;
   for (const Span& span : spans_) args_.push_back(text_.substr(span.at, span.size));
   return Found::kRequest;
 }
@@ -186,7 +209,7 @@ Result<bool> Reader::read_arg() {
 void Reader::check_size(size_t size) {
   if (!refusal_.empty()) return;
   bytes_ += size;
-  if (size > kArgBytesMax)
+  if (size > kArgBytesMax && !is_keyword(first_arg().value_or(""), "restore"))
     begin_skipping(too_long("value", size, kArgBytesMax));
   else if (bytes_ > kRequestBytesMax)
     begin_skipping("ERR the command is too long: it may have " + std::to_string(kRequestBytesMax) +
@@ -196,9 +219,10 @@ void Reader::check_size(size_t size) {
 
 void Reader::begin_skipping(std::string why) {
   refusal_ = std::move(why);
-  awaits_name_ = spans_.empty();
-  const bool has_name = !awaits_name_ && spans_[0].size <= kNameBytesMax;
-  refused_name_ = has_name ? text_.substr(spans_[0].at, spans_[0].size) : "";
+  const std::optional<std::string_view> name = first_arg();
+  awaits_name_ = !name;
+  refused_name_ = name && name->size() <= kNameBytesMax ? *name : "";
+  blocks_.reset();
   spans_.clear();
 }
 

@@ -2,10 +2,14 @@
 //
 //   RD1 memory grows with the bytes that have arrived, not with the announced lengths;
 //   RD2 a request that is too large is skipped, and the next one is read;
-//   RD3 the result does not depend on how the bytes are split into pieces.
+//   RD3 the result does not depend on how the bytes are split into pieces;
+//   RD4 a long request is never copied as a whole. Its complete arguments move into blocks.
 #pragma once
 
 #include <cstdint>
+#include <forward_list>
+#include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -15,6 +19,13 @@
 #include "runtime/error.h"
 
 namespace kahuna::gateway::redis {
+
+// The first arguments of a long request.
+struct ArgBlocks {
+  std::forward_list<std::string> blocks;
+  std::vector<std::string_view> args;  // in the blocks
+  size_t bytes = 0;
+};
 
 class Reader {
  public:
@@ -28,6 +39,8 @@ class Reader {
   Result<Found> next();
   // The arguments of the request that was found, at least one. Valid until the next call.
   const std::vector<std::string_view>& args() const { return args_; }
+  // The owner of the first ones, which outlasts the next call; may be null.
+  const std::shared_ptr<ArgBlocks>& blocks() const { return blocks_; }
   // The error text for a request that was too large.
   const std::string& refusal() const { return refusal_; }
   // The first argument of that request; empty if it is too long for a command's name.
@@ -39,7 +52,10 @@ class Reader {
   // The memory of the unconsumed bytes.
   size_t kept_bytes() const { return kept_.empty() ? 0 : kept_.capacity(); }
   // That memory, and the lists of the arguments that have arrived.
-  size_t memory_bytes() const { return kept_bytes() + 2 * spans_.size() * sizeof(Span); }
+  size_t memory_bytes() const {
+    const size_t moved = blocks_ ? blocks_->bytes + (2 * blocks_->args.size() * sizeof(Span)) : 0;
+    return kept_bytes() + 2 * spans_.size() * sizeof(Span) + moved;
+  }
   // After next() has found nothing: a part of a request has come.
   bool is_midway() const { return left_ > 0 || !text_.empty(); }
 
@@ -55,6 +71,9 @@ class Reader {
   // The line that begins at at_, without its end, and moves on.
   Result<bool> read_line(std::string_view& line, std::string_view what);
   Result<> split(std::string_view line);
+  // None: it has not arrived.
+  std::optional<std::string_view> first_arg() const;
+  void move_into_block();
   void check_size(size_t size);
   void begin_skipping(std::string why);
   // Drops the bytes of the current request that have been read.
@@ -67,7 +86,8 @@ class Reader {
   size_t left_ = 0;         // arguments to come; 0: no request is under way
   size_t size_ = kUnknown;  // of the next argument
   size_t bytes_ = 0;        // of the arguments so far
-  std::vector<Span> spans_;
+  std::shared_ptr<ArgBlocks> blocks_;
+  std::vector<Span> spans_;  // of the arguments behind those
   std::vector<std::string_view> args_;
   std::vector<std::string> typed_;  // arguments of a line
   std::string refusal_;             // not empty: the request under way is skipped

@@ -85,7 +85,7 @@ Result<Texts> follow_pattern(Database& db, std::string_view pattern, std::span<c
       ASSIGN_OR_RETURN(const auto found, hash.find(pattern.substr(arrow + 2)));
       if (found) texts[i] = found->value;
     } else {
-      texts[i] = std::move(seen.value);
+      ASSIGN_OR_RETURN(texts[i], collections::read_string(db, keys[i], std::move(seen.value)));
     }
     if (texts[i]) RETURN_IF_ERROR(db.reserve(texts[i]->size()));
   }
