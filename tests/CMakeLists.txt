@@ -95,6 +95,7 @@ kahuna_script_test(input input/stories.py ${server} LABELS gateway PACKAGES npm 
 set(redis COVERS kahuna/gateway/redis kahuna/collections)
 kahuna_script_test(redis gateway/resp.py ${server} ${redis})
 kahuna_script_test(redis_random gateway/redis_random.py ${server} PACKAGES redis-server ${redis})
+kahuna_script_test(redis_messages gateway/redis_messages.py ${server} PACKAGES redis-server ${redis})
 kahuna_script_test(redis_failures gateway/redis_failures.py ${server} ${redis})
 kahuna_script_test(redis_clients redis_clients/run.py ${server} ${scratch}/redis-clients LABELS gateway TIMEOUT 1800
                    PACKAGES redis-tools ${pip} npm default-jdk-headless maven)

@@ -38,6 +38,7 @@
 #include "kahuna/partition/state/state_machine.h"
 #include "net/posix_volume.h"
 #include "net/sockets.h"
+#include "runtime/address.h"
 
 namespace kahuna {
 namespace {
@@ -95,6 +96,16 @@ node::OpenFrontend etcd_front(const cli::ServerOptions& options,
     etcd.advertise.host = etcd.listen.host;
   }
   return gateway::etcd::open_etcd(std::move(etcd));
+}
+
+// A Redis port on all addresses of the machine has the host that the node advertises.
+Address redis_address(const cli::ServerOptions& options, const cli::Advertised& advertised) {
+  if (options.redis_advertise) return *options.redis_advertise;
+  if (!is_wildcard(options.redis->host)) return *options.redis;
+  Address own = options.listen;
+  for (const auto& [name, address] : options.founders)
+    if (name == options.name && !advertised.founder_entry_outdated) own = address;
+  return {advertised.address.value_or(own).host, options.redis->port};
 }
 
 // On a small volume the logs and the events leave most of the room to the keys.
@@ -157,8 +168,8 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
     result.fronts.push_back(
         protection.around_http(gateway::http::open_http(*options.http, protection.around(site), limits)));
   if (options.redis)
-    result.fronts.push_back(
-        protection.around_redis(gateway::redis::open_redis(*options.redis, limits)));
+    result.fronts.push_back(protection.around_redis(gateway::redis::open_redis(
+        *options.redis, limits, {options.redis_master_name, redis_address(options, advertised)})));
   if (options.etcd.listen)
     result.fronts.push_back(
         protection.around_etcd(etcd_front(options, limits, protection, log)));

@@ -473,7 +473,7 @@ std::vector<Scenario> scenarios() {
                      journal_scenarios(), upgrade_scenarios(), transaction_scenarios(),
                      large_transaction_scenarios()})
     all.insert(all.end(), part.begin(), part.end());
-  for (auto part : {link_scenarios(), silence_scenarios(), redis_scenarios(), order_scenarios(), operator_scenarios(),
+  for (auto part : {link_scenarios(), silence_scenarios(), redis_scenarios(), sentinel_scenarios(), order_scenarios(), operator_scenarios(),
                     round_trip_scenarios()})
     all.insert(all.end(), part.begin(), part.end());
   std::ranges::sort(all, {}, &Scenario::name);

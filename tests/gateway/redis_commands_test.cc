@@ -3,6 +3,7 @@
 
 #include "kahuna/collections/collection.h"
 #include "kahuna/gateway/redis/commands/commands.h"
+#include "kahuna/gateway/redis/commands/events.h"
 #include "kahuna/gateway/redis/commands/values.h"
 #include "kahuna/gateway/redis/protocol/limits.h"
 #include "tests/client/memory_host.h"
@@ -148,6 +149,18 @@ TEST_F(RedisCommands, FindsKeysAmongTheArguments) {
   EXPECT_EQ(counted_keys({"x", "script", "2", "a", "b", "c"}), 2u);
   EXPECT_EQ(counted_keys({"x", "script", "4", "a", "b", "c"}), 0u);
   EXPECT_EQ(counted_keys({"x", "script", "-1"}), 0u);
+}
+
+TEST_F(RedisCommands, EachCommandThatWritesAValueHasAnEvent) {
+  constexpr std::string_view kWithoutValue =
+      " del unlink delex getdel getex pexpire expireat pexpireat ";
+  const std::vector<std::string_view> args(8, "1");
+  for (const Command& command : commands_.all()) {
+    if (!command.writes || !command.run || command.name.starts_with('x') ||
+        kWithoutValue.contains(" " + std::string(command.name) + " "))
+      continue;
+    EXPECT_NE(events_of(command, args, "1", KeyChange::kValue), "") << command.name;
+  }
 }
 
 }  // namespace

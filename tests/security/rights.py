@@ -236,6 +236,14 @@ class Rights(Secured):
         self.assertEqual([recorded(writer.frame()).split()[0] for _ in range(6)], ["+OK", "-NOPERM", "+OK", "+OK", "-NOPERM", "-EXECABORT"])
         self.assertEqual(clients["root"].record("EXISTS", "no"), 0)
 
+    def test_every_user_may_ask_a_sentinel(self):
+        reader, query = self.redis("reader"), ("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+        self.assertIn(b":".join(until("a master is named", lambda: reader(*query))).decode(), self.resp)
+        self.assertEqual(reader("SUBSCRIBE", "+switch-master")[2], 1)
+        self.assertIn("NOPERM", reader.record("SSUBSCRIBE", "other"))
+        self.assertIn("NOAUTH", self.redis().record(*query))
+        self.assertIn("reserved", self.redis("root").record("PUBLISH", "+switch-master", "x"))
+
     def test_credentials(self):
         self.root("user", "add", "ada", given="first\n")
         self.root("user", "grant", "ada", "writer")

@@ -27,6 +27,8 @@ struct ServerOptions {
   std::optional<Address> advertise;  // where others reach it; none: see advertise.h
   std::optional<Address> http;       // none: no listener for HTTP
   std::optional<Address> redis;      // none: no listener for Redis' protocol
+  std::optional<Address> redis_advertise;
+  std::string redis_master_name = "mymaster";
   std::string data;
   std::vector<std::pair<std::string, Address>> founders;
   bool joins = false;         // a cluster that exists; then there are no founders

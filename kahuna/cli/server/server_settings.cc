@@ -31,6 +31,18 @@ Result<> join_unless_founder(ServerOptions& options) {
   return {};
 }
 
+Result<> read_redis(const RawServer& raw, ServerOptions& options) {
+  if (!raw.redis.empty()) {
+    ASSIGN_OR_RETURN(options.redis, read_address("--redis", raw.redis, Port::kAny));
+  }
+  RETURN_IF_ERROR(check_name("--redis-master-name", options.redis_master_name));
+  if (raw.redis_advertise.empty()) return {};
+  ASSIGN_OR_RETURN(options.redis_advertise, read_address("--redis-advertise", raw.redis_advertise));
+  if (options.redis && !is_wildcard(options.redis_advertise->host)) return {};
+  return fail(ErrorCode::kInvalid,
+              "--redis-advertise must name a host that clients can reach, and needs --redis");
+}
+
 Result<> read_etcd(const RawServer& raw, EtcdOptions& etcd) {
   if (!raw.etcd.empty()) {
     ASSIGN_OR_RETURN(etcd.listen, read_address("--etcd", raw.etcd, Port::kAny));
@@ -87,9 +99,7 @@ Result<> check_server(const RawServer& raw, ServerOptions& options) {
   if (!raw.http.empty()) {
     ASSIGN_OR_RETURN(options.http, read_address("--http", raw.http, Port::kAny));
   }
-  if (!raw.redis.empty()) {
-    ASSIGN_OR_RETURN(options.redis, read_address("--redis", raw.redis, Port::kAny));
-  }
+  RETURN_IF_ERROR(read_redis(raw, options));
   RETURN_IF_ERROR(read_etcd(raw, options.etcd));
   if (options.data.empty()) {
     return fail(

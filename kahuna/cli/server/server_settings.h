@@ -7,7 +7,8 @@ namespace kahuna::cli {
 
 // The settings whose text has another form than their member of ServerOptions.
 struct RawServer {
-  std::string listen = "127.0.0.1:2073", advertise, http, redis, etcd, etcd_advertise;
+  std::string listen = "127.0.0.1:2073", advertise, http, redis, redis_advertise, etcd,
+              etcd_advertise;
   std::string founders, join, balance = "on";
 };
 

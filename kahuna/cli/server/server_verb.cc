@@ -63,6 +63,10 @@ void ServerVerb::declare_listeners(Syntax& syntax) {
                 Takes::kTextOrNone);
   syntax.option("--redis", raw_.redis, "HOST:PORT for Redis clients (none: no such port)",
                 Takes::kTextOrNone);
+  syntax.option("--redis-advertise", raw_.redis_advertise,
+                "HOST:PORT that Sentinel replies name for this node (none: that of --redis)");
+  syntax.option("--redis-master-name", options_.redis_master_name,
+                "the master name that Sentinel clients ask for");
   syntax.option("--etcd", raw_.etcd, "HOST:PORT for etcd's clients (none: no such port)",
                 Takes::kTextOrNone);
   syntax.option("--etcd-advertise", raw_.etcd_advertise,

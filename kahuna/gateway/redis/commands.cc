@@ -176,15 +176,19 @@ std::vector<Command> server_commands() {
       with(&Command::writes, scoped("flushall", -1, flush, needs_to_flush)),
 
       scoped("publish", 3, publish, needs_to_publish),
+      scoped("spublish", 3, publish, needs_to_publish),
       scoped("pubsub", -2, pubsub, needs_to_list_channels),
       controls("subscribe", -2, Control::kSubscribe, {}, needs_to_subscribe),
       controls("psubscribe", -2, Control::kSubscribe, {}, needs_to_subscribe),
+      controls("ssubscribe", -2, Control::kSubscribe, {}, needs_to_subscribe),
+      controls("sunsubscribe", -1, Control::kUnsubscribe),
       controls("unsubscribe", -1, Control::kUnsubscribe),
       controls("punsubscribe", -1, Control::kUnsubscribe),
 
       with(&Command::serves_at_start, scoped("info", -1, info, needs_to_inform)),
       not_for_scripts(
           with(&Command::serves_at_start, scoped("config", -2, config, needs_to_configure))),
+      not_for_scripts(scoped("sentinel", -2, sentinel, nullptr)),
       not_for_scripts(local("role", 1, role)),
       local("wait", 3, wait),
       local("slowlog", -2, slowlog),

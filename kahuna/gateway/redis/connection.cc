@@ -377,6 +377,7 @@ void Connection::send_request(const CountedPtr<Entry>& entry) {
   if (entry->command->writes) {
     entry->operation = context_.cluster.next_operation();
     request.command.operation = entry->operation;
+    if (context_.event_setting.needs_events()) add_events(request.command);
   }
   request.timeout = kRequestTimeout;
   entry->until = context_.cluster.deadline();
@@ -390,6 +391,7 @@ void Connection::retry(Entry& entry) {
   CHECK(make_request(entry.job(), context_.cluster.service.view().level(), request.command));
   if (MUTANT(redis_retries_with_new_id)) entry.operation = context_.cluster.next_operation();
   request.command.operation = entry.operation;
+  if (entry.command->writes && context_.event_setting.needs_events()) add_events(request.command);
   request.again = entry.is_doubtful;
   context_.cluster.router.send(
       std::move(request), entry.until,

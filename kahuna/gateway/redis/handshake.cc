@@ -167,8 +167,9 @@ std::string describe(const Client& client) {
          " age=" + std::to_string(age.millis() / 1000) +
          " flags=" + (subscriber.subscriptions() > 0 ? "P" : "N") +
          " db=" + std::to_string(client.database) +
-         " sub=" + std::to_string(subscriber.channels.size()) +
-         " psub=" + std::to_string(subscriber.patterns.size()) +
+         " sub=" + std::to_string(subscriber.names(ChannelKind::kPlain).size()) +
+         " psub=" + std::to_string(subscriber.names(ChannelKind::kPattern).size()) +
+         " ssub=" + std::to_string(subscriber.names(ChannelKind::kShard).size()) +
          " cmd=" + std::string(client.last_command ? client.last_command->name : "NULL") +
          " resp=" + std::to_string(static_cast<int>(client.version)) +
          " lib-name=" + client.library + " lib-ver=" + client.library_version + "\n";

@@ -9,6 +9,7 @@
 #include "kahuna/gateway/redis/execution/listing.h"
 #include "kahuna/gateway/redis/maxmemory.h"
 #include "kahuna/gateway/redis/protocol/text.h"
+#include "kahuna/gateway/redis/sentinel/replies.h"
 #include "kahuna/node/loops/status.h"
 
 namespace kahuna::gateway::redis {
@@ -181,17 +182,13 @@ Result<Reply> config_set(Args args, Scope& scope) {
       return Reply::error(
           "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - Invalid "
           "event class character. Use 'Ag$lshzxeKEtmdn'.");
+    if (setting->find_first_of("nocm") != std::string::npos)
+      return Reply::error(
+          "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - Kahuna "
+          "sends the classes of 'A', and none of 'n', 'm', 'o' and 'c'");
   }
   RETURN_IF_ERROR(maxmemory.apply(scope));
-  if (!setting) return Reply::ok();
-  Cluster& cluster = scope.context.cluster;
-  RETURN_IF_ERROR(cluster.is_upgraded());
-  const node::Response response =
-      cluster.call(scope.s, {.command = {.key = events_setting_key(), .value = *setting}});
-  if (!response.ok()) return fail(response.error);
-  scope.context.notices.ask_all(
-      scope.s,
-      make_notice(Notice::kSettings).number(response.revision.value()).text(*setting).bytes);
+  if (setting) RETURN_IF_ERROR(scope.context.event_setting.write(scope.s, *setting));
   return Reply::ok();
 }
 
@@ -215,10 +212,8 @@ Result<Reply> config_get(Args args, Scope& scope) {
     settings.emplace_back("maxmemory-policy", node::policy_name(quota.policy));
   }
   if (is_wanted("notify-keyspace-events") && context.cluster.is_upgraded()) {
-    node::Response response = context.cluster.call(
-        scope.s, {.command = {.kind = partition::CommandKind::kGet, .key = events_setting_key()}});
-    if (!response.ok()) return fail(response.error);
-    settings.emplace_back("notify-keyspace-events", std::move(response.value));
+    RETURN_IF_ERROR(context.event_setting.read(scope.s));
+    settings.emplace_back("notify-keyspace-events", context.event_setting.text());
   }
   Reply found{.kind = Reply::Kind::kMap};
   for (const auto& [name, value] : settings)
@@ -277,6 +272,11 @@ Result<Reply> config(Args args, Scope& scope) {
   return other_subcommand(
       args, {"GET pattern [pattern ...]", "SET maxmemory bytes", "SET maxmemory-policy policy",
              "SET notify-keyspace-events classes"});
+}
+
+Result<Reply> sentinel(Args args, Scope& scope) {
+  RETURN_IF_ERROR(scope.context.cluster.is_upgraded(kNotificationsLevel));
+  return sentinel_reply(args, scope.context.sentinel.view(scope.s));
 }
 
 Reply role(Args, Client&) {

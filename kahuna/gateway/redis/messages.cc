@@ -14,8 +14,19 @@ namespace {
 
 constexpr size_t kMessageBytes = 64;  // beside its texts
 
-bool names_patterns(const Command& command) {
-  return command.name.starts_with('p');
+// By ChannelKind.
+constexpr std::string_view kSubscribeCommands[] = {"subscribe", "psubscribe", "ssubscribe"};
+
+ChannelKind channel_kind(const Command& command) {
+  if (command.name == "ssubscribe" || command.name == "sunsubscribe") return ChannelKind::kShard;
+  return command.name.starts_with('p') ? ChannelKind::kPattern : ChannelKind::kPlain;
+}
+
+std::optional<Reply> refuse_channels(Args names) {
+  for (const std::string_view name : names)
+    if (name.size() > kChannelBytesMax)
+      return Reply::error("ERR the name of a channel has 1 MiB at most");
+  return std::nullopt;
 }
 
 }  // namespace
@@ -28,6 +39,7 @@ void needs_to_publish(Args args, const NeedRight& need) {
 void needs_to_subscribe(Args args, const NeedRight& need) {
   const bool is_pattern = is_keyword(args[0], "psubscribe");
   for (const std::string_view name : args.subspan(1)) {
+    if (is_sentinel_channel(name)) continue;
     if (may_match_events(name, is_pattern))
       need(access::Right::kRead, "", true);
     else
@@ -36,17 +48,26 @@ void needs_to_subscribe(Args args, const NeedRight& need) {
 }
 
 void needs_to_list_channels(Args args, const NeedRight& need) {
-  if (!is_keyword(args[1], "numsub"))
+  if (!is_keyword(args[1], "numsub") && !is_keyword(args[1], "shardnumsub"))
     return need(access::Right::kRead, args.size() > 2 ? literal_prefix(args[2]) : "", true);
   for (const std::string_view name : args.subspan(2)) need(access::Right::kRead, name, false);
 }
 
-// Inside a transaction the reply is the message's place, which submit() replaces.
+// SPUBLISH, too. Inside a transaction the reply is the message's place, which submit() replaces.
 Result<Reply> publish(Args args, Scope& scope) {
-  RETURN_IF_ERROR(scope.context.cluster.is_upgraded());
-  Message message{std::string(args[1]), std::string(args[2])};
+  if (auto refusal = refuse_channels(args.subspan(1, 1))) return *std::move(refusal);
+  if (args[2].size() > kMessageBytesMax) return Reply::error("ERR a message has 16 MiB at most");
+  if (is_sentinel_channel(args[1]) || args[1].starts_with(kShardPrefix))
+    return Reply::error("ERR this channel is reserved");
+  const bool is_shard = is_keyword(args[0], "spublish");
+  RETURN_IF_ERROR(scope.context.cluster.is_upgraded(
+      is_shard || args[2].size() > kWholeMessageBytesMax ? kNotificationsLevel : kDatabasesLevel));
+  Message message{std::string(is_shard ? kShardPrefix : "").append(args[1]), std::string(args[2])};
   if (!scope.txn) {
-    ASSIGN_OR_RETURN(const auto receivers, scope.context.publisher.publish(scope.s, {message}));
+    std::vector<Message> one;
+    one.push_back(std::move(message));
+    ASSIGN_OR_RETURN(const auto receivers,
+                     scope.context.publisher.publish(scope.s, std::move(one)));
     return Reply::integer(receivers.front());
   }
   RETURN_IF_ERROR(scope.txn->charge().take(kMessageBytes + args[1].size() + args[2].size()));
@@ -55,21 +76,29 @@ Result<Reply> publish(Args args, Scope& scope) {
 }
 
 Result<Reply> pubsub(Args args, Scope& scope) {
-  const std::string verb = lower_case(args[1]);
+  std::string verb = lower_case(args[1]);
+  const bool is_shard = verb == "shardchannels" || verb == "shardnumsub";
+  if (is_shard) verb.erase(0, std::string_view("shard").size());
+  const ChannelKind kind = is_shard ? ChannelKind::kShard : ChannelKind::kPlain;
   const std::string_view pattern = args.size() == 3 ? args[2] : "*";
   Packer notice = make_notice(Notice::kChannels);
+  notice.number(std::to_underlying(verb == "numpat" ? ChannelKind::kPattern : kind));
   if (verb == "numsub") {
-    notice.number(0).number(0);
+    notice.number(0);
     for (const std::string_view name : std::set(args.begin() + 2, args.end())) notice.text(name);
+    if (notice.bytes.size() > 4 * kChannelBytesMax)
+      return Reply::error("ERR the names of these channels have more than 4 MiB together");
   } else if ((verb == "channels" && args.size() <= 3) || (verb == "numpat" && args.size() == 2)) {
     // A node cannot yield while it answers a notice, so only this fiber matches a long pattern.
     constexpr size_t kSentPatternBytesMax = 64;
-    notice.number(verb == "numpat" ? 1 : 0).number(1);
+    notice.number(1);
     notice.text(pattern.size() <= kSentPatternBytesMax ? pattern : "*");
   } else {
-    return other_subcommand(args, {"CHANNELS [pattern]", "NUMPAT", "NUMSUB [channel ...]"});
+    return other_subcommand(args, {"CHANNELS [pattern]", "NUMPAT", "NUMSUB [channel ...]",
+                                   "SHARDCHANNELS [pattern]", "SHARDNUMSUB [channel ...]"});
   }
-  RETURN_IF_ERROR(scope.context.cluster.is_upgraded());
+  RETURN_IF_ERROR(
+      scope.context.cluster.is_upgraded(is_shard ? kNotificationsLevel : kDatabasesLevel));
   const std::string answers = scope.context.notices.ask_all(scope.s, notice.bytes);
   std::map<std::string_view, int64_t> subscribers;
   for (Unpacker in(answers); !in.is_at_end();) {
@@ -93,18 +122,23 @@ Result<Reply> pubsub(Args args, Scope& scope) {
 // --- the connection as a subscriber ---
 
 Reply Connection::confirmation(const Command& command, Reply name) const {
+  const size_t shards = names(ChannelKind::kShard).size();
+  const size_t left =
+      channel_kind(command) == ChannelKind::kShard ? shards : subscriptions() - shards;
   return {.kind = Reply::Kind::kPush,
           .items = {Reply::bulk(std::string(command.name)), std::move(name),
-                    Reply::integer(static_cast<int64_t>(subscriptions()))}};
+                    Reply::integer(static_cast<int64_t>(left))}};
 }
 
 void Connection::subscribe(const CountedPtr<Entry>& entry) {
   if (subscriptions() + entry->args().size() - 1 > kSubscriptionsMax)
     return entry->reply(Reply::error("ERR a connection has at most " +
                                      std::to_string(kSubscriptionsMax) + " subscriptions"));
+  if (const auto refusal = refuse_channels(entry->args().subspan(1))) return entry->reply(*refusal);
   context_.cluster.spawn("redis subscribe", [this, entry,
                                              &all = context_.subscriptions](Suspend s) {
-    const bool is_pattern = names_patterns(*entry->command);
+    const ChannelKind kind = channel_kind(*entry->command);
+    const bool is_pattern = kind == ChannelKind::kPattern;
     const Args names = entry->args().subspan(1);
     const Result<> prepared = all.prepare(s, std::ranges::any_of(names, [&](std::string_view name) {
                                             return may_match_events(name, is_pattern);
@@ -113,7 +147,8 @@ void Connection::subscribe(const CountedPtr<Entry>& entry) {
     if (!prepared) return entry->reply(reply_of(prepared.error()));
     std::vector<Reply> replies;
     for (const std::string_view name : names) {
-      all.add(client_.id, *this, name, is_pattern);
+      all.add(client_.id, *this, name, kind);
+      if (name == kSwitchChannel) context_.sentinel.wake();
       replies.push_back(confirmation(*entry->command, Reply::bulk(std::string(name))));
     }
     monitor_subscriptions();
@@ -124,22 +159,22 @@ void Connection::subscribe(const CountedPtr<Entry>& entry) {
 void Connection::monitor_subscriptions() {
   if (!caller_ || subscriptions() == 0) return;
   monitor_ = caller_->monitor([this, caller = caller_] {
-    for (const Names* names : {&channels, &patterns}) {
-      std::vector<std::string_view> args{names == &patterns ? "psubscribe" : "subscribe"};
-      args.insert(args.end(), names->begin(), names->end());
+    for (const ChannelKind kind : kChannelKinds) {
+      std::vector<std::string_view> args{kSubscribeCommands[std::to_underlying(kind)]};
+      args.insert(args.end(), names(kind).begin(), names(kind).end());
       if (!check_permission(*caller, *context_.commands.find(args[0]), args)) return disconnect();
     }
   });
 }
 
 void Connection::unsubscribe(Entry& entry) {
-  const bool is_pattern = names_patterns(*entry.command);
-  const Names& own = is_pattern ? patterns : channels;
+  const ChannelKind kind = channel_kind(*entry.command);
+  const Names& own = Subscriber::names(kind);
   std::vector<std::string> names(entry.args().begin() + 1, entry.args().end());
   if (names.empty()) names.assign(own.begin(), own.end());
   std::vector<Reply> replies;
   for (std::string& name : names) {
-    context_.subscriptions.remove(client_.id, *this, name, is_pattern);
+    context_.subscriptions.remove(client_.id, *this, name, kind);
     replies.push_back(confirmation(*entry.command, Reply::bulk(std::move(name))));
   }
   if (replies.empty()) replies.push_back(confirmation(*entry.command, Reply::nil()));
@@ -169,8 +204,10 @@ void Connection::push(const Reply& message) {
   if (has_ended_) return;
   // The user's rights may have changed since the subscription.
   const std::string& channel = message.items[message.items.size() - 2].text;
+  const size_t bytes = message.items.back().text.size();
   if (transport_.unsent_bytes() > kUnreadMessagesBytesMax ||
-      (caller_ &&
+      (bytes > kWholeMessageBytesMax && account() && !account()->admit(bytes)) ||
+      (caller_ && !is_sentinel_channel(channel) &&
        !caller_->may(access::Right::kRead, may_match_events(channel, false) ? "" : channel)))
     return disconnect();
   send({&message, 1});

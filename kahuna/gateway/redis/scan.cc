@@ -1,4 +1,4 @@
-// Commands over all keys of a database, in the order of their names.
+// Commands over all keys of a database.
 #include <algorithm>
 #include <utility>
 
@@ -7,6 +7,7 @@
 #include "kahuna/gateway/redis/execution/context.h"
 #include "kahuna/gateway/redis/execution/listing.h"
 #include "kahuna/gateway/redis/execution/name_filter.h"
+#include "kahuna/gateway/redis/execution/scan_pages.h"
 #include "kahuna/gateway/redis/protocol/text.h"
 #include "runtime/hash.h"
 #include "runtime/probe.h"
@@ -82,8 +83,8 @@ std::optional<Reply> read_options(Args args, ScanOptions& options) {
   return std::nullopt;
 }
 
-// A cursor is a number and cannot hold a key. So it is the key's hash, and every node remembers the
-// key. It has 52 bits, since some clients read it as a double.
+// A cursor is a number and cannot hold the place of a scan. So it is its hash, and every node
+// remembers the place. It has 52 bits, since some clients read it as a double.
 uint64_t make_cursor(ServerContext& context, const std::string& key) {
   constexpr int kDroppedBits = 12;
   const uint64_t cursor = (hash64(as_bytes(key)) >> kDroppedBits) | 1;
@@ -151,7 +152,7 @@ Result<Reply> scan(Args args, Scope& scope) {
   if (auto refusal = read_options(args, options)) return *std::move(refusal);
   const std::optional<std::string> prefix = names_for(scope, options.pattern);
   if (!prefix) return scanned(0, {});
-  ASSIGN_OR_RETURN(NamePage page, list_page(scope, *prefix, *from, options.count));
+  ASSIGN_OR_RETURN(NamePage page, scan_page(scope, *prefix, *from, options.count));
   NameFilter filter(scope, options.pattern);
   std::erase_if(page.keys, [&](const std::string& key) {
     return !filter.passes(partition::split_database(key).key);

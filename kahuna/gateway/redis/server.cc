@@ -62,10 +62,16 @@ node::Meter::Begun ServerContext::begin(const Command* command) {
   return meter.begin(*its);
 }
 
-node::OpenFrontend open_redis(Address listen, http::Limits limits) {
-  return [listen = std::move(listen), limits = http::for_all_loops(std::move(limits)),
-          port = std::make_shared<PortState>()](Host& host, Fibers& fibers,
-                                                node::FrontendApi& service) {
+void ServerContext::close_clients() {
+  for (const auto& [id, client] : clients) client->subscriber->close();
+}
+
+node::OpenFrontend open_redis(Address listen, http::Limits limits, SentinelOptions sentinel) {
+  const auto port = std::make_shared<PortState>();
+  if (sentinel.advertise.host.empty()) sentinel.advertise.host = listen.host;
+  port->sentinel.options = std::move(sentinel);
+  return [listen = std::move(listen), limits = http::for_all_loops(std::move(limits)), port](
+             Host& host, Fibers& fibers, node::FrontendApi& service) {
     const auto factory = [&](const http::Limits& its) -> http::MakeProtocol {
       const auto context = std::make_shared<ServerContext>(host, fibers, service, its, port);
       context->cluster.owner = context;
@@ -75,7 +81,12 @@ node::OpenFrontend open_redis(Address listen, http::Limits limits) {
       };
     };
     auto opened = http::serve(host, listen, factory, http::charged_to(service, limits));
-    if (opened && service.view().loop() == 0) port->number = (*opened)->address().port;
+    if (opened && service.view().loop() == 0) {
+      port->number = (*opened)->address().port;
+      const std::scoped_lock lock(port->sentinel.mutex);
+      if (uint16_t& advertised = port->sentinel.options.advertise.port; advertised == 0)
+        advertised = port->number;
+    }
     return http::on_every_loop(std::move(opened));
   };
 }

@@ -1,6 +1,7 @@
 // The Redis frontend, for RESP2 and RESP3. Any node takes any command.
 #pragma once
 
+#include "kahuna/gateway/redis/sentinel/options.h"
 #include "kahuna/node/api/frontend.h"
 #include "net/codec/http/limits.h"
 #include "runtime/host.h"
@@ -9,6 +10,7 @@ namespace kahuna::gateway::redis {
 
 // For node::Options::fronts. Of the limits, those of a request's body count for a command. Idle
 // connections are closed only when others need the room.
-node::OpenFrontend open_redis(Address listen, http::Limits limits = {});
+node::OpenFrontend open_redis(Address listen, http::Limits limits = {},
+                              SentinelOptions sentinel = {});
 
 }  // namespace kahuna::gateway::redis

@@ -14,6 +14,9 @@
 
 namespace kahuna::node {
 
+// The setting (operations/settings.h) with the node that Redis Sentinels name.
+inline constexpr std::string_view kRedisMasterSetting = "redis-master";
+
 class FrontendChannel {
  public:
   explicit FrontendChannel(Handlers& handlers) {

@@ -21,6 +21,7 @@ Result<> validate_setting(std::string_view name, std::string_view value) {
   if (name == kBackupScheduleSetting) RETURN_IF_ERROR(decode_backup_schedule(value));
   if (name == kBackupStateSetting) RETURN_IF_ERROR(decode_backup_state(value));
   if (name == kBackupScheduleSetting || name == kBackupStateSetting) return {};
+  if (name == kRedisMasterSetting) return {};
   if (name != kQuotasSetting && name != kQuotasWithPoliciesSetting)
     return fail(ErrorCode::kVersion, "this server has no such setting");
   ASSIGN_OR_RETURN(const Quotas quotas, decode_quotas(value));

@@ -557,9 +557,17 @@ const Transactions::Intents::value_type* blocker_of(const Transactions& transact
   // A listing shows names alone: any key of its prefix may come or go.
   const std::string prefix = listed_prefix(query);
   for (const auto& intent : transactions.intents())
-    if (intent.second.version <= query.at && key_of(intent.first).starts_with(prefix))
+    if (intent.second.version <= std::min(query.at, query.last_intent) &&
+        key_of(intent.first).starts_with(prefix))
       return &intent;
   return nullptr;
+}
+
+Timestamp newest_intent(const Transactions& transactions) {
+  Timestamp newest;
+  for (const auto& [position, intent] : transactions.intents())
+    newest = std::max(newest, intent.version);
+  return newest;
 }
 
 }  // namespace
@@ -575,6 +583,9 @@ Result<Answer> read(StateMachine& state, const Query& query) {
       Answer answer;
       answer.blocked_read = std::make_unique<BlockedRead>(
           BlockedRead{encode_intent_owner(found->first, found->second), query});
+      // Later intents would starve a listing that has no snapshot.
+      if (kind->lists_names && query.at == kLatest && query.last_intent == kLatest)
+        answer.blocked_read->query.last_intent = newest_intent(transactions);
       return answer;
     }
   return kind->read(state, query);

@@ -73,7 +73,7 @@ struct Query {
   uint32_t waiting = 0;             // kLockShow: requests that wait for it
   Timestamp age;                    // of the transaction that reads; 0: there is none
   bool shows_versions = false;      // to a client (node/memory/shown_versions.h)
-  Timestamp last_intent = kLatest;  // kUsage: the newest intent when the query first had to wait
+  Timestamp last_intent = kLatest;  // kUsage, kListPart: the newest intent at its first wait
 };
 
 // A read that met an intent. It is repeated once the intent is resolved.

@@ -15,6 +15,9 @@ namespace {
 constexpr const char* kAllChannels = "redis-channel*";
 // The channel of a subscription to notifications, and the prefix of their keys.
 constexpr std::string_view kEvents = "redis-event";
+constexpr std::string_view kShardChannel = "redis-channel2";
+// A key's last event, `del` or `expired`, follows these.
+constexpr std::array<std::string_view, 4> kKeyEvents{"set", "incrby", "append", "expire"};
 
 std::string event_channel(int database, std::string_view event) {
   return fmt::format("{} {} {}", kEvents, database, event);
@@ -26,17 +29,21 @@ void add_notification(Subscription& subscription, const std::string& channel, st
   if (channel.starts_with("__keyspace")) std::swap(event, key);
   if (!key.starts_with(kEvents)) return;
   const int database = std::atoi(channel.c_str() + (channel.find('@') + 1));
-  subscription.received.emplace_back(event_channel(database, event), key.substr(kEvents.size()));
+  const uint64_t number = parse_number(key.substr(kEvents.size())).value_or(0) +
+                          (std::ranges::find(kKeyEvents, event) - kKeyEvents.begin());
+  subscription.received.emplace_back(event_channel(database, event), std::to_string(number));
 }
 
-std::string draw_channel(RandomStream& random) {
-  return fmt::format("{}{}", Channels::kPrefix, random.below(2));
+std::string draw_channel(const Caller& caller, RandomStream& random) {
+  const bool has_shards = !caller.issuer.state().workload.has_older_members;
+  return fmt::format("{}{}", Channels::kPrefix, random.below(has_shards ? 3 : 2));
 }
 
 // The last command decides whether the message leaves. A DISCARD or an EXEC that answers nil drops it.
 std::vector<Command> draw_publish(const std::string& channel, const std::string& text,
                                   RandomStream& random) {
-  const Command publish{"PUBLISH", channel, text}, write{"INCR", "redis-published"};
+  const Command publish{channel == kShardChannel ? "SPUBLISH" : "PUBLISH", channel, text},
+      write{"INCR", "redis-published"};
   switch (random.below(10)) {
     case 0: return {{"MULTI"}, publish, {"DISCARD"}};
     case 1: return {{"WATCH", write[1]}, write, {"MULTI"}, publish, {"EXEC"}};
@@ -44,15 +51,16 @@ std::vector<Command> draw_publish(const std::string& channel, const std::string&
     case 3: return {{"MULTI"}, publish, write, {"EXEC"}};
     case 4:
     case 5:
-      return {{"EVAL", "redis.call('publish', ARGV[1], ARGV[2]) return redis.call('incr', KEYS[1])",
-               "1", write[1], channel, text}};
+      return {{"EVAL", "redis.call(ARGV[3], ARGV[1], ARGV[2]) return redis.call('incr', KEYS[1])",
+               "1", write[1], channel, text, publish[0]}};
     default: return {publish};
   }
 }
 
 bool covers(const Subscription& subscription, const Message& message) {
   if (message.channel.starts_with(kEvents)) return subscription.channel == kEvents;
-  return subscription.channel.empty() || subscription.channel == message.channel;
+  if (subscription.channel.empty()) return message.channel != kShardChannel;
+  return subscription.channel == message.channel;
 }
 
 // RP3. Null: the subscriber has all of its messages. For RP4, only those count that lie before their
@@ -118,7 +126,7 @@ void Channels::round(Suspend s, uint64_t arrival, RandomStream& random) {
   const auto wants_events = [](const Subscription& each) {
     return each.is_connected && each.channel == kEvents;
   };
-  for (int i = 0; i < 3 && std::ranges::any_of(transcript.subscriptions, wants_events); ++i)
+  for (int i = 0; i < 2 && std::ranges::any_of(transcript.subscriptions, wants_events); ++i)
     end_key(s, arrival, random);
 }
 
@@ -127,16 +135,29 @@ void Channels::end_key(Suspend s, uint64_t arrival, RandomStream& random) {
   Transcript& transcript = caller_.transcript();
   const bool expires = random.chance(1, 2);
   const int database = random.chance(1, 2) ? 0 : kSpareDatabase;
-  const std::string key = fmt::format("{}{}", kEvents, transcript.messages.size());
-  Message& message = transcript.messages.emplace_back(
-      caller_.begin(kPrefix, arrival), event_channel(database, expires ? "expired" : "del"),
-      ++transcript.publishers);
-  Command set{"SET", key, "1"};
-  if (expires) set.insert(set.end(), {"PX", std::to_string(random.between(1, 2000))});
-  Value reply = caller_.send(s, std::array{set}, random, database);
-  if (!expires && reply.text == "OK")
-    reply = caller_.send(s, std::array{Command{"DEL", key}}, random, database);
-  caller_.end(message.call, reply);
+  const size_t first = transcript.messages.size();
+  const std::string key = fmt::format("{}{}", kEvents, first);
+  const Call unsent{.outcome = Call::Outcome::kRefused};
+  const uint64_t publisher = ++transcript.publishers;
+  for (const std::string_view event : kKeyEvents)
+    transcript.messages.emplace_back(unsent, event_channel(database, event), publisher);
+  Message& last = transcript.messages.emplace_back(
+      unsent, event_channel(database, expires ? "expired" : "del"), publisher);
+  // The transaction's other key may lie in another partition.
+  std::vector<std::vector<Command>> steps{
+      {{"SET", key, "1"}},
+      {{"INCR", key}},
+      {{"MULTI"}, {"APPEND", key, "1"}, {"INCR", "redis-published"}, {"EXEC"}},
+      {{"PEXPIRE", key, expires ? std::to_string(random.between(1, 2000)) : "999999999999"}}};
+  if (!expires) steps.push_back({{"DEL", key}});
+  for (size_t i = 0; i < steps.size() && !caller_.pool.is_stopped(); ++i) {
+    Call& call = transcript.messages[first + i].call = caller_.begin(kPrefix, arrival);
+    // The last step also causes the expiry, and may be cancelled.
+    if (i + 1 == steps.size()) last.call = call;
+    caller_.end(call, caller_.send(s, steps[i], random, database));
+    if (i + 1 == steps.size()) last.call = call;
+    if (!call.is_done()) return;
+  }
 }
 
 void Channels::unsubscribe(Suspend s, uint64_t arrival, RandomStream& random) {
@@ -170,18 +191,23 @@ void Channels::subscribe(Suspend s, uint64_t arrival, RandomStream& random) {
   const bool is_pattern = wants_events || random.chance(1, 2);
   const size_t messages_max = random.chance(1, 4) ? random.between(1, 20) : SIZE_MAX;
   Subscription& subscription = caller_.transcript().subscriptions.emplace_back(
-      caller_.begin(kPrefix, arrival, false), is_pattern ? "" : draw_channel(random));
+      caller_.begin(kPrefix, arrival, false), is_pattern ? "" : draw_channel(caller_, random));
   subscription.may_skip = has_older_members;
   // Also runs when the fiber is cancelled.
   const auto disconnect = [](Subscription* its) { its->is_connected = false; };
   const std::unique_ptr<Subscription, decltype(disconnect)> guard(&subscription);
   Command command{is_pattern ? "PSUBSCRIBE" : "SUBSCRIBE",
                   is_pattern ? kAllChannels : subscription.channel};
+  std::string_view form = is_pattern ? "pmessage" : "message";
+  if (subscription.channel == kShardChannel) {
+    command[0] = "SSUBSCRIBE";
+    form = "smessage";
+  }
   Call& call = subscription.call;
   if (wants_events) {
     subscription.channel = kEvents;
     command[1] = random.chance(1, 2) ? "__keyevent@*" : fmt::format("__keyspace@*:{}*", kEvents);
-    const std::array setting{command_of("CONFIG SET notify-keyspace-events KEgx")};
+    const std::array setting{command_of("CONFIG SET notify-keyspace-events KEg$x")};
     if (const Value reply = caller_.send(s, setting, random); reply.text != "OK") {
       caller_.end(call, reply);
       return;
@@ -192,8 +218,8 @@ void Channels::subscribe(Suspend s, uint64_t arrival, RandomStream& random) {
     if (frame.is_error()) return false;
     if (!call.is_done() && items.size() == 3 && items[0].text.ends_with("subscribe"))
       return caller_.end(call, frame);
-    if (!call.is_done() || items.size() != (is_pattern ? 4 : 3) ||
-        items[0].text != (is_pattern ? "pmessage" : "message") || items[1].text != command[1]) {
+    if (!call.is_done() || items.size() != (is_pattern ? 4 : 3) || items[0].text != form ||
+        items[1].text != command[1]) {
       caller_.reject(call, command, frame);
       return false;
     }
@@ -213,8 +239,8 @@ void Channels::publish(Suspend s, Connection& connection, uint64_t arrival, uint
   std::vector<std::pair<Message*, size_t>> last_commands;
   for (uint64_t left = random.between(1, 4); left > 0; --left) {
     const std::string text = std::to_string(messages.size());
-    Message& message =
-        messages.emplace_back(caller_.begin(kPrefix, arrival), draw_channel(random), publisher);
+    Message& message = messages.emplace_back(caller_.begin(kPrefix, arrival),
+                                             draw_channel(caller_, random), publisher);
     for (Command& command : draw_publish(message.channel, text, random))
       commands.push_back(std::move(command));
     last_commands.emplace_back(&message, commands.size() - 1);

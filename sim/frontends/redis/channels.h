@@ -1,7 +1,7 @@
 // The part of the workload `redis` that publishes and subscribes. A few subscribers stay until their
 // connection ends, and new ones take their place.
 //
-// The end of a key counts as a message, whose text is the number in the key's name.
+// The events of a key count as the messages of one publisher. The key's name has the first number.
 #pragma once
 
 #include "sim/frontends/redis/caller.h"
@@ -23,7 +23,7 @@ class Channels {
   void subscribe(Suspend s, uint64_t arrival, RandomStream& random);
   void publish(Suspend s, Connection& connection, uint64_t arrival, uint64_t publisher,
                RandomStream& random);
-  // Deletes a new key, or lets it expire.
+  // Changes a new key in several ways, and deletes it or lets it expire.
   void end_key(Suspend s, uint64_t arrival, RandomStream& random);
   // Subscribes to a private channel and leaves it again.
   void unsubscribe(Suspend s, uint64_t arrival, RandomStream& random);

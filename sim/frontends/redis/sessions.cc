@@ -26,7 +26,9 @@ Value scan_all(Suspend s, Connection& connection, Command command, int database)
     if (reply.items.size() != 2) break;
     keys.insert(keys.end(), reply.items[1].items.begin(), reply.items[1].items.end());
     command[1] = reply.items[0].text;
-    if (command[1] == "0") return Value::list(std::move(keys));
+    if (command[1] != "0") continue;
+    std::ranges::sort(keys, {}, &Value::text);  // SCAN has no order
+    return Value::list(std::move(keys));
   }
   return {Value::Type::kMalformed, "a page is malformed, or the scan does not end"};
 }

@@ -11,6 +11,7 @@
 #include "sim/frontends/redis/lists.h"
 #include "sim/frontends/redis/queue_checker.h"
 #include "sim/frontends/redis/queues.h"
+#include "sim/frontends/redis/sentinels.h"
 #include "sim/frontends/redis/sessions.h"
 #include "sim/workloads/arrivals.h"
 #include "sim/workloads/workload.h"
@@ -39,6 +40,7 @@ class RedisGenerator final : public Generator {
       if (percent < 70) return limiter_.burst(s, arrival, random);
       if (percent < 88) return queues_.round(s, arrival, random);
       channels_.round(s, arrival, random);
+      if (!pool_.is_stopped() && random.chance(1, 4)) ask_sentinel(s, caller_, arrival, random);
     });
   }
 
@@ -54,6 +56,8 @@ class RedisGenerator final : public Generator {
     if (key.starts_with(Limiter::kPrefix)) return limiter_.read(key, std::move(done));
     fibers_.spawn("redis",
                   [this, key = std::string(key), done = std::move(done)](Suspend s) mutable {
+                    if (key == kSentinelKey)
+                      return check_healed_sentinels(s, caller_, std::move(done));
                     if (session_of(key)) return sessions_.read(s, key, std::move(done));
                     if (key.starts_with(Queues::kPrefix))
                       return queues_.read(s, key, std::move(done));

@@ -6,8 +6,8 @@
 
 namespace kahuna::gateway::redis {
 
-Result<> Cluster::is_upgraded() const {
-  if (service.view().level() >= kDatabasesLevel) return {};
+Result<> Cluster::is_upgraded(SemanticLevel level) const {
+  if (service.view().level() >= level) return {};
   return fail(ErrorCode::kVersion,
               "this cluster does not know this command yet: it will once all of its members run a "
               "version that does");

@@ -22,8 +22,8 @@ class Cluster : public Requests {
   Cluster(Host& its_host, Fibers& its_fibers, node::FrontendApi& its_service)
       : Requests(its_host, its_fibers, its_service, "redis", kRequestTimeout) {}
 
-  // kVersion: a member lacks databases, collections and messages.
-  Result<> is_upgraded() const;
+  // kVersion: a member lacks that level. The default has databases, collections and messages.
+  Result<> is_upgraded(SemanticLevel level = kDatabasesLevel) const;
   // The fiber keeps `owner` alive.
   template <class Body>
   void spawn(const char* name, Body body) {

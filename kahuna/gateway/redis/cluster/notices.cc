@@ -30,7 +30,8 @@ void Notices::serve(node::Call&& call) {
   const uint64_t kind = in.number();
   if (kind >= handlers_.size() || !handlers_.at(kind).answer)
     return call.done({.error = {ErrorCode::kVersion, "unknown notice"}});
-  if ((Notice(kind) == Notice::kMessages || Notice(kind) == Notice::kSettings) &&
+  if ((Notice(kind) == Notice::kMessages || Notice(kind) == Notice::kMessagePart ||
+       Notice(kind) == Notice::kSettings) &&
       FAULT_POINT(redis_messages_are_lost))
     return call.done({.error = {ErrorCode::kUnavailable, "fault point"}});
   const Handler& handler = handlers_.at(kind);

@@ -26,6 +26,10 @@ enum class Notice : uint8_t {
   kPart = 7,
   kOutcome = 8,
   kMessagesAfterGap = 9,
+  kMessagePart = 10,
+  kProbe = 11,
+  kSwitch = 12,
+  kCutOff = 13,
   kKeepOutcome = 15,
   kCount
 };

@@ -213,10 +213,12 @@ void TxnDatabase::put(std::string_view key, std::string_view value, std::optiona
   slot.ttl_ms = ttl_ms;
   slot.sets_expiry = slot.leaves_lease = true;
   slot.removes = false;
+  events_.on_change(key, ttl_ms ? KeyChange::kValueAndExpiry : KeyChange::kValue);
 }
 
 void TxnDatabase::replace(std::string_view key, std::string_view value) {
   Slot& slot = slot_to_write(key);
+  events_.on_change(key, KeyChange::kValue);
   // There is no expiry left to keep.
   if (std::exchange(slot.removes, false)) slot.sets_expiry = true;
   set_value(slot, value);
@@ -230,12 +232,14 @@ void TxnDatabase::put_keeping_ttl(std::string_view key, std::string_view value) 
 void TxnDatabase::expire(std::string_view key, std::optional<int64_t> ttl_ms) {
   Slot& slot = slot_to_write(key);
   if (slot.removes) return;
+  events_.on_change(key, ttl_ms ? KeyChange::kExpiry : KeyChange::kNoExpiry);
   slot.ttl_ms = ttl_ms;
   slot.sets_expiry = true;
 }
 
 void TxnDatabase::remove(std::string_view key) {
   Slot& slot = slot_to_write(key);
+  events_.on_change(key, KeyChange::kRemoval);
   slot.value.reset();
   slot.ttl_ms.reset();
   slot.sets_expiry = false;

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "kahuna/gateway/redis/cluster/time_limit.h"
+#include "kahuna/gateway/redis/cluster/txn_events.h"
 #include "kahuna/gateway/redis/cluster/unit.h"
 #include "kahuna/gateway/redis/commands/database.h"
 #include "kahuna/gateway/redis/protocol/reply.h"
@@ -57,6 +58,7 @@ class TxnDatabase final : public Database {
   // Counts the calls that write.
   size_t writes() const { return writes_; }
   MemoryCharge& charge() { return charge_; }
+  TxnEvents& events() { return events_; }
 
   Result<Seen> lookup(std::string_view key) override { return read(key, true); }
   Result<Seen> peek(std::string_view key) override { return read(key, false); }
@@ -67,6 +69,9 @@ class TxnDatabase final : public Database {
   void put_keeping_ttl(std::string_view key, std::string_view value) override;
   void expire(std::string_view key, std::optional<int64_t> ttl_ms) override;
   void remove(std::string_view key) override;
+  void notify(std::string_view key, std::string_view event) override {
+    events_.on_event(key, event);
+  }
 
   Result<std::string_view> read_page(std::string_view key, collections::PageId id) override {
     return read_child(key, id, {});
@@ -148,6 +153,7 @@ class TxnDatabase final : public Database {
   size_t reserved_ = 0;     // by the command that runs
   std::map<std::string, Slot, std::less<>> slots_;
   std::vector<std::string> ending_;
+  TxnEvents events_;
   size_t bytes_ = 0, dropped_bytes_ = 0;  // read
   size_t page_bytes_ = 0;                 // read since forget_read_pages()
   size_t reads_ = 0, writes_ = 0;
@@ -178,6 +184,9 @@ class NumberedDatabase final : public Database {
     all_.expire(name(key), ttl_ms);
   }
   void remove(std::string_view key) override { all_.remove(name(key)); }
+  void notify(std::string_view key, std::string_view event) override {
+    all_.notify(name(key), event);
+  }
   Result<std::string_view> read_page(std::string_view key, collections::PageId id) override {
     return all_.read_page(name(key), id);
   }

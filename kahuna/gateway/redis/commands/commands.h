@@ -118,6 +118,7 @@ void needs_to_inform(Args args, const NeedRight& need);
 void needs_to_configure(Args args, const NeedRight& need);
 Result<Reply> info(Args args, Scope& scope);
 Result<Reply> config(Args args, Scope& scope);
+Result<Reply> sentinel(Args args, Scope& scope);
 Reply role(Args args, Client& client);
 Reply wait(Args args, Client& client);
 Reply slowlog(Args args, Client& client);

@@ -39,6 +39,7 @@ class Database : public collections::Storage {
   // Its value stays as it is.
   virtual void expire(std::string_view key, std::optional<int64_t> ttl_ms) = 0;
   virtual void remove(std::string_view key) = 0;
+  // Adds a keyspace notification to a write of the key. Only streams need it (events.h).
   virtual void notify(std::string_view /*key*/, std::string_view /*event*/) {}
 
   // Its number, and the keys of all databases under their prefixes (partition/format/hidden_keys.h).

@@ -22,6 +22,7 @@
 #include "kahuna/gateway/redis/protocol/writer.h"
 #include "kahuna/gateway/redis/pubsub/publisher.h"
 #include "kahuna/gateway/redis/pubsub/subscriptions.h"
+#include "kahuna/gateway/redis/sentinel/monitor.h"
 
 namespace kahuna::gateway::redis {
 
@@ -40,6 +41,7 @@ struct PortState {
   std::atomic<size_t> clients = 0, blocked = 0;
   std::atomic<uint64_t> last_client = 0, refused_clients = 0;
   std::atomic<uint16_t> number = 0;
+  SentinelState sentinel;
 };
 
 // For INFO.
@@ -56,6 +58,7 @@ struct ServerContext : std::enable_shared_from_this<ServerContext> {
 
   // Counts a command for the node's operators. Null: it is refused.
   node::Meter::Begun begin(const Command* command);
+  void close_clients();
 
   Cluster cluster;
   const std::shared_ptr<PortState> port;
@@ -68,7 +71,13 @@ struct ServerContext : std::enable_shared_from_this<ServerContext> {
   Executor executor{*this};
   Waiters waiters{cluster};
   Publisher publisher{cluster, notices};
-  Subscriptions subscriptions{cluster, notices, port->subscribed_loops};
+  EventSetting event_setting{cluster, notices, port->loops};
+  Subscriptions subscriptions{cluster, notices, port->subscribed_loops, event_setting};
+  SentinelMonitor sentinel{cluster,
+                           notices,
+                           subscriptions,
+                           {port->sentinel, port->loops, port->subscribed_loops, port->clients,
+                            [this] { close_clients(); }}};
   std::vector<std::unique_ptr<lua::Interpreter>> interpreters;  // idle ones
   std::map<uint64_t, const Client*> clients;                    // by id
 
@@ -93,7 +102,7 @@ struct Client {
   std::string address = {}, library = {}, library_version = {};
   Time since = {};
   const Command* last_command = nullptr;
-  const Subscriber* subscriber = nullptr;
+  Subscriber* subscriber = nullptr;
 };
 // Its line of CLIENT LIST.
 std::string describe(const Client& client);

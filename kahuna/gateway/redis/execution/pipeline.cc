@@ -202,6 +202,7 @@ class Run {
     node::Request request{.hides_versions = true};
     if (!make_request(entry.job(), context_.cluster.service.view().level(), request.command))
       return execute_step(step.begin, step.end);
+    if (context_.event_setting.needs_events()) add_events(request.command);
     node::Response response = context_.cluster.call(s_, std::move(request));
     const std::optional<Reply> reply = reply_to(entry, response);
     if (!reply) return execute_step(step.begin, step.end);
@@ -212,6 +213,7 @@ class Run {
   void add(const Step& step) {
     node::Request request;
     encode_addition(entries_[step.begin]->key(), step.sum, request.command);
+    if (context_.event_setting.needs_events()) add_events(request.command, step.end - step.begin);
     node::Response response = context_.cluster.call(s_, std::move(request));
     const std::optional<Reply> last = kFastIncr.decode({}, response);
     // The value there is no number, or too large a one.

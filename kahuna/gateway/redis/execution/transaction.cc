@@ -213,6 +213,8 @@ class SharedRun {
     }
     if (awaits_expiry(db)) return End::kAgain;
     RETURN_IF_ERROR(db.finish(how.receipts.size() * kPerReceiptBytes));
+    if (!db.events().is_empty() && context_.event_setting.needs_events())
+      db.events().pass_to(attempt, Pacer(s_));
     // Also when it writes nothing: the commit validates its reads.
     ASSIGN_OR_RETURN(const auto committed, batch_.commit(std::move(how)));
     if (!committed && !MUTANT(redis_overlooks_a_conflict)) return End::kConflict;
@@ -242,6 +244,8 @@ Result<Reply> run_inside(const Command& command, Args args, Scope& scope) {
   }
   RETURN_IF_ERROR(scope.txn->spend(kArgumentWork * std::ssize(args)));
   scope.deadline = scope.txn->limit().deadline();
+  scope.txn->events().begin(command, args,
+                            command.writes && scope.context.event_setting.needs_events());
   if (!command.run) return command.run_in_scope(args, scope);
   if (scope.database == 0) return command.run(args, *scope.txn);
   NumberedDatabase db(*scope.txn, scope.database);

@@ -1,9 +1,12 @@
 #include "kahuna/gateway/redis/pubsub/key_events.h"
 
 #include <map>
+#include <tuple>
 #include <utility>
 
+#include "kahuna/gateway/redis/commands/events.h"
 #include "kahuna/gateway/redis/pubsub/subscriptions.h"
+#include "runtime/pacer.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
@@ -15,11 +18,18 @@ namespace {
 constexpr uint64_t kEventsWaitMs = 1'000;
 constexpr Duration kEventsRetry = Duration::millis(100);
 
-}  // namespace
-
-std::string events_setting_key() {
-  return std::string(partition::kFrontendStatePrefix) + "notify-keyspace-events";
+// `noted`: the events that the same entry carries for that key.
+std::string codes_of(const watch::Event& event, std::string_view noted) {
+  if (event.what() == watch::What::Noted) return text_of(event.value());
+  // A write may expire its key first.
+  if (event.what() == watch::What::Expire && noted != partition::kEvictedEvent)
+    return event_code(MUTANT(redis_expiry_is_notified_as_del) ? "del" : "expired");
+  if (!noted.empty() && !MUTANT(redis_write_is_notified_twice)) return "";
+  if (event.what() != watch::What::Put) return event_code("del");
+  return view_of(event.value()).starts_with(partition::kCollectionBegin) ? "" : event_code("set");
 }
+
+}  // namespace
 
 bool may_match_events(std::string_view name, bool is_pattern) {
   const size_t literal = is_pattern ? name.find_first_of("*?[\\") : std::string_view::npos;
@@ -30,24 +40,8 @@ bool may_match_events(std::string_view name, bool is_pattern) {
   return may_begin("__keyspace@") || may_begin("__keyevent@");
 }
 
-KeyEvents::KeyEvents(Cluster& cluster, Notices& notices, const Notices::Loops& loops,
-                     Subscriptions& subscribers)
-    : cluster_(cluster), subscribers_(subscribers) {
-  const auto take = [this](Unpacker& in, Packer&) {
-    setting_revision_ = Revision(static_cast<int64_t>(in.number()));
-    setting_ = in.text();
-  };
-  notices.on(Notice::kSettings, take, &loops);
-}
-
 bool KeyEvents::read_setting(Suspend s) {
-  if (subscriptions + beginning_ == 0) return false;
-  const node::Response response = cluster_.call(
-      s, {.command = {.kind = partition::CommandKind::kGet, .key = events_setting_key()}});
-  if (!response.ok() || response.revision < setting_revision_) return response.ok();
-  setting_ = response.value;
-  setting_revision_ = response.revision;
-  return true;
+  return subscriptions + beginning_ > 0 && setting_.read(s);
 }
 
 bool KeyEvents::begin(Suspend s, Time until) {
@@ -64,12 +58,17 @@ bool KeyEvents::begin(Suspend s, Time until) {
 void KeyEvents::watch(Suspend s) {
   std::map<uint64_t, uint64_t> positions;
   uint64_t from = 0;
+  const auto wants_puts = [this] {
+    return setting_.sends('$') && cluster_.is_upgraded(kNotificationsLevel);
+  };
   while (subscriptions + beginning_ > 0) {
+    const bool has_puts = wants_puts();
     const std::string body = make_body([&](auto& builder) {
       std::vector<watch::Position> list;
       list.reserve(positions.size());
       for (const auto& [partition, index] : positions) list.emplace_back(partition, index);
-      return watch::CreateWatchDirect(builder, true, &list, from, is_watching_ ? kEventsWaitMs : 0);
+      return watch::CreateWatchDirect(builder, true, &list, from, is_watching_ ? kEventsWaitMs : 0,
+                                      nullptr, 0, has_puts);
     });
     const node::Response response =
         cluster_.call(s, {.command = {.kind = node::kWatchRequest,
@@ -80,6 +79,7 @@ void KeyEvents::watch(Suspend s) {
       s.sleep_until(cluster_.host.clock->now() + kEventsRetry);
       continue;
     }
+    if (!has_puts && wants_puts()) continue;  // its positions may lie behind puts
     is_watching_ = !(*events)->compacted();
     if (!is_watching_) {
       subscribers_.disconnect_all();
@@ -91,22 +91,42 @@ void KeyEvents::watch(Suspend s) {
     if (const auto* list = (*events)->positions())
       for (const watch::Position* each : *list)
         if (each->index() > 0) positions[each->partition()] = each->index();
-    for (const watch::Event* event : all((*events)->events()))
-      notify(view_of(event->key()),
-             event->what() == watch::What::Expire && !MUTANT(redis_expiry_is_notified_as_del));
+    notify_all(s, **events);
     changed_.all();
     s.yield();  // new subscribers count from here on
   }
   is_running_ = is_watching_ = false;
 }
 
-void KeyEvents::notify(std::string_view name, bool has_expired) {
-  if (!setting_.contains('A') && !setting_.contains(has_expired ? 'x' : 'g')) return;
+void KeyEvents::notify_all(Suspend s, const watch::Events& events) {
+  constexpr Duration kEventWork = Duration::micros(2);
+  const auto write_of = [](const watch::Event* event) {
+    return std::tuple(event->partition(), event->index(), view_of(event->key()));
+  };
+  const std::vector<const watch::Event*> list = all(events.events());
+  std::map<std::tuple<uint64_t, uint64_t, std::string_view>, std::string_view> noted;
+  for (const watch::Event* event : list)
+    if (event->what() == watch::What::Noted) noted[write_of(event)] = view_of(event->value());
+  Pacer pacer(s);
+  for (const watch::Event* event : list) {
+    const std::string codes = codes_of(*event, noted[write_of(event)]);
+    if (codes.size() > kKeyEventsMax) return subscribers_.disconnect_all();
+    for (const char code : codes) {
+      pacer.spend(kEventWork);
+      notify(view_of(event->key()), code);
+    }
+  }
+}
+
+void KeyEvents::notify(std::string_view name, char code) {
+  const EventType& event = event_type(code);
+  if (!setting_.sends(event.flag)) return;
   const auto [database, key] = partition::split_database(name);
-  const std::string_view event = has_expired ? "expired" : "del";
   const std::string place = "@" + std::to_string(database) + "__:";
-  if (setting_.contains('K')) subscribers_.deliver("__keyspace" + place + std::string(key), event);
-  if (setting_.contains('E')) subscribers_.deliver("__keyevent" + place + std::string(event), key);
+  if (setting_.text().contains('K'))
+    subscribers_.deliver("__keyspace" + place + std::string(key), event.name);
+  if (setting_.text().contains('E'))
+    subscribers_.deliver("__keyevent" + place + std::string(event.name), key);
 }
 
 }  // namespace kahuna::gateway::redis

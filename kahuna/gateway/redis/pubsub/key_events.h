@@ -1,5 +1,6 @@
-// Notifications of deleted and expired keys. A loop with subscribers for them watches all keys
-// (kahuna/node/services/watches.h), so it sees each event once, also across a failover.
+// Keyspace notifications. A loop with subscribers for them watches all keys
+// (kahuna/node/services/watches.h), so it sees each event once and in its key's order, also across
+// a failover. The events that a write carries (commands/events.h) replace the watch's own one.
 #pragma once
 
 #include <string>
@@ -7,21 +8,24 @@
 
 #include "kahuna/gateway/redis/cluster/notices.h"
 #include "kahuna/gateway/redis/commands/command.h"
+#include "kahuna/gateway/redis/pubsub/event_setting.h"
 #include "runtime/sync.h"
+
+namespace kahuna::watch {
+struct Events;
+}  // namespace kahuna::watch
 
 namespace kahuna::gateway::redis {
 
 class Subscriptions;
 
-// The key of the setting notify-keyspace-events, which the whole cluster shares.
-std::string events_setting_key();
 // Whether a subscription may receive notifications of keys.
 bool may_match_events(std::string_view name, bool is_pattern);
 
 class KeyEvents {
  public:
-  KeyEvents(Cluster& cluster, Notices& notices, const Notices::Loops& loops,
-            Subscriptions& subscribers);
+  KeyEvents(Cluster& cluster, EventSetting& setting, Subscriptions& subscribers)
+      : cluster_(cluster), setting_(setting), subscribers_(subscribers) {}
 
   // Returns when the setting is read and the watch has begun. False: one has failed in that time.
   bool begin(Suspend s, Time until);
@@ -33,12 +37,12 @@ class KeyEvents {
 
  private:
   void watch(Suspend s);
-  void notify(std::string_view name, bool has_expired);
+  void notify_all(Suspend s, const watch::Events& events);
+  void notify(std::string_view name, char code);
 
   Cluster& cluster_;
+  EventSetting& setting_;
   Subscriptions& subscribers_;
-  std::string setting_;
-  Revision setting_revision_;
   size_t beginning_ = 0;
   bool is_running_ = false, is_watching_ = false;
   Notify changed_;

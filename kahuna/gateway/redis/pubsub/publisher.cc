@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "kahuna/gateway/redis/pubsub/channels.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -9,7 +10,7 @@
 namespace kahuna::gateway::redis {
 namespace {
 
-constexpr size_t kNoticeBytesMax = size_t{1} << 20;
+constexpr size_t kNoticeBytesMax = size_t{1} << 20, kMessagePartBytes = size_t{512} << 10;
 // A gap key lives twice as long as its writer relies on it.
 constexpr Duration kGapRelied = Duration::millis(500);
 
@@ -31,48 +32,76 @@ Result<std::vector<int64_t>> Publisher::publish(Suspend s, std::vector<Message> 
 }
 
 void Publisher::drain(Suspend s) {
-  const node::FrontendApi& service = cluster_.service;
   while (!waiting_.empty()) {
-    if (last_.client == 0) last_ = cluster_.next_operation();
-    ++last_.sequence;
-    Packer notice = begin_notice();
-    notice.number(service.view().self().value()).number(service.view().loop());
-    notice.number(last_.client).number(last_.sequence);
-    // The messages of a script may need several batches.
-    Batch owners;
-    for (const std::shared_ptr<Waiting>& each : waiting_) {
-      if (notice.bytes.size() >= kNoticeBytesMax) break;
-      for (size_t i = each->receivers.size();
-           i < each->messages.size() && notice.bytes.size() < kNoticeBytesMax; ++i) {
-        notice.text(each->messages[i].channel).text(each->messages[i].text);
-        owners.push_back(each);
-      }
-    }
-    std::vector<int64_t> receivers(owners.size());
-    const Result<> sent = send(s, notice.bytes, receivers);
-    for (size_t i = 0; i < owners.size(); ++i) {
-      owners[i]->receivers.push_back(receivers[i]);
-      if (!sent) owners[i]->outcome = sent;
-      if (owners[i]->receivers.size() < owners[i]->messages.size()) continue;
-      owners[i]->done.set();
-      waiting_.pop_front();
-    }
+    const Message& next = waiting_.front()->messages[waiting_.front()->receivers.size()];
+    if (next.text.size() > kWholeMessageBytesMax)
+      send_in_parts(s, next, kMessagePartBytes);
+    else if (next.text.size() > 1 && FAULT_POINT(redis_short_message_has_parts) &&
+             cluster_.is_upgraded(kNotificationsLevel))
+      send_in_parts(s, next, next.text.size() / 2);
+    else
+      send_batch(s);
   }
   is_sending_ = false;
 }
 
-// PUB3.
-Packer Publisher::begin_notice() const {
-  const node::FrontendApi& service = cluster_.service;
-  std::vector<NodeId> lagging;
+void Publisher::send_batch(Suspend s) {
+  Packer notice = begin_batch(Notice::kMessages);
+  std::vector<int64_t> receivers;
+  const auto adds = [&](const Message& message) {
+    if (notice.bytes.size() >= kNoticeBytesMax || message.text.size() > kWholeMessageBytesMax)
+      return false;
+    notice.text(message.channel).text(message.text);
+    receivers.push_back(0);
+    return true;
+  };
+  // The messages of a script may need several batches.
+  for (const std::shared_ptr<Waiting>& each : waiting_) {
+    size_t next = each->receivers.size();
+    while (next < each->messages.size() && adds(each->messages[next])) ++next;
+    if (next < each->messages.size()) break;
+  }
+  const Result<> sent = send(s, notice.bytes, receivers);
+  for (const int64_t count : receivers) finish_message(count, sent);
+}
+
+void Publisher::send_in_parts(Suspend s, const Message& message, size_t part_bytes) {
+  std::vector<int64_t> receivers(1);
+  Result<> sent;
+  for (size_t at = 0; sent && at < message.text.size(); at += part_bytes) {
+    Packer notice = begin_batch(Notice::kMessagePart);
+    notice.number(message.text.size()).number(at);
+    if (at == 0) notice.text(message.channel);
+    notice.text(std::string_view(message.text).substr(at, part_bytes));
+    sent = send(s, notice.bytes, receivers);
+  }
+  finish_message(receivers[0], sent);
+}
+
+void Publisher::finish_message(int64_t receivers, const Result<>& outcome) {
+  Waiting& first = *waiting_.front();
+  first.receivers.push_back(receivers);
+  if (!outcome) first.outcome = outcome;
+  if (first.receivers.size() < first.messages.size()) return;
+  first.done.set();
+  waiting_.pop_front();
+}
+
+Packer Publisher::begin_batch(Notice kind) {
+  const node::NodeView& view = cluster_.service.view();
+  std::vector<NodeId> lagging;  // PUB3
   for (const auto& [node, member] : members_)
-    if (member.unacknowledged != 0) lagging.push_back(node);
-  if (lagging.empty() || service.view().level() < kGapNoticeLevel ||
-      MUTANT(redis_message_passes_a_gap))
-    return make_notice(Notice::kMessages);
-  Packer notice = make_notice(Notice::kMessagesAfterGap);
-  notice.number(lagging.size());
-  for (const NodeId node : lagging) notice.number(node.value());
+    if (member.unacknowledged != 0 && !MUTANT(redis_message_passes_a_gap)) lagging.push_back(node);
+  if (kind == Notice::kMessages && !lagging.empty() && view.level() >= kGapNoticeLevel)
+    kind = Notice::kMessagesAfterGap;
+  Packer notice = make_notice(kind);
+  if (kind != Notice::kMessages) {
+    notice.number(lagging.size());
+    for (const NodeId node : lagging) notice.number(node.value());
+  }
+  if (last_.client == 0) last_ = cluster_.next_operation();
+  notice.number(view.self().value()).number(view.loop());
+  notice.number(last_.client).number(++last_.sequence);
   return notice;
 }
 

@@ -4,7 +4,8 @@
 //        after a later one, so a publisher's messages keep their order;
 //   PUB2 publish() succeeds only when each member has acknowledged the batch, or has a gap key that
 //        exists. A node disconnects its subscribers when it finds that key (subscriptions.h);
-//   PUB3 a batch names the members that have not acknowledged the batch before it.
+//   PUB3 a batch names the members that have not acknowledged the batch before it;
+//   PUB4 a long message takes consecutive batches, with one part each.
 #pragma once
 
 #include <deque>
@@ -36,7 +37,6 @@ class Publisher {
     Result<> outcome;
     Event done;
   };
-  using Batch = std::vector<std::shared_ptr<Waiting>>;
   struct Member {
     bool is_failing = false;      // nobody waits for its answers
     Time gap_until;               // its gap key exists at least so long
@@ -44,7 +44,12 @@ class Publisher {
   };
 
   void drain(Suspend s);
-  Packer begin_notice() const;
+  void send_batch(Suspend s);
+  void send_in_parts(Suspend s, const Message& message, size_t part_bytes);
+  // Ends the first message that waits.
+  void finish_message(int64_t receivers, const Result<>& outcome);
+  // `kind` is kMessages or kMessagePart.
+  Packer begin_batch(Notice kind);
   // Adds the receivers of each message.
   Result<> send(Suspend s, const std::string& notice, std::vector<int64_t>& receivers);
   Result<> write_gap(Suspend s, NodeId node);

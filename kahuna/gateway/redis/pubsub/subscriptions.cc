@@ -1,5 +1,7 @@
 #include "kahuna/gateway/redis/pubsub/subscriptions.h"
 
+#include <algorithm>
+
 #include "kahuna/gateway/redis/protocol/text.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
@@ -9,8 +11,9 @@ namespace kahuna::gateway::redis {
 namespace {
 
 constexpr Duration kGapInterval = Duration::millis(500), kGapRetry = Duration::millis(50);
+constexpr Duration kNextPartTimeout = Duration::seconds(10);
 
-Reply push_of(std::initializer_list<std::string_view> parts) {
+Reply push_of(const std::vector<std::string_view>& parts) {
   Reply push{.kind = Reply::Kind::kPush};
   for (const std::string_view part : parts) push.items.push_back(Reply::bulk(std::string(part)));
   return push;
@@ -29,11 +32,13 @@ Result<bool> fits_in_time(std::string_view pattern, std::string_view channel) {
 
 }  // namespace
 
-Subscriptions::Subscriptions(Cluster& cluster, Notices& notices, Notices::Loops& loops)
-    : cluster_(cluster), loops_(loops), events_(cluster, notices, loops, *this) {
+Subscriptions::Subscriptions(Cluster& cluster, Notices& notices, Notices::Loops& loops,
+                             EventSetting& setting)
+    : cluster_(cluster), loops_(loops), events_(cluster, setting, *this) {
   notices.on(Notice::kMessages, std::bind_front(&Subscriptions::on_messages, this, false), &loops);
   notices.on(Notice::kMessagesAfterGap, std::bind_front(&Subscriptions::on_messages, this, true),
              &loops);
+  notices.on(Notice::kMessagePart, std::bind_front(&Subscriptions::on_part, this), &loops);
   notices.on(Notice::kChannels, std::bind_front(&Subscriptions::on_channels, this), &loops);
 }
 
@@ -53,6 +58,11 @@ Result<> Subscriptions::prepare(Suspend s, bool wants_events) {
   return fail(ErrorCode::kUnavailable, "this node may miss messages at the moment; try another");
 }
 
+bool Subscriptions::is_wanted() const {
+  return preparing_ > 0 ||
+         std::ranges::any_of(tables_, [](const Table& each) { return !each.empty(); });
+}
+
 void Subscriptions::monitor(Suspend s) {
   const uint64_t loop = uint64_t{1} << cluster_.service.view().loop();
   loops_ |= loop;
@@ -68,18 +78,21 @@ void Subscriptions::monitor(Suspend s) {
     if (!is_absent || !is_same) disconnect_all();
     gap_ = is_absent ? std::optional(response.revision) : std::nullopt;
     changed_.all();
+    for (auto& [sender, source] : sources_)
+      if (source.partial && source.partial->next_due < cluster_.host.clock->now())
+        drop_partial(source);
     events_.read_setting(s);
     s.sleep_until(cluster_.host.clock->now() + (gap_ ? kGapInterval : kGapRetry));
   }
   loops_ &= ~loop;
   is_monitoring_ = false;
   gap_.reset();
-  last_batches_.clear();
+  sources_.clear();
 }
 
 void Subscriptions::disconnect_all() {
-  for (const Table* table : {&channels_, &patterns_})
-    for (const auto& [name, subscribers] : *table)
+  for (const Table& each : tables_)
+    for (const auto& [name, subscribers] : each)
       for (const auto& [id, subscriber] : subscribers) {
         SOMETIMES(redis_subscriber_is_disconnected);
         subscriber->disconnect();
@@ -87,72 +100,122 @@ void Subscriptions::disconnect_all() {
 }
 
 void Subscriptions::add(uint64_t id, Subscriber& subscriber, std::string_view name,
-                        bool is_pattern) {
-  if (!(is_pattern ? subscriber.patterns : subscriber.channels).emplace(name).second) return;
+                        ChannelKind kind) {
+  if (!subscriber.by_kind[std::to_underlying(kind)].emplace(name).second) return;
+  ++subscriber.count;
   subscriber.name_bytes += name.size();
-  (is_pattern ? patterns_ : channels_)[std::string(name)][id] = &subscriber;
-  if (may_match_events(name, is_pattern)) ++events_.subscriptions;
+  table(kind)[std::string(name)][id] = &subscriber;
+  if (may_match_events(name, kind == ChannelKind::kPattern)) ++events_.subscriptions;
 }
 
 void Subscriptions::remove(uint64_t id, Subscriber& subscriber, const std::string& name,
-                           bool is_pattern) {
-  if ((is_pattern ? subscriber.patterns : subscriber.channels).erase(name) == 0) return;
+                           ChannelKind kind) {
+  if (subscriber.by_kind[std::to_underlying(kind)].erase(name) == 0) return;
+  --subscriber.count;
   subscriber.name_bytes -= name.size();
-  Table& table = is_pattern ? patterns_ : channels_;
-  const auto found = table.find(name);
+  const auto found = table(kind).find(name);
   found->second.erase(id);
-  if (found->second.empty()) table.erase(found);
-  if (may_match_events(name, is_pattern)) --events_.subscriptions;
+  if (found->second.empty()) table(kind).erase(found);
+  if (may_match_events(name, kind == ChannelKind::kPattern)) --events_.subscriptions;
 }
 
 void Subscriptions::remove_all(uint64_t id, Subscriber& subscriber) {
-  for (const bool is_pattern : {false, true})
-    for (const Subscriber::Names& names = is_pattern ? subscriber.patterns : subscriber.channels;
-         !names.empty();)
-      remove(id, subscriber, std::string(*names.begin()), is_pattern);
+  for (const ChannelKind kind : kChannelKinds)
+    while (!subscriber.names(kind).empty())
+      remove(id, subscriber, std::string(*subscriber.names(kind).begin()), kind);
 }
 
-int64_t Subscriptions::deliver(std::string_view channel, std::string_view text) {
-  int64_t receivers = 0;
-  const auto push = [&](const Table::mapped_type& subscribers, const Reply& message) {
-    for (const auto& [id, subscriber] : subscribers) subscriber->push(message);
-    receivers += std::ssize(subscribers);
-  };
-  if (const auto found = channels_.find(channel); found != channels_.end())
-    push(found->second, push_of({"message", channel, text}));
-  for (const auto& [pattern, subscribers] : patterns_) {
+std::vector<Subscriptions::Receivers> Subscriptions::receivers_of(std::string_view channel) {
+  const bool is_shard = channel.starts_with(kShardPrefix);
+  if (is_shard) channel.remove_prefix(kShardPrefix.size());
+  std::vector<Receivers> receivers;
+  const Table& exact = table(is_shard ? ChannelKind::kShard : ChannelKind::kPlain);
+  if (const auto found = exact.find(channel); found != exact.end())
+    receivers.push_back({found->second, {is_shard ? "smessage" : "message", channel}});
+  if (is_shard && !MUTANT(redis_pattern_gets_shard_messages)) return receivers;
+  for (const auto& [pattern, subscribers] : table(ChannelKind::kPattern)) {
     const Result<bool> is_wanted = fits_in_time(pattern, channel);
     if (!is_wanted) {
       // These subscribers may miss the message.
       for (const auto& [id, subscriber] : subscribers) subscriber->disconnect();
     } else if (*is_wanted) {
-      push(subscribers, push_of({"pmessage", pattern, channel, text}));
+      receivers.push_back({subscribers, {"pmessage", pattern, channel}});
     }
   }
   return receivers;
 }
 
-void Subscriptions::on_messages(bool names_nodes, Unpacker& in, Packer& out) {
+int64_t Subscriptions::deliver(std::string_view channel, std::string_view text) {
+  int64_t count = 0;
+  for (Receivers& each : receivers_of(channel)) {
+    each.items.push_back(text);
+    const Reply message = push_of(each.items);
+    for (const auto& [id, subscriber] : each.subscribers) subscriber->push(message);
+    count += std::ssize(each.subscribers);
+  }
+  return count;
+}
+
+Subscriptions::Source* Subscriptions::begin_batch(bool names_nodes, Unpacker& in) {
   bool is_named = false;
   for (size_t left = names_nodes ? in.count() : 0; left > 0; --left)
     is_named |= in.number() == cluster_.service.view().self().value();
   const std::pair sender{in.number(), in.number()};
   const OperationId batch{.client = in.number(), .sequence = in.number()};
-  OperationId& last = last_batches_[sender];
+  Source& source = sources_[sender];
+  OperationId& last = source.last_batch;
   // PUB1. Its publisher has given up waiting for it, and has written the gap key.
-  if (batch.client == last.client && batch.sequence <= last.sequence) return;
+  if (batch.client == last.client && batch.sequence <= last.sequence) return nullptr;
   if (batch.client == last.client ? batch.sequence > last.sequence + 1 : is_named) disconnect_all();
+  if (batch.client != last.client || batch.sequence != last.sequence + 1) drop_partial(source);
   last = batch;
+  return &source;
+}
+
+void Subscriptions::on_messages(bool names_nodes, Unpacker& in, Packer& out) {
+  if (!begin_batch(names_nodes, in)) return;
   while (!in.is_at_end()) {
     const std::string_view channel = in.text();
     out.number(deliver(channel, in.text()));
   }
 }
 
-// The notice says whether it means patterns, and has patterns or names. The answer has each
+// The message's size, the part's offset, the channel if that is 0, and the part.
+void Subscriptions::on_part(Unpacker& in, Packer& out) {
+  Source* source = begin_batch(/*names_nodes=*/true, in);
+  if (!source) return;
+  std::optional<PartialMessage>& partial = source->partial;
+  const size_t size = in.number();
+  if (in.number() == 0) {
+    const std::string_view channel = in.text();
+    drop_partial(*source);  // its publisher has given up
+    if (receivers_of(channel).empty()) return;
+    const auto account =
+        make_counted<MemoryAccount>(cluster_.service.budget(), MemoryAccount::Kind::kSignedIn);
+    partial.emplace(
+        PartialMessage{.charge = MemoryCharge(account), .channel = std::string(channel)});
+    if (!partial->charge.take(size)) return drop_partial(*source);
+    partial->text.reserve(size);
+  }
+  if (!partial) return;  // its subscribers have come after the message
+  partial->text += in.text();
+  partial->next_due = cluster_.host.clock->now() + kNextPartTimeout;
+  if (partial->text.size() < size && !MUTANT(redis_message_ends_with_first_part)) return;
+  out.number(deliver(partial->channel, partial->text));
+  partial.reset();
+}
+
+void Subscriptions::drop_partial(Source& source) {
+  if (!source.partial) return;
+  for (const Receivers& each : receivers_of(source.partial->channel))
+    for (const auto& [id, subscriber] : each.subscribers) subscriber->disconnect();
+  source.partial.reset();
+}
+
+// The notice has a ChannelKind, and a pattern or names. The answer has each
 // matching name with its subscribers.
 void Subscriptions::on_channels(Unpacker& in, Packer& out) const {
-  const Table& table = in.number() != 0 ? patterns_ : channels_;
+  const Table& table = tables_[in.number() % tables_.size()];
   if (in.number() != 0) {
     const std::string_view pattern = in.text();
     for (const auto& [name, subscribers] : table)

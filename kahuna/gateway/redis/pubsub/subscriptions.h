@@ -4,9 +4,11 @@
 //   SUB2 while there are subscribers, the loop reads that key twice a second. It disconnects them
 //        all when the key has been written, or cannot be read;
 //   SUB3 a batch that skips a number disconnects them at once. So does the first batch from a
-//        publisher, if it names this node (PUB3).
+//        publisher, if it names this node (PUB3);
+//   SUB4 a loop that drops the parts of a message (PUB4) disconnects its receivers.
 #pragma once
 
+#include <array>
 #include <map>
 #include <set>
 #include <string>
@@ -14,6 +16,7 @@
 #include <utility>
 
 #include "kahuna/gateway/redis/cluster/notices.h"
+#include "kahuna/gateway/redis/pubsub/channels.h"
 #include "kahuna/gateway/redis/pubsub/key_events.h"
 #include "runtime/sync.h"
 
@@ -22,45 +25,71 @@ namespace kahuna::gateway::redis {
 class Subscriber {
  public:
   virtual ~Subscriber() = default;
-  // Neither call changes the subscriptions.
+  // No call changes the subscriptions.
   virtual void push(const Reply& message) = 0;
   virtual void disconnect() = 0;
+  virtual void close() = 0;  // after the pending replies
 
   using Names = std::set<std::string, std::less<>>;
-  Names channels, patterns;
-  size_t name_bytes = 0;
-  size_t subscriptions() const { return channels.size() + patterns.size(); }
+  const Names& names(ChannelKind kind) const { return by_kind[std::to_underlying(kind)]; }
+  size_t subscriptions() const { return count; }
+
+  // Subscriptions writes these.
+  std::array<Names, std::size(kChannelKinds)> by_kind;
+  size_t count = 0, name_bytes = 0;
 };
 
 class Subscriptions {
  public:
-  Subscriptions(Cluster& cluster, Notices& notices, Notices::Loops& loops);
+  Subscriptions(Cluster& cluster, Notices& notices, Notices::Loops& loops, EventSetting& setting);
 
   // Precedes add(), with no suspension in between. `wants_events`: one of the names may match a
   // notification of a key.
   Result<> prepare(Suspend s, bool wants_events);
   // `id` is the client's.
-  void add(uint64_t id, Subscriber& subscriber, std::string_view name, bool is_pattern);
-  void remove(uint64_t id, Subscriber& subscriber, const std::string& name, bool is_pattern);
+  void add(uint64_t id, Subscriber& subscriber, std::string_view name, ChannelKind kind);
+  void remove(uint64_t id, Subscriber& subscriber, const std::string& name, ChannelKind kind);
   void remove_all(uint64_t id, Subscriber& subscriber);
 
   // To the subscribers of this loop. Returns their number.
   int64_t deliver(std::string_view channel, std::string_view text);
   void disconnect_all();
-  bool is_wanted() const { return !channels_.empty() || !patterns_.empty() || preparing_ > 0; }
+  bool is_wanted() const;
 
  private:
   using Table = std::map<std::string, std::map<uint64_t, Subscriber*>, std::less<>>;
 
+  struct PartialMessage {
+    MemoryCharge charge;
+    std::string channel, text;
+    Time next_due;
+  };
+  // The publisher of a loop.
+  struct Source {
+    OperationId last_batch;
+    std::optional<PartialMessage> partial;
+  };
+  // Subscribers of one name, and the items of their message ahead of its text.
+  struct Receivers {
+    const Table::mapped_type& subscribers;
+    std::vector<std::string_view> items;
+  };
+
+  Table& table(ChannelKind kind) { return tables_[std::to_underlying(kind)]; }
+  std::vector<Receivers> receivers_of(std::string_view channel);
+  // Reads the head of a batch. Null: it is outdated.
+  Source* begin_batch(bool names_nodes, Unpacker& in);
   void on_messages(bool names_nodes, Unpacker& in, Packer& out);
+  void on_part(Unpacker& in, Packer& out);
+  void drop_partial(Source& source);
   void on_channels(Unpacker& in, Packer& out) const;
   void monitor(Suspend s);
 
   Cluster& cluster_;
   Notices::Loops& loops_;  // those with subscribers
-  Table channels_, patterns_;
+  std::array<Table, std::size(kChannelKinds)> tables_;
   KeyEvents events_;
-  std::map<std::pair<uint64_t, uint64_t>, OperationId> last_batches_;  // by node and loop
+  std::map<std::pair<uint64_t, uint64_t>, Source> sources_;  // by node and loop
   size_t preparing_ = 0;
   bool is_monitoring_ = false;
   std::optional<Revision> gap_;  // of the absent gap key; none: subscriptions must wait

@@ -1,0 +1,10 @@
+// The replies to SENTINEL. The nodes beside the master count as its replicas.
+#pragma once
+
+#include "kahuna/gateway/redis/sentinel/monitor.h"
+
+namespace kahuna::gateway::redis {
+
+Reply sentinel_reply(Args args, const SentinelView& view);
+
+}  // namespace kahuna::gateway::redis

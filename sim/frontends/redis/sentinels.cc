@@ -1,0 +1,55 @@
+#include "sim/frontends/redis/sentinels.h"
+
+#include <array>
+#include <set>
+
+#include "sim/workloads/workload.h"
+
+namespace kahuna::sim::redis {
+namespace {
+
+Command master_query() {
+  return {"SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"};
+}
+
+// The answers of the nodes that serve.
+std::set<std::string> named_masters(Suspend s, Caller& caller, RandomStream& random) {
+  std::set<std::string> masters;
+  Pool unstopped(caller.issuer);
+  for (const Address& node : std::vector(caller.issuer.endpoints())) {
+    const std::vector<Value> replies =
+        unstopped.open(node.host, random)->call(s, std::array{Command{"DBSIZE"}, master_query()});
+    if (replies[0].type == Value::Type::kInteger && !replies[1].is_error() &&
+        !replies[1].is_unknown())
+      masters.insert(describe(replies[1]));
+  }
+  return masters;
+}
+
+}  // namespace
+
+void ask_sentinel(Suspend s, Caller& caller, uint64_t arrival, RandomStream& random) {
+  Call call = caller.begin(kSentinelKey, arrival, false);
+  const Value reply = caller.send(s, std::array{master_query()}, random);
+  if (caller.end(call, reply) && reply.type != Value::Type::kNil &&
+      (reply.items.size() != 2 || reply.items[1].text != std::to_string(kRedisPort)))
+    caller.reject(call, master_query(), reply);
+}
+
+void check_healed_sentinels(Suspend s, Caller& caller, Issuer::Done done) {
+  constexpr int kAttemptsMax = 8;
+  Call call = caller.begin(kSentinelKey, kNoArrival, false);
+  RandomStream random = caller.issuer.host().random("redis-sentinels", call.operation);
+  for (int attempt = 1;; ++attempt) {
+    const std::set<std::string> masters = named_masters(s, caller, random);
+    if (masters.size() <= 1 && !masters.contains(describe(Value::nil()))) break;
+    if (attempt == kAttemptsMax) {
+      caller.reject(call, master_query(), Value::status("no common master after healing"));
+      break;
+    }
+    s.sleep_until(s.fibers().clock().now() + Duration::seconds(1));
+  }
+  caller.end(call, Value::nil(), std::move(done));
+}
+
+}  // namespace kahuna::sim::redis

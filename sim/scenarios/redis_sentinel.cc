@@ -1,0 +1,96 @@
+// Scenarios in which the cluster changes under the Sentinel, subscription or scan of a Redis client.
+#include <algorithm>
+#include <set>
+#include <string>
+
+#include "sim/faults/spec.h"
+#include "sim/scenarios/redis_connection.h"
+#include "sim/scenarios/scenario.h"
+
+namespace kahuna::sim {
+namespace {
+
+// Empty: the connection is lost.
+std::string only_reply(RedisConnection& client, const std::string& command) {
+  const RedisConnection::Replies replies = client.call({command});
+  return replies.empty() ? "" : replies[0];
+}
+
+void master_is_cut_off(Stage& s) {
+  const auto master_at = [&](size_t node) {
+    RedisConnection sentinel(s, node);
+    return only_reply(sentinel, "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster");
+  };
+  const auto port_of = [&](size_t node) {
+    return s.address(node).host + " " + std::to_string(kRedisPort);
+  };
+  s.lead_all(1);
+  s.must("the first node that is asked names itself", master_at(0) == port_of(0));
+  s.must("another node agrees", master_at(1) == port_of(0));
+  RedisConnection client(s, 0), listener(s, 1);
+  listener.call({"SUBSCRIBE +switch-master"});
+  s.run(Duration::seconds(12));  // only these connections keep the nodes monitoring
+  s.isolate(0);
+  const std::string message = "message +switch-master mymaster " + port_of(0) + " " + port_of(1);
+  s.must("the switch is announced",
+         [&] { return std::ranges::count(listener.unasked(), message) == 1; });
+  s.must("the old master drops its clients", [&] { return !client.is_connected(); });
+  s.must("it names no master", master_at(0) == "nil");
+  s.must("the third node names the new one", master_at(2) == port_of(1));
+  s.heal();
+  s.settle();
+  s.run(Duration::seconds(5));
+  s.must("the returned node causes no switch", master_at(0) == port_of(1));
+}
+
+void writer_misses_the_setting(Stage& s) {
+  s.lead_all(0);
+  RedisConnection admin(s, 0), subscriber(s, 1), writer(s, 2);
+  subscriber.call({"SUBSCRIBE __keyspace@0__:count"});
+  writer.call({"SET other 1"});
+  s.run(Duration::millis(100));  // its node reads the setting
+  s.hold("redis_messages_are_lost", 2);
+  s.prove("notifications are on",
+          only_reply(admin, "CONFIG SET notify-keyspace-events KA") == "OK");
+  s.prove("it writes", only_reply(writer, "INCR count") == "1");
+  s.run(Duration::seconds(3));
+  s.must("the command's event arrives, and no other",
+         subscriber.unasked() == RedisConnection::Replies{"message __keyspace@0__:count incrby"});
+}
+
+void scan_meets_a_split(Stage& s) {
+  s.settle();
+  RedisConnection client(s, s.random().below(3));
+  std::multiset<std::string> written, seen;
+  std::string command = "MSET", cursor = "0";
+  for (int i = 10; i < 70; ++i) command += " " + *written.insert("page" + std::to_string(i)) + " 1";
+  s.prove("the keys are written", only_reply(client, command) == "OK");
+  for (int page = 0; s.going() && (page == 0 || cursor != "0"); ++page) {
+    if (page == 2) s.split("page60");
+    const std::string reply = only_reply(client, "SCAN " + cursor + " MATCH page*");
+    if (reply.empty() || reply[0] == '-') return s.prove("the scan is served", false);
+    const std::vector<std::string> items = split_list(reply, ' ');
+    cursor = items[0];
+    seen.insert(items.begin() + 1, items.end());
+  }
+  seen.erase("");
+  s.must("the scan shows each key once", seen == written);
+}
+
+constexpr Scenario kSentinelScenarios[] = {
+    {"redis-sentinel", "R-sentinel", "the node that the Sentinels name is cut off",
+     "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast", "", master_is_cut_off},
+    {"redis-event-lease", "R-8-lease", "a node misses the notice of a CONFIG SET, and then writes",
+     "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast", "", writer_misses_the_setting},
+    {"redis-scan-split", "R-scan", "a partition splits while a SCAN walks it",
+     "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,repartitions=on", "",
+     scan_meets_a_split},
+};
+
+}  // namespace
+
+std::span<const Scenario> sentinel_scenarios() {
+  return kSentinelScenarios;
+}
+
+}  // namespace kahuna::sim
