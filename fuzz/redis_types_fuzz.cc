@@ -1,10 +1,10 @@
-// The commands of hashes, lists, sets and sorted sets against arbitrary arguments.
+// The commands of hashes, lists, sets, sorted sets and streams against arbitrary arguments.
 //
 // Input: one command a line, with spaces between its words. The word `*N` stands for 2N numbers,
 // and `#N` for a text of 16N bytes, where N is a byte. The test checks:
 // 1. Only the limit of memory makes a command fail without a reply.
 // 2. A command that only reads, or that replies with an error, changes no key.
-// 3. In the end every key is a readable collection that is not empty.
+// 3. In the end every key is a sound stream, or a readable collection that is not empty.
 #include <algorithm>
 #include <map>
 #include <ranges>
@@ -12,6 +12,8 @@
 #include <vector>
 
 #include "kahuna/collections/collection.h"
+#include "kahuna/collections/whole_stream.h"
+#include "kahuna/gateway/redis/streams/streams.h"
 #include "kahuna/gateway/redis/types/types.h"
 #include "runtime/check.h"
 
@@ -75,7 +77,11 @@ std::vector<std::string> words_of(std::string_view line) {
 }
 
 void execute(std::string_view line, BoundedDatabase& db) {
-  static const std::vector<Command> kCommands = collection_commands();
+  static const std::vector<Command> kCommands = [] {
+    std::vector<Command> all = streams::stream_commands([] { return Now{5000}; });
+    for (Command& each : collection_commands()) all.push_back(std::move(each));
+    return all;
+  }();
   const std::vector<std::string> arguments = words_of(line);
   if (arguments.empty()) return;
   const auto command = std::ranges::find(kCommands, arguments[0], &Command::name);
@@ -93,6 +99,11 @@ void check(std::string_view text) {
   for (const auto line : std::views::split(text, '\n') | std::views::take(kCommandsMax))
     execute({line.begin(), line.end()}, db);
   for (const auto& [key, value] : db.values) {
+    if (collections::type_of(value) == collections::Type::kStream) {
+      const auto whole = collections::read_stream(db, key, value);
+      CHECK(whole && check_stream(*whole) && whole->entries.size() == collections::size_of(value));
+      continue;
+    }
     auto collection = collections::Collection::open(db, key, collections::type_of(value), value);
     CHECK(collection && collection->size() > 0);
     const auto items = collection->items();

@@ -13,8 +13,9 @@
 namespace kahuna::collections {
 
 inline std::unexpected<Error> damaged() {
-  return fail(ErrorCode::kInvalid,
-              "the value of this key is not a valid hash, list, set or sorted set: delete the key");
+  return fail(
+      ErrorCode::kInvalid,
+      "the value of this key is not a valid hash, list, set, sorted set or stream: delete the key");
 }
 
 inline void add_varint(std::string& out, uint64_t number) {

@@ -13,6 +13,8 @@
 
 namespace kahuna::collections {
 
+// Of all fields together: the longest string, and room for others.
+inline constexpr size_t kStreamEntryBytesMax = size_t{17} << 20;
 // Of a group or a consumer.
 inline constexpr size_t kStreamNameBytesMax = size_t{8} << 10;
 

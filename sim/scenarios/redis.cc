@@ -270,6 +270,35 @@ void blocked_clients(Stage& s) {
              Replies{"top f", "top g"});
 }
 
+void blocked_stream_readers(Stage& s) {
+  s.lead_all(0);
+  RedisConnection first(s, 2), second(s, 0), reader(s, 1), producer(s, 1);
+  const auto must_get = [&](const char* what, const auto& replies, const std::string& start) {
+    s.must(what, s.happens([&] { return !replies->empty(); }, Duration::millis(300)) &&
+                     replies->front().starts_with(start));
+  };
+  s.prove("the group is created",
+          producer.call({"XADD log 1 f a", "XGROUP CREATE log g $"}) == Replies{"1-0", "OK"});
+  const auto early = send_command(s, first, "XREADGROUP GROUP g a BLOCK 0 STREAMS log >");
+  const auto late = send_command(s, second, "XREADGROUP GROUP g b BLOCK 0 STREAMS log >");
+  const auto plain = send_command(s, reader, "XREAD BLOCK 0 STREAMS other log $ $");
+  s.prove("an entry is added", producer.call({"XADD log 2 f b"}) == Replies{"2-0"});
+  must_get("the first consumer gets it", early, "log 2-0 f b");
+  must_get("the plain reader gets it", plain, "log 2-0 f b");
+  s.run(Duration::millis(300));
+  const uint64_t turns = s.probe("redis_stream_reader_gets_its_turn");
+  s.run(Duration::seconds(2));
+  s.must("the second consumer waits, and does not poll",
+         late->empty() && s.probe("redis_stream_reader_gets_its_turn") == turns);
+  s.lead_all(1);
+  s.run(Duration::seconds(2));
+  s.prove("the group is set back", producer.call({"XGROUP SETID log g 1"}) == Replies{"OK"});
+  must_get("the new leader wakes the second consumer", late, "log 2-0 f b");
+  const auto last = send_command(s, first, "XREADGROUP GROUP g a BLOCK 0 STREAMS log >");
+  s.prove("the group is destroyed", producer.call({"XGROUP DESTROY log g"}) == Replies{"1"});
+  must_get("its consumer gets an error", last, "-NOGROUP");
+}
+
 void subscriber_cut_off(Stage& s) {
   s.lead_all(0);
   RedisConnection subscriber(s, 2), publisher(s, 0);
@@ -540,6 +569,10 @@ constexpr Scenario kRedisScenarios[] = {
      "blocked Redis clients of three nodes are served in their order, and a gone one is not",
      "protocol=redis,rate=20,sessions-spare=0,disk.kind=fast,slow-disk-after-ms=0", "",
      blocked_clients},
+    {"redis-stream-readers", "R-5-streams",
+     "an entry wakes all plain readers, and one consumer of a group",
+     "protocol=redis,rate=20,sessions-spare=0,disk.kind=fast,slow-disk-after-ms=0", "",
+     blocked_stream_readers},
     {"redis-pubsub-cut", "R-6", "a Redis subscriber's node is cut off while a message is published",
      kQuietRedis, "", subscriber_cut_off},
     {"redis-pubsub-gap", "R-6-first",

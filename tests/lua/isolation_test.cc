@@ -15,7 +15,7 @@ TEST(LuaIsolation, HasNoFilesAndNoBytecode) {
     box.expect_parts({{"return " + name, "nonexistent global variable '" + name + "'"}});
   box.expect_parts({
       {"return type(os.execute)", "nil"},
-      {"return cmsgpack", "Kahuna has no cmsgpack"},
+      {"cmsgpack.pack = 1", "readonly table"},
       {"\033Lua", "bytecode is not allowed"},
       {"return select(2, loadstring(string.dump(function() end)))", "bytecode is not allowed"},
   });

@@ -104,6 +104,26 @@ TEST(LuaLibraries, Struct) {
   });
 }
 
+TEST(LuaLibraries, MessagePack) {
+  Sandbox box;
+  box.expect_values({
+      {"cmsgpack.pack({1, -33, 257, 'a', {k = true}, {}})",
+       "\x96\x01\xd0\xdf\xcd\x01\x01\xa1\x61\x81\xa1k\xc3\x90"},
+      {"{cmsgpack.unpack(cmsgpack.pack(-129, 2^40, -2^40))}",
+       "[:-129 :1099511627776 :-1099511627776]"},
+      {"{#cmsgpack.pack(0.5), #cmsgpack.pack(0.1), #cmsgpack.pack(('x'):rep(256))}",
+       "[:5 :9 :259]"},
+      {"{cmsgpack.unpack_one('abc', 1)}", "[:2 :98]"},
+      {"{cmsgpack.unpack_limit('abc', 5, 1)}", "[:-1 :98 :99]"},
+  });
+  box.expect_parts({
+      {R"(cmsgpack.unpack('\221\255\255\255\255'))", "Missing bytes"},
+      {R"(cmsgpack.unpack('\193'))", "Bad data format"},
+      {R"(cmsgpack.unpack('\129\192\1'))", "table index is nil"},
+      {"cmsgpack.unpack_one('a', 2)", "greater than input length"},
+  });
+}
+
 TEST(LuaLibraries, Json) {
   Sandbox box;
   box.expect_values({

@@ -91,6 +91,7 @@ TEST(LuaLimits, LongWorkInsideLibrariesPauses) {
            "table.insert({}, -2^31 + 1, 1)",
            "local t = {} for i = 1, 3e4 do t[i] = -i end table.sort(t) table.sort(t)",
            "local t = {} for i = 1, 40 do t = {t, t} end cjson.encode(t)",
+           "local t = {} for i = 1, 9 do t[i] = t end cmsgpack.pack(t)",
            "local t = {} for i = 1, 40 do t = {t, t} end return t",
            "cjson.encode_sparse_array(false, 0) cjson.encode({[2^30] = 1})",
            "local s = ('a'):rep(1e5) local t = s .. 'b' for i = 1, 1e4 do local _ = s < t end",
@@ -142,6 +143,7 @@ TEST(LuaLimits, DeepDataDoesNotOverflowTheFiber) {
            "cjson.decode_max_depth(1e6) cjson.decode(('['):rep(1e5))",
            "cjson.decode_max_depth(1e6) cjson.decode(('{\"a\":'):rep(1e5))",
            "cjson.encode_max_depth(1e6) local t = {} t[1] = t cjson.encode(t)",
+           "cmsgpack.unpack(('\\145'):rep(1e5))",
        }) {
     const std::string outcome = box.run(script);
     EXPECT_TRUE(outcome.starts_with("-ERR") || outcome.starts_with("ended")) << outcome;

@@ -6,6 +6,7 @@
 #include <charconv>
 #include <cmath>
 
+#include "kahuna/cli/data/stream_json.h"
 #include "kahuna/text/encoding.h"
 
 namespace kahuna::cli {
@@ -50,6 +51,7 @@ Result<Item> item_in(const text::Json& json, Type type, bool is_base64) {
 }  // namespace
 
 void add_elements(text::Object& out, const KeyEntry& entry) {
+  if (entry.stream) return add_stream(out.text("redis_type", name_of(entry.type)), *entry.stream);
   const bool is_text = std::ranges::all_of(entry.elements, [](const Item& item) {
     return text::is_utf8(item.name) && text::is_utf8(item.value);
   });
@@ -73,10 +75,15 @@ void add_elements(text::Object& out, const KeyEntry& entry) {
 
 Result<> read_elements(std::string_view type, const text::Json& list, bool is_base64,
                        KeyEntry& entry) {
-  for (const Type each : {Type::kHash, Type::kList, Type::kSet, Type::kSortedSet})
+  for (const Type each : {Type::kHash, Type::kList, Type::kSet, Type::kSortedSet, Type::kStream})
     if (name_of(each) == type) entry.type = each;
   if (entry.type == Type::kString)
-    return fail(ErrorCode::kInvalid, "'redis_type' must be hash, list, set or zset");
+    return fail(ErrorCode::kInvalid, "'redis_type' must be hash, list, set, zset or stream");
+  if (entry.type == Type::kStream) {
+    ASSIGN_OR_RETURN(auto stream, stream_in(list, is_base64));
+    entry.stream = std::make_shared<const collections::WholeStream>(std::move(stream));
+    return {};
+  }
   if (list.kind != text::Json::Kind::kArray || list.items.empty())
     return fail(ErrorCode::kInvalid, "'elements' must be an array with one element at least");
   for (const text::Json& each : list.items) {

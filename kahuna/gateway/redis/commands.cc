@@ -6,6 +6,7 @@
 
 #include "kahuna/gateway/redis/protocol/limits.h"
 #include "kahuna/gateway/redis/protocol/text.h"
+#include "kahuna/gateway/redis/streams/streams.h"
 #include "kahuna/gateway/redis/types/types.h"
 #include "runtime/probe.h"
 
@@ -13,7 +14,7 @@ namespace kahuna::gateway::redis {
 namespace {
 
 constexpr Keys kFirst{1, 1}, kAll{1, -1}, kPairs{1, -1, 2}, kSecond{2, 2}, kFirstTwo{1, 2};
-constexpr Keys kCounted{.first = 3, .is_counted = true};
+constexpr Keys kScriptKeys{.first = 3, .is_counted = true, .skips_empty = true};
 constexpr Keys kCountedPairs{.first = 2, .step = 2, .is_counted = true};
 
 using Handler = Result<Reply> (*)(Args args, Database& db);
@@ -93,7 +94,7 @@ Command not_for_scripts(Command command) {
   return with(&Command::is_for_scripts, std::move(command), false);
 }
 Command evaluates(std::string_view name, bool writes) {
-  const Command command = with(kCounted, scoped(name, -3, eval, needs_to_evaluate));
+  const Command command = with(kScriptKeys, scoped(name, -3, eval, needs_to_evaluate));
   return not_for_scripts(at_leader(with(&Command::writes, command, writes)));
 }
 
@@ -219,8 +220,9 @@ std::vector<Command> server_commands() {
 }  // namespace
 
 Commands::Commands(const Clock& clock) {
-  for (const std::vector<Command>& rows :
-       {key_commands(clock), collection_commands(), server_commands()})
+  const auto now = [&clock] { return clock.wall().nanos() / 1'000'000; };
+  for (const std::vector<Command>& rows : {key_commands(clock), collection_commands(),
+                                           streams::stream_commands(now), server_commands()})
     rows_.insert(rows_.end(), rows.begin(), rows.end());
   for (const Command& row : rows_) by_name_.emplace(row.name, &row);
 }

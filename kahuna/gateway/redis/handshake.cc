@@ -33,7 +33,7 @@ std::vector<Reply> describe(const Command& command) {
   if (command.run) flags.push_back(Reply::simple(command.writes ? "write" : "readonly"));
   if (command.timeout_at != 0) flags.push_back(Reply::simple("blocking"));
   Keys keys = command.keys;
-  if (keys.is_counted) {
+  if (keys.is_counted || keys.find) {
     flags.push_back(Reply::simple("movablekeys"));
     keys.first = keys.last = keys.has_destination ? 1 : 0;
   }

@@ -269,7 +269,7 @@ void needs_to_evaluate(Args args, const NeedRight& need) {
   if (count > args.size() - 3) return;
   const bool only_reads = lower_case(args[0]).ends_with("_ro");
   for (const std::string_view key : args.subspan(3, count))
-    need(only_reads ? access::Right::kRead : access::Right::kWrite, key, false);
+    if (!key.empty()) need(only_reads ? access::Right::kRead : access::Right::kWrite, key, false);
 }
 
 void needs_to_manage_scripts(Args args, const NeedRight& need) {

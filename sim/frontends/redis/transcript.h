@@ -80,6 +80,27 @@ struct Pop {
   std::vector<std::string> elements;
 };
 
+using EntryId = std::pair<uint64_t, uint64_t>;
+using StreamEntries = std::vector<std::pair<EntryId, std::string>>;  // the texts are unique
+
+struct StreamCall {
+  enum class What : uint8_t { kAdd, kRead, kDeliver, kAck };
+  Call call;
+  What what = What::kAdd;
+  StreamEntries entries = {};
+  size_t count = 0;    // the most that it reads
+  EntryId after = {};  // of kRead
+};
+
+struct StreamLog {
+  std::deque<StreamCall> calls;
+  EntryId cursor;  // of the plain readers
+  // After healing:
+  Call final_read;
+  StreamEntries entries;
+  std::multiset<EntryId> pending, owned;  // as the group lists them, and as its consumers do
+};
+
 // Its text is its place in Transcript::messages.
 struct Message {
   Call call;
@@ -104,6 +125,7 @@ struct Transcript {
   std::deque<Push> pushes;
   std::deque<Pop> pops;
   std::map<std::string, std::vector<std::string>> destinations;  // of BLMOVE, after healing
+  std::map<std::string, StreamLog> streams;
   std::deque<Message> messages;
   std::deque<Subscription> subscriptions;
   std::vector<std::string> wrong_replies;  // on shared keys: no state explains their form

@@ -13,6 +13,8 @@
 #include "sim/frontends/redis/queues.h"
 #include "sim/frontends/redis/sentinels.h"
 #include "sim/frontends/redis/sessions.h"
+#include "sim/frontends/redis/stream_checker.h"
+#include "sim/frontends/redis/streams.h"
 #include "sim/workloads/arrivals.h"
 #include "sim/workloads/workload.h"
 
@@ -34,6 +36,9 @@ class RedisGenerator final : public Generator {
         return run_database_round(s, caller_, arrival, random);
       if (percent < 42 || awaits_first_flush(caller_))
         return sessions_.send_pipelines(s, arrival, random);
+      if (RandomStream its = random.split("streams", 0); its.chance(1, 6))
+        streams_.round(s, arrival, its);
+      if (pool_.is_stopped()) return;
       if (percent < 51) return lists_.send_pipeline(s, arrival, random);
       if (percent < 57) return lists_.check_and_set(s, arrival, random);
       if (percent < 63) return lists_.race(s, arrival, random);
@@ -59,6 +64,8 @@ class RedisGenerator final : public Generator {
                     if (key == kSentinelKey)
                       return check_healed_sentinels(s, caller_, std::move(done));
                     if (session_of(key)) return sessions_.read(s, key, std::move(done));
+                    if (key.starts_with(Streams::kPrefix))
+                      return streams_.read(s, key, std::move(done));
                     if (key.starts_with(Queues::kPrefix))
                       return queues_.read(s, key, std::move(done));
                     if (key.starts_with(Channels::kPrefix))
@@ -84,6 +91,7 @@ class RedisGenerator final : public Generator {
   Sessions sessions_{caller_};
   Limiter limiter_{caller_};
   Queues queues_{caller_};
+  Streams streams_{caller_};
   Channels channels_{caller_};
   Lists lists_{issuer_, pool_};
   uint64_t starts_ = 0;  // of nodes
@@ -109,7 +117,8 @@ class RedisFamily final : public Family {
     const Transcript* transcript = history.redis_transcript();
     if (!transcript) return {};
     if (!transcript->wrong_replies.empty()) return violation(transcript->wrong_replies[0]);
-    for (const auto checker : {check_replies, check_limiter, check_queues, check_channels})
+    for (const auto checker :
+         {check_replies, check_limiter, check_queues, check_streams, check_channels})
       if (Judgement result = checker(*transcript); result.finding != Finding::kOk) return result;
     return check_lists(history);
   }

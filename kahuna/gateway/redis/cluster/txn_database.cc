@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "kahuna/collections/collection.h"
+#include "kahuna/collections/stream.h"
 #include "kahuna/gateway/redis/cluster/cluster.h"
 #include "kahuna/gateway/redis/protocol/limits.h"
 #include "kahuna/partition/format/hidden_keys.h"
@@ -256,6 +257,8 @@ Result<> TxnDatabase::admit_by_quotas() const {
     if (!slot.value && !slot.removes) continue;
     Result<> admitted = quotas->admit(key);
     if (admitted) continue;
+    if (slot.found && slot.value && collections::only_drains(slot.found->seen.value, *slot.value))
+      continue;
     const uint64_t before = slot.found ? collections::size_of(slot.found->seen.value) : 0;
     const uint64_t after = slot.value ? collections::size_of(*slot.value) : 0;
     if (slot.value && (after == 0 || after == before)) return admitted;

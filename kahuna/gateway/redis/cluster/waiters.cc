@@ -22,6 +22,14 @@ std::string Waiters::wait_request(Ticket ticket, collections::Type type, Duratio
                                      .bytes;
 }
 
+std::string Waiters::read_request(Ticket ticket, Duration wait, std::string_view seen,
+                                  std::optional<std::string_view> group) {
+  Packer rest;
+  rest.text(seen);
+  if (group) rest.text(*group);
+  return wait_request(ticket, collections::Type::kStream, wait) + rest.bytes;
+}
+
 std::string Waiters::leave_request(Ticket ticket) {
   return Packer().number(ticket.since_ns).number(ticket.id).bytes;
 }
@@ -49,17 +57,25 @@ void Waiters::serve(node::Call&& call) {
   waiter.type = static_cast<collections::Type>(in.number());
   const Duration wait = Duration::millis(
       static_cast<int64_t>(std::min(in.number(), static_cast<uint64_t>(kPollMax.millis()))));
+  if (waiter.type == collections::Type::kStream) {
+    Unpacker seen(in.text());
+    waiter.seen = {seen.number(), seen.number()};
+    if (!in.is_at_end()) waiter.group = in.text();
+  }
   waiter.timer.start_after(
       wait, [this, key, ticket, &waiter] { answer(key, ticket, waiter, node::Answer::kNotSet); });
   read_size(key);
 }
 
-void Waiters::answer(const std::string& key, Ticket ticket, Waiter& waiter, node::Answer how) {
+void Waiters::answer(const std::string& key, Ticket ticket, Waiter& waiter, node::Answer how,
+                     std::string value) {
   waiter.timer.start_after(kReturnTimeout, [this, key, ticket] { leave(key, ticket); });
   // The client's node may be this one, and may call this class at once.
   if (waiter.respond)
-    cluster_.host.scheduler->post(lifetime_.guard([respond = std::exchange(waiter.respond, {}),
-                                                   how]() mutable { respond({.answer = how}); }));
+    cluster_.host.scheduler->post(lifetime_.guard(
+        [respond = std::exchange(waiter.respond, {}), how, value = std::move(value)]() mutable {
+          respond({.answer = how, .value = std::move(value)});
+        }));
 }
 
 void Waiters::leave(const std::string& key, Ticket ticket) {
@@ -97,14 +113,15 @@ void Waiters::read_size(const std::string& key) {
                            queues_.erase(found);
                            return;
                          }
-                         give_turns(found->first, response.value);
+                         if (response.ok()) give_turns(found->first, response.value);
                          if (its.has_changed) read_size(found->first);
                        }));
 }
 
 void Waiters::give_turns(const std::string& key, std::string_view value) {
   const collections::Type type = collections::type_of(value);
-  if (type == collections::Type::kString) return;
+  give_stream_turns(key, collections::summary_of(value).version);
+  if (type == collections::Type::kString || type == collections::Type::kStream) return;
   uint64_t elements = collections::size_of(value);
   for (auto& [ticket, waiter] : queues_.at(key).waiters) {
     if (waiter.type != type) continue;
@@ -113,6 +130,35 @@ void Waiters::give_turns(const std::string& key, std::string_view value) {
     SOMETIMES(redis_waiter_gets_its_turn);
     waiter.state = State::kHasTurn;
     answer(key, ticket, waiter, node::Answer::kDone);
+  }
+}
+
+void Waiters::give_stream_turns(const std::string& key, collections::StreamVersion version) {
+  // Without the stream a consumer gets an error, and a plain reader waits on.
+  const bool exists = version != collections::StreamVersion();
+  std::map<std::string_view, uint64_t> turns;  // of each group
+  std::vector<std::pair<Ticket, Waiter*>> behind;
+  for (auto& [ticket, waiter] : queues_.at(key).waiters) {
+    if (waiter.type != collections::Type::kStream || (!exists && !waiter.group)) continue;
+    const uint64_t changes = exists && waiter.seen.tree == version.tree
+                                 ? version.signals - waiter.seen.signals
+                                 : UINT64_MAX;
+    if (changes > 0) behind.emplace_back(ticket, &waiter);
+    if (!waiter.group) continue;
+    uint64_t& least = turns.try_emplace(*waiter.group, changes).first->second;
+    least = std::min(least, changes);
+  }
+  for (const auto& [ticket, waiter] : behind) {
+    if (waiter->group) {
+      uint64_t& left = turns.at(*waiter->group);
+      if (left == 0) continue;
+      --left;
+    }
+    if (waiter->state != State::kWaits) continue;
+    SOMETIMES(redis_stream_reader_gets_its_turn);
+    waiter->state = State::kHasTurn;
+    answer(key, ticket, *waiter, node::Answer::kDone,
+           Packer().number(version.tree).number(version.signals).bytes);
   }
 }
 
@@ -129,7 +175,7 @@ void Waiters::admit(const std::string& key, Ticket ticket, Callback<void(bool)> 
 
 void Waiters::release_pops(Queue& queue) {
   for (auto& [ticket, waiter] : queue.waiters) {
-    if (waiter.state != State::kHasTurn) continue;
+    if (waiter.state != State::kHasTurn || waiter.type == collections::Type::kStream) continue;
     if (!waiter.pop) break;
     waiter.state = State::kPops;
     std::exchange(waiter.pop, {})(true);

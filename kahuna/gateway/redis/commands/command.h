@@ -41,7 +41,13 @@ struct Keys {
   bool is_counted = false;  // the argument ahead of them says how many there are
   // The first argument is a further key. The command writes it, and only reads the others.
   bool has_destination = false;
+  bool skips_empty = false;  // an empty argument among them is no key
+  // For keys that follow options. It replaces the positions, except that `first` is not 0.
+  Args (*find)(Args args) = nullptr;
 };
+
+// For Command::timeout_at: the command waits only if it has the option BLOCK.
+inline constexpr int kTimeoutInOption = -2;
 
 // Commands that the connection executes itself.
 enum class Control : uint8_t {
@@ -100,11 +106,15 @@ size_t end_of_keys(const Command& command, Args args);
 template <class Take>
 void each_key(const Command& command, Args args, Take take) {
   if (command.keys.first == 0) return;
+  if (command.keys.find) {
+    for (const std::string_view key : command.keys.find(args)) take(key);
+    return;
+  }
   if (command.keys.has_destination) take(args[1]);
   const size_t end = end_of_keys(command, args);
   for (auto i = static_cast<size_t>(command.keys.first); i < end;
        i += static_cast<size_t>(command.keys.step))
-    take(args[i]);
+    if (!args[i].empty() || !command.keys.skips_empty) take(args[i]);
 }
 
 // Calls `need` for each right that the command needs.

@@ -54,6 +54,7 @@ std::string_view encoding_of(std::string_view value) {
       return !is_tree && value.size() <= kEmbeddedBytesMax ? "embstr" : "raw";
     case collections::Type::kList: return is_tree ? "quicklist" : "listpack";
     case collections::Type::kSortedSet: return is_tree ? "skiplist" : "listpack";
+    case collections::Type::kStream: return "stream";
     default: return is_tree ? "hashtable" : "listpack";
   }
 }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "kahuna/gateway/redis/execution/tasks.h"
+#include "kahuna/gateway/redis/streams/reads.h"
 #include "kahuna/gateway/redis/types/types.h"
 #include "kahuna/node/auth/caller.h"
 #include "runtime/probe.h"
@@ -25,17 +26,6 @@ class BlockedCommand {
     const OperationId id = cluster_.next_operation();
     ticket_ = {static_cast<uint64_t>(cluster_.service.view().agreed_clock().wall().nanos()),
                id.client ^ id.sequence};
-    const Command& command = *entry.command;
-    const Args args = entry.args();
-    const int64_t ms =
-        blocking_timeout_ms(command.timeout_at < 0 ? args.back() : args[command.timeout_at])
-            .value_or(0);
-    constexpr int64_t kForEverMs = int64_t{1} << 41;
-    if (ms > 0 && ms < kForEverMs) until_ = now() + Duration::millis(ms);
-    // The second key of a move is its destination.
-    const bool moves = command.keys.last == 2;
-    for (size_t i = command.keys.first; i < (moves ? 2 : end_of_keys(command, args)); ++i)
-      state_->polls.try_emplace(key_at(i), Poll{.place = i});
     entry.on_leaving = [state = state_] { state->changed.all(); };
     if (caller)
       monitor_ = caller->monitor([this] {
@@ -45,7 +35,13 @@ class BlockedCommand {
   }
 
   // None: the time is over, or the client is leaving.
-  std::optional<Reply> run() {
+  std::optional<Reply> pop() {
+    const Command& command = *entry_.command;
+    const Args args = entry_.args();
+    // The second key of a move is its destination.
+    wait_on(command.keys.first, command.keys.last == 2 ? 2 : end_of_keys(command, args),
+            blocking_timeout_ms(command.timeout_at < 0 ? args.back() : args[command.timeout_at])
+                .value_or(0));
     std::optional<Reply> reply = try_once(entry_.args(), ticket_);
     while (!reply) {
       const std::optional<size_t> turn = await_turn();
@@ -55,14 +51,38 @@ class BlockedCommand {
       reply = try_once(with_keys_through(place), ticket_, key_at(place));
     }
     // Other waiters have kept it from reading its keys. Nil must mean that all were empty.
-    if (!reply && !refusal_ && !has_found_all_empty_ && !MUTANT(redis_pop_times_out_unread)) {
+    if (!reply && !refusal_ && empty_attempts_ == 0 && !MUTANT(redis_pop_times_out_unread)) {
       yield_to_waiters(entry_.args().size());
       reply = try_once(entry_.args(), Ticket());
     }
-    for (const auto& [key, poll] : state_->polls)
-      if (poll.has_begun)
-        cluster_.service.ask(request_for(key, Waiters::leave_request(ticket_)), [](auto&&) {});
-    return reply ? reply : refusal_;
+    return leave(std::move(reply));
+  }
+
+  // Likewise for streams. Each attempt reads all of them.
+  std::optional<Reply> read(const streams::Read& read) {
+    read_ = &read;
+    const size_t ids_at = entry_.args().size() - read.ids.size();
+    wait_on(ids_at - read.keys.size(), ids_at, *read.block_ms);
+    const Result<std::vector<std::string>> ids = fixed_ids();
+    if (!ids) return reply_of(ids.error());
+    std::vector<std::string_view> args(entry_.args().begin(), entry_.args().begin() + ids_at);
+    args.insert(args.end(), ids->begin(), ids->end());
+    std::optional<Reply> reply = try_once(args, Ticket());
+    while (!reply && await_turn()) {
+      std::vector<Poll*> turns;
+      for (auto& [key, its] : state_->polls)
+        if (std::exchange(its.has_turn, false)) turns.push_back(&its);
+      const size_t before = empty_attempts_;
+      reply = try_once(args, Ticket());
+      for (Poll* its : turns) {
+        if (empty_attempts_ > before)
+          its->seen = its->offered;
+        else
+          its->pauses_until = now() + kBlockedPause;
+      }
+    }
+    if (!reply && !refusal_ && empty_attempts_ == 0) reply = try_once(args, Ticket());
+    return leave(std::move(reply));
   }
 
  private:
@@ -70,6 +90,7 @@ class BlockedCommand {
     size_t place = 0;  // of the key among the arguments
     bool has_begun = false, is_open = false, has_turn = false;
     Time pauses_until;
+    std::string offered, seen;  // versions of a stream: of the last turn, and without entries
   };
   struct State {
     std::map<std::string, Poll> polls;
@@ -81,6 +102,40 @@ class BlockedCommand {
   static node::Request request_for(const std::string& key, std::string value) {
     return {.command = {.kind = node::kRedisWaitRequest, .key = key, .value = std::move(value)},
             .timeout = kRequestTimeout};
+  }
+
+  // The keys are the arguments [first, end).
+  void wait_on(size_t first, size_t end, int64_t timeout_ms) {
+    constexpr int64_t kForEverMs = int64_t{1} << 41;
+    if (timeout_ms > 0 && timeout_ms < kForEverMs) until_ = now() + Duration::millis(timeout_ms);
+    for (size_t i = first; i < end; ++i) state_->polls.try_emplace(key_at(i), Poll{.place = i});
+  }
+
+  std::optional<Reply> leave(std::optional<Reply> reply) {
+    for (const auto& [key, poll] : state_->polls)
+      if (poll.has_begun)
+        cluster_.service.ask(request_for(key, Waiters::leave_request(ticket_)), [](auto&&) {});
+    return reply ? std::move(reply) : refusal_;
+  }
+
+  // The ids of the read, with the present end of a stream in place of "$".
+  Result<std::vector<std::string>> fixed_ids() {
+    std::vector<std::string> ids(read_->ids.begin(), read_->ids.end());
+    std::vector<node::Request> requests;
+    for (size_t i = 0; i < ids.size() && !read_->group; ++i)
+      if (streams::is_relative_id(ids[i]))
+        requests.push_back(
+            {.command = {.kind = partition::CommandKind::kGet,
+                         .key = partition::database_key(entry_.database, read_->keys[i])}});
+    if (requests.empty()) return ids;
+    std::vector<node::Response> responses = cluster_.router.call_all(
+        s_, std::move(requests), cluster_.deadline(), entry_.make_charge());
+    for (auto next = responses.begin(); std::string& id : ids) {
+      if (!streams::is_relative_id(id)) continue;
+      if (!next->ok()) return fail(std::move(next->error));
+      id = streams::fixed_id(id, next++->value);
+    }
+    return ids;
   }
 
   // While the node cannot confirm its users, the client goes on waiting and pops nothing.
@@ -150,7 +205,7 @@ class BlockedCommand {
     }
     if (!*replies) return std::nullopt;
     if (!is_nil((*replies)->front())) return std::move((*replies)->front());
-    has_found_all_empty_ = has_found_all_empty_ || args.size() == entry_.args().size();
+    if (args.size() == entry_.args().size()) ++empty_attempts_;
     return std::nullopt;
   }
 
@@ -160,9 +215,11 @@ class BlockedCommand {
                                                              : collections::Type::kList;
     const Duration wait = until_ == Time::max() ? kRequestTimeout : until_ - now();
     cluster_.service.ask(
-        request_for(key, Waiters::wait_request(ticket_, type, wait)),
+        request_for(key, read_ ? Waiters::read_request(ticket_, wait, its.seen, read_->group)
+                               : Waiters::wait_request(ticket_, type, wait)),
         [state = state_, &its, &clock = *cluster_.host.clock](const node::Response& response) {
           its.is_open = false;
+          its.offered = response.value;
           its.has_turn =
               response.answer == node::Answer::kDone || response.error.code == ErrorCode::kVersion;
           if (!response.ok()) its.pauses_until = clock.now() + kBlockedPause;
@@ -207,7 +264,9 @@ class BlockedCommand {
   Ticket ticket_;
   Time until_ = Time::max();
   std::string key_count_;
-  bool has_tried_ = false, has_found_all_empty_ = false;
+  bool has_tried_ = false;
+  size_t empty_attempts_ = 0;            // that found nothing in any key
+  const streams::Read* read_ = nullptr;  // null: it pops
   const std::shared_ptr<State> state_ = std::make_shared<State>();
 };
 
@@ -215,17 +274,23 @@ class BlockedCommand {
 
 void run_blocking(ServerContext& context, CountedPtr<Entry> entry,
                   std::shared_ptr<node::Caller> caller) {
-  // Without keys the command only checks its arguments.
+  std::optional<streams::Read> read;
+  if (entry->command->timeout_at == kTimeoutInOption) {
+    read = streams::parse_read(entry->args()).value_or(streams::Read());
+    if (!read->block_ms) return run_transaction(context, std::move(entry));
+  }
+  // Without keys a pop only checks its arguments.
   KeyRecorder no_keys;
-  Result<Reply> nothing = entry->command->run(entry->args(), no_keys);
+  Result<Reply> nothing = read ? Reply::nil() : entry->command->run(entry->args(), no_keys);
   if (const Result<> upgraded = context.cluster.is_upgraded(); !upgraded)
     return entry->reply(reply_of(upgraded.error()));
   if (!nothing || !is_nil(*nothing))
     return entry->reply(nothing ? *nothing : reply_of(nothing.error()));
-  context.cluster.spawn("redis blocking", [&context, entry = std::move(entry),
+  context.cluster.spawn("redis blocking", [&context, read, entry = std::move(entry),
                                            caller = std::move(caller)](Suspend s) {
     ++context.port->blocked;
-    const std::optional<Reply> reply = BlockedCommand(s, context, *entry, caller.get()).run();
+    const auto blocked = [&] { return BlockedCommand(s, context, *entry, caller.get()); };
+    const std::optional<Reply> reply = read ? blocked().read(*read) : blocked().pop();
     --context.port->blocked;
     entry->on_leaving = {};
     if (!reply && entry->is_leaving()) return entry->end_connection();

@@ -44,17 +44,17 @@ void push_pairs(lua_State* vm, std::span<const Reply> items) {
 }
 
 void push_map_or_set(lua_State* vm, const Reply& reply) {
-  const size_t stride = reply.kind == Kind::kMap ? 2 : 1;
+  const size_t stride = reply.kind != Kind::kSet ? 2 : 1;
   lua_newtable(vm);
   for (size_t at = 0; at + stride <= reply.items.size(); at += stride) {
     push_reply(vm, reply.items[at]);
-    if (reply.kind == Kind::kMap)
+    if (reply.kind != Kind::kSet)
       push_reply(vm, reply.items[at + 1]);
     else
       lua_pushboolean(vm, true);
     lua_rawset(vm, -3);
   }
-  wrap_value(vm, reply.kind == Kind::kMap ? "map" : "set");
+  wrap_value(vm, reply.kind != Kind::kSet ? "map" : "set");
 }
 
 // Returns false for a kind that RESP2 has too.
@@ -64,6 +64,7 @@ bool push_resp3(lua_State* vm, const Reply& reply) {
     case Kind::kNilList: lua_pushnil(vm); return true;
     case Kind::kBoolean: lua_pushboolean(vm, reply.number != 0); return true;
     case Kind::kMap:
+    case Kind::kKeyed:
     case Kind::kSet: push_map_or_set(vm, reply); return true;
     case Kind::kPairs: push_pairs(vm, reply.items); return true;
     case Kind::kBigNumber: push_tagged(vm, "big_number", reply.text); return true;
@@ -207,6 +208,7 @@ void push_reply(lua_State* vm, const Reply& reply) {
     case Kind::kVerbatim: return push_text(vm, verbatim_content(reply.text));
     case Kind::kNil:
     case Kind::kNilList: return lua_pushboolean(vm, false);
+    case Kind::kKeyed: return push_pairs(vm, reply.items);
     case Kind::kList:
     case Kind::kMap:
     case Kind::kPairs:

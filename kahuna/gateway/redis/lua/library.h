@@ -32,6 +32,7 @@ void open_math(lua_State* vm);
 void open_bit(lua_State* vm);
 void open_struct(lua_State* vm);
 void open_json(lua_State* vm);
+void open_msgpack(lua_State* vm);
 void open_redis(lua_State* vm);
 
 // Keys in the registry.

@@ -15,7 +15,6 @@ int refuse_assignment(lua_State* vm) {
 
 int refuse_global(lua_State* vm) {
   if (!lua_isstring(vm, 2)) raise_error(vm, "the name of a global must be a string or a number");
-  if (text_at(vm, 2) == "cmsgpack") raise_error(vm, "Kahuna has no cmsgpack: use cjson or struct");
   return luaL_error(vm, "Script attempted to access nonexistent global variable '%s'",
                     lua_tostring(vm, 2));
 }
@@ -98,9 +97,9 @@ void open_sandbox(lua_State* vm) {
   static constexpr struct {
     const char* name;
     void (*open)(lua_State*);
-  } kLibraries[] = {{"string", open_string}, {"table", open_table},   {"math", open_math},
-                    {"bit", open_bit},       {"struct", open_struct}, {"cjson", open_json},
-                    {"redis", open_redis},   {"os", open_nothing}};
+  } kLibraries[] = {{"string", open_string}, {"table", open_table},      {"math", open_math},
+                    {"bit", open_bit},       {"struct", open_struct},    {"cjson", open_json},
+                    {"redis", open_redis},   {"cmsgpack", open_msgpack}, {"os", open_nothing}};
   hide_metatables(vm);
   lua_createtable(vm, 0, 64);
   const int globals = lua_gettop(vm);

@@ -63,8 +63,7 @@ std::string_view Unpacker::text() {
 
 Reply Unpacker::reply(int depth) {
   const uint64_t head = number();
-  if ((head & kKindBits) > static_cast<uint64_t>(Reply::Kind::kBoolean) ||
-      depth > kPackedDepthMax) {
+  if ((head & kKindBits) > static_cast<uint64_t>(Reply::Kind::kKeyed) || depth > kPackedDepthMax) {
     malformed();
     return {};
   }

@@ -27,6 +27,7 @@ struct Reply {
     kBigNumber,
     kVerbatim,  // `text` begins with its format, such as "txt:", which RESP2 leaves out
     kBoolean,   // `number` is 0 or 1
+    kKeyed,     // a map that RESP2 writes as a list of two-item lists
   };
   Kind kind = Kind::kNil;
   int64_t number = 0;

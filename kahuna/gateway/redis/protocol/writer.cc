@@ -62,6 +62,13 @@ void write(std::string& out, const Reply& reply, Version version) {
         write(out, reply.items[i], version);
       }
       return;
+    case Reply::Kind::kKeyed:
+      write_number(out, is_resp3 ? '%' : '*', count / 2);
+      for (size_t i = 0; i < reply.items.size(); ++i) {
+        if (!is_resp3 && i % 2 == 0) out += "*2\r\n";
+        write(out, reply.items[i], version);
+      }
+      return;
     case Reply::Kind::kSet:
     case Reply::Kind::kPush:
       write_number(out, !is_resp3 ? '*' : reply.kind == Reply::Kind::kSet ? '~' : '>', count);

@@ -27,7 +27,8 @@ std::unexpected<Error> refuse_syntax() {
 
 bool is_refusal(const Error& error) {
   return error.code == ErrorCode::kInvalid &&
-         (error.text.starts_with("ERR ") || error.text.starts_with("WRONGTYPE "));
+         (error.text.starts_with("ERR ") || error.text.starts_with("WRONGTYPE ") ||
+          error.text.starts_with("NOGROUP "));
 }
 
 Result<int64_t> parse_integer(std::string_view text) {
