@@ -97,8 +97,8 @@ kahuna_script_test(redis gateway/resp.py ${server} ${redis})
 kahuna_script_test(redis_random gateway/redis_random.py ${server} PACKAGES redis-server ${redis})
 kahuna_script_test(redis_messages gateway/redis_messages.py ${server} PACKAGES redis-server ${redis})
 kahuna_script_test(redis_failures gateway/redis_failures.py ${server} ${redis})
-kahuna_script_test(redis_clients redis_clients/run.py ${server} ${scratch}/redis-clients LABELS gateway TIMEOUT 1800
-                   PACKAGES redis-tools ${pip} npm default-jdk-headless maven)
+kahuna_script_test(redis_clients redis_clients/run.py ${server} ${scratch}/redis-clients --quick LABELS gateway TIMEOUT 1800
+                   PACKAGES redis-tools ${pip} npm default-jdk-headless maven ruby-sidekiq)
 
 foreach(story recorded statements failures keyspaces edges operating)
   kahuna_script_test(etcd_${story} etcd/${story}.py ${server} PACKAGES etcd-client curl openssl COVERS kahuna/gateway/etcd kahuna/keyspace)

@@ -7,7 +7,7 @@ many keys.
 import random
 
 Command = list[str]  # a character is a byte
-KINDS = ("str", "hash", "list", "set", "zset")
+KINDS = ("str", "hash", "list", "set", "zset", "stream")
 WHEN, SIDE, STORE = "[ NX | XX | GT | LT ]", "( LEFT | RIGHT )", "[ AGGREGATE ( SUM | MIN | MAX ) ]"
 LIMIT, EXPIRY = "[ LIMIT index index ]", "EX seconds | PX millis | EXAT at | PXAT atmillis"
 PLAIN = f"""
@@ -50,15 +50,32 @@ LCS str str [ LEN | IDX [ MINMATCHLEN count ] [ WITHMATCHLEN ] ]; BITFIELD_RO st
 BITFIELD str {{ [ OVERFLOW ( WRAP | SAT | FAIL ) ] ( GET field offset | ( SET | INCRBY ) field ( offset | #2 ) index ) }}
 PING [ value ]; ECHO value; PUBLISH letter value
 """.replace("\n", ";")
+TRIM = "( MAXLEN [ = ] length | MINID [ = ] id )"
+# An entry is idle for 9000000 ms only after XCLAIM has said so.
+STREAMS = f"""
+XADD stream newid {{ member value }}; XADD stream newid letter value; XADD stream [ NOMKSTREAM ] [ {TRIM} ] ( newid | id ) letter int
+XTRIM stream {TRIM}; XDEL stream {{ id }}; XLEN stream; ( XRANGE | XREVRANGE ) stream edge edge [ COUNT count ]
+XSETID stream topid [ ENTRIESADDED length ] [ MAXDELETEDID id ]; ( RENAME stream stream | COPY stream stream [ DB db ] REPLACE )
+XREAD [ COUNT count ] STREAMS ( stream id | stream stream id ( id | $ | undelivered ) )
+XGROUP CREATE stream group 0 MKSTREAM; XGROUP ( CREATE | SETID ) stream group ( id | $ | 0 ) [ ENTRIESREAD index ]
+XGROUP ( DESTROY stream group | DELCONSUMER stream group consumer | CREATE stream group 0 )
+XREADGROUP GROUP group consumer COUNT count STREAMS stream undelivered; XACK stream group {{ id }}
+XREADGROUP GROUP group consumer [ COUNT count ] [ NOACK ] STREAMS ( stream ( 0 | id | $ ) | stream stream undelivered undelivered )
+XPENDING stream group [ [ IDLE 9000000 ] ( - + | edge edge ) count [ consumer ] ]
+XCLAIM stream group consumer ( 0 | 9000000 ) {{ id }} [ IDLE 9900000 | TIME 5 ] [ RETRYCOUNT index ] [ FORCE ] [ JUSTID ] [ LASTID id ]
+XAUTOCLAIM stream group consumer ( 0 | 9000000 ) edge [ COUNT count ] [ JUSTID ]
+XINFO ( STREAM stream [ FULL [ COUNT index ] ] | GROUPS stream | CONSUMERS stream group )
+""".replace("\n", ";")
 SINCE = {
-    (7, 2): "( ZRANK | ZREVRANK ) zset member WITHSCORE",
+    (7, 2): "( ZRANK | ZREVRANK ) zset member WITHSCORE; XGROUP CREATECONSUMER stream group consumer; XSETID stream id",
     (8, 0): "HGETDEL hash FIELDS ( 1 member | 2 member member )",
-    (8, 4): "SET str value ( IFEQ | IFNE ) int [ GET ]; DELEX str [ ( IFEQ | IFNE ) int ]",
+    (8, 4): "SET str value ( IFEQ | IFNE ) int [ GET ]; DELEX str [ ( IFEQ | IFNE ) int ]; XREAD STREAMS stream +",
 }
 BLOCKING = f"""( BLPOP | BRPOP ) {{ list }} timeout; BRPOPLPUSH list list timeout; BLMOVE list list {SIDE} {SIDE} timeout
 ; BLMPOP timeout keys:list {SIDE} [ COUNT count ]; ( BZPOPMIN | BZPOPMAX ) {{ zset }} timeout
-; BZMPOP timeout keys:zset ( MIN | MAX ) [ COUNT count ]"""
-SCANS = """SCAN 0 [ MATCH glob ] [ COUNT page ] [ TYPE ( string | HASH | LIST | SET | ZSET ) ]
+; BZMPOP timeout keys:zset ( MIN | MAX ) [ COUNT count ]; XREAD BLOCK ( 2 | 2 | -1 ) STREAMS stream ( id | $ )
+; XREADGROUP GROUP group consumer BLOCK 2 STREAMS stream ( 0 | undelivered )"""
+SCANS = """SCAN 0 [ MATCH glob ] [ COUNT page ] [ TYPE ( string | HASH | LIST | SET | ZSET | STREAM ) ]
 ; ( HSCAN hash | SSCAN set | ZSCAN zset ) 0 [ MATCH glob ] [ COUNT page ]"""
 CHOICES = """SPOP set [ count ]; SRANDMEMBER set [ index ]; HRANDFIELD hash [ index [ WITHVALUES ] ]
 ; ZRANDMEMBER zset [ index [ WITHSCORES ] ]; RANDOMKEY"""
@@ -75,6 +92,8 @@ WRAPPERS = [
     "redis.call('SELECT', 1) return redis.call(unpack(ARGV))",
 ]
 SCRIPTS = {
+    "for i = 1, ARGV[2] do redis.call('XADD', KEYS[1], ARGV[1] .. '-*', 'n', i) end": "1 stream ms count",
+    "local p = cmsgpack.pack({ARGV[1] + 0, ARGV[2] * 97, {k = ARGV[3]}}, ARGV) return {p, cmsgpack.unpack(p)}": "0 step index value",
     "for i = 1, ARGV[1] do redis.call('RPUSH', KEYS[1], i) end return redis.call('LLEN', KEYS[1])": "1 list count",
     "redis.call('SADD', KEYS[1], ARGV[1]) redis.call('INCR', KEYS[2]) return redis.call('DEL', KEYS[1])": "2 set key member",
     "for _, m in ipairs(redis.call('LRANGE', KEYS[1], 0, 99)) do redis.call('ZINCRBY', KEYS[2], #m, m) end": "2 list zset",
@@ -84,7 +103,9 @@ SCRIPTS = {
 }
 UNORDERED = {"SMEMBERS", "SUNION", "SINTER", "SDIFF", "KEYS", "HKEYS", "HVALS", "HGETALL"}
 TIMES = {"TTL": 1, "EXPIRETIME": 1, "PTTL": 1000, "PEXPIRETIME": 1000}  # units in a second
-REFUSED_OTHERWISE_IN_7 = {"BITCOUNT", "BITPOS", "ZRANK", "ZREVRANK"}
+UNSCRIPTED = {*UNORDERED, *TIMES, "XINFO", "XPENDING"}
+UNWATCHED = {"XGROUP", "XREADGROUP", "XACK", "XCLAIM", "XAUTOCLAIM", "XSETID"}  # only Kahuna's WATCH sees their changes
+REFUSED_OTHERWISE_IN_7 = {"BITCOUNT", "BITPOS", "ZRANK", "ZREVRANK", "XSETID"}
 CLOSING = {"[": "]", "(": ")", "{": "}", "<": ">"}
 
 
@@ -95,11 +116,12 @@ def split(text: str) -> list[list[str]]:
 class Draws:
     def __init__(self, seed: int, version: tuple[int, ...]) -> None:
         self.random = random.Random(seed)
-        self.patterns = split(";".join([PLAIN] + [text for since, text in SINCE.items() if version >= since]))
+        self.patterns = split(";".join([PLAIN, STREAMS, STREAMS] + [text for since, text in SINCE.items() if version >= since]))
         self.unspoiled = REFUSED_OTHERWISE_IN_7 if version < (8, 0) else set()
         # Redis 8.0 may count a negative offset from the end of a large sorted set. Of a small one it returns nothing.
         self.has_negative_offsets = version < (8, 0)
         self.range = 0  # of `many`
+        self.ms = 10  # of the newest entries of streams
 
     def word(self, name: str) -> str:
         pick, below = self.random.choice, self.random.randrange
@@ -113,6 +135,26 @@ class Draws:
             case "member":
                 return pick([self.word("letter"), str(below(12)), str(below(12)), str(below(300)),
                              pick(["", "\xff\r\n", "a\0b", "-1", "007", "x" * 70, "y" * 250, "z" * 600])])
+            case "ms":
+                self.ms += below(8) == 0
+                return str(self.ms)
+            case "newid":
+                return f"{self.word('ms')}-{pick(['*', '*', '*', below(4)])}"
+            case "topid":
+                self.ms += 1
+                return str(self.ms)
+            case "id":
+                return str(self.ms - below(pick([2, 4, 10]))) + pick(["", "-0", "-1", f"-{below(50)}"])
+            case "edge":
+                return pick(["-", "+", self.word("id"), "(" + self.word("id")])
+            case "length":
+                return str(below(pick([5, 50, 2000])))
+            case "group":
+                return pick("gggh")
+            case "consumer":
+                return pick(["ann", "bob", ""])
+            case "undelivered":
+                return ">"
             case "many":
                 return str(below(self.range))
             case "value":
@@ -209,6 +251,6 @@ class Draws:
             command = self.spoiled(command)
         if command[0].startswith("Z") and not self.has_negative_offsets:
             command = [word.lstrip("-") if before == "LIMIT" else word for before, word in zip(["", *command], command)]
-        if chance < 0.19 and command[0] not in UNORDERED and command[0] not in TIMES and len(command) < 1000:
+        if chance < 0.19 and command[0] not in UNSCRIPTED and len(command) < 1000:
             return [self.random.choice(["EVAL"] * 9 + ["EVAL_RO"]), self.random.choice(WRAPPERS), "0"] + command
         return command

@@ -14,8 +14,9 @@ from typing import Any
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import Cluster, redis_server
-from redis_patterns import CHOICES, SCANS, TIMES, UNORDERED, Command, Draws
+from redis_patterns import CHOICES, SCANS, TIMES, UNORDERED, UNWATCHED, Command, Draws
 from redis_replies import Connection, Reply, pairs, shape, shortest, shown, texts, typed
+from redis_stream_replies import comparable
 
 State = dict[tuple[str, str], tuple[str, Reply, Reply]]  # for a database and a key: type, content and PEXPIRETIME
 DATABASES = ("0", "1", "15")
@@ -23,6 +24,11 @@ READ = {"string": ["GET"], "hash": ["HGETALL"], "list": ["LRANGE", "0", "-1"], "
         "zset": ["ZRANGE", "0", "-1", "WITHSCORES"]}
 TOO_MANY_READS = "-", "ERR a transaction reads at most 4096 keys and ranges"
 SECONDS_APART_MAX, NAMES_MAX, COMMANDS_BETWEEN_STATES = 20, 20, 200
+
+
+def read_of(kind: str, key: str) -> Command:
+    name, *rest = READ.get(kind, ["GET"])
+    return ["XINFO", "STREAM", key, "FULL", "COUNT", "0"] if kind == "stream" else [name, key, *rest]
 
 
 class Comparison:
@@ -38,6 +44,8 @@ class Comparison:
         self.history: list[Command] = []  # since the data were last equal
 
     def normal(self, command: Command, reply: Reply) -> Reply:
+        if any(word.startswith("X") for word in command[:4]):
+            return comparable(command, reply, self.version)
         kind, value = reply
         if isinstance(value, list):
             items = [self.normal(command, each) for each in value]
@@ -110,7 +118,7 @@ class Comparison:
         """The replies have one shape, and Kahuna's is a possible one."""
         name, paired = command[0], len(command) == 4
         kind = {"S": "set", "H": "hash", "Z": "zset"}.get(name[0])
-        every = texts(self.redis.call(*([READ[kind][0], command[1], *READ[kind][1:]] if kind else ["KEYS", "*"])))
+        every = texts(self.redis.call(*(read_of(kind, command[1]) if kind else ["KEYS", "*"])))
         _, want, got = next(self.both([command]))
         chosen: list[Any] = [(a, shortest(b)) for a, b in pairs(texts(got))] if paired else texts(got)
         members = every[::2] if name[0] in "HZ" else every
@@ -140,10 +148,9 @@ class Comparison:
             keys = texts(connection.send([["SELECT", database], ["KEYS", "*"]])[1])
             kinds = [reply[1] for reply in connection.send([["TYPE", key] for key in keys])]
             for key, kind in zip(keys, kinds):
-                name, *rest = READ.get(kind, ["GET"])
-                content, expiry = connection.send([[name, key, *rest], ["PEXPIRETIME", key]])
+                content, expiry = connection.send([read_of(kind, key), ["PEXPIRETIME", key]])
                 state[database, key] = kind, content, expiry
-                self.largest = max(self.largest, len(content[1]) if name in ("LRANGE", "SMEMBERS") else 0)
+                self.largest = max(self.largest, len(content[1]) if kind in ("list", "set") else 0)
         return state
 
     def settle(self, quietly: bool) -> None:
@@ -153,7 +160,7 @@ class Comparison:
         absent = "none", ("_", None), (":", "-2")
         for self.database, key in sorted(wanted.keys() | found.keys()):
             want, got = wanted.get((self.database, key), absent), found.get((self.database, key), absent)
-            checks = [(["TYPE", key], ("+", want[0]), ("+", got[0])), ([READ.get(want[0], ["GET"])[0], key], want[1], got[1]),
+            checks = [(["TYPE", key], ("+", want[0]), ("+", got[0])), (read_of(want[0], key), want[1], got[1]),
                       (["PEXPIRETIME", key], want[2], got[2])]
             if wrong := [check for check in checks if not self.same(*check)]:
                 if not quietly:
@@ -172,6 +179,7 @@ class Comparison:
             self.choice(draws.one_of(CHOICES))
         elif chance < 0.2:
             watch = [draws.one_of("WATCH { key }"), draws.command()] if chance < 0.14 else []
+            watch = [command for command in watch if UNWATCHED.isdisjoint(command)]
             queued = [draws.command() for _ in range(draws.random.randrange(8))]
             self.batch(watch + [["MULTI"], *queued, ["DISCARD" if chance > 0.195 else "EXEC"]])
         elif chance > 0.97:
@@ -195,7 +203,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("kahuna", nargs="?", help="the program")
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--commands", type=int, default=6000)
+    parser.add_argument("--commands", type=int, default=8000)
     parser.add_argument("--redis", default="redis-server", metavar="PATH")
     parser.add_argument("--server", metavar="HOST:PORT", help="in place of a cluster; its data are deleted")
     options = parser.parse_args()

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Has clients of Redis in several languages, as released, work with a cluster of three nodes.
 
-    run.py KAHUNA FOLDER [--only NAME] [--first-port N] [--server HOST:PORT]
+    run.py KAHUNA FOLDER [--only NAME] [--quick] [--first-port N] [--server HOST:PORT]
 
 KAHUNA is the program. Packages are installed into FOLDER, and stay there. A client whose toolchain or packages are
 missing is left out, and named; tests/runner reports it. With --server, another server of Redis' protocol is checked instead.
+With --quick, the job queues get 200 jobs in place of 5,000, and lose no node.
 Ends with 77 when no client can be installed.
 """
 import argparse
@@ -17,8 +18,9 @@ import time
 from collections.abc import Callable
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from harness import Cluster, run
+from harness import Cluster, Node, Process, run, until
 from harness.packages import Missing, install, npm_packages, once, python_packages
+from harness.resp import Client
 
 HERE = pathlib.Path(__file__).resolve().parent
 REDIS_PY = "redis==8.1.0"
@@ -54,11 +56,19 @@ def node(program):
     return prepare
 
 
-def go_redis(folder):
-    need("go")
-    install(["go", "build", "-buildvcs=false", "-o", folder / "go-client", "."], HERE / "go",
-            GOTOOLCHAIN="local", GOFLAGS="-mod=readonly")
-    return [folder / "go-client"]
+def go(package: str = "") -> Prepare:
+    def prepare(folder: pathlib.Path) -> Words:
+        need("go")
+        program = folder / f"go-{package or 'client'}"
+        install(["go", "build", "-buildvcs=false", "-o", program, f"./{package}"], HERE / "go",
+                GOTOOLCHAIN="local", GOFLAGS="-mod=readonly")
+        return [program]
+    return prepare
+
+
+def sidekiq(_: pathlib.Path) -> Words:
+    need("ruby", "sidekiq")
+    return ["ruby", HERE / "ruby/sidekiq_jobs.rb"]
 
 
 def java(program: str) -> Prepare:
@@ -92,10 +102,16 @@ CLIENTS = {
     "rate-limiter-flexible, redis-semaphore": node("limits.js"),
     "rate-limit-redis, connect-redis": node("express.js"),
     "socket.io": node("socket_io.js"),
-    "go-redis, redsync, redislock": go_redis,
+    "go-redis, redsync, redislock": go(),
     "Jedis": java("Jedis"),
     "Redisson": java("RedissonObjects"),
+    "Bull": node("bull.js"),
+    "BullMQ": node("bullmq.js"),
+    "RQ": python("python/rq_jobs.py", "rq==3.1.0"),
+    "Sidekiq": sidekiq,
+    "asynq": go("asynq"),
 }
+SURVIVORS = "BullMQ", "asynq"
 
 
 def check(name, words, address):
@@ -113,6 +129,26 @@ def check(name, words, address):
     return True
 
 
+def master_of(cluster: Cluster) -> Node:
+    with Client(cluster.ports("redis")[0]) as sentinel:
+        _, port = until("a master is named", lambda: sentinel("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"))
+    return cluster.nodes[cluster.ports("redis").index(int(port))]
+
+
+def check_with_kill(name: str, words: Words, cluster: Cluster) -> bool:
+    began, ports = time.monotonic(), cluster.ports("redis")
+    with Process(*words, "127.0.0.1", ports[0], *ports, name=name) as client:
+        client.until("half of the jobs have run", lambda: "halfway" in client.log(), timeout_s=300)
+        master = master_of(cluster)
+        master.kill()
+        works = client.wait(300) == 0
+        print(f"works    {name} with kill -9 ({time.monotonic() - began:.1f} s)" if works else
+              f"FAILED   {name} with kill -9\n{client.log()}", flush=True)
+    master.start()
+    cluster.await_ready()
+    return works
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("program")
@@ -120,7 +156,9 @@ def main():
     parser.add_argument("--only", choices=CLIENTS)
     parser.add_argument("--first-port", type=int, default=0)
     parser.add_argument("--server")
+    parser.add_argument("--quick", action="store_true")
     options = parser.parse_args()
+    os.environ["JOBS"] = "200" if options.quick else "5000"
     folder = options.folder.resolve()
     folder.mkdir(parents=True, exist_ok=True)
 
@@ -140,6 +178,7 @@ def main():
     with Cluster(options.program, protocols=["redis"], first_port=options.first_port) as cluster:
         works = [check(name, words, ("127.0.0.1", cluster.ports("redis")[place % 3]))
                  for place, (name, words) in enumerate(ready.items())]
+        works += [check_with_kill(name, ready[name], cluster) for name in SURVIVORS if name in ready and not options.quick]
         sys.exit(0 if all(works) else 1)
 
 
