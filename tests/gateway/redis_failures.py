@@ -17,7 +17,7 @@ from redis_loads import Channel, Limiter, Queue
 PROGRAM = sys.argv.pop(1)
 DATABASES = (0, 2, 15)
 READS: dict[str, list[Argument]] = {"string": ["GET"], "list": ["LRANGE", 0, -1], "set": ["SMEMBERS"], "hash": ["HGETALL"],
-                                "zset": ["ZRANGE", 0, -1, "WITHSCORES"]}
+                                "zset": ["ZRANGE", 0, -1, "WITHSCORES"], "stream": ["XINFO", "FULL", "COUNT", 0]}
 
 
 class RetryingClient(Client):
@@ -47,6 +47,10 @@ def fill_all_types(client: Client, prefix: bytes, size: int) -> None:
     fill(client, "HSET", prefix + b"hash", [word for pair in zip(elements, reversed(elements)) for word in pair])
     fill(client, "ZADD", prefix + b"zset", [word for pair in zip(scores, elements) for word in pair])
     client("SET", prefix + b"string", b"".join(elements))
+    client("XGROUP", "CREATE", prefix + b"stream", prefix, 0, "MKSTREAM")
+    for start in range(0, size, 1000):
+        client("XADD", prefix + b"stream", "*", prefix, "\u0101" * start)
+    client("XREADGROUP", "GROUP", prefix, "ann", "COUNT", 2, "STREAMS", prefix + b"stream", ">")
 
 
 class Nodes(unittest.TestCase):
@@ -76,7 +80,7 @@ class Nodes(unittest.TestCase):
             client = self.connect(database % 3, database)
             for key in client("KEYS", "*"):
                 kind = client("TYPE", key)
-                value = client(READS[kind][0], key, *READS[kind][1:])
+                value = client(READS[kind][0], *(["STREAM"] if kind == "stream" else []), key, *READS[kind][1:])
                 value = set(value) if kind == "set" else dict(zip(value[::2], value[1::2])) if kind == "hash" else value
                 found[database, key] = kind, value, round(client("TTL", key) / 3600)
         return found

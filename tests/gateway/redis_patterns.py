@@ -92,6 +92,7 @@ WRAPPERS = [
     "redis.call('SELECT', 1) return redis.call(unpack(ARGV))",
 ]
 SCRIPTS = {
+    "return redis.call('INCR', KEYS[1] .. KEYS[2])": "2 empty str",
     "for i = 1, ARGV[2] do redis.call('XADD', KEYS[1], ARGV[1] .. '-*', 'n', i) end": "1 stream ms count",
     "local p = cmsgpack.pack({ARGV[1] + 0, ARGV[2] * 97, {k = ARGV[3]}}, ARGV) return {p, cmsgpack.unpack(p)}": "0 step index value",
     "for i = 1, ARGV[1] do redis.call('RPUSH', KEYS[1], i) end return redis.call('LLEN', KEYS[1])": "1 list count",
@@ -149,6 +150,8 @@ class Draws:
                 return pick(["-", "+", self.word("id"), "(" + self.word("id")])
             case "length":
                 return str(below(pick([5, 50, 2000])))
+            case "empty":
+                return ""
             case "group":
                 return pick("gggh")
             case "consumer":

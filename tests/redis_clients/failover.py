@@ -32,6 +32,12 @@ def await_progress(clients: list[Process], cause: str) -> None:
     print(f"works    after {cause}: " + ", ".join(f"{name} {each:.1f} s" for name, each in seconds.items()), flush=True)
 
 
+def master_of(cluster: Cluster) -> Node:
+    with Client(cluster.ports("redis")[0]) as sentinel:
+        _, port = until("a master is named", lambda: sentinel("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"))
+    return cluster.nodes[cluster.ports("redis").index(int(port))]
+
+
 def check_failover(cluster: Cluster, ready: Mapping[str, Sequence[object]]) -> None:
     with contextlib.ExitStack() as stack:
         master_of(cluster)

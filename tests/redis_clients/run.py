@@ -18,9 +18,9 @@ import time
 from collections.abc import Callable
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from harness import Cluster, Node, Process, run, until
+from failover import master_of
+from harness import Cluster, Process, run
 from harness.packages import Missing, install, npm_packages, once, python_packages
-from harness.resp import Client
 
 HERE = pathlib.Path(__file__).resolve().parent
 REDIS_PY = "redis==8.1.0"
@@ -127,12 +127,6 @@ def check(name, words, address):
         return False
     print(f"works    {name} ({time.monotonic() - began:.1f} s)", flush=True)
     return True
-
-
-def master_of(cluster: Cluster) -> Node:
-    with Client(cluster.ports("redis")[0]) as sentinel:
-        _, port = until("a master is named", lambda: sentinel("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"))
-    return cluster.nodes[cluster.ports("redis").index(int(port))]
 
 
 def check_with_kill(name: str, words: Words, cluster: Cluster) -> bool:
