@@ -35,6 +35,12 @@ flatbuffers::Offset<txn::Write> add_batched(flatbuffers::FlatBufferBuilder& buil
                           revision, /*keeps=*/0, write.from_redis);
 }
 
+size_t batched_bytes(const BatchedWrite& write) {
+  size_t bytes = kBatchBytesPerKey + write.key.size() + write.value.size();
+  for (const BatchedWrite& each : write.companions) bytes += batched_bytes(each);
+  return bytes;
+}
+
 // Single requests would not help if the batch may have happened, or if no leader answers.
 bool ends_batches(ErrorCode code) {
   return did_it_happen(code) == Happened::kUnknown || code == ErrorCode::kUnavailable ||
@@ -79,7 +85,7 @@ void BatchWriter::cut_batches(size_t keys_max) {
     const auto boundary = std::ranges::upper_bound(boundaries_, writes_[begin].position);
     for (size_t bytes = 0; end < writes_.size() && end - begin < keys_max; ++end) {
       const auto& [position, next] = writes_[end];
-      bytes += kBatchBytesPerKey + next.key.size() + next.value.size();
+      bytes += batched_bytes(next);
       const bool is_beyond = boundary != boundaries_.end() && position >= *boundary;
       if (end > begin && (is_beyond || bytes > kBatchBytesMax)) break;
     }
@@ -94,7 +100,9 @@ void BatchWriter::send_more() {
     const Batch batch = unsent_.back();
     unsent_.pop_back();
     ++in_flight_;
-    batch.end - batch.begin == 1 ? send_single(writes_[batch.begin].write) : send_commit(batch);
+    const BatchedWrite& first = writes_[batch.begin].write;
+    batch.end - batch.begin == 1 && first.companions.empty() ? send_single(first)
+                                                             : send_commit(batch);
   }
 }
 
@@ -129,14 +137,19 @@ void BatchWriter::send_commit(Batch batch) {
                   .key = writes_[batch.begin].write.key};
   request.body = make_body([&](auto& builder) {
     std::vector<flatbuffers::Offset<txn::Write>> list;
-    for (size_t i = batch.begin; i < batch.end; ++i)
+    for (size_t i = batch.begin; i < batch.end; ++i) {
       list.push_back(add_batched(builder, writes_[i].write));
+      for (const BatchedWrite& each : writes_[i].write.companions)
+        list.push_back(add_batched(builder, each));
+    }
     return txn::CreateTransaction(builder, 0, 0, builder.CreateVector(list));
   });
   client_.ask(std::move(request), [this, self = shared_from_this(), batch](Result<Reply> reply) {
     if (reply && reply->done) return on_reply(batch.end - batch.begin);
-    if (!reply && ends_batches(reply.error().code)) return on_reply(fail(std::move(reply.error())));
-    for (size_t i = batch.end; i > batch.begin; --i) unsent_.push_back({i - 1, i});
+    const bool is_single = batch.end - batch.begin == 1;
+    if (!reply && (is_single || ends_batches(reply.error().code)))
+      return on_reply(fail(std::move(reply.error())));
+    for (size_t i = batch.end; i > batch.begin && !is_single; --i) unsent_.push_back({i - 1, i});
     on_reply(0);
   });
 }

@@ -22,6 +22,9 @@ struct BatchedWrite {
   std::optional<Revision> deletes;  // set: deletes the key if it has this revision
   std::optional<Revision> if_revision = {};
   bool from_redis = false;  // FLUSHDB deletes the key
+  // Written in the same commit, if all conditions hold and it meets no conflict. They are not counted,
+  // and have no companions of their own.
+  std::vector<BatchedWrite> companions = {};
 };
 
 // A shared_ptr must own it. `client` outlives its calls.

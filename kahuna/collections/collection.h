@@ -28,7 +28,7 @@ inline constexpr std::string_view kHashBegin{"\xff\0kahuna hash 1\0", 16};
 // A longer flat value becomes a tree.
 inline constexpr size_t kFlatBytesMax = 512;
 // Of a name, and of a value.
-inline constexpr size_t kElementBytesMax = kStringBytesMax, kSortedMemberBytesMax = kStringBytesMax;
+inline constexpr size_t kElementBytesMax = kStringBytesMax;
 inline constexpr size_t kCopiedBytesMax = size_t{80} << 20;
 
 // These three look only at the value. A damaged collection of no known type counts as a hash.

@@ -137,9 +137,13 @@ Result<> check_stream(const WholeStream& whole) {
   return {};
 }
 
-Result<std::string> write_stream(Storage& storage, std::string_view key, const WholeStream& whole) {
+Result<std::string> write_stream(Storage& storage, std::string_view key, const WholeStream& whole,
+                                 std::string_view earlier) {
   RETURN_IF_ERROR(check_stream(whole));
-  ASSIGN_OR_RETURN(Stream stream, Stream::open(storage, key));
+  ASSIGN_OR_RETURN(Stream stream, Stream::open(storage, key, earlier));
+  if (const StreamId last = stream.history().last_id;
+      whole.entries.empty() ? whole.history.last_id < last : whole.entries.front().id <= last)
+    return contradiction("ids that do not rise");
   for (const StreamEntry& entry : whole.entries)
     RETURN_IF_ERROR(stream.append(entry.id, fields_of(entry)));
   stream.set_history(whole.history);

@@ -79,7 +79,9 @@ Result<WholeStream> read_stream(Storage& storage, std::string_view key, std::str
 // kInvalid names a contradiction, such as ids that do not rise. kTooLarge names a limit.
 Result<> check_stream(const WholeStream& whole);
 
-// Checks the stream, writes its pages, and returns the value for the key.
-Result<std::string> write_stream(Storage& storage, std::string_view key, const WholeStream& whole);
+// Checks the stream, writes its pages, and returns the value for the key. `earlier` is the result of
+// a call for its first entries, without groups.
+Result<std::string> write_stream(Storage& storage, std::string_view key, const WholeStream& whole,
+                                 std::string_view earlier = {});
 
 }  // namespace kahuna::collections

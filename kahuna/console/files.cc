@@ -21,22 +21,34 @@ Error file_error(const char* verb, const std::string& name) {
   return {code, std::string("cannot ") + verb + " " + name + ": " + std::strerror(errno)};
 }
 
-Result<std::string> read_to_end(int file, const std::string& name, size_t bytes_max) {
-  std::string content;
-  char buffer[65'536];
-  while (true) {
-    const ssize_t got = ::read(file, buffer, sizeof buffer);
-    if (got < 0 && errno == EINTR) continue;
-    if (got < 0) return fail(file_error("read", name));
-    if (got == 0) return content;
-    content.append(buffer, static_cast<size_t>(got));
-    if (content.size() > bytes_max)
-      return fail(ErrorCode::kTooLarge,
-                  name + " has more than " + std::to_string(bytes_max) + " bytes");
-  }
+}  // namespace
+
+Result<int> open_input(const std::string& path) {
+  if (path == "-" && !reserved.empty()) return fail(ErrorCode::kInvalid, reserved);
+  const int file = path == "-" ? STDIN_FILENO : ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  if (file < 0) return fail(file_error("read", path));
+  return file;
 }
 
-}  // namespace
+Result<> read_up_to(int file, const std::string& name, size_t size, std::string& content) {
+  char buffer[65'536];
+  while (content.size() < size) {
+    const ssize_t got = ::read(file, buffer, std::min(sizeof buffer, size - content.size()));
+    if (got < 0 && errno == EINTR) continue;
+    if (got < 0) return fail(file_error("read", name));
+    if (got == 0) break;
+    content.append(buffer, static_cast<size_t>(got));
+  }
+  return {};
+}
+
+Result<std::string> read_to_end(int file, const std::string& name, size_t bytes_max,
+                                std::string content) {
+  RETURN_IF_ERROR(read_up_to(file, name, std::max(bytes_max, bytes_max + 1), content));
+  if (content.size() <= bytes_max) return content;
+  return fail(ErrorCode::kTooLarge,
+              name + " has more than " + std::to_string(bytes_max) + " bytes");
+}
 
 Result<std::string> read_file(const std::string& path, size_t bytes_max) {
   const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);

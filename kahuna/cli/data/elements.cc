@@ -42,9 +42,8 @@ Result<Item> item_in(const text::Json& json, Type type, bool is_base64) {
     if (error != std::errc() || end != score.data() + score.size() || std::isnan(item.score))
       return fail(ErrorCode::kInvalid, R"(a score must be a number, "inf" or "-inf")");
   }
-  const size_t most =
-      type == Type::kSortedSet ? collections::kSortedMemberBytesMax : collections::kElementBytesMax;
-  if (item.name.size() + item.value.size() <= most) return item;
+  const size_t most = collections::kElementBytesMax;
+  if (std::max(item.name.size(), item.value.size()) <= most) return item;
   return fail(ErrorCode::kInvalid, fmt::format("an element exceeds {} bytes", most));
 }
 

@@ -81,8 +81,8 @@ Result<KeyEntry> entry_of(NamedFields fields, const Json& object, bool for_keysp
   }
   RETURN_IF_ERROR(for_keyspace ? fit_for_keyspace(entry, console::trimmed(fields["lease"]))
                                : partition::validate_key(entry.key));
-  if (!for_keyspace && entry.value.size() > partition::kValueBytesMax)
-    return bad_entry("the value exceeds 1 MiB");
+  if (!for_keyspace && entry.value.size() > collections::kStringBytesMax)
+    return bad_entry("the value exceeds 16 MiB");
   if (fields.contains("ttl"))
     return bad_entry(
         "a field such as 'ttl' or 'expires' has no unit; call it 'ttl_ms' and give milliseconds, "

@@ -8,10 +8,10 @@
 #include "kahuna/cli/data/etcd_snapshot.h"
 #include "kahuna/cli/data/keyspace_files.h"
 #include "kahuna/cli/data/mapped_file.h"
+#include "kahuna/cli/data/rdb_import.h"
 #include "kahuna/cli/data/redis_entries.h"
 #include "kahuna/cli/data/verbs.h"
-#include "kahuna/client/batches.h"
-#include "kahuna/console/files.h"
+#include "kahuna/collections/paged_string.h"
 #include "kahuna/console/output.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/position.h"
@@ -95,8 +95,8 @@ class Export final : public Verb {
         KeyEntry entry{page.items[i].key, std::move(found[i]->value.value),
                        static_cast<uint64_t>(found[i]->ttl.value_or(Duration()).millis())};
         if (partition::tree_of(entry.value)) pager.keep(page.at);
-        // Any other bytes, such as the stub of an unfinished import, are exported as they are.
-        if (collections::size_of(entry.value) > 0 ||
+        // Any other bytes are exported as they are.
+        if (collections::size_of(entry.value) > 0 || collections::is_paged_string(entry.value) ||
             collections::type_of(entry.value) == collections::Type::kStream)
           RETURN_IF_ERROR(read_collection(world, client, page.at, entry));
         text += format_ == "csv" ? csv_line(entry) : json_line(entry);
@@ -115,14 +115,17 @@ class Export final : public Verb {
 class Import final : public Verb {
  public:
   void declare(Syntax& syntax) override {
-    syntax.verb(
-        "import",
-        "write the keys and values of a file of JSON Lines or CSV, or of a snapshot of etcd",
-        Scope::kCluster);
-    syntax.argument("file", path_, "up to 1 GiB, or a snapshot of any size; - reads standard input",
-                    Takes::kPathOrStream);
+    syntax.verb("import",
+                "write the keys of a file: JSON Lines, CSV, Redis' RDB, or a snapshot of etcd",
+                Scope::kCluster);
+    syntax.argument(
+        "file", path_,
+        "text of up to 1 GiB, or an RDB file or snapshot of any size; - reads standard input",
+        Takes::kPathOrStream);
     syntax.option("--nx", if_absent_, "leave keys that have a value as they are");
     syntax.option("--dry-run", is_dry_, "write nothing, and print the entries as JSON Lines");
+    syntax.option("--persist-fields", persists_fields_,
+                  "RDB: import hashes whose fields expire; those fields then stay");
     syntax.option("--keyspace", keyspace_,
                   "write to this keyspace of etcd's clients; it is created if it is missing");
   }
@@ -133,8 +136,12 @@ class Import final : public Verb {
   int run(World& world, const ConnectOptions& connect) override {
     if (const MappedFile file(path_ == "-" ? "" : path_); is_etcd_snapshot(file.bytes()))
       return import_etcd_snapshot(world, connect, file.bytes(), keyspace_, is_dry_);
-    Result<std::string> bytes = path_ == "-" ? console::read_standard_input(kImportBytesMax)
-                                             : console::read_file(path_, kImportBytesMax);
+    ImportFile file;
+    Result<> opened = file.open(path_);
+    if (file.is_rdb() && keyspace_.empty())
+      return import_rdb(world, connect, file, {if_absent_, is_dry_, persists_fields_});
+    if (file.is_rdb()) opened = fail(ErrorCode::kInvalid, "a keyspace holds no keys of Redis");
+    Result<std::string> bytes = opened ? file.read_all(kImportBytesMax) : fail(opened.error());
     if (bytes && is_etcd_snapshot(*bytes))
       return import_etcd_snapshot(world, connect, *bytes, keyspace_, is_dry_);
     auto entries = read(std::move(bytes));
@@ -145,7 +152,6 @@ class Import final : public Verb {
       for (const KeyEntry& entry : *entries) console::write(json_line(entry));
       return kSuccess;
     }
-    for (KeyEntry& entry : *entries) flatten_if_small(entry);
     const Result<size_t> written = write(world, connect, *entries);
     if (!written) return failed(written.error(), connect);
     if (connect.json)
@@ -158,12 +164,10 @@ class Import final : public Verb {
 
  private:
   static Result<> refuse_other_format(std::string_view bytes) {
-    constexpr std::string_view kOfRedis =
-                                   "a file of Redis; docs/redis.md shows how to move its data",
-                               kPacked = "compressed; unpack it first";
+    constexpr std::string_view kPacked = "compressed; unpack it first";
     for (const auto& [magic, what] :
-         {std::pair<std::string_view, std::string_view>("REDIS00", kOfRedis),
-          {"*2\r\n$6\r\nSELECT", kOfRedis},
+         {std::pair<std::string_view, std::string_view>(
+              "*2\r\n$6\r\nSELECT", "an append-only file of Redis; 'redis-cli --pipe' sends it"),
           {"KAHUNAB", "a backup; 'kahuna restore' reads it"},
           {"\x1f\x8b", kPacked},
           {"\x28\xb5\x2f\xfd", kPacked},
@@ -185,46 +189,16 @@ class Import final : public Verb {
 
   Result<size_t> write(World& world, const ConnectOptions& connect,
                        std::span<const KeyEntry> entries) const {
-    if (keyspace_.empty()) return write(world, *make_client(world, connect), entries);
+    if (keyspace_.empty())
+      return write_entries(world, *make_client(world, connect), entries, if_absent_);
     ASSIGN_OR_RETURN(const uint64_t quota, keyspace_quota(world, connect, keyspace_));
     KeyspaceClient client(world, connect);
     return import_keyspace(client, keyspace_, revision_, entries, if_absent_, quota);
   }
 
-  Result<size_t> write(World& world, client::Client& client, std::span<const KeyEntry> left) const {
-    using client::BatchWriter;
-    const auto writer = std::make_shared<BatchWriter>(client);
-    size_t written = 0;
-    while (!left.empty()) {
-      if (left.front().has_parts()) {
-        const Result<bool> done = write_collection(world, client, left.front(), if_absent_);
-        if (!done) return fail(stopped_in(left.first(1), done.error()));
-        written += *done ? 1 : 0;
-        left = left.subspan(1);
-        continue;
-      }
-      std::vector<client::BatchedWrite> writes;
-      size_t bytes = 0;
-      for (const KeyEntry& entry : left.first(std::min(left.size(), BatchWriter::kGatheredKeys))) {
-        if (entry.has_parts()) break;
-        writes.push_back({entry.key, entry.value, entry.ttl_ms, if_absent_});
-        bytes += entry.key.size() + entry.value.size();
-        if (bytes >= BatchWriter::kGatheredBytes) break;
-      }
-      const size_t count = writes.size();
-      const auto done = ask<uint64_t>(world, client, [&](auto&, auto on_done) {
-        writer->write(std::move(writes), std::move(on_done));
-      });
-      if (!done) return fail(stopped_in(left.first(count), done.error()));
-      written += *done;
-      left = left.subspan(count);
-    }
-    return written;
-  }
-
   std::string path_, keyspace_;
   int64_t revision_ = 0;  // at which the file was exported
-  bool if_absent_ = false, is_dry_ = false;
+  bool if_absent_ = false, is_dry_ = false, persists_fields_ = false;
 };
 
 }  // namespace

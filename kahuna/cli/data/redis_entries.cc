@@ -1,11 +1,13 @@
 #include "kahuna/cli/data/redis_entries.h"
 
+#include <algorithm>
 #include <map>
 #include <utility>
 
 #include "kahuna/cli/data/direct.h"
-#include "kahuna/client/batches.h"
 #include "kahuna/client/keys.h"
+#include "kahuna/collections/paged_string.h"
+#include "kahuna/importer/key_writer.h"
 #include "kahuna/partition/format/hidden_keys.h"
 
 namespace kahuna::cli {
@@ -14,32 +16,14 @@ namespace {
 using collections::Collection;
 using collections::PageId;
 
-class MemoryPages : public collections::Storage {
- public:
-  explicit MemoryPages(uint64_t tree = 0) : tree_(tree) {}
-
-  Result<std::string_view> read_page(std::string_view, PageId id) override { return pages[id]; }
-  void write_page(std::string_view, PageId id, std::string bytes) override {
-    pages[id] = std::move(bytes);
-  }
-  void remove_page(std::string_view, PageId id) override { pages.erase(id); }
-  bool has_collections() const override { return true; }
-  uint64_t random() override { return tree_++; }
-
-  std::map<PageId, std::string> pages;
-
- private:
-  uint64_t tree_;
-};
-
 // The pages of a snapshot of the cluster.
-class LoadedPages final : public MemoryPages {
+class LoadedPages final : public collections::Storage {
  public:
   LoadedPages(World& world, client::Client& client, Timestamp at)
       : world_(world), client_(client), at_(at) {}
 
   Result<std::string_view> read_page(std::string_view key, PageId id) override {
-    if (pages.contains(id)) return pages[id];
+    if (pages_.contains(id)) return pages_[id];
     // Neighbouring leaves often have neighbouring numbers.
     constexpr uint64_t kPagesAtOnce = 32;
     const uint64_t first = id.page - ((id.page - 1) % kPagesAtOnce);
@@ -49,56 +33,54 @@ class LoadedPages final : public MemoryPages {
     ASSIGN_OR_RETURN(auto found,
                      ask_each<std::optional<client::Found>>(world_, kPagesAtOnce, read));
     for (uint64_t number = first; std::optional<client::Found>& each : found)
-      pages[{id.tree, number++}] = each ? std::move(each->value.value) : "";
-    return pages[id];
+      pages_[{id.tree, number++}] = each ? std::move(each->value.value) : "";
+    return pages_[id];
   }
+  void write_page(std::string_view, PageId, std::string) override {}
+  void remove_page(std::string_view, PageId) override {}
+  bool has_collections() const override { return true; }
+  uint64_t random() override { return 0; }
 
  private:
+  std::map<PageId, std::string> pages_;
   World& world_;
   client::Client& client_;
   const Timestamp at_;
 };
 
-Result<std::string> build(MemoryPages& storage, const KeyEntry& entry) {
+Result<std::string> build(importer::PageStore& storage, const KeyEntry& entry) {
+  storage.clear();
+  if (entry.value.size() > collections::kStoredBytesMax && !storage.has_large_values())
+    return fail(ErrorCode::kVersion, "a value above 1 MiB needs all members to be upgraded");
+  if (!entry.has_parts()) return write_string(storage, entry.key, entry.value);
   if (entry.stream) return collections::write_stream(storage, entry.key, *entry.stream);
   ASSIGN_OR_RETURN(Collection all, Collection::open(storage, entry.key, entry.type));
   for (const collections::Item& item : entry.elements) RETURN_IF_ERROR(all.put(item.view()));
   return all.save();
 }
 
-Result<bool> put_value(World& world, client::Client& client, const KeyEntry& entry,
-                       std::string_view value, const client::SetOptions& conditions) {
-  client::PutOptions options{.conditions = conditions};
-  if (entry.ttl_ms > 0) options.ttl = Duration::millis(static_cast<int64_t>(entry.ttl_ms));
-  ASSIGN_OR_RETURN(const auto reply, ask<client::WriteReply>(world, client, [&](auto&, auto done) {
-                     client::put(client, entry.key, value, options, std::move(done));
-                   }));
-  return reply.done;
-}
-
-Result<> put_pages(World& world, client::Client& client, const std::string& key,
-                   std::map<PageId, std::string>& pages) {
-  const auto writer = std::make_shared<client::BatchWriter>(client);
-  for (auto next = pages.begin(); next != pages.end();) {
-    std::vector<client::BatchedWrite> writes;
-    for (size_t bytes = 0; next != pages.end() && bytes < client::BatchWriter::kGatheredBytes;
-         ++next) {
-      bytes += key.size() + next->second.size();
-      writes.push_back(
-          {partition::page_key(key, next->first.tree, next->first.page), std::move(next->second)});
-    }
-    RETURN_IF_ERROR(ask<uint64_t>(world, client, [&](auto&, auto done) {
-      writer->write(std::move(writes), std::move(done));
-    }));
-  }
-  return {};
+Result<> add_entry(Suspend s, importer::KeyWriter& writer, importer::PageStore& pages,
+                   const KeyEntry& entry) {
+  importer::StoredKey key{.name = entry.key};
+  ASSIGN_OR_RETURN(key.value, build(pages, entry));
+  if (entry.ttl_ms > 0)
+    key.deadline = s.fibers().clock().now() + Duration::millis(static_cast<int64_t>(entry.ttl_ms));
+  return writer.add(s, std::move(key), pages);
 }
 
 }  // namespace
 
 Result<> read_collection(World& world, client::Client& client, Timestamp at, KeyEntry& entry) {
   LoadedPages storage(world, client, at);
+  return read_collection(storage, entry);
+}
+
+Result<> read_collection(collections::Storage& storage, KeyEntry& entry) {
   entry.type = collections::type_of(entry.value);
+  if (entry.type == collections::Type::kString) {
+    ASSIGN_OR_RETURN(entry.value, read_string(storage, entry.key, std::exchange(entry.value, {})));
+    return {};
+  }
   if (entry.type == collections::Type::kStream) {
     ASSIGN_OR_RETURN(auto whole, read_stream(storage, entry.key, std::exchange(entry.value, {})));
     entry.stream = std::make_shared<const collections::WholeStream>(std::move(whole));
@@ -110,36 +92,38 @@ Result<> read_collection(World& world, client::Client& client, Timestamp at, Key
   return {};
 }
 
-void flatten_if_small(KeyEntry& entry) {
-  if (entry.elements.empty() || entry.elements.size() > collections::kFlatBytesMax) return;
-  MemoryPages storage;
-  Result<std::string> value = build(storage, entry);
-  if (!value || partition::tree_of(*value)) return;
-  entry.value = *std::move(value);
-  entry.elements.clear();
+Result<SemanticLevel> cluster_level(World& world, client::Client& client) {
+  // Unlike a request for a status, it waits until the cluster serves.
+  RETURN_IF_ERROR(ask<Timestamp>(world, client, client::now, std::nullopt));
+  Error error(ErrorCode::kUnavailable, "no node of a cluster serves; see 'kahuna status'");
+  for (const Address& node : client.known_nodes()) {
+    const auto text = ask<std::string>(world, client, &client::Client::status, node);
+    const Result<Json> status = text ? parse_json(*text) : fail(text.error());
+    if (!status) error = status.error();
+    if (status && (*status)["serving"].is_true())
+      return SemanticLevel(whole_number((*status)["level"]));
+  }
+  return fail(error);
 }
 
-// While the pages are written, the key holds a stub that names their tree. So the partition removes
-// them if the import stops and the key is written again.
-Result<bool> write_collection(World& world, client::Client& client, const KeyEntry& entry,
-                              bool if_absent) {
-  MemoryPages storage(client.draw());
-  ASSIGN_OR_RETURN(const std::string value, build(storage, entry));
-  if (storage.pages.empty())
-    return put_value(world, client, entry, value, {.if_absent = if_absent});
-
-  const std::string stub = value.substr(0, partition::kTreeBegin.size() + sizeof(uint64_t));
-  ASSIGN_OR_RETURN(const auto found,
-                   ask<std::optional<client::Found>>(world, client, [&](auto&, auto done) {
-                     client::read(client, entry.key, {}, std::move(done));
-                   }));
-  const bool is_left_over =
-      found && found->value.value.size() == stub.size() && partition::tree_of(found->value.value);
-  ASSIGN_OR_RETURN(const bool has_begun, put_value(world, client, {.key = entry.key}, stub,
-                                                   {.if_absent = if_absent && !is_left_over}));
-  if (!has_begun) return false;
-  RETURN_IF_ERROR(put_pages(world, client, entry.key, storage.pages));
-  return put_value(world, client, entry, value, {.if_value = stub});
+Result<size_t> write_entries(World& world, client::Client& client,
+                             std::span<const KeyEntry> entries, bool if_absent) {
+  const auto may_have_pages = [](const KeyEntry& entry) {
+    return entry.has_parts() || entry.value.size() > collections::kStoredBytesMax;
+  };
+  SemanticLevel level = kFirstSemanticLevel;
+  if (std::ranges::any_of(entries, may_have_pages)) {
+    ASSIGN_OR_RETURN(level, cluster_level(world, client));
+  }
+  importer::PageStore pages(level, client.draw());
+  importer::KeyWriter writer(client, {.if_absent = if_absent});
+  size_t added = 0;
+  const Result<> done = in_fiber(world, [&](Suspend s) -> Result<> {
+    while (added < entries.size()) RETURN_IF_ERROR(add_entry(s, writer, pages, entries[added++]));
+    return writer.flush(s);
+  });
+  if (!done) return fail(stopped_in(entries.first(added).subspan(writer.done()), done.error()));
+  return writer.written();
 }
 
 }  // namespace kahuna::cli

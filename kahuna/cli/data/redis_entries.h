@@ -4,15 +4,18 @@
 #include "kahuna/cli/calls/world.h"
 #include "kahuna/cli/data/entries.h"
 #include "kahuna/client/client.h"
+#include "runtime/levels.h"
 
 namespace kahuna::cli {
 
-// Replaces the entry's stored value by the elements that it had at that time.
+// Replaces the entry's stored value by the elements, or the long string, that it had at that time.
 Result<> read_collection(World& world, client::Client& client, Timestamp at, KeyEntry& entry);
-// Gives a small collection its stored value in place of its elements, so that a batch can take it.
-void flatten_if_small(KeyEntry& entry);
-// False: `if_absent`, and the key has a value.
-Result<bool> write_collection(World& world, client::Client& client, const KeyEntry& entry,
-                              bool if_absent);
+Result<> read_collection(collections::Storage& storage, KeyEntry& entry);
+
+// It decides which forms of values an import may write.
+Result<SemanticLevel> cluster_level(World& world, client::Client& client);
+// Returns the number of keys that were written. With `if_absent`, the others had a value.
+Result<size_t> write_entries(World& world, client::Client& client,
+                             std::span<const KeyEntry> entries, bool if_absent);
 
 }  // namespace kahuna::cli

@@ -107,7 +107,7 @@ Result<Reply> apply_expire(const CommandView& command, Change& change) {
       RETURN_IF_ERROR(expire_in_keyspace(change, position, keyspace_work));
       continue;
     }
-    if (found->fields.type == kDroppedTreeType) {
+    if (found->fields.type == kDroppedTreeType || marks_staged_tree(position, change.level())) {
       RETURN_IF_ERROR(remove_pages(change, position, page_work));
       continue;
     }

@@ -8,7 +8,9 @@
 //   HK1 a page lies behind its key, at the key's position with 00 05 · digits · 00 01 in place of
 //       00 01. So no split parts it from its key;
 //   HK2 a value names a tree by kTreeBegin and the tree's id, 8 bytes, little-endian. The write
-//       that ends this writes page 0 with a deadline, and its expiry removes the pages in steps.
+//       that ends this writes page 0 with a deadline, and its expiry removes the pages in steps;
+//   HK3 a client that writes pages before the value gives page 0 a time to live. From level 11 on
+//       that expiry removes them too, unless the value names their tree.
 #pragma once
 
 #include <cstdint>

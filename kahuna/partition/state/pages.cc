@@ -58,6 +58,12 @@ Result<> drop_tree(Change& change, std::string_view position, uint64_t tree) {
   return {};
 }
 
+bool marks_staged_tree(std::string_view position, SemanticLevel level) {
+  return level >= kLargeValuesLevel && owner_bytes_of_page(position) > 0 &&
+         position.substr(0, position.size() - 2).ends_with("00000000") &&
+         !MUTANT(staged_pages_stay);
+}
+
 Result<> remove_pages(Change& change, const std::string& position, size_t& work) {
   const std::string tree = position.substr(0, position.size() - 2 - (kPageDigits - kTreeDigits));
   const std::string name = key_of(position);

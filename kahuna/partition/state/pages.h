@@ -16,6 +16,8 @@ std::string patched(std::string_view before, std::string_view patch);
 
 // The key at that position no longer names the tree (HK2).
 Result<> drop_tree(Change& change, std::string_view position, uint64_t tree);
+// Whether the position is that of a page 0, at a level that knows HK3.
+bool marks_staged_tree(std::string_view position, SemanticLevel level);
 // Page 0 at that position has expired. Adds the removed bytes to `work`, which all calls of one
 // entry share.
 Result<> remove_pages(Change& change, const std::string& position, size_t& work);

@@ -1,0 +1,53 @@
+// The input of `kahuna import`: a file, a pipe or standard input.
+#pragma once
+
+#include <string>
+
+#include "kahuna/importer/page_store.h"
+#include "kahuna/rdb/input.h"
+
+namespace kahuna::cli {
+
+// A file without a name in $TMPDIR. The first write creates it.
+class ScratchFile final : public importer::Scratch {
+ public:
+  ScratchFile() = default;
+  ScratchFile(const ScratchFile&) = delete;
+  ScratchFile& operator=(const ScratchFile&) = delete;
+  ~ScratchFile() override;
+
+  Result<> write(uint64_t offset, std::string_view bytes) override;
+  Result<> read(uint64_t offset, std::span<char> bytes) override;
+  int descriptor() const { return descriptor_; }
+
+ private:
+  int descriptor_ = -1;
+};
+
+class ImportFile {
+ public:
+  ImportFile() = default;
+  ImportFile(const ImportFile&) = delete;
+  ImportFile& operator=(const ImportFile&) = delete;
+  ~ImportFile();
+
+  // "-" is standard input. An RDB file that comes through a pipe is copied to a scratch file.
+  Result<> open(const std::string& path);
+  // Also if gzip has compressed it.
+  bool is_rdb() const { return is_rdb_; }
+  // Of an RDB file: its bytes from the start, unpacked. One source at a time.
+  rdb::Source source() const;
+  // Of any other file, once. A compressed one may be cut short.
+  Result<std::string> read_all(size_t bytes_max);
+
+ private:
+  Result<> copy_to_scratch();
+
+  int descriptor_ = -1;
+  int64_t start_ = 0;  // its offset; negative: it cannot seek
+  std::string name_, head_;
+  bool is_rdb_ = false;
+  ScratchFile copy_;
+};
+
+}  // namespace kahuna::cli

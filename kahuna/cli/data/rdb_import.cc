@@ -1,0 +1,126 @@
+#include "kahuna/cli/data/rdb_import.h"
+
+#include <algorithm>
+
+#include "kahuna/cli/data/direct.h"
+#include "kahuna/cli/data/redis_entries.h"
+#include "kahuna/console/output.h"
+#include "kahuna/importer/rdb_keys.h"
+#include "kahuna/partition/format/hidden_keys.h"
+
+namespace kahuna::cli {
+namespace {
+
+std::string redis_key_text(std::string_view key, uint64_t database) {
+  return fmt::format("key {} of database {}",
+                     text::is_utf8(key) ? text::quoted(key) : "0x" + text::to_hex(key), database);
+}
+
+class RdbImport {
+ public:
+  RdbImport(World& world, const ConnectOptions& connect, const ImportFile& file,
+            RdbImportOptions options)
+      : world_(world), connect_(connect), file_(file), options_(options) {}
+
+  int run() {
+    const auto summary = importer::check_rdb(file_.source());
+    if (!summary)
+      return failed({ErrorCode::kInvalid, "nothing was imported: " + summary.error().text},
+                    connect_);
+    if (!summary->has_checksum)
+      console::print_error(
+          "kahuna: warning: the file has no checksum, so damage can go unnoticed\n");
+    catch_up(world_);
+    const Result<> done = options_.is_dry ? print_entries() : write_keys(summary->keys);
+    if (!done)
+      return done.error().code == ErrorCode::kIo || done.error().code == ErrorCode::kDamaged
+                 ? failed({ErrorCode::kInvalid, done.error().text}, connect_)
+                 : failed(done.error(), connect_);
+    return left_out_ > 0 ? kNegative : kSuccess;
+  }
+
+ private:
+  Result<> read_keys(importer::PageStore& pages,
+                     std::function<Result<>(importer::StoredKey)> on_key) {
+    const importer::RdbJob job{*world_.host().clock, pages, std::move(on_key),
+                               std::bind_front(&RdbImport::report_left_out, this),
+                               options_.persists_fields};
+    ASSIGN_OR_RETURN(expired_, importer::read_rdb_keys(file_.source(), job));
+    return {};
+  }
+
+  Result<> print_entries() {
+    importer::PageStore pages(kCurrentSemanticLevel, 0, &scratch_);
+    return read_keys(pages, [&](importer::StoredKey key) -> Result<> {
+      KeyEntry entry{std::move(key.name), std::move(key.value)};
+      if (key.deadline) entry.ttl_ms = (*key.deadline - world_.host().clock->now()).millis();
+      if (entry.value.starts_with(partition::kCollectionBegin))
+        RETURN_IF_ERROR(read_collection(pages, entry));
+      console::write(json_line(entry));
+      return {};
+    });
+  }
+
+  Result<> write_keys(uint64_t total) {
+    const auto client = make_client(world_, connect_);
+    ASSIGN_OR_RETURN(const SemanticLevel level, cluster_level(world_, *client));
+    if (level < kDatabasesLevel)
+      return fail(ErrorCode::kVersion, "nothing was imported: upgrade all members first");
+    importer::PageStore pages(level, client->draw(), &scratch_);
+    importer::KeyWriter writer(*client, {.if_absent = options_.if_absent, .from_redis = true});
+    const Result<> done = in_fiber(world_, [&](Suspend s) -> Result<> {
+      RETURN_IF_ERROR(read_keys(
+          pages, [&](importer::StoredKey key) { return writer.add(s, std::move(key), pages); }));
+      return writer.flush(s);
+    });
+    if (!done) return fail(stopped(writer, total, done.error()));
+    print_counts(writer.written(), writer.done() - writer.written());
+    return {};
+  }
+
+  static Error stopped(const importer::KeyWriter& writer, uint64_t total, const Error& cause) {
+    const auto [database, key] = partition::split_database(writer.first_open());
+    return {cause.code,
+            fmt::format("the import stopped after {} of {} keys{}; each later key is whole or "
+                        "unchanged, and you can run it again: {}",
+                        writer.done(), total,
+                        key.empty() ? "" : ", at " + redis_key_text(key, database), cause.text)};
+  }
+
+  void print_counts(uint64_t written, uint64_t skipped) const {
+    if (!connect_.json)
+      return console::print("{} written, {} skipped, {} expired, {} left out\n", written, skipped,
+                            expired_, left_out_);
+    print_json(Object()
+                   .number("written", written)
+                   .number("skipped", skipped)
+                   .number("expired", expired_)
+                   .number("left_out", left_out_));
+  }
+
+  void report_left_out(const rdb::Record& record, std::string_view reason) {
+    using enum rdb::Record::Kind;
+    const std::string what = record.kind == kKey ? redis_key_text(record.name, record.database)
+                             : record.kind == kFunctions
+                                 ? "library " + text::quoted(record.name)
+                                 : "data of module " + text::quoted(record.name);
+    console::print_error("kahuna: left out {}: {}\n", what, reason);
+    if (record.kind == kKey) ++left_out_;
+  }
+
+  World& world_;
+  const ConnectOptions& connect_;
+  const ImportFile& file_;
+  const RdbImportOptions options_;
+  ScratchFile scratch_;
+  uint64_t expired_ = 0, left_out_ = 0;
+};
+
+}  // namespace
+
+int import_rdb(World& world, const ConnectOptions& connect, const ImportFile& file,
+               RdbImportOptions options) {
+  return RdbImport(world, connect, file, options).run();
+}
+
+}  // namespace kahuna::cli

@@ -1,0 +1,71 @@
+// Writes keys with their pages. Small keys go in batches. A large one is staged: its pages go first,
+// under a tree that no value names yet.
+//
+//   KW1 one commit makes a key visible. Until then it keeps its earlier value;
+//   KW2 page 0 of a staged tree has a time to live, which each commit renews. If the import stops,
+//       its expiry removes the pages (partition/format/hidden_keys.h);
+//   KW3 each commit demands that page 0 is unchanged, so no value names a tree that has lost pages.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "kahuna/client/batches.h"
+#include "kahuna/importer/page_store.h"
+#include "runtime/fiber.h"
+
+namespace kahuna::importer {
+
+struct StoredKey {
+  std::string name, value;  // `name` has the prefix of its database
+  std::optional<Time> deadline;
+};
+
+struct WriteOptions {
+  bool if_absent = false;
+  bool from_redis = false;  // FLUSHDB deletes the keys
+  size_t commit_bytes = size_t{256} << 10;
+  Duration staging_ttl = Duration::seconds(120);
+};
+
+// It must not write after an error.
+class KeyWriter {
+ public:
+  KeyWriter(client::Client& client, WriteOptions options)
+      : client_(client),
+        options_(options),
+        batches_(std::make_shared<client::BatchWriter>(client)) {}
+
+  // `pages` holds those of this key, and is free again afterwards.
+  Result<> add(Suspend s, StoredKey key, PageStore& pages);
+  Result<> flush(Suspend s);
+
+  // The keys that are done, in the order of add(). Those that were not written had a value.
+  uint64_t done() const { return done_; }
+  uint64_t written() const { return written_; }
+  // The name of the next one, if it was added.
+  const std::string& first_open() const { return first_open_; }
+
+ private:
+  using Writes = std::vector<client::BatchedWrite>;
+
+  // Takes the pages of one commit, from `next` on.
+  Result<Writes> take_pages(const StoredKey& key, PageStore& pages, uint64_t& next) const;
+  client::BatchedWrite write_of(StoredKey key, Writes companions, Time now) const;
+  // False: the key has a value, and keeps it.
+  Result<bool> stage(Suspend s, const StoredKey& key, PageStore& pages);
+  Result<bool> keeps_its_value(Suspend s, const std::string& name);
+  Result<uint64_t> send(Suspend s, Writes writes);
+
+  client::Client& client_;
+  const WriteOptions options_;
+  const std::shared_ptr<client::BatchWriter> batches_;
+  std::vector<std::pair<StoredKey, Writes>> gathered_;
+  size_t gathered_bytes_ = 0;
+  uint64_t done_ = 0, written_ = 0;
+  std::string first_open_;
+};
+
+}  // namespace kahuna::importer

@@ -1,0 +1,65 @@
+// The pages of the key that an import is building. Beyond a limit they go to a scratch file, and
+// each takes 16 bytes of memory.
+#pragma once
+
+#include <deque>
+#include <span>
+#include <string>
+
+#include "kahuna/collections/storage.h"
+#include "runtime/levels.h"
+
+namespace kahuna::importer {
+
+class Scratch {
+ public:
+  virtual ~Scratch() = default;
+  virtual Result<> write(uint64_t offset, std::string_view bytes) = 0;
+  virtual Result<> read(uint64_t offset, std::span<char> bytes) = 0;
+};
+
+class PageStore final : public collections::Storage {
+ public:
+  static constexpr size_t kMemoryBytes = size_t{32} << 20;
+
+  // Trees get their ids from `first_tree` on, which must be random. Without `scratch`, all pages
+  // stay in memory.
+  PageStore(SemanticLevel level, uint64_t first_tree, Scratch* scratch = nullptr,
+            size_t memory_bytes = kMemoryBytes)
+      : level_(level),
+        next_tree_(first_tree),
+        scratch_(scratch),
+        memory_bytes_(scratch ? memory_bytes : SIZE_MAX) {}
+
+  // Also reports the failure of an earlier write.
+  Result<std::string_view> read_page(std::string_view key, collections::PageId id) override;
+  void write_page(std::string_view key, collections::PageId id, std::string bytes) override;
+  void remove_page(std::string_view key, collections::PageId id) override {
+    write_page(key, id, {});
+  }
+  bool has_collections() const override { return level_ >= kDatabasesLevel; }
+  bool has_large_values() const override { return level_ >= kLargeValuesLevel; }
+  uint64_t random() override { return next_tree_++; }
+
+  // All page numbers are below it.
+  uint64_t end() const { return slots_.size(); }
+  void clear();
+
+ private:
+  // Offsets from memory_bytes_ on lie in the scratch file.
+  struct Slot {
+    uint64_t offset = 0;
+    uint32_t size = 0, capacity = 0;
+  };
+
+  const SemanticLevel level_;
+  uint64_t next_tree_;
+  Scratch* const scratch_;
+  const size_t memory_bytes_;
+  std::deque<Slot> slots_;  // by page number
+  std::string memory_, last_read_;
+  uint64_t scratch_bytes_ = 0;
+  Result<> status_;
+};
+
+}  // namespace kahuna::importer

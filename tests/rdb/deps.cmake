@@ -1,0 +1,1 @@
+set(deps kahuna_importer kahuna_rdb kahuna_collections kahuna_runtime)
