@@ -421,6 +421,11 @@ void Connection::on_response(Entry& entry, node::Response&& response) {
   on_reply(entry, *reply);
 }
 
+std::optional<Version> Connection::version_for_parts(const Entry& entry) const {
+  if (&entry != entries_[first_].get() || subscriptions() > 0) return std::nullopt;
+  return client_.version;
+}
+
 size_t Connection::send(std::span<const Reply> replies) {
   context_.scratch.clear();
   for (const Reply& reply : replies) write(context_.scratch, reply, client_.version);
@@ -440,7 +445,7 @@ void Connection::on_replies(Entry& entry, std::span<const Reply> replies) {
   if (&entry == entries_[first_].get()) {
     // A local command, such as CLIENT LIST, has also formatted its reply.
     const size_t weight = entry.command && entry.command->run_locally ? 16 : 1;
-    const Duration work = collections::work_of_bytes(weight * send(replies));
+    const Duration work = collections::work_of_bytes(entry.is_sent ? 0 : weight * send(replies));
     work_ += work;
     context_.cluster.host.scheduler->budget.count(work);
     release(std::move(entries_[first_++]));

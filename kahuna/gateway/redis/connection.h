@@ -47,6 +47,8 @@ class Connection final : public http::Protocol, private Sender, private Subscrib
   void on_response(Entry& entry, node::Response&& response) override;
   void on_reply(Entry& entry, const Reply& reply) override { on_replies(entry, {&reply, 1}); }
   void on_replies(Entry& entry, std::span<const Reply> replies);
+  std::optional<Version> version_for_parts(const Entry& entry) const override;
+  void send_part(std::string_view bytes) override { transport_.write(bytes); }
   // Returns the bytes.
   size_t send(std::span<const Reply> replies);
   bool is_leaving() const override { return is_leaving_ || input_ended_; }

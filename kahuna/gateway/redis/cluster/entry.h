@@ -9,7 +9,9 @@
 #include "kahuna/gateway/redis/cluster/unit.h"
 #include "kahuna/gateway/redis/protocol/limits.h"
 #include "kahuna/gateway/redis/protocol/reader.h"
+#include "kahuna/gateway/redis/protocol/writer.h"
 #include "kahuna/node/api/frontend_api.h"
+#include "runtime/fiber.h"
 
 namespace kahuna::gateway::redis {
 
@@ -22,6 +24,9 @@ class Sender {
   // Takes the response to the entry's request.
   virtual void on_response(Entry& entry, node::Response&& response) = 0;
   virtual void on_reply(Entry& entry, const Reply& reply) = 0;
+  // None: other output may come before the entry's reply, so it cannot be sent in parts.
+  virtual std::optional<Version> version_for_parts(const Entry& entry) const = 0;
+  virtual void send_part(std::string_view bytes) = 0;
   // Null: nothing is charged.
   virtual const CountedPtr<MemoryAccount>& account() const = 0;
   // True: the client may have gone, and the running command has had its time (RC5).
@@ -59,7 +64,7 @@ class Entry final : public node::Responder {
     }
     command = state_command = nullptr;
     refusal.clear();
-    is_done = is_dropped = is_retried = is_doubtful = false;
+    is_done = is_sent = is_dropped = is_retried = is_doubtful = false;
     operation = {};
     grants.reset();
   }
@@ -107,6 +112,8 @@ class Entry final : public node::Responder {
   void reply(const Reply& reply) {
     if (sender_) sender_->on_reply(*this, reply);
   }
+  // Takes turns with other work if the reply is long.
+  void reply(Suspend s, const Reply& reply);
   Result<> admit_answer(size_t bytes) const override {
     const bool is_charged = sender_ && sender_->account() && bytes > memory();
     return is_charged ? sender_->account()->admit(bytes) : Result<>();
@@ -118,6 +125,7 @@ class Entry final : public node::Responder {
   const Command* command = nullptr;  // null: it is refused
   std::string refusal;               // the error text, if it is refused
   bool is_done = false;              // it waits for those ahead of it
+  bool is_sent = false;              // its reply has left in parts
   std::string written;               // its reply, if it is done
   // Its command if that sets the connection's state, also when it is refused.
   const Command* state_command = nullptr;

@@ -26,12 +26,6 @@ constexpr Duration kSlotWork = Duration::nanos(500);
 // The reply, and its text in the protocol.
 constexpr size_t kReplyCopies = 2;
 
-size_t reply_bytes(const Reply& reply) {
-  size_t bytes = reply.text.size();
-  for (const Reply& item : reply.items) bytes += sizeof(Reply) + reply_bytes(item);
-  return bytes;
-}
-
 std::optional<Duration> duration_of(std::optional<int64_t> ttl_ms) {
   if (!ttl_ms) return std::nullopt;
   return Duration::millis(*ttl_ms);

@@ -134,6 +134,7 @@ class TxnDatabase final : public Database {
   // Returns the first one, and keeps the others for later reads.
   Result<std::string_view> fetch_pages(std::string_view key,
                                        const std::vector<collections::PageId>& ids);
+  void count_page(Slot& slot, size_t bytes);
   std::string_view keep_page(Slot& slot, collections::PageId id, std::string bytes);
   Result<> admit_by_quotas() const;
   void forget_read_pages();

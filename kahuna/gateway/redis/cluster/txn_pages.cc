@@ -103,7 +103,7 @@ Result<std::string_view> TxnDatabase::fetch_pages(std::string_view key,
                   reads->pending.done();
                 });
   reads->pending.wait(s_);
-  page_charge_ += charge_.bytes() - charged;
+  charge_.set(charged);  // count_page() charges for them
   limit_.earn(0, 0, cluster_.host.clock->now() - sent);
   ASSIGN_OR_RETURN(txn::Reply needed, std::move(reads->replies.front()));
   if (!snapshot && !is_page_current(needed)) {
@@ -115,21 +115,27 @@ Result<std::string_view> TxnDatabase::fetch_pages(std::string_view key,
     Result<txn::Reply>& reply = reads->replies[i];
     if (!reply || reply->value.empty() || (!snapshot && !is_page_current(*reply))) continue;
     SOMETIMES(redis_page_is_read_ahead);
-    page_bytes_ += reply->value.size();
-    limit_.earn(1, reply->value.size());
-    slot.largest_page = std::max(slot.largest_page, reply->value.size());
+    count_page(slot, reply->value.size());
     slot.pages[ids[i]] = {.stored = std::move(reply->value), .is_unused = true};
     ++slot.pages_unused;
   }
   return page;
 }
 
+// The charge covers the kept pages, and the string or node that a command joins from them.
+void TxnDatabase::count_page(Slot& slot, size_t bytes) {
+  page_bytes_ += bytes;
+  limit_.earn(1, bytes);
+  slot.largest_page = std::max(slot.largest_page, bytes);
+  if (page_charge_ >= 2 * collections::kStringBytesMax) return;
+  page_charge_ += 2 * bytes;
+  charge_.add(2 * bytes);
+}
+
 std::string_view TxnDatabase::keep_page(Slot& slot, collections::PageId id, std::string bytes) {
   if (page_bytes_ > kReadPagesBytesMax || FAULT_POINT(redis_read_pages_are_forgotten))
     forget_read_pages();
-  page_bytes_ += bytes.size();
-  limit_.earn(1, bytes.size());
-  slot.largest_page = std::max(slot.largest_page, bytes.size());
+  count_page(slot, bytes.size());
   return slot.pages[id].stored.emplace(std::move(bytes));
 }
 
@@ -155,7 +161,6 @@ void TxnDatabase::forget_read_pages() {
   for (auto& [key, slot] : slots_)
     std::erase_if(slot.pages, [](const auto& each) { return !each.second.written; });
   page_bytes_ = 0;
-  charge_.set(charge_.bytes() - std::exchange(page_charge_, 0));
 }
 
 void TxnDatabase::write_page(std::string_view key, collections::PageId id, std::string bytes) {

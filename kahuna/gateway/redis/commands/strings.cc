@@ -134,8 +134,7 @@ std::optional<Reply> decode_get(Args, node::Response& response) {
 
 // Whether a request can store or compare the text as it is.
 bool is_plain(std::string_view text) {
-  constexpr size_t kBodyBytes = 128;  // count towards the limit of a request
-  return text.size() + kBodyBytes <= partition::kValueBytesMax && !is_marked(text);
+  return text.size() <= partition::kValueBytesMax && !is_marked(text);
 }
 
 // False: a transaction writes pages, or reports the error.

@@ -294,7 +294,7 @@ void run_blocking(ServerContext& context, CountedPtr<Entry> entry,
     --context.port->blocked;
     entry->on_leaving = {};
     if (!reply && entry->is_leaving()) return entry->end_connection();
-    entry->reply(reply ? *reply : Reply{.kind = Reply::Kind::kNilList});
+    reply ? entry->reply(s, *reply) : entry->reply({.kind = Reply::Kind::kNilList});
   });
 }
 

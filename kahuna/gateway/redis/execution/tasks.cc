@@ -25,7 +25,7 @@ void run_writes(ServerContext& context, Entries entries) {
 void run_transaction(ServerContext& context, CountedPtr<Entry> entry) {
   context.cluster.spawn("redis", [&context, entry = std::move(entry)](Suspend s) {
     const Result<Replies> replies = submit(s, context, unit_of({&entry, 1}));
-    replies ? entry->reply((**replies)[0]) : entry->reply(reply_of(replies.error()));
+    replies ? entry->reply(s, (**replies)[0]) : entry->reply(reply_of(replies.error()));
   });
 }
 
@@ -70,7 +70,7 @@ void run_exec(ServerContext& context, CountedPtr<Entry> exec, Queued queued, Wat
     size_t next = 0;
     for (std::optional<Reply>& known : queued.replies)
       all.push_back(known ? *std::move(known) : std::move((**replies)[next++]));
-    exec->reply(Reply::list(std::move(all)));
+    exec->reply(s, Reply::list(std::move(all)));
     for (Pacer pacer(s); !queued.entries.empty(); queued.entries.pop_back())
       pacer.spend(collections::work_of_bytes(0));
   });

@@ -46,6 +46,13 @@ struct Reply {
   }
 };
 
+// About its memory.
+inline size_t reply_bytes(const Reply& reply) {
+  size_t bytes = reply.text.size();
+  for (const Reply& item : reply.items) bytes += sizeof(Reply) + reply_bytes(item);
+  return bytes;
+}
+
 inline bool is_nil(const Reply& reply) {
   return reply.kind == Reply::Kind::kNil || reply.kind == Reply::Kind::kNilList;
 }

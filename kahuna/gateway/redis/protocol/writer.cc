@@ -28,51 +28,58 @@ void write_line(std::string& out, char type, std::string_view text) {
   out += kCrLf;
 }
 
-void write_items(std::string& out, const Reply& reply, Version version) {
-  for (const Reply& item : reply.items) write(out, item, version);
+void write_items(std::string& out, const Reply& reply, Version version, const Drain* drain) {
+  for (const Reply& item : reply.items) write(out, item, version, drain);
 }
 
 }  // namespace
 
-void write_bulk(std::string& out, std::string_view text) {
+void write_bulk(std::string& out, std::string_view text, const Drain* drain) {
   write_number(out, '$', static_cast<int64_t>(text.size()));
+  for (; drain && text.size() > kDrainedBytes; text.remove_prefix(kDrainedBytes)) {
+    out += text.substr(0, kDrainedBytes);
+    (*drain)();
+  }
   out += text;
   out += kCrLf;
 }
 
-void write(std::string& out, const Reply& reply, Version version) {
+void write(std::string& out, const Reply& reply, Version version, const Drain* drain) {
+  if (drain && out.size() >= kDrainedBytes) (*drain)();
   const auto count = static_cast<int64_t>(reply.items.size());
   const bool is_resp3 = version == Version::kResp3;
   switch (reply.kind) {
     case Reply::Kind::kSimple: return write_line(out, '+', reply.text);
     case Reply::Kind::kError: return write_line(out, '-', reply.text);
     case Reply::Kind::kInteger: return write_number(out, ':', reply.number);
-    case Reply::Kind::kBulk: return write_bulk(out, reply.text);
+    case Reply::Kind::kBulk: return write_bulk(out, reply.text, drain);
     case Reply::Kind::kNil: out += version == Version::kResp3 ? "_\r\n" : "$-1\r\n"; return;
     case Reply::Kind::kNilList: out += version == Version::kResp3 ? "_\r\n" : "*-1\r\n"; return;
-    case Reply::Kind::kList: write_number(out, '*', count); return write_items(out, reply, version);
+    case Reply::Kind::kList:
+      write_number(out, '*', count);
+      return write_items(out, reply, version, drain);
     case Reply::Kind::kMap:
       version == Version::kResp3 ? write_number(out, '%', count / 2)
                                  : write_number(out, '*', count);
-      return write_items(out, reply, version);
+      return write_items(out, reply, version, drain);
     case Reply::Kind::kPairs:
       write_number(out, '*', is_resp3 ? count / 2 : count);
       for (size_t i = 0; i < reply.items.size(); ++i) {
         if (is_resp3 && i % 2 == 0) out += "*2\r\n";
-        write(out, reply.items[i], version);
+        write(out, reply.items[i], version, drain);
       }
       return;
     case Reply::Kind::kKeyed:
       write_number(out, is_resp3 ? '%' : '*', count / 2);
       for (size_t i = 0; i < reply.items.size(); ++i) {
         if (!is_resp3 && i % 2 == 0) out += "*2\r\n";
-        write(out, reply.items[i], version);
+        write(out, reply.items[i], version, drain);
       }
       return;
     case Reply::Kind::kSet:
     case Reply::Kind::kPush:
       write_number(out, !is_resp3 ? '*' : reply.kind == Reply::Kind::kSet ? '~' : '>', count);
-      return write_items(out, reply, version);
+      return write_items(out, reply, version, drain);
     case Reply::Kind::kDouble:
       return is_resp3 ? write_line(out, ',', reply.text) : write_bulk(out, reply.text);
     case Reply::Kind::kBigNumber:
