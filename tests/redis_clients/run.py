@@ -18,7 +18,7 @@ import time
 from collections.abc import Callable
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from failover import master_of
+from failover import check_failover, master_of
 from harness import Cluster, Process, run
 from harness.packages import Missing, install, npm_packages, once, python_packages
 
@@ -111,6 +111,8 @@ CLIENTS = {
     "Sidekiq": sidekiq,
     "asynq": go("asynq"),
 }
+SENTINEL_CLIENTS = {"Sentinel redis-py": python("python/sentinel_counter.py"), "Sentinel ioredis": node("failover.js"),
+                    "Sentinel go-redis": go("failover"), "Sentinel Jedis": java("Failover")}
 SURVIVORS = "BullMQ", "asynq"
 
 
@@ -147,7 +149,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("program")
     parser.add_argument("folder", type=pathlib.Path)
-    parser.add_argument("--only", choices=CLIENTS)
+    parser.add_argument("--only", choices=[*CLIENTS, "Sentinel"])
     parser.add_argument("--first-port", type=int, default=0)
     parser.add_argument("--server")
     parser.add_argument("--quick", action="store_true")
@@ -157,8 +159,8 @@ def main():
     folder.mkdir(parents=True, exist_ok=True)
 
     ready = {}
-    for name, prepare in CLIENTS.items():
-        if options.only in (None, name):
+    for name, prepare in (CLIENTS | SENTINEL_CLIENTS).items():
+        if options.only in (None, "Sentinel" if name in SENTINEL_CLIENTS else name):
             try:
                 ready[name] = prepare(folder)
             except Missing as why:
@@ -166,6 +168,7 @@ def main():
     if not ready:
         print("no client can be installed")
         sys.exit(77)
+    counters = {name.split()[1]: ready.pop(name) for name in SENTINEL_CLIENTS if name in ready}
     if options.server:
         host, _, port = options.server.rpartition(":")
         sys.exit(0 if all([check(name, words, (host, port)) for name, words in ready.items()]) else 1)
@@ -173,6 +176,8 @@ def main():
         works = [check(name, words, ("127.0.0.1", cluster.ports("redis")[place % 3]))
                  for place, (name, words) in enumerate(ready.items())]
         works += [check_with_kill(name, ready[name], cluster) for name in SURVIVORS if name in ready and not options.quick]
+        if counters:
+            check_failover(cluster, counters)
         sys.exit(0 if all(works) else 1)
 
 

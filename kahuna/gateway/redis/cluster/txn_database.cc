@@ -234,7 +234,8 @@ void TxnDatabase::expire(std::string_view key, std::optional<int64_t> ttl_ms) {
 
 void TxnDatabase::remove(std::string_view key) {
   Slot& slot = slot_to_write(key);
-  events_.on_change(key, KeyChange::kRemoval);
+  const bool is_absent = slot.removes || (!slot.value && slot.found && !slot.found->seen.exists);
+  if (!is_absent) events_.on_change(key, KeyChange::kRemoval);
   slot.value.reset();
   slot.ttl_ms.reset();
   slot.sets_expiry = false;
