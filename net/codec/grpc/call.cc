@@ -10,7 +10,10 @@ namespace {
 class Call final : public http::Exchange {
  public:
   Call(Clock& clock, std::shared_ptr<Responder> responder, std::shared_ptr<Handler> handler)
-      : responder_(std::move(responder)), handler_(std::move(handler)), timer_(clock) {}
+      : responder_(std::move(responder)),
+        handler_(std::move(handler)),
+        reader_(handler_->long_bytes_max()),
+        timer_(clock) {}
 
   void on_body(ByteView bytes) override {
     if (!responder_->is_open()) return;

@@ -21,6 +21,8 @@ class Handler {
   virtual void resume() {}
   // Of messages that it keeps, such as for the half-close.
   virtual size_t kept_bytes() const { return 0; }
+  // As in FrameReader.
+  virtual size_t long_bytes_max() const { return 0; }
   // The node stops: endless calls should end.
   virtual void on_closing() {}
 };

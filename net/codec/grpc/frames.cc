@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <utility>
 
 #include "runtime/bytes.h"
 
@@ -13,13 +14,13 @@ namespace {
 constexpr size_t kHeadBytes = 5;
 constexpr size_t kKeptBytes = 1024;  // of an idle stream
 
+}  // namespace
+
 size_t length_in_head(std::string_view head) {
   size_t size = 0;
   for (size_t i = 1; i < kHeadBytes; ++i) size = size << 8 | static_cast<unsigned char>(head[i]);
   return size;
 }
-
-}  // namespace
 
 Result<Message> gunzip(Message packed) {
   constexpr int kGzipWindow = 16 + MAX_WBITS;
@@ -62,11 +63,17 @@ void FrameReader::add(ByteView bytes) {
 
 Result<std::optional<Message>> FrameReader::next() {
   const std::string_view waiting = std::string_view(buffer_).substr(at_);
+  if (missing_ > 0) return next_part();
   if (waiting.size() < kHeadBytes) return std::nullopt;
   const bool is_packed = waiting[0] == 1;
   if (waiting[0] != 0 && !is_packed)
     return fail(ErrorCode::kInvalid, "a message has an unknown flag");
   const size_t size = length_in_head(waiting);
+  if (size > kMessageBytesMax && size <= long_bytes_max_ && !is_packed) {
+    at_ += kHeadBytes;
+    missing_ = size;
+    return next_part();
+  }
   Message message{.is_cut = size > kMessageBytesMax};
   const size_t wanted = message.is_cut ? kCutBytes : size;
   if (waiting.size() - kHeadBytes < wanted) return std::nullopt;
@@ -82,6 +89,15 @@ Result<std::optional<Message>> FrameReader::next() {
   }
   if (is_packed) return gunzip(std::move(message));
   return message;
+}
+
+std::optional<Message> FrameReader::next_part() {
+  if (kept_bytes() == 0) return std::nullopt;
+  Message part{.bytes = buffer_.substr(at_, missing_)};
+  buffer_.erase(0, std::exchange(at_, 0) + part.bytes.size());
+  missing_ -= part.bytes.size();
+  part.continues = missing_ > 0;
+  return part;
 }
 
 std::string frame_head(size_t bytes) {

@@ -20,6 +20,7 @@ struct Message {
   std::string bytes;
   // It was longer than kMessageBytesMax: these are only its first kCutBytes.
   bool is_cut = false;
+  bool continues = false;  // the next Message has more of its bytes
 };
 
 // Stops at kMessageBytesMax, and then returns a message that is cut.
@@ -29,6 +30,10 @@ class FrameReader {
  public:
   static constexpr size_t kCutBytes = 64;
 
+  FrameReader() = default;
+  // An uncompressed message beyond kMessageBytesMax comes in parts, if it has at most so many bytes.
+  explicit FrameReader(size_t long_bytes_max) : long_bytes_max_(long_bytes_max) {}
+
   void add(ByteView bytes);
   // Nothing: it needs more bytes. It unpacks gzip. After an error, what follows is not read.
   Result<std::optional<Message>> next();
@@ -36,6 +41,10 @@ class FrameReader {
   size_t kept_bytes() const { return buffer_.size() - at_; }
 
  private:
+  std::optional<Message> next_part();
+
+  size_t long_bytes_max_ = 0;
+  size_t missing_ = 0;  // of a message that comes in parts
   std::string buffer_;
   size_t at_ = 0;
   size_t to_skip_ = 0;  // of a message that was cut
@@ -43,6 +52,7 @@ class FrameReader {
 
 // Before a message: not compressed, and its length.
 std::string frame_head(size_t bytes);
+size_t length_in_head(std::string_view head);
 // Removes the first message from a trusted server's uncompressed response. Nothing: it is not whole yet.
 std::optional<std::string> take_message(std::string& body);
 
