@@ -1,5 +1,6 @@
 // Validates a request without reading the keyspace.
 #include <algorithm>
+#include <ranges>
 #include <set>
 
 #include "kahuna/keyspace/messages.h"
@@ -14,7 +15,7 @@ bool has_writes(const Step& step) {
 }
 
 struct Extent {
-  size_t steps = 0, bytes = 0;
+  size_t steps_max, steps = 0, bytes = 0;
 };
 
 Refusal check_plain(const Step& step) {
@@ -33,7 +34,7 @@ Refusal check_plain(const Step& step) {
 Refusal check_step(const Step& step, size_t room, size_t depth, Extent& extent) {
   extent.steps += 1 + step.compares.size();
   extent.bytes += step.keys.key.size() + step.keys.end.size() + step.value.size();
-  if (extent.steps > kStepsMax || depth > kDepthMax) return Refusal::kTooManySteps;
+  if (extent.steps > extent.steps_max || depth > kDepthMax) return Refusal::kTooManySteps;
   if (step.what != Step::What::kTxn) return check_plain(step);
   const size_t longest = std::max({step.compares.size(), step.then.size(), step.otherwise.size()});
   if (longest > room) return Refusal::kTooManySteps;
@@ -53,20 +54,22 @@ Refusal check_step(const Step& step, size_t room, size_t depth, Extent& extent) 
 }
 
 struct Footprint {
-  std::set<std::string_view> puts;
+  std::vector<std::string_view> puts;
   std::vector<const Keys*> ranges;  // that are put or deleted
-
-  bool is_put_in(const Footprint& other) const {
-    return std::ranges::any_of(other.ranges, [this](const Keys* keys) {
-      const auto first = puts.lower_bound(keys->key);
-      return first != puts.end() && keys->contains(*first);
-    });
-  }
-  void add(Footprint& other) {
-    puts.merge(other.puts);
-    ranges.insert(ranges.end(), other.ranges.begin(), other.ranges.end());
-  }
 };
+
+// Whether a step changes a key that an earlier one has put.
+bool changes_earlier_put(const auto& footprints) {
+  std::set<std::string_view> puts;
+  for (const Footprint& each : footprints) {
+    for (const Keys* keys : each.ranges)
+      if (const auto first = puts.lower_bound(keys->key);
+          first != puts.end() && keys->contains(*first))
+        return true;
+    puts.insert(each.puts.begin(), each.puts.end());
+  }
+  return false;
+}
 
 // None: some path through the step puts a key and changes it a second time.
 std::optional<Footprint> footprint_of(const Step& step) {
@@ -74,13 +77,16 @@ std::optional<Footprint> footprint_of(const Step& step) {
   if (step.what == Step::What::kDelete) return Footprint{{}, {&step.keys}};
   Footprint either;
   for (const auto* branch : {&step.then, &step.otherwise}) {
-    Footprint earlier;
+    std::vector<Footprint> steps;
     for (const Step& inner : *branch) {
       auto next = footprint_of(inner);
-      if (!next || next->is_put_in(earlier) || earlier.is_put_in(*next)) return std::nullopt;
-      earlier.add(*next);
+      if (!next) return std::nullopt;
+      either.puts.insert(either.puts.end(), next->puts.begin(), next->puts.end());
+      either.ranges.insert(either.ranges.end(), next->ranges.begin(), next->ranges.end());
+      if (branch->size() > 1) steps.push_back(*std::move(next));
     }
-    either.add(earlier);
+    if (changes_earlier_put(steps) || changes_earlier_put(std::views::reverse(steps)))
+      return std::nullopt;
   }
   return either;
 }
@@ -112,7 +118,7 @@ uint8_t kind_of(const Request& request) {
                                                                                        : kReadKind;
 }
 
-Refusal check(const Request& request) {
+Refusal check(const Request& request, SemanticLevel level) {
   using enum Request::What;
   if (request.what > kLoad || (request.what != kGrant && request.seconds < 0))
     return Refusal::kMalformed;
@@ -127,8 +133,10 @@ Refusal check(const Request& request) {
     return Refusal::kMalformed;
   if (request.what == kLoad) return check_load(request);
   if (request.what != kStep) return Refusal::kNone;
-  Extent extent;
-  if (const Refusal refusal = check_step(request.step, kBranchStepsMax, 0, extent);
+  const bool takes_many = level >= kLargeTransactionsLevel;
+  Extent extent{takes_many ? 1 + kTxnStepsMax : kStepsMax};
+  if (const Refusal refusal =
+          check_step(request.step, takes_many ? kTxnStepsMax : kBranchStepsMax, 0, extent);
       refusal != Refusal::kNone)
     return refusal;
   if (extent.bytes > kRequestBytesMax) return Refusal::kTooLarge;

@@ -19,7 +19,7 @@ struct StepLimits {
 inline constexpr StepLimits kFormerStepLimits{65'536, kChangesMax, SIZE_MAX};
 inline constexpr StepLimits kStepLimits{size_t{1} << 22, size_t{1} << 18, size_t{1} << 26};
 // Each step of a transaction may leave one shared place unfilled.
-static_assert(kChangesMax + kStepLimits.changes / kSharersMax + kStepsMax < 1 << 16);
+static_assert(kChangesMax + kStepLimits.changes / kSharersMax + kTxnStepsMax < 1 << 16);
 
 class Evaluation {
  public:

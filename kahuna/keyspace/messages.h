@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "runtime/ids.h"
+#include "runtime/levels.h"
 #include "schemas/kinds_generated.h"
 
 namespace kahuna::keyspace {
@@ -21,8 +22,10 @@ inline constexpr uint8_t kWriteKind = uint8_t(wire::RequestKind::KeyspaceWrite),
 
 // Past these limits a request is refused with kTooLarge or kTooManySteps.
 inline constexpr size_t kNameBytesMax = 64, kKeyBytesMax = 8 << 10;
-inline constexpr size_t kRequestBytesMax = 3 << 19;  // of keys and values
-inline constexpr size_t kBranchStepsMax = 128, kStepsMax = 4096, kDepthMax = 32;
+inline constexpr size_t kRequestBytesMax = 3 << 19;             // of keys and values
+inline constexpr size_t kTxnStepsMax = 16'384, kDepthMax = 32;  // comparisons count as steps
+// Below kLargeTransactionsLevel: the longest list of a transaction, and all its steps.
+inline constexpr size_t kBranchStepsMax = 128, kStepsMax = 4096;
 // Keys that one revision deletes for a lease, and that it changes below level 6 (evaluation.h).
 inline constexpr size_t kChangesMax = 16'384;
 inline constexpr size_t kRenewalsMax = 1024;
@@ -178,11 +181,12 @@ struct Reply {
   std::string cursor;  // pages.h
   // For events refused as compacted: the revision at which the last restore continued; 0: none.
   int64_t restored = 0;
+  bool omits_pairs = false;  // pages.h; no leader sends it
 };
 
 uint8_t kind_of(const Request& request);
 // Validates the request without reading the keyspace. kNone: it is valid.
-Refusal check(const Request& request);
+Refusal check(const Request& request, SemanticLevel level = kCurrentSemanticLevel);
 
 std::string encode(const Request& request);
 std::string encode(const Reply& reply);

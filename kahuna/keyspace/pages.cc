@@ -35,7 +35,10 @@ void conclude(const Selection& selection, StepReply& reply) {
     for (Pair& pair : reply.pairs) pair.value.clear();
 }
 
-Pages::Pages(Request request) : request_(std::move(request)), selection_(request_.step.selection) {}
+Pages::Pages(Request request, size_t pairs_bytes_max)
+    : request_(std::move(request)),
+      selection_(request_.step.selection),
+      pairs_bytes_max_(pairs_bytes_max) {}
 
 void Pages::restart() {
   whole_.reset();
@@ -72,6 +75,7 @@ std::optional<Reply> Pages::add(Reply page) {
   if (whole->refusal != Refusal::kNone || whole->status.id != deletion_->status.id)
     return Reply{Refusal::kReplyLost, whole->status};
   deletion_->step.pairs = std::move(whole->step.pairs);
+  deletion_->omits_pairs = whole->omits_pairs;
   return std::move(deletion_);
 }
 
@@ -100,6 +104,8 @@ std::optional<Reply> Pages::add_to_read(Reply page) {
   if (page.refusal != Refusal::kNone) return page;
   if (request_.what == Request::What::kLeaseKeys && selection_.limit > 0) return page;
   join(std::move(page));
+  if (is_range && pairs_bytes_max_ > 0 && bytes_ > std::min(pairs_bytes_max_, kJoinedBytesMax))
+    return Reply{.status = whole_->status, .omits_pairs = true};
   if (bytes_ > kJoinedBytesMax) return Reply{Refusal::kTooLarge, whole_->status};
   if (!is_range) return request_.cursor.empty() ? std::move(whole_) : std::nullopt;
   if (request_.cursor.empty()) {

@@ -17,7 +17,9 @@ inline constexpr size_t kJoinedBytesMax = size_t{1} << 30;
 
 class Pages {
  public:
-  explicit Pages(Request request);
+  // A range or deletion with more than `pairs_bytes_max` ends early with Reply::omits_pairs. The
+  // caller then reads the pairs at the reply's revision, or before the deletion. 0: no such limit.
+  explicit Pages(Request request, size_t pairs_bytes_max = 0);
   // The request for the next page.
   const Request& request() const { return request_; }
   // Takes the reply to request(). Returns the whole reply with the last page.
@@ -36,7 +38,7 @@ class Pages {
   bool reads_previous_later_ = false;
   std::optional<Reply> deletion_;  // waits for its previous pairs
   std::optional<Reply> whole_;
-  size_t bytes_ = 0;
+  size_t bytes_ = 0, pairs_bytes_max_;
 };
 
 // Below, at or above 0, as `a` is in that field to `b`.

@@ -102,7 +102,7 @@ class Statements(Case):
     def test_13_a_wrong_transaction_writes_nothing(self):
         self.assertIn("duplicate key", self.txn(then="put a 1\nput a 2", fails=True))
         self.assertIn("duplicate key", self.txn(then="put b 1", otherwise="put a 1\nput a 2", fails=True))
-        self.assertIn("too many operations", self.txn(then="\n".join(f"put k{i} 1" for i in range(129)), fails=True))
+        self.assertIn("too many operations", self.txn(then="\n".join(f"put k{i} 1" for i in range(16_385)), fails=True))
         self.assertEqual((self.k.revision(), self.k.pairs()), (1, []))
 
     def test_14_compares_come_first_and_ranges_in_their_turn(self):

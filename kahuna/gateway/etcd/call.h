@@ -20,14 +20,14 @@ class Call : public std::enable_shared_from_this<Call> {
   // Runs `then(call, reply)` if the keyspace serves the request, and fails the call otherwise.
   // When the keyspace "default" is missing, it is created and the method runs again.
   template <std::invocable<Call&, Reply&> Then>
-  void submit(Request operation, Then then) {
+  void submit(Request operation, Then then, size_t pairs_bytes_max = 0) {
     if (space->may_be_full() && adds_data(operation)) return refuse_if_full();
     context.keyspaces.send(
         space->name, std::move(operation),
         [self = shared_from_this(), then = std::move(then)](Result<Reply> reply) mutable {
           if (self->accepts(reply)) then(*self, *reply);
         },
-        node::Keyspaces::kTimeout, charge_for_replies());
+        node::Keyspaces::kTimeout, charge_for_replies(), {.pairs_bytes_max = pairs_bytes_max});
   }
   // Likewise, and answers with the header alone.
   void submit(Request operation);
@@ -50,6 +50,13 @@ class Call : public std::enable_shared_from_this<Call> {
   void send(std::string_view message) {
     counted->sent_bytes += message.size();
     responder_->send(message);
+  }
+  // A part of one long message, in whole fields. The first part has the frame's head and all single
+  // fields; each later one has items of the message's only list.
+  void send_part(std::string_view part) {
+    counted->sent_bytes += part.size();
+    responder_->open();
+    responder_->response().send(part);
   }
   void finish();
   // See http::Response.

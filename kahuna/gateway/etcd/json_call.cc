@@ -46,12 +46,20 @@ class JsonResponse final : public http::Response {
   // The status waits for the first message or error.
   void begin(int, http::Headers) override {}
   void send(std::string_view frame) override {
-    const std::string json = json_of(frame.substr(grpc::frame_head(0).size()), method_.reply);
+    if (missing_bytes_ > 0) return send_items(frame);
+    const std::string_view message = frame.substr(grpc::frame_head(0).size());
+    const std::string json = json_of(message, method_.reply);
+    missing_bytes_ = grpc::length_in_head(frame) - message.size();
+    if (missing_bytes_ > 0) {
+      begin_stream(200);
+      return response_->send(std::string_view(json).substr(0, json.size() - 1));
+    }
     if (method_.span != Span::kStream) return respond_json(*response_, 200, json);
     begin_stream(200);
     response_->send("{\"result\":" + json + "}\n");
   }
   void end(http::Headers trailers) override {
+    if (missing_bytes_ > 0) return response_->abort();
     const auto code = Code(std::stoi(trailers.front().value));
     const std::string text =
         http::decoded(trailers.back().value, /*plus_is_blank=*/false).value_or("");
@@ -77,6 +85,15 @@ class JsonResponse final : public http::Response {
   void set_open_ended() override { response_->set_open_ended(); }
 
  private:
+  // Continues the list of a message that comes in parts (Call::send_part).
+  void send_items(std::string_view part) {
+    std::string json = json_of(part, method_.reply);  // {"kvs":[…]}
+    json.replace(0, std::exchange(has_items_, true) ? json.find('[') + 1 : 1, ",");
+    missing_bytes_ -= part.size();
+    if (missing_bytes_ > 0) json.resize(json.size() - 2);
+    response_->send(json);
+    if (missing_bytes_ == 0) response_->end();
+  }
   void begin_stream(int status) {
     if (!std::exchange(has_begun_, true))
       response_->begin(status, {{"content-type", "application/json"}});
@@ -85,7 +102,8 @@ class JsonResponse final : public http::Response {
   const Method& method_;
   const std::shared_ptr<http::Response> response_;
   Timer keep_alive_;
-  bool has_begun_ = false;
+  bool has_begun_ = false, has_items_ = false;
+  size_t missing_bytes_ = 0;  // of a message that comes in parts
 };
 
 class JsonRequest final : public http::Exchange {

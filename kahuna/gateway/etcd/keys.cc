@@ -1,5 +1,6 @@
 // The service KV.
 #include "kahuna/gateway/etcd/lease_rights.h"
+#include "kahuna/gateway/etcd/long_range.h"
 #include "kahuna/gateway/etcd/methods.h"
 #include "schemas/protobuf_generated.h"
 
@@ -15,6 +16,7 @@ std::optional<Request> allowed_step(Call& call, Step::What what) {
 }
 
 void send_step_reply(Call& call, const Outline& outline, Reply& reply) {
+  if (reply.omits_pairs) return send_long_range(call, outline.what, reply);
   std::string message = call.space->header(reply.status.revision);
   add_step_reply(message, outline, std::exchange(reply.step, {}));
   call.send(message);
@@ -23,9 +25,12 @@ void send_step_reply(Call& call, const Outline& outline, Reply& reply) {
 
 void run_step(Call& call, Request operation) {
   Outline outline(operation.step);
-  call.submit(std::move(operation), [outline = std::move(outline)](Call& self, Reply& reply) {
-    send_step_reply(self, outline, reply);
-  });
+  call.submit(
+      std::move(operation),
+      [outline = std::move(outline)](Call& self, Reply& reply) {
+        send_step_reply(self, outline, reply);
+      },
+      joined_bytes_max(call));
 }
 
 void read_serializable(Call& call) {
@@ -37,7 +42,8 @@ void read_serializable(Call& call) {
     is_served(reply) ? send_step_reply(*self, Outline(operation->step), *reply)
                      : self->fail(failure_of(reply));
   };
-  call.space->read_serializable(*operation, std::move(on_reply), call.charge());
+  call.space->read_serializable(*operation, std::move(on_reply), call.charge(),
+                                joined_bytes_max(call));
 }
 
 void take_step(Call& call, Step::What what) {
@@ -83,11 +89,15 @@ void range(Call& call) {
 
 void stream_range(Call& call) {
   if (std::optional<Request> operation = allowed_step(call, Step::What::kRange))
-    call.submit(*std::move(operation), [](Call& self, Reply& reply) {
-      MemoryCharge pairs(self.charge()->account());
-      std::swap(pairs, *self.charge());  // the first chunk would empty the call's charge
-      send_chunks(self, std::move(reply), 0, std::move(pairs));
-    });
+    call.submit(
+        *std::move(operation),
+        [](Call& self, Reply& reply) {
+          if (reply.omits_pairs) return send_long_range(self, Step::What::kRange, reply);
+          MemoryCharge pairs(self.charge()->account());
+          std::swap(pairs, *self.charge());  // the first chunk would empty the call's charge
+          send_chunks(self, std::move(reply), 0, std::move(pairs));
+        },
+        joined_bytes_max(call));
 }
 
 void put(Call& call) {

@@ -28,14 +28,17 @@ void Space::read_page(Request range, bool is_local, Done done) {
                           {.is_local = is_local, .is_one_page = true});
 }
 
-void Space::read_serializable(Request range, Done done, std::shared_ptr<MemoryCharge> charge) {
-  auto read_locally = [this, range, charge](Done then) {
-    auto on_local = [this, range, charge, then = std::move(then)](Result<Reply> reply) mutable {
+void Space::read_serializable(Request range, Done done, std::shared_ptr<MemoryCharge> charge,
+                              size_t pairs_bytes_max) {
+  auto read_locally = [this, range, charge, pairs_bytes_max](Done then) {
+    auto on_local = [this, range, charge, pairs_bytes_max,
+                     then = std::move(then)](Result<Reply> reply) mutable {
       if (is_served(reply)) return then(std::move(reply));
-      context_.keyspaces.send(name, range, std::move(then), kRequestTimeout, charge);
+      context_.keyspaces.send(name, range, std::move(then), kRequestTimeout, charge,
+                              {.pairs_bytes_max = pairs_bytes_max});
     };
     context_.keyspaces.send(name, range, std::move(on_local), kLocalTimeout, charge,
-                            {.is_local = true, .is_one_page = false});
+                            {.is_local = true, .pairs_bytes_max = pairs_bytes_max});
   };
   if (silent_since_ || !context_.service.leader_of(partition()))
     return read_locally(std::move(done));
@@ -45,7 +48,7 @@ void Space::read_serializable(Request range, Done done, std::shared_ptr<MemoryCh
     read_locally(std::move(done));
   };
   context_.keyspaces.send(name, std::move(range), std::move(on_reply), kShortTimeout,
-                          std::move(charge));
+                          std::move(charge), {.pairs_bytes_max = pairs_bytes_max});
 }
 
 uint64_t Space::quota() const {

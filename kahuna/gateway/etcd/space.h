@@ -27,7 +27,8 @@ class Space {
   // One page of a range. `is_local`: from this node's replica, which need not exist.
   void read_page(Request range, bool is_local, Done done);
   // From the leader if it answers at once, and else from this node's replica.
-  void read_serializable(Request range, Done done, std::shared_ptr<MemoryCharge> charge);
+  void read_serializable(Request range, Done done, std::shared_ptr<MemoryCharge> charge,
+                         size_t pairs_bytes_max = 0);
   // Reads the status. The keyspace "default" is created if it is missing.
   void read_status(Done done, Duration timeout = kRequestTimeout);
   // Likewise, with one request at the end of the turn.

@@ -16,9 +16,10 @@ void Keyspaces::send(std::string_view name, keyspace::Request operation, Done do
     operation.leases[0] = int64_t(random_.next() >> 1 | uint64_t{1} << 62);
   if (const auto refusal = keyspace::check(operation); refusal != keyspace::Refusal::kNone)
     return done(keyspace::Reply{refusal});
-  read_page(std::make_unique<Pending>(std::string(keyspace::kNamePrefix).append(name),
-                                      keyspace::Pages(std::move(operation)), std::move(done),
-                                      timeout, std::move(charge), reading));
+  read_page(
+      std::make_unique<Pending>(std::string(keyspace::kNamePrefix).append(name),
+                                keyspace::Pages(std::move(operation), reading.pairs_bytes_max),
+                                std::move(done), timeout, std::move(charge), reading));
 }
 
 void Keyspaces::read_page(std::unique_ptr<Pending> pending) {

@@ -19,8 +19,9 @@ class Keyspaces {
   using Done = Callback<void(Result<keyspace::Reply>)>;
 
   struct Reading {
-    bool is_local;     // as in Request
-    bool is_one_page;  // the caller continues with the reply's cursor
+    bool is_local;           // as in Request
+    bool is_one_page;        // the caller continues with the reply's cursor
+    size_t pairs_bytes_max;  // as in keyspace::Pages
   };
 
   // A node has one at most. Both outlive it.
@@ -30,7 +31,7 @@ class Keyspaces {
   // are added to `charge`.
   void send(std::string_view name, keyspace::Request operation, Done done,
             Duration timeout = kTimeout, std::shared_ptr<MemoryCharge> charge = nullptr,
-            Reading reading = {false, false});
+            Reading reading = {false, false, 0});
 
  private:
   struct Pending {

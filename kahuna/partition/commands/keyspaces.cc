@@ -116,10 +116,11 @@ class ChangingRecords final : public PlacedRecords<keyspace::MutableRecords> {
   Change& change_;
 };
 
-keyspace::Refusal refusal_of(const std::optional<keyspace::Request>& request, CommandKind kind) {
+keyspace::Refusal refusal_of(const std::optional<keyspace::Request>& request, CommandKind kind,
+                             SemanticLevel level = kCurrentSemanticLevel) {
   if (!request || CommandKind(keyspace::kind_of(*request)) != kind)
     return keyspace::Refusal::kMalformed;
-  return keyspace::check(*request);
+  return keyspace::check(*request, level);
 }
 
 }  // namespace
@@ -133,7 +134,7 @@ Result<> validate_keyspace(const CommandView& command) {
 
 Result<Reply> apply_keyspace(const CommandView& command, Change& change) {
   auto request = keyspace::decode_request(command.body);
-  keyspace::Reply reply{refusal_of(request, command.kind)};
+  keyspace::Reply reply{refusal_of(request, command.kind, change.level())};
   if (request && request->what == keyspace::Request::What::kLoad && change.level() < kLoadLevel)
     reply.refusal = keyspace::Refusal::kMalformed;
   if (reply.refusal != keyspace::Refusal::kNone) return Reply{.body = keyspace::encode(reply)};

@@ -84,7 +84,7 @@ class StepDecoder {
                then = fields.all(etcdpb::Txn::kSuccess),
                otherwise = fields.all(etcdpb::Txn::kFailure);
     steps_ += compares.size() + then.size() + otherwise.size();
-    if (steps_ > keyspace::kStepsMax || depth > keyspace::kDepthMax)
+    if (steps_ > keyspace::kTxnStepsMax || depth > keyspace::kDepthMax)
       return refused(Refusal::kTooManySteps);
     for (const std::string_view each : compares)
       if (!read_compare(Fields(each), step.compares.emplace_back()))
