@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "kahuna/access/users.h"
 #include "kahuna/client/client.h"
@@ -21,6 +22,10 @@ class ConflictRetries {
         deadline_(host_.clock->now() + std::min(timeout, kTimeoutMax)) {}
 
   Duration left() const { return deadline_ - host_.clock->now(); }
+  // Adds the time of a large transaction. Only the longest one counts.
+  void extend(Duration extra) {
+    if (extra > extra_) deadline_ = deadline_ + (extra - std::exchange(extra_, extra));
+  }
   // nullopt: the deadline has passed.
   std::optional<Time> next() {
     const auto half = static_cast<uint64_t>(backoff_.next().nanos() / 2);
@@ -40,7 +45,8 @@ class ConflictRetries {
  private:
   Host& host_;
   RandomStream random_;
-  const Time deadline_;
+  Time deadline_;
+  Duration extra_;
   Backoff backoff_{Duration::millis(1), Duration::millis(100)};
 };
 

@@ -14,7 +14,8 @@ namespace {
 
 constexpr uint8_t kScript = uint8_t(wire::RequestKind::Script);
 
-std::string body_of(const Script& script, bool with_text, bool only_compiles) {
+std::string body_of(const Script& script, bool with_text, bool only_compiles,
+                    uint32_t extra_ms = 0) {
   return make_body([&](auto& builder) {
     std::vector<flatbuffers::Offset<scripts::Parameter>> parameters;
     for (const auto& [name, value] : script.parameters) {
@@ -23,7 +24,8 @@ std::string body_of(const Script& script, bool with_text, bool only_compiles) {
     }
     const auto text = with_text ? bytes_in(builder, script.text) : 0;
     const auto hash = bytes_in(builder, script.hash);
-    return scripts::CreateRun(builder, text, hash, builder.CreateVector(parameters), only_compiles);
+    return scripts::CreateRun(builder, text, hash, builder.CreateVector(parameters), only_compiles,
+                              /*no_wait=*/false, /*may_extend=*/true, extra_ms);
   });
 }
 
@@ -53,6 +55,7 @@ struct Running : std::enable_shared_from_this<Running> {
   ConflictRetries retries;
   std::string key;  // selects the node to call
   Timestamp age;
+  uint32_t extra_ms = 0;
   bool with_text;
 
   Running(Host& h, Client& c, Script s, Callback<void(Result<ScriptOutcome>)> d)
@@ -72,7 +75,7 @@ struct Running : std::enable_shared_from_this<Running> {
     Request request{.kind = kScript,
                     .writes = true,
                     .key = key,
-                    .body = body_of(script, with_text, /*only_compiles=*/false),
+                    .body = body_of(script, with_text, /*only_compiles=*/false, extra_ms),
                     .timeout = Duration::millis(1),
                     .waits = left,  // it may compute or sleep: all of its time counts as waiting
                     .age = age};
@@ -91,6 +94,11 @@ struct Running : std::enable_shared_from_this<Running> {
     }
     const auto ran = Body<scripts::Ran>::read(reply->body);
     if (!ran) return done(fail(ErrorCode::kVersion, "the server's answer is malformed"));
+    if ((*ran)->needs_ms() > extra_ms) {
+      extra_ms = (*ran)->needs_ms();
+      retries.extend(Duration::millis(extra_ms));
+      return begin();
+    }
     if (!(*ran)->conflict() || !script.again) return done(outcome_of(**ran, *reply));
     const auto next = retries.next();
     if (!next) return done(outcome_of(**ran, *reply));

@@ -16,7 +16,7 @@
 
 namespace kahuna::script {
 
-inline constexpr size_t kMemoryMax = size_t{32} << 20;
+inline constexpr size_t kMemoryMax = size_t{256} << 20;
 inline constexpr size_t kCallsMax = 200;  // of nested calls
 inline constexpr int64_t kSleepMsMax = 300'000;
 inline constexpr uint64_t kStepsBetweenPauses = 2'000;
@@ -54,7 +54,8 @@ struct Item {
 struct Outcome {
   Kind kind = Kind::kGet;
   std::vector<Item> items;
-  std::string reason;  // of a failure
+  std::string reason;     // of a failure
+  uint32_t needs_ms = 0;  // as in schemas/scripts.fbs
 };
 
 class Commands {

@@ -54,6 +54,7 @@ Result<Settings> settings_of(const Program& program, const std::vector<Parameter
     } else if (option.name == "timeout") {
       ASSIGN_OR_RETURN(const int64_t timeout, milliseconds(option, value));
       if (timeout > 0) settings.timeout_ms = std::min(timeout, kTimeoutMsMax);
+      settings.has_own_timeout |= timeout > 0;
     } else if (option.name == "admissionWait") {
       RETURN_IF_ERROR(milliseconds(option, value));
     } else if (option.name == "snapshot") {

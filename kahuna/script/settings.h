@@ -12,6 +12,7 @@ inline constexpr int64_t kTimeoutMsMax = 300'000;
 
 struct Settings {
   int64_t timeout_ms = 5'000;
+  bool has_own_timeout = false;
   bool locks = false;         // locking=pessimistic
   bool auto_commit = true;    // uncommitted writes are committed at the end
   bool only_durable = false;  // decisionDurability=durable: no ephemeral key may be written

@@ -271,6 +271,10 @@ Result<Outcome> Workspace::add(const Command& command, const std::string& key,
 
 Result<Outcome> Workspace::remove(const Command& command, const std::string& key) {
   const Name name{command.ephemeral, key};
+  if (command.computed_key != 0 && !command.ephemeral && !entries_.contains(name)) {
+    const auto listed = std::ranges::lower_bound(listed_, key, {}, &Store::Listed::key);
+    if (listed != listed_.end() && listed->key == key) entry_of(name).before = listed->seen;
+  }
   ASSIGN_OR_RETURN(const View seen, look(name));
   if (!seen.exists) return outcome_of(Kind::kDoesNotExist, key, seen.revision);
   Entry& entry = entry_of(name);
@@ -298,13 +302,17 @@ Result<Outcome> Workspace::list(const Command& command, const std::string& key,
   past.only_keys = command.names_only;
   const bool is_bucket = command.what == Command::What::kBucket;
   memory_.give(std::exchange(bytes_listed_, 0));
+  listed_ = std::vector<Store::Listed>();
   const size_t left = memory_.bytes_max() - std::min(memory_.used(), memory_.bytes_max());
   auto found = is_bucket ? store_.bucket(command.ephemeral, key, past, left)
                          : store_.prefix(command.ephemeral, key, past, left);
   if (!found) return fail(std::move(found.error()));
   std::map<std::string, Item> all;
-  for (const Store::Listed& each : *found)
-    all.emplace(each.key, item_of(each.key, view_of(each.seen), true));
+  for (Store::Listed& each : *found) {
+    all.emplace_hint(all.end(), each.key, item_of(each.key, view_of(each.seen), true));
+    std::string().swap(each.seen.value);
+    RETURN_IF_ERROR(pace(all.size()));
+  }
   const std::string begin = is_bucket ? key + "/" : key;
   const auto is_listed = [&](const Name& name) {
     return name.first == command.ephemeral && name.second.starts_with(begin);
@@ -325,26 +333,47 @@ Result<Outcome> Workspace::list(const Command& command, const std::string& key,
     bytes_listed_ += sizeof(Item) + name.size() + item.value->size();
     outcome.items.push_back(std::move(item));
   }
+  if (is_bucket && !command.ephemeral && past.as_of_ms == 0 && !past.revision)
+    listed_ = *std::move(found);
+  for (const Store::Listed& each : listed_) bytes_listed_ += sizeof each + each.key.size();
   memory_.take(bytes_listed_);
   return outcome;
 }
 
+Result<> Workspace::pace(size_t done) {
+  constexpr int64_t kKeysBetweenPauses = 512;
+  return done % kKeysBetweenPauses == 0 ? store_.pause(Duration::micros(kKeysBetweenPauses))
+                                        : Result<>();
+}
+
+void Workspace::add_write(const Name& name, Entry entry, std::vector<Write>& writes) {
+  // The script created the key and deleted it again.
+  if (!entry.exists && entry.before && !entry.before->exists) return;
+  Write write{.ephemeral = name.first, .key = name.second};
+  write.what = !entry.exists  ? Write::What::kDelete
+               : !entry.value ? Write::What::kExtend
+               : entry.ttl_ms ? Write::What::kPut
+                              : Write::What::kReplace;
+  write.value = std::move(entry.value).value_or("");
+  write.ttl_ms = entry.ttl_ms.value_or(0);
+  write.keeps_lease = write.what == Write::What::kPut && !entry.leaves_lease && !write.ephemeral;
+  writes.push_back(std::move(write));
+}
+
+Result<std::vector<Workspace::Write>> Workspace::take_writes() {
+  std::vector<Write> writes;
+  for (size_t done = 1; !entries_.empty(); ++done) {
+    auto first = entries_.extract(entries_.begin());
+    if (first.mapped().written) add_write(first.key(), std::move(first.mapped()), writes);
+    RETURN_IF_ERROR(pace(done));
+  }
+  return writes;
+}
+
 std::vector<Workspace::Write> Workspace::writes() const {
   std::vector<Write> writes;
-  for (const auto& [name, entry] : entries_) {
-    if (!entry.written) continue;
-    // The script created the key and deleted it again.
-    if (!entry.exists && entry.before && !entry.before->exists) continue;
-    Write write{.ephemeral = name.first, .key = name.second};
-    write.what = !entry.exists  ? Write::What::kDelete
-                 : !entry.value ? Write::What::kExtend
-                 : entry.ttl_ms ? Write::What::kPut
-                                : Write::What::kReplace;
-    write.value = entry.value.value_or("");
-    write.ttl_ms = entry.ttl_ms.value_or(0);
-    write.keeps_lease = write.what == Write::What::kPut && !entry.leaves_lease && !write.ephemeral;
-    writes.push_back(std::move(write));
-  }
+  for (const auto& [name, entry] : entries_)
+    if (entry.written) add_write(name, entry, writes);
   return writes;
 }
 

@@ -84,6 +84,11 @@ class Workspace final : public Commands {
   };
   // By key.
   std::vector<Write> writes() const;
+  // The same with pauses. It empties the workspace.
+  Result<std::vector<Write>> take_writes();
+  // Of the single keys that the script has read or written.
+  size_t keys() const { return entries_.size(); }
+  size_t bytes() const { return bytes_held_; }
   // Fills in the revision of a key that the last command set without reading it.
   Result<> complete(Outcome& outcome);
 
@@ -108,6 +113,10 @@ class Workspace final : public Commands {
   };
   static View view_of(const Store::Seen& seen);
   static Item item_of(const std::string& key, const View& seen, bool with_value);
+
+  static void add_write(const Name& name, Entry entry, std::vector<Write>& writes);
+  // Pauses now and then in a loop over many keys.
+  Result<> pace(size_t done);
 
   Entry& entry_of(const Name& name);
   Result<Store::Seen*> before(const Name& name);
@@ -143,6 +152,8 @@ class Workspace final : public Commands {
   size_t bytes_held_ = 0, bytes_listed_ = 0;  // the latter by the last list
   std::map<Name, Entry> entries_;
   Name last_set_;
+  // The last list of current persistent keys, without their values. Their deletion needs no read.
+  std::vector<Store::Listed> listed_;
 };
 
 // The text that is stored for a value. Errors: it is a list, or too large.

@@ -53,7 +53,7 @@ TEST(ScriptLimits, CountWorkInsideOfSteps) {
       {"let a = 1..100000 while true do let a = append(a, 1) end",
        "An array has at most 100000 items at line 1"},
       {kLong + "let a = [] for i in 1..2000 do let a = append(a, s + 'a') end",
-       "The script needs more than 32 MiB of memory at line 1"},
+       "The script needs more than 256 MiB of memory at line 1"},
       {kLong + "let t = s + 'a' let a = [] for i in 1..2000 do let a = append(a, t) end return "
                "contains(a, s + 'b')",
        "'contains' takes too many steps at line 1"},
@@ -74,7 +74,7 @@ TEST(ScriptLimits, PauseBetweenPiecesOfWork) {
 TEST(ScriptLimits, BoundMemory) {
   expect({
       {kLong + "let a = [] while true do let a = append(a, s + 'x') end",
-       "The script needs more than 32 MiB of memory at line 1"},
+       "The script needs more than 256 MiB of memory at line 1"},
       {"let s = 'x' while true do let s = s + s end", "A text has at most 4 MiB at line 1"},
       {"let s = 'x' while true do let s = concat(s, s) end", "A text has at most 4 MiB at line 1"},
       {kLong + "return length(replace(s, 'x', 'xxxxx'))", "A text has at most 4 MiB at line 1"},

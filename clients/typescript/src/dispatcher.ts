@@ -55,6 +55,7 @@ interface CallOptions {
 /** Growing pauses, which end at a deadline. */
 export class Backoff {
   private readonly deadline: number;
+  private extraMs = 0;
   private pauseMs = PAUSE_MS_MIN;
 
   constructor(
@@ -65,7 +66,12 @@ export class Backoff {
   }
 
   get leftMs(): number {
-    return this.deadline - this.runtime.now();
+    return this.deadline + this.extraMs - this.runtime.now();
+  }
+
+  /** Adds the time of a large transaction. Only the longest one counts. */
+  extend(extraMs: number): void {
+    this.extraMs = Math.max(this.extraMs, extraMs);
   }
 
   pause(): Promise<unknown> {

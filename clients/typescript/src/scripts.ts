@@ -1,5 +1,5 @@
 // Scripts, which a node runs as one transaction.
-import { attempts, Dispatcher } from './dispatcher';
+import { Backoff, Dispatcher } from './dispatcher';
 import { Conflict, InvalidRequest, ScriptError } from './errors';
 import { Kind } from './protocol';
 import { Ran, Run } from './schema';
@@ -52,16 +52,21 @@ export async function runScript(
     value: parameterBytes(name, value),
   }));
   const source = typeof text === 'string' ? text.replace(/^\ufeff/, '') : text;
-  const body = Run.encode({ text: toBytes(source), parameters });
+  const run = { text: toBytes(source), parameters, mayExtend: true, extraMs: 0 };
+  const backoff = new Backoff(dispatcher.runtime, timeoutMs);
   let ran: Ran | undefined;
   let warning = '';
-  for await (const waitsMs of attempts(dispatcher.runtime, timeoutMs)) {
+  for (let waitsMs = timeoutMs; waitsMs > 0; waitsMs = backoff.leftMs) {
+    const body = Run.encode(run);
     const response = await dispatcher.call({ kind: Kind.Script, body, age: ran?.age }, { waitsMs });
     ran = Ran.decode(response.body);
     warning = toText(response.value);
-    if (!ran.conflict) break;
+    if (ran.needsMs > run.extraMs) backoff.extend((run.extraMs = ran.needsMs));
+    else if (ran.conflict) await backoff.pause();
+    else break;
   }
-  if (!ran || ran.conflict || ran.timedOut) throw new Conflict(ran?.reason.toString());
+  if (!ran || ran.conflict || ran.timedOut || ran.needsMs)
+    throw new Conflict(ran?.reason.toString());
   if (FAILURES.includes(ran.kind)) throw new ScriptError(ran.reason.toString());
   const entries = ran.values.map((each) =>
     each.hasValue ? new Entry(toText(each.key), each.value, each.revision) : undefined,

@@ -33,7 +33,8 @@ ScriptReply reply_of(const Cluster& cluster, const scripts::Ran& ran) {
 
 ScriptReply run_script(Cluster& cluster, Suspend s, const Script& script) {
   if (!script.text) return {.type = Type::kInvalidInput, .reason = "the script is missing"};
-  const std::string body = make_body([&](auto& builder) {
+  uint32_t extra_ms = 0;
+  const auto write_body = [&](auto& builder) {
     std::vector<flatbuffers::Offset<scripts::Parameter>> parameters;
     for (const auto& [name, value] : script.parameters) {
       const auto its_name = bytes_in(builder, name), its_value = bytes_in(builder, value);
@@ -43,17 +44,18 @@ ScriptReply run_script(Cluster& cluster, Suspend s, const Script& script) {
     const auto text = builder.CreateVector(reinterpret_cast<const uint8_t*>(script.text->data()),
                                            script.text->size());
     return scripts::CreateRun(builder, text, 0, builder.CreateVector(parameters),
-                              /*only_compiles=*/false, /*no_wait=*/true);
-  });
+                              /*only_compiles=*/false, /*no_wait=*/true, /*may_extend=*/true,
+                              extra_ms);
+  };
   Clock& clock = *cluster.host.clock;
   const Time last = clock.now() + kAgainFor;
   for (Timestamp age;;) {
     node::Request request;
     request.command.kind = node::kScriptRequest;
-    request.command.body = body;
+    request.command.body = make_body(write_body);
     request.age = age;
     request.caller = script.caller;
-    const node::Response response = cluster.call(s, std::move(request));
+    const node::Response response = cluster.call(s, std::move(request), Duration::millis(extra_ms));
     if (const ErrorCode code = response.error.code;
         code == ErrorCode::kDenied || code == ErrorCode::kUnauthenticated)
       return {
@@ -65,6 +67,10 @@ ScriptReply run_script(Cluster& cluster, Suspend s, const Script& script) {
     }
     const auto ran = Body<scripts::Ran>::read(response.body);
     if (!ran) return {.type = Type::kErrored, .reason = "a node's answer is malformed"};
+    if ((*ran)->needs_ms() > extra_ms) {
+      extra_ms = (*ran)->needs_ms();
+      continue;
+    }
     if (!(*ran)->conflict() || clock.now() + kPause > last) return reply_of(cluster, **ran);
     age = Timestamp((*ran)->age());
     s.sleep_until(clock.now() + kPause);

@@ -27,9 +27,9 @@ class Requests {
 
   // A write that has no id gets that of a new operation, so that it runs at most once. Responses
   // are added to the fiber's charge.
-  node::Response call(Suspend s, node::Request request) {
+  node::Response call(Suspend s, node::Request request, Duration extra_time = {}) {
     identify(request);
-    return router.call(s, std::move(request), deadline(), s.charge());
+    return router.call(s, std::move(request), deadline() + extra_time, s.charge());
   }
   // All at once; the responses are in the order of the requests.
   std::vector<node::Response> call_all(Suspend s, std::vector<node::Request> requests,

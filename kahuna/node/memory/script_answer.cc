@@ -26,7 +26,7 @@ std::string write(const ScriptEnd& end, bool forgotten) {
     const auto all_values = values.empty() ? 0 : builder.CreateVector(values);
     return scripts::CreateRan(builder, static_cast<uint8_t>(outcome.kind), reason, all_values, 0,
                               end.conflict, end.age.value(), forgotten,
-                              /*text=*/0, end.timed_out);
+                              /*text=*/0, end.timed_out, outcome.needs_ms);
   });
 }
 

@@ -103,7 +103,7 @@ Result<Outcome> ScriptDirect::carry_out(const script::Command& command, const st
     }
     default: {
       // A read runs as in a transaction that has nothing to commit.
-      script::Memory memory(script::kMemoryMax);
+      script::Memory memory(4 * script::kAnswerBytesMax);
       script::Workspace workspace(store_, memory);
       return workspace.carry_out(command, key, values);
     }

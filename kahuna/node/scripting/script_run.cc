@@ -9,6 +9,7 @@
 #include "kahuna/node/scripting/script_direct.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/indexes/transactions.h"
+#include "kahuna/txn/limits.h"
 #include "runtime/probe.h"
 #include "runtime/timer.h"
 
@@ -20,6 +21,12 @@ using Write = script::Workspace::Write;
 
 Outcome aborted(std::string reason) {
   return {.kind = script::Kind::kAborted, .reason = std::move(reason)};
+}
+
+ScriptEffects needs_more_time(Duration time) {
+  ScriptEffects effects{aborted("Transaction aborted: the script needs more time")};
+  effects.outcome.needs_ms = static_cast<uint32_t>(time.millis());
+  return effects;
 }
 
 // One command on one key runs as a plain request.
@@ -148,16 +155,10 @@ class Run {
 
   Response finish(Outcome outcome, std::vector<Write> writes) {
     // Ephemeral keys beside persistent ones, or in several partitions, are written after the commit.
-    std::vector<Write> behind;
-    size_t written = 0;
-    for (Write& write : writes) {
-      if (write.ephemeral != call_.is_ephemeral) {
-        behind.push_back(std::move(write));
-        continue;
-      }
-      put_write(attempt_, write, runner_.level);
-      ++written;
-    }
+    size_t written = writes.size();
+    std::vector<Write> behind =
+        put_writes(s_, runner_, attempt_, std::move(writes), call_.is_ephemeral);
+    written -= behind.size();
     const std::string note = may_write_ ? note_of({.outcome = outcome}) : std::string();
     const bool anchor_is_behind = !call_.is_ephemeral && !call_.program.may_write;
     // The outcome may have to be stored although the script writes nothing.
@@ -226,7 +227,13 @@ Result<ScriptEffects> evaluate_script(Suspend s, const ScriptRunner& runner, con
   script::Memory memory(runner.memory.bytes_max(), &runner.memory);
   script::Workspace workspace(store, memory, call.settings.snapshot_ms);
   script::Machine machine(call.program, call.parameters, workspace, memory);
+  const bool may_extend = call.may_extend && runner.level >= kLargeTransactionsLevel;
+  if (may_extend) store.stop_when_large(&workspace);
   Result<Outcome> ended = machine.run();
+  store.stop_when_large(nullptr);
+  if (store.has_stopped()) return needs_more_time(txn::time_for(2 * txn::kKeysMax, txn::kBytesMax));
+  if (may_extend && ended && FAULT_POINT(script_needs_more_time))
+    return needs_more_time(Duration::seconds(1));
   if (!ended) return fail(std::move(ended.error()));
   std::vector<Write> writes;
   if (!script::is_failure(ended->kind)) {
@@ -239,7 +246,7 @@ Result<ScriptEffects> evaluate_script(Suspend s, const ScriptRunner& runner, con
     } else {
       if (auto complete = workspace.complete(*ended); !complete)
         return fail(std::move(complete.error()));
-      writes = workspace.writes();
+      ASSIGN_OR_RETURN(writes, workspace.take_writes());
     }
   }
   if (call.settings.only_durable)
@@ -266,6 +273,24 @@ void put_write(txn::Attempt& attempt, const Write& write, SemanticLevel level) {
     case Write::What::kExtend: attempt.extend(write.key, ttl); break;
     case Write::What::kDelete: attempt.remove(write.key); break;
   }
+}
+
+std::vector<Write> put_writes(Suspend s, const ScriptRunner& runner, txn::Attempt& attempt,
+                              std::vector<Write> writes, bool ephemeral) {
+  constexpr size_t kWriteBytes = 256;
+  Pacer pacer(s);
+  std::vector<Write> others;
+  // The workspace has returned its charge.
+  for (const Write& write : writes)
+    runner.memory.take(kWriteBytes + write.key.size() + write.value.size());
+  for (Write& write : writes) {
+    pacer.spend(Duration::nanos(500 + (std::ssize(write.value) / 4)));
+    if (write.ephemeral == ephemeral)
+      put_write(attempt, std::exchange(write, {}), runner.level);
+    else
+      others.push_back(std::move(write));
+  }
+  return others;
 }
 
 void put_behind(Suspend s, const ScriptRunner& runner, const std::vector<Write>& writes) {

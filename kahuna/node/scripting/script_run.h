@@ -19,6 +19,7 @@ struct ScriptCall {
   bool again = false;             // an earlier run may have been committed
   Timestamp age, at;              // at: ScriptStore::World
   Caller* caller = nullptr;       // for computed keys; null: trusted
+  bool may_extend = false;        // SCR7
 };
 
 struct ScriptRunner {
@@ -44,6 +45,11 @@ ScriptStore::World store_of(const ScriptRunner& runner, const ScriptCall& call,
 Result<ScriptEffects> evaluate_script(Suspend s, const ScriptRunner& runner, const ScriptCall& call,
                                       ScriptStore& store);
 void put_write(txn::Attempt& attempt, const script::Workspace::Write& write, SemanticLevel level);
+// Moves the writes of one kind of keys into the attempt, and returns the others.
+std::vector<script::Workspace::Write> put_writes(Suspend s, const ScriptRunner& runner,
+                                                 txn::Attempt& attempt,
+                                                 std::vector<script::Workspace::Write> writes,
+                                                 bool ephemeral);
 // Writes ephemeral keys after the commit, each bucket atomically. Reads there are not validated, and
 // a crash of this node loses the remaining writes.
 void put_behind(Suspend s, const ScriptRunner& runner,

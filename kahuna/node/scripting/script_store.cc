@@ -6,6 +6,7 @@
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/txn/fence.h"
+#include "kahuna/txn/limits.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
@@ -89,6 +90,7 @@ Result<ScriptStore::Seen> ScriptStore::read(bool ephemeral, const std::string& k
   if (world_.shared) return world_.shared->at(key);
   if (is_of_attempt(ephemeral, past)) {
     ASSIGN_OR_RETURN(const txn::Attempt::Seen found, world_.attempt.look(s_, key));
+    forget_earlier_reads();
     if (!found.exists) return Seen{.revision = found.value.revision.value()};
     return seen(found.value, found.ttl);
   }
@@ -109,10 +111,14 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::bucket(bool ephemeral,
   forget_earlier_reads();
   if (is_of_attempt(ephemeral, past)) {
     ASSIGN_OR_RETURN(
-        const std::vector<txn::Item> items,
+        std::vector<txn::Item> items,
         world_.attempt.scan(s_, bucket,
                             {.bytes = bytes, .is_exact = true, .only_keys = past.only_keys}));
-    for (const txn::Item& item : items) found.push_back({item.key, seen(item.value, item.ttl)});
+    for (txn::Item& item : items) {
+      found.push_back({std::move(item.key), seen(std::exchange(item.value, {}), item.ttl)});
+      pacer_.spend(Duration::nanos(300));
+    }
+    forget_earlier_reads();
     return found;
   }
   if (ephemeral && past.as_of_ms != 0)
@@ -216,6 +222,9 @@ Result<> ScriptStore::pause(Duration work) {
   constexpr int kPausesInBatchMax = 10;
   if (world_.delays_others && ++pauses_ > kPausesInBatchMax)
     return fail(ErrorCode::kOverloaded, "the script is too slow for a batch");
+  has_stopped_ = limited_ && (limited_->keys() > txn::kEntryKeysMax ||
+                              limited_->bytes() > 4 * txn::kEntryBytesMax);
+  if (has_stopped_) return too_late();
   pacer_.spend(work);
   return {};
 }

@@ -47,6 +47,10 @@ class ScriptStore final : public script::Store {
   Result<> pause(Duration work) override;
   void set_time(script::RunContext& around) override;
 
+  // A pause fails once that workspace is too large for the usual timeout. Null: no longer.
+  void stop_when_large(const script::Workspace* workspace) { limited_ = workspace; }
+  bool has_stopped() const { return has_stopped_; }
+
   Seen seen(const txn::Value& value, Duration ttl) const;
   // Predicts the state of a key after the write.
   void apply(const script::Workspace::Write& write, Seen& key) const;
@@ -67,6 +71,8 @@ class ScriptStore final : public script::Store {
   const World world_;
   Pacer pacer_{s_};
   int pauses_ = 0;
+  const script::Workspace* limited_ = nullptr;
+  bool has_stopped_ = false;
 };
 
 }  // namespace kahuna::node

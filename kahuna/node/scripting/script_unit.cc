@@ -123,7 +123,8 @@ class Scripts::Unit final : public TxnUnit {
                           .parameters = job.parameters,
                           .settings = job.settings,
                           .anchor = job.anchor,
-                          .caller = job.request.caller.get()};
+                          .caller = job.request.caller.get(),
+                          .may_extend = job.may_extend};
     ScriptStore::World world = store_of(runner, call, attempt);
     world.shared = keys;
     world.delays_others = batch.is_queued();
@@ -138,12 +139,10 @@ class Scripts::Unit final : public TxnUnit {
     // A receipt also stops an earlier run that is still under way.
     is_recorded_ =
         !effects.writes.empty() || (job.request.again && !MUTANT(script_outcome_not_final));
-    behind_.clear();
-    for (script::Workspace::Write& write : effects.writes) {
-      if (keys) store.apply(write, keys->at(write.key));
-      write.ephemeral ? behind_.push_back(std::move(write))
-                      : put_write(attempt, write, runner.level);
-    }
+    if (keys)
+      for (const script::Workspace::Write& write : effects.writes)
+        store.apply(write, keys->at(write.key));
+    behind_ = put_writes(batch.s, runner, attempt, std::move(effects.writes), /*ephemeral=*/false);
     attempt.keep_writes();
     return {};
   }

@@ -166,7 +166,11 @@ void Scripts::begin(Request&& request, const std::string& hash, Program program,
         {std::string(view_of(parameter->name())), std::string(view_of(parameter->value()))});
   auto settings = script::settings_of(*job->program, job->parameters);
   if (!settings) return job->done(script_error(std::move(settings.error().text)));
+  if (!settings->has_own_timeout)
+    settings->timeout_ms =
+        std::min(settings->timeout_ms + (*body)->extra_ms(), script::kTimeoutMsMax);
   job->settings = *settings;
+  job->may_extend = (*body)->may_extend() && (*body)->extra_ms() == 0;
   if (auto valid = locate_keys(*job); !valid)
     return job->done(script_error(std::move(valid.error().text)));
   if (Caller* caller = job->request.caller.get())
@@ -447,7 +451,8 @@ Scripts::Context::Context(Scripts& scripts, const Job& job)
            .anchor = job.anchor,
            .again = job.request.again,
            .age = job.request.age,
-           .caller = job.request.caller.get()} {
+           .caller = job.request.caller.get(),
+           .may_extend = job.may_extend} {
   const bool has_known_keys = !job.program->computes_keys;
   call.is_ephemeral = has_known_keys && job.durable.empty() && job.ephemeral.size() == 1 &&
                       !job.program->has_prefix;

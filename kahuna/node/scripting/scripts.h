@@ -7,7 +7,9 @@
 //   SCR4 other scripts run in fibers. Long ones yield, so that requests are served between them;
 //   SCR5 a script that computes keys runs where it has entered, since only that loop knows its caller's rights;
 //   SCR6 a script that writes persistent keys is a unit of the runner (../transactions/runner.h), at its anchor's leader.
-//        Without contention its first attempt takes one turn.
+//        Without contention its first attempt takes one turn;
+//   SCR7 a client cannot know the size of a script's transaction. So a run that grows large stops early, and the client
+//        sends the script again with the time of the largest transaction.
 #pragma once
 
 #include <functional>
@@ -75,7 +77,8 @@ class Scripts {
     Time deadline;
     bool may_have_run = false;  // as in TxnUnit
     bool is_unit = false;
-    bool no_wait = false;  // a held lock is a conflict at once
+    bool may_extend = false;  // SCR7
+    bool no_wait = false;     // a held lock is a conflict at once
   };
   using Shared = std::shared_ptr<Job>;
   // The senders and the memory of a job in a fiber.

@@ -51,6 +51,12 @@ class Attempts:
     def __init__(self, runtime: Runtime, timeout: float) -> None:
         self.left = timeout
         self._runtime, self._deadline, self._pause = runtime, runtime.now() + timeout, 0.0
+        self._extra = 0.0
+
+    def extend(self, extra: float) -> None:
+        """Adds the time of a large transaction. Only the longest one counts."""
+        self._deadline += max(0, extra - self._extra)
+        self._extra = max(extra, self._extra)
 
     async def next(self) -> bool:
         if self._pause:

@@ -53,16 +53,19 @@ async def run_script(
         for name, value in parameters.items()
     )
     source = to_bytes(text).removeprefix(b"\xef\xbb\xbf")  # a byte-order mark
-    body, ran = Run(text=source, parameters=named).encode(), Ran()
+    run, ran = Run(text=source, parameters=named, may_extend=True), Ran()
     attempts, warning = Attempts(dispatcher.runtime, timeout), ""
     while await attempts.next():
-        request = Request(kind=Kind.SCRIPT, body=body, age=ran.age)
+        request = Request(kind=Kind.SCRIPT, body=run.encode(), age=ran.age)
         response = await dispatcher.call(request, waits=attempts.left)
         ran = Ran.decode(response.body)
-        if not ran.conflict:
+        if ran.needs_ms > run.extra_ms:
+            run.extra_ms = ran.needs_ms
+            attempts.extend(ran.needs_ms / 1000)
+        elif not ran.conflict:
             warning = to_text(response.value)
             break
-    if ran.conflict or ran.timed_out:
+    if ran.conflict or ran.timed_out or ran.needs_ms:
         raise Conflict(to_text(ran.reason))
     if ran.kind in _FAILURES:
         raise ScriptError(to_text(ran.reason))
