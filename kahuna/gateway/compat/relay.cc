@@ -162,7 +162,12 @@ std::optional<typename Call::Reply> Relay::send_call(Suspend s, int32_t number, 
   Packer out;
   out(kPackVersion, number_of_call<Call>());
   Call::each(out, call);
-  const node::Response response = send(s, number, std::move(out.bytes));
+  Duration timeout;
+  if constexpr (std::is_same_v<Call, RemoveCall>)  // it reads one key after the other
+    if (call.all.size() > txn::kEntryKeysMax) timeout = Sessions::kTimeoutMax;
+  const node::Response response = std::is_same_v<Call, CommitCall>
+                                      ? send_and_follow(s, number, out.bytes)
+                                      : send(s, number, std::move(out.bytes), timeout);
   typename Call::Reply reply;
   Unpacker in(response.value);
   in(reply);
@@ -177,7 +182,7 @@ End Relay::begin(Suspend s, const Begin& begin, Moment& session) {
   return end;
 }
 
-node::Response Relay::send(Suspend s, int32_t number, std::string bytes) {
+node::Response Relay::send(Suspend s, int32_t number, std::string bytes, Duration timeout) {
   const auto found = [&] {
     return std::find_if(nodes_.begin(), nodes_.end(),
                         [&](uint64_t node) { return Sessions::number_of_node(node) == number; });
@@ -191,11 +196,25 @@ node::Response Relay::send(Suspend s, int32_t number, std::string bytes) {
   request.command.kind = node::kFrontendRequest;
   request.command.value = std::move(bytes);
   request.forwarded = true;
+  request.timeout = timeout;
   return await<node::Response>(s, [&](auto done) {
     auto pass = [done = std::move(done)](node::Response&& r) mutable { done(std::move(r)); };
     if (is_own) return cluster_.service.send_to_loop(0, std::move(request), std::move(pass));
     cluster_.service.send_via(NodeId(*found()), std::move(request), std::move(pass));
   });
+}
+
+node::Response Relay::send_and_follow(Suspend s, int32_t number, const std::string& bytes) {
+  constexpr Duration kPingTimeout = Duration::seconds(1);
+  Clock& clock = *cluster_.host.clock;
+  const Time last = cluster_.deadline() + txn::time_for(2 * txn::kKeysMax, txn::kBytesMax);
+  for (;;) {
+    const Time sent = clock.now();
+    node::Response response = send(s, number, bytes);
+    const bool has_timed_out = !response.ok() && clock.now() - sent >= kPingTimeout;
+    if (!has_timed_out || clock.now() >= last || !send(s, number, {}, kPingTimeout).ok())
+      return response;
+  }
 }
 
 std::string Relay::serve(Suspend s, std::string_view bytes) {

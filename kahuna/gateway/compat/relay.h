@@ -35,7 +35,9 @@ class Relay {
   std::optional<typename Call::Reply> send_call(Suspend s, int32_t number, const Call& call);
   // If the session's node does not know the outcome, the anchor does.
   End resolve_outcome(Suspend s, const SessionRef& within, const std::string& anchor, End end);
-  node::Response send(Suspend s, int32_t number, std::string bytes);
+  node::Response send(Suspend s, int32_t number, std::string bytes, Duration timeout = {});
+  // A large commit outlasts a request. So it is sent again while its node answers (SS2).
+  node::Response send_and_follow(Suspend s, int32_t number, const std::string& bytes);
   // Runs a request that another node has forwarded.
   std::string serve(Suspend s, std::string_view bytes);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/gateway/compat/session_id.h"
+#include "kahuna/gateway/compat/sessions.h"
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/state/state_machine.h"
@@ -36,12 +37,14 @@ Session::Session(Cluster& cluster, FailedReaders& failed_readers, const Moment& 
       options_(begin),
       number_(number_of(id)),
       locks_until_(cluster.host.clock->now() + timeout),
+      earned_until_(until),
       charge_(std::make_shared<MemoryCharge>(std::move(charge))),
       durable_client_(cluster, operation_of(id, begin.coordinator_key), /*ephemeral=*/false, until),
       ephemeral_client_(cluster, operation_of(id, begin.coordinator_key), /*ephemeral=*/true,
                         until),
       durable_(std::in_place, durable_client_, kOneAttempt) {
-  durable_client_.charge = ephemeral_client_.charge = charge_;
+  ephemeral_client_.charge = charge_;
+  durable_client_.charge = std::make_shared<MemoryCharge>(charge_->account());
   node::Gate& gate = cluster.service.gate();
   if (!gate.has_users()) return;
   caller_ = node::Caller::of_user(gate, "session", user());
@@ -79,10 +82,28 @@ Type Session::type_of_failure(const Error& error, const Name& name) {
   return type_of(error, /*writes=*/false);
 }
 
+Type Session::refuse_write(const Error& error, const Name& name) {
+  is_too_large_ |= error.code == ErrorCode::kTooLarge;
+  return type_of_failure(error, name);
+}
+
+void Session::on_read(size_t key_bytes) {
+  constexpr size_t kReadBytes = 256;
+  // Each key takes a request of the client, or several.
+  constexpr Duration kTimePerRead = Duration::millis(3);
+  durable_client_.charge->set(0);  // the session keeps no value that it has read
+  charge_->add(kReadBytes + key_bytes);
+  earned_until_ = std::min(earned_until_ + kTimePerRead, locks_until_ + Sessions::kTimeoutMax);
+  until = std::max(until, std::min(earned_until_, cluster_.host.clock->now() + Sessions::kGoesOn));
+  durable_client_.extend(until);
+  ephemeral_client_.extend(until);
+}
+
 // --- keys ---
 
 Result<Entry> Session::lookup(Suspend s, const Name& name) {
   if (const auto own = writes_.find(name); own != writes_.end()) return own->second.shown;
+  if (!name.first) on_read(name.second.size());
   auto seen = repeatable(name.first, first_reads_, name.second,
                          [&] { return attempt_for(name).look(s, name.second); });
   if (!seen) return fail(std::move(seen.error()));
@@ -97,11 +118,11 @@ Result<Entry> Session::lookup(Suspend s, const Name& name) {
 }
 
 std::optional<Type> Session::reserve(const Name& name, size_t value_bytes) {
-  // The value is kept for the commit and for the session's own reads, and the commit copies it.
-  constexpr size_t kCopies = 4, kWriteBytes = 1024;
+  // The commit copies the value.
+  constexpr size_t kCopies = 2, kWriteBytes = 512;
   const auto own = writes_.find(name);
   const size_t bytes = name.second.size() + value_bytes;
-  const size_t before = own == writes_.end() ? 0 : name.second.size() + own->second.value.size();
+  const size_t before = own == writes_.end() ? 0 : name.second.size() + own->second.bytes;
   const size_t durable = name.first ? durable_bytes_ : durable_bytes_ - before + bytes;
   Result<> taken = fail(ErrorCode::kTooLarge, "");
   if (value_bytes <= partition::kValueBytesMax && durable <= kOneAttempt.bytes_max)
@@ -123,7 +144,7 @@ Entry Session::set(Suspend s, const Set& set) {
   if (!may_write(s, name)) return reply;
   const auto found = lookup(s, name);
   if (!found) {
-    reply.type = type_of_failure(found.error(), name);
+    reply.type = refuse_write(found.error(), name);
     return reply;
   }
   reply.revision = found->revision;
@@ -137,7 +158,7 @@ Entry Session::set(Suspend s, const Set& set) {
   if (own == writes_.end() || own->second.what == Write::What::kExtend) ++reply.revision;
   reply.type = Type::kSet;
   reply.modified = cluster_.in_ms(0);
-  Write write{.value = *set.value, .ttl_ms = set.expires_ms, .shown = reply};
+  Write write{.ttl_ms = set.expires_ms, .shown = reply, .bytes = set.value->size()};
   write.shown.type = Type::kGot;
   write.shown.value = set.value;
   write.shown.expires = cluster_.expiry(static_cast<uint64_t>(set.expires_ms));
@@ -153,12 +174,13 @@ Entry Session::extend(Suspend s, const Key& key, int64_t expires_ms) {
   reply.type = Type::kRetry;
   if (!may_write(s, name)) return reply;
   const auto found = lookup(s, name);
-  reply.type = found ? Type::kDoesNotExist : type_of_failure(found.error(), name);
+  reply.type = found ? Type::kDoesNotExist : refuse_write(found.error(), name);
   if (!found || found->type != Type::kGot) return reply;
   Write write{.what = Write::What::kExtend, .shown = *found};
   if (const auto own = writes_.find(name); own != writes_.end()) write = own->second;
-  if (const auto refusal = reserve(name, write.value.size()))
+  if (const auto refusal = reserve(name, write.bytes))
     return {.key = key.key, .type = *refusal, .ephemeral = key.ephemeral};
+  if (!key.ephemeral && !writes_.contains(name)) charge_->add(found->value->size());
   write.ttl_ms = expires_ms;
   write.shown.expires = cluster_.in_ms(expires_ms);
   writes_.insert_or_assign(name, std::move(write));
@@ -176,7 +198,7 @@ Entry Session::remove(Suspend s, const Key& key) {
   reply.type = Type::kRetry;
   if (!may_write(s, name)) return reply;
   const auto found = lookup(s, name);
-  reply.type = found ? Type::kDoesNotExist : type_of_failure(found.error(), name);
+  reply.type = found ? Type::kDoesNotExist : refuse_write(found.error(), name);
   if (found) reply.revision = std::max<int64_t>(found->revision, 0);
   if (!found || found->type != Type::kGot) return reply;
   if (const auto refusal = reserve(name, 0))
@@ -218,26 +240,39 @@ Entry Session::read(Suspend s, const Read& read, bool exists_only) {
 // --- lists ---
 
 Result<std::map<std::string, Entry>> Session::scan(Suspend s, const std::string& bucket,
-                                                   const Span& span, bool ephemeral) {
-  const Span its = inside(bucket, span);
-  if (its.is_empty()) return std::map<std::string, Entry>();
-  auto items = repeatable(ephemeral, first_scans_, {bucket, its.from, its.to}, [&] {
-    return attempt_for({ephemeral, bucket + "/"})
-        .scan(s, bucket, {.from = its.from, .to = its.to, .is_exact = true});
-  });
-  if (!items) return fail(std::move(items.error()));
+                                                   const Span& span, bool ephemeral,
+                                                   size_t wanted) {
+  constexpr size_t kKeysMin = 128;
+  const size_t limit = wanted == 0 || ephemeral ? 0 : std::max(wanted, kKeysMin);
+  const std::string prefix = bucket + "/";
   std::map<std::string, Entry> found;
-  for (txn::Item& item : *items) {
-    std::string key = item.key;
-    found.emplace(std::move(key), listed_entry(cluster_, std::move(item), ephemeral));
-  }
-  for (const auto& [name, write] : writes_) {
-    const auto& [is_ephemeral, key] = name;
-    if (is_ephemeral != ephemeral || !key.starts_with(bucket + "/") || bucket_in(key) != bucket)
-      continue;
-    if (key < span.from || (!span.to.empty() && key >= span.to)) continue;
-    if (!MUTANT(session_scan_hides_own_writes)) found.erase(key);
-    if (write.shown.type == Type::kGot) found.emplace(key, write.shown);
+  for (Span its = inside(bucket, span); !its.is_empty();) {
+    if (!ephemeral) on_read(2 * prefix.size() + its.from.size() + its.to.size());
+    auto items = repeatable(ephemeral, first_scans_, {bucket, its.from, its.to}, [&] {
+      return attempt_for({ephemeral, prefix})
+          .scan(s, bucket, {.from = its.from, .to = its.to, .limit = limit, .is_exact = true});
+    });
+    if (!items) return fail(std::move(items.error()));
+    const bool is_whole = limit == 0 || items->size() < limit;
+    const std::string end = is_whole ? span.to : items->back().key + '\0';
+    for (txn::Item& item : *items) {
+      std::string key = item.key;
+      found.emplace(std::move(key), listed_entry(cluster_, std::move(item), ephemeral));
+    }
+    size_t own = 0;
+    for (auto at = writes_.lower_bound({ephemeral, std::max(prefix, its.from)});
+         at != writes_.end() && (wanted == 0 || own < wanted); ++at) {
+      const auto& [is_ephemeral, key] = at->first;
+      if (is_ephemeral != ephemeral || !key.starts_with(prefix) || (!end.empty() && key >= end))
+        break;
+      if (bucket_in(key) != bucket) continue;
+      if (!MUTANT(session_scan_hides_own_writes)) found.erase(key);
+      if (at->second.shown.type != Type::kGot) continue;
+      found.emplace(key, at->second.shown);
+      ++own;
+    }
+    if (is_whole || found.size() >= wanted) break;
+    its = inside(bucket, {.from = end, .to = span.to});
   }
   return found;
 }
@@ -272,7 +307,7 @@ Page Session::range(Suspend s, const Range& range) {
     span.from = std::max(span.from, cursor->last + '\0');
   }
   if (span.is_empty()) return {};
-  auto found = scan(s, bucket, span, range.ephemeral);
+  auto found = scan(s, bucket, span, range.ephemeral, static_cast<size_t>(range.limit) + 1);
   if (!found) return {.type = type_of_failure(found.error(), {range.ephemeral, bucket + "/"})};
   Page page;
   for (auto& [key, entry] : *found) {

@@ -51,7 +51,7 @@ class Session {
   // Serializes the session's requests. An ended session keeps only its outcome.
   Mutex turn;
 
-  const Time until;
+  Time until;  // moves while the session grows
   std::optional<End> end;
   bool is_noted = false;  // Sessions has recorded its end
   struct Answered {
@@ -65,9 +65,9 @@ class Session {
   struct Write {
     enum class What : uint8_t { kPut, kExtend, kDelete };
     What what = What::kPut;
-    std::string value;
     int64_t ttl_ms = 0;  // 0: never
-    Entry shown;         // to the session itself
+    Entry shown;         // to the session itself; it has the value of a put
+    size_t bytes = 0;    // of the value of a put
   };
 
   // Positions, [from, to), and a key by which their partition is found. No `to`: `from` alone.
@@ -80,14 +80,19 @@ class Session {
   Result<Answer> repeatable(bool ephemeral, std::map<Key, Answer>& first, const Key& key,
                             Fetch fetch);
   Result<Entry> lookup(Suspend s, const Name& name);
+  // Charges for a read of persistent keys, and gives the session the time for it.
+  void on_read(size_t key_bytes);
+  // The refusal of a write whose read has failed.
+  Type refuse_write(const Error& error, const Name& name);
   // Charges for a write of that key and value. Returns its refusal, if it has one.
   std::optional<Type> reserve(const Name& name, size_t value_bytes);
   // False: another session has locked the key.
   bool may_write(Suspend s, const Name& name);
   Held lock_positions(Suspend s, const std::string& key, std::string from, std::string to,
                       bool exclusive, int64_t lasts_ms);
+  // Only the first `wanted` entries count; 0: all.
   Result<std::map<std::string, Entry>> scan(Suspend s, const std::string& bucket, const Span& span,
-                                            bool ephemeral);
+                                            bool ephemeral, size_t wanted = 0);
   std::shared_ptr<WaitGroup> send_unlocks();
   void free_locks(Suspend s);
   // Checks its writes and locks against the current rights of its user.
@@ -97,6 +102,7 @@ class Session {
   void forget();
   Type type_of_failure(const Error& error, const Name& name);
   static void put(txn::Attempt& attempt, const std::string& key, const Write& write);
+  void pass_durable_writes(Suspend s);
   End try_commit(Suspend s, const std::string& anchor);
   void write_behind(Suspend s);
 
@@ -105,6 +111,7 @@ class Session {
   const Begin options_;
   const uint64_t number_;  // of its locks
   const Time locks_until_;
+  Time earned_until_;  // `until` never passes it
   const std::shared_ptr<MemoryCharge> charge_;
   size_t durable_bytes_ = 0;   // of the keys and values in writes_
   bool is_too_large_ = false;  // a write was refused for its size, so the others must not commit

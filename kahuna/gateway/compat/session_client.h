@@ -18,6 +18,7 @@ class SessionClient final : public txn::RequestSender {
         random_(cluster.host.random("session", operation.sequence)) {}
   void ask(txn::Request request, Callback<void(Result<txn::Reply>)> done) override;
   uint64_t draw() override { return random_.next(); }
+  void extend(Time until) { until_ = until; }
   // Makes its commits ignore locks. Only for ephemeral keys.
   void pass_locks() { passes_locks_ = true; }
 
@@ -27,7 +28,7 @@ class SessionClient final : public txn::RequestSender {
   Cluster& cluster_;
   const OperationId operation_;
   const bool ephemeral_;
-  const Time until_;
+  Time until_;
   RandomStream random_;
   bool passes_locks_ = false;
 };

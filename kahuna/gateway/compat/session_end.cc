@@ -6,6 +6,8 @@
 #include "kahuna/gateway/compat/session_id.h"
 #include "kahuna/node/transactions/write_locks.h"
 #include "kahuna/partition/format/position.h"
+#include "kahuna/txn/limits.h"
+#include "runtime/pacer.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
@@ -74,6 +76,8 @@ Held Session::lock_positions(Suspend s, const std::string& key, std::string from
   lasts_ms = std::min(lasts_ms, (locks_until_ - cluster_.host.clock->now()).millis());
   // Its time for locks is over; its reads and writes are still validated.
   if (lasts_ms <= 0) return {};
+  // Likewise for the further keys of a large session, which would fill the leader's lock table.
+  if (to.empty() && locked_.size() >= 2 * txn::kEntryKeysMax) return {};
   txn::Request request{.kind = kLock, .writes = true, .key = key};
   request.body = make_body([&](auto& builder) {
     const auto first = bytes_in(builder, from), last = bytes_in(builder, to);
@@ -151,6 +155,7 @@ void Session::forget() {
   first_scans_.clear();
   answered.clear();
   charge_->set(0);
+  durable_client_.charge->set(0);
 }
 
 void Session::expire() {
@@ -169,7 +174,7 @@ void Session::give_up(Suspend s, Type type) {
 void Session::put(txn::Attempt& attempt, const std::string& key, const Write& write) {
   const auto ttl = write.ttl_ms > 0 ? std::optional(Duration::millis(write.ttl_ms)) : std::nullopt;
   switch (write.what) {
-    case Write::What::kPut: return attempt.put(key, write.value, ttl);
+    case Write::What::kPut: return attempt.put(key, *write.shown.value, ttl);
     case Write::What::kExtend: return attempt.extend(key, ttl);
     case Write::What::kDelete: return attempt.remove(key);
   }
@@ -181,6 +186,22 @@ End Session::commit(Suspend s, const std::string& anchor) {
   free_locks(s);
   forget();
   return outcome;
+}
+
+// Keeps one copy, since the anchor's leader may need room in the same budget.
+void Session::pass_durable_writes(Suspend s) {
+  Pacer pacer(s);
+  for (auto at = writes_.begin(); at != writes_.end() && !at->first.first; at = writes_.erase(at)) {
+    pacer.spend(Duration::nanos(1000 + static_cast<int64_t>(at->second.bytes / 4)));
+    put(*durable_, at->first.second, at->second);
+  }
+  size_t freed = durable_bytes_;
+  for (auto at = answered.begin(); at != answered.end(); at = answered.erase(at)) {
+    pacer.spend(Duration::nanos(200));
+    freed += at->second.entries.size() * 2 * sizeof(Entry);
+  }
+  charge_->set(charge_->bytes() - std::min(freed, charge_->bytes()));
+  durable_client_.charge->set(0);
 }
 
 End Session::try_commit(Suspend s, const std::string& anchor) {
@@ -195,8 +216,7 @@ End Session::try_commit(Suspend s, const std::string& anchor) {
   const bool writes_ephemeral = std::any_of(writes_.begin(), writes_.end(),
                                             [](const auto& write) { return write.first.first; });
   if (is_too_large_ || (writes_ephemeral && options_.only_durable)) return outcome(Type::kAborted);
-  for (const auto& [name, write] : writes_)
-    if (!name.first) put(*durable_, name.second, write);
+  pass_durable_writes(s);
   // Ephemeral keys of one bucket alone: they are validated, and all of it happens at once.
   const bool is_ephemeral = first_read_.empty() && anchor.empty() && ephemeral_.size() == 1;
   if (!is_ephemeral && !ephemeral_reads_hold(s)) return outcome(Type::kAborted);

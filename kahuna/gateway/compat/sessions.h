@@ -18,6 +18,7 @@
 
 #include "kahuna/gateway/compat/failed_readers.h"
 #include "kahuna/gateway/compat/parts.h"
+#include "kahuna/txn/limits.h"
 #include "runtime/timer.h"
 
 namespace kahuna::gateway::compat {
@@ -28,7 +29,7 @@ class Sessions {
  public:
   static constexpr size_t kSessionsMax = 10'000;  // that have not ended
   static constexpr size_t kEndedMax = 10'000;  // remembered, so that a client may repeat its commit
-  static constexpr size_t kOperationsMax = 65'536;  // remembered of a session
+  static constexpr size_t kOperationsMax = 2 * txn::kKeysMax;  // remembered of a session
   // After its timeout a session has no locks any more, and may continue for so long.
   static constexpr Duration kGoesOn = Duration::seconds(15);
   static constexpr Duration kTimeoutUsual = Duration::seconds(5),
