@@ -57,17 +57,26 @@ func callAndWait[T any, P interface {
 
 func (o *operation) run(ctx context.Context, reply response) error {
 	c := o.client
-	ctx, cancel := c.bound(ctx, o.wait)
+	extra := extraTime(o.request)
+	usual, cancel := c.bound(ctx, o.wait)
+	defer cancel()
+	if extra == 0 {
+		ctx = usual
+	}
+	ctx, cancel = c.bound(ctx, o.wait+extra)
 	defer cancel()
 	last := errors.New("the call was not sent")
 	for attempts := 0; ctx.Err() == nil && c.closed.Err() == nil; attempts++ {
 		rounds := attempts / len(c.pool.endpoints)
-		isFinal, err := o.attempt(ctx, reply, attemptTimeout<<min(rounds/2, 3)+o.wait)
+		isFinal, err := o.attempt(ctx, reply, attemptTimeout<<min(rounds/2, 3)+o.wait+extra)
 		if isFinal {
 			return err
 		}
 		if ctx.Err() == nil || attempts == 0 {
 			last = err
+		}
+		if usual.Err() != nil && !o.inDoubt { // no node has begun the work that the extra time is for
+			ctx = usual
 		}
 		if rounds > 0 {
 			pause(ctx, rounds)

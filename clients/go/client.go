@@ -34,6 +34,7 @@ type Config struct {
 	// Token, or User and Password, sign in.
 	Token, User, Password string
 	// Timeout bounds a call whose context has no deadline, and a transaction. The default is 10 seconds.
+	// A large transaction gets more time.
 	Timeout time.Duration
 	// Ephemeral makes all keys and locks of this client live in memory. Scripts name such keys
 	// by commands of their own.

@@ -10,9 +10,9 @@ import (
 
 // RunScript runs a script as one transaction. ErrConditionFailed: it threw, failed or rolled back.
 func (c *Client) RunScript(ctx context.Context, script string, parameters map[string]string) (*pb.ScriptResponse, error) {
-	ctx, cancel := c.bound(ctx, 0)
+	usual, cancel := c.bound(ctx, 0)
 	defer cancel()
-	deadline, _ := ctx.Deadline()
+	deadline, _ := usual.Deadline()
 	// The script ends before the call does, so that its outcome is known.
 	timeout := max(min(time.Until(deadline)*4/5, 300*time.Second), time.Millisecond)
 	request := &pb.ScriptRequest{Script: script, TimeoutMs: millis(timeout)}
@@ -22,6 +22,9 @@ func (c *Client) RunScript(ctx context.Context, script string, parameters map[st
 	// One run of a script takes 5 seconds at most, unless its text allows more.
 	if !strings.Contains(script, "timeout") {
 		timeout = min(timeout/2, 4*time.Second)
+	}
+	if extraTime(request) == 0 {
+		ctx = usual
 	}
 	return callAndWait[pb.ScriptResponse](ctx, c, pb.Scripts_Run_FullMethodName, request, timeout)
 }

@@ -2,6 +2,7 @@ package kahuna
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,12 +11,16 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	pb "kahuna/api/v1"
 )
 
 const (
 	// So many reads of an attempt queue for contended keys. Later reads form chains of this length.
 	chainedReads = 16
+	// A longer state ends its chain, since each read would carry it both ways.
+	chainedBytes = 8 << 10
 	// Locks do not help against a condition that never holds, so later retries pause.
 	immediateRetries = 8
 	// Automatic locks expire, so a longer wait for their release has no use.
@@ -26,7 +31,7 @@ const (
 
 // Transaction is one attempt. Its reads show one instant and its own writes. One goroutine uses it.
 type Transaction struct {
-	ctx    context.Context
+	limit  *timeLimit
 	client *Client
 	retry  *pb.Retry
 	commit pb.CommitRequest
@@ -34,8 +39,38 @@ type Transaction struct {
 	failed error // of a read
 
 	reads      int
-	queues     bool // the cluster has automatic locks
+	base       []byte        // a state without reads; older nodes send none
+	extra      time.Duration // that its size adds to the timeout
+	queues     bool          // the cluster has automatic locks
 	holdsLocks bool
+}
+
+// timeLimit is the caller's deadline, or else the client's timeout and the time for the size.
+type timeLimit struct {
+	parent context.Context
+	usual  time.Time
+	extra  time.Duration // of the largest attempt
+}
+
+func (l *timeLimit) context() (context.Context, context.CancelFunc) {
+	if _, ok := l.parent.Deadline(); ok {
+		return l.parent, func() {}
+	}
+	return context.WithDeadline(l.parent, l.usual.Add(l.extra))
+}
+
+// cause is nil while time is left.
+func (l *timeLimit) cause() error {
+	ctx, cancel := l.context()
+	defer cancel()
+	return context.Cause(ctx)
+}
+
+// grow adds to the attempt's time, and returns the context of its next call.
+func (t *Transaction) grow(extra time.Duration) (context.Context, context.CancelFunc) {
+	t.extra += extra
+	t.limit.extra = max(t.limit.extra, t.extra)
+	return t.limit.context()
 }
 
 // A TransactionOption sets the isolation.
@@ -52,15 +87,14 @@ func (c *Client) Transact(ctx context.Context, body func(*Transaction) error, op
 	if c.ephemeral {
 		return fmt.Errorf("%w: ephemeral keys have no snapshots; use Txn", ErrInvalid)
 	}
-	ctx, cancel := c.bound(ctx, 0)
-	defer cancel()
+	limit := &timeLimit{parent: ctx, usual: time.Now().Add(c.timeout)}
 	var retry *pb.Retry
 	var conflict error
 	for conflicts := 1; ; conflicts++ {
-		t := &Transaction{ctx: ctx, client: c, retry: retry, writes: map[string]*Step{}}
+		t := &Transaction{limit: limit, client: c, retry: retry, writes: map[string]*Step{}}
 		applied(&t.commit, options)
 		isConflict, err := t.run(body)
-		if conflict != nil && ctx.Err() != nil && errors.Is(err, ErrUnavailable) {
+		if conflict != nil && limit.cause() != nil && errors.Is(err, ErrUnavailable) {
 			return fmt.Errorf("%w: %w", conflict, err) // the time has ended in the queue
 		}
 		if !isConflict {
@@ -74,8 +108,8 @@ func (c *Client) Transact(ctx context.Context, body func(*Transaction) error, op
 		if !t.queues || len(t.writes) == 0 || conflicts > immediateRetries {
 			pause(ctx, min(conflicts, 6))
 		}
-		if ctx.Err() != nil {
-			return fmt.Errorf("%w: %w", err, context.Cause(ctx))
+		if cause := limit.cause(); cause != nil {
+			return fmt.Errorf("%w: %w", err, cause)
 		}
 	}
 }
@@ -98,7 +132,7 @@ func (t *Transaction) rollBack() {
 	if !t.holdsLocks {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.ctx), rollbackTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.limit.parent), rollbackTimeout)
 	defer cancel()
 	request := &pb.RollbackRequest{States: t.commit.States[:1]}
 	_, _ = call[pb.RollbackResponse](ctx, t.client, pb.Transactions_Rollback_FullMethodName, request)
@@ -109,14 +143,16 @@ func (t *Transaction) end() error {
 		return t.failed
 	}
 	t.commit.Writes = t.steps()
+	ctx, cancel := t.grow(extraTime(&t.commit))
+	defer cancel()
 	if len(t.commit.States) == 0 && len(t.commit.Fences) == 0 {
 		if len(t.writes) == 0 {
 			return nil
 		}
-		_, err := t.client.Txn().Then(t.commit.Writes...).Commit(t.ctx)
+		_, err := t.client.Txn().Then(t.commit.Writes...).Commit(ctx)
 		return err
 	}
-	_, err := call[pb.CommitResponse](t.ctx, t.client, pb.Transactions_Commit_FullMethodName, &t.commit)
+	_, err := call[pb.CommitResponse](ctx, t.client, pb.Transactions_Commit_FullMethodName, &t.commit)
 	if errors.Is(err, ErrConditionFailed) {
 		return fmt.Errorf("%w: %v", ErrLost, err)
 	}
@@ -130,26 +166,33 @@ func (t *Transaction) steps() (steps []*Step) {
 	return steps
 }
 
-// read replaces the last state with the new one. Each chain of reads begins again at the first
+// read replaces the last state with the new one. Each chain of reads begins again at a short
 // state, so that requests do not grow with the transaction.
 func (t *Transaction) read(request *pb.ReadRequest) ([]*pb.Entry, error) {
 	kept := t.commit.States
 	switch {
 	case t.reads == 0:
 		request.Retry = t.retry
-	case t.reads%chainedReads == 0:
+	case t.reads%chainedReads == 0 || len(kept[len(kept)-1]) > chainedBytes:
 		request.State = kept[0]
+		if len(request.State) > chainedBytes && t.base != nil {
+			request.State = t.base
+		}
 	default:
 		request.State, kept = kept[len(kept)-1], kept[:len(kept)-1]
 	}
-	request.Queue = t.reads < chainedReads
+	request.Queue = len(kept) == 0
 	reply, err := t.sendRead(request)
 	if err != nil {
-		t.failed = err
+		if !exceedsResponse(err) { // otherwise the caller reads less
+			t.failed = err
+		}
 		return nil, err
 	}
 	t.commit.States = append(kept, reply.State)
 	t.reads++
+	t.base = reply.BaseState
+	t.extra += timeFor(len(reply.Entries), proto.Size(reply))
 	t.queues = t.queues || reply.Queues
 	t.holdsLocks = reply.HoldsLocks
 	return reply.Entries, nil
@@ -158,8 +201,11 @@ func (t *Transaction) read(request *pb.ReadRequest) ([]*pb.Entry, error) {
 // sendRead leaves out the fields for automatic locks if an older node refuses them.
 func (t *Transaction) sendRead(request *pb.ReadRequest) (*pb.ReadResponse, error) {
 	const method = pb.Transactions_Read_FullMethodName
+	const perCall = 2 * time.Millisecond
+	ctx, cancel := t.grow(perCall + extraTime(request))
+	defer cancel()
 	if seen := t.client.oldNodeSeen.Load(); seen == nil || time.Since(*seen) > oldNodeInterval {
-		reply, err := call[pb.ReadResponse](t.ctx, t.client, method, request)
+		reply, err := call[pb.ReadResponse](ctx, t.client, method, request)
 		if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "does not know the field") {
 			return reply, err
 		}
@@ -170,7 +216,7 @@ func (t *Transaction) sendRead(request *pb.ReadRequest) (*pb.ReadResponse, error
 	if request.Retry != nil {
 		request.Retry.WrittenKeys = nil
 	}
-	return call[pb.ReadResponse](t.ctx, t.client, method, request)
+	return call[pb.ReadResponse](ctx, t.client, method, request)
 }
 
 func written(step *Step) *Entry {
@@ -192,6 +238,58 @@ func (t *Transaction) Get(key string) (*Entry, error) {
 	return entryOf(entries[0]), nil
 }
 
+// GetMany is Get for each key, with few requests.
+func (t *Transaction) GetMany(keys ...string) ([]*Entry, error) {
+	left := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return t.writes[key] != nil })
+	stored := make(map[string]*pb.Entry, len(left))
+	for count := keysPerRead; len(left) > 0; {
+		count = min(count, len(left))
+		some, err := t.read(&pb.ReadRequest{Keys: left[:count]})
+		if exceedsResponse(err) && count > 1 {
+			count = max(count/4, 1)
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, each := range some {
+			stored[each.Key] = each
+		}
+		left = left[count:]
+	}
+	entries := make([]*Entry, len(keys))
+	for i, key := range keys {
+		if each, ok := stored[key]; ok {
+			entries[i] = entryOf(each)
+		} else {
+			entries[i] = written(t.writes[key])
+		}
+	}
+	return entries, nil
+}
+
+// readRange reads in pages if one response cannot hold the range.
+func (t *Transaction) readRange(page *pb.Range) (all []*pb.Entry, err error) {
+	for wanted := page.Limit; ; {
+		some, err := t.read(&pb.ReadRequest{Range: page})
+		if exceedsResponse(err) && page.Limit != 1 {
+			page.Limit = min(cmp.Or((page.Limit+3)/4, keysPerRead), keysPerRead)
+			continue
+		}
+		all = append(all, some...)
+		if err != nil || page.Limit == 0 || int64(len(some)) < page.Limit || int64(len(all)) == wanted {
+			return all, err
+		}
+		page.From = entryOf(some[len(some)-1]).Key + "\x00"
+		if page.From == page.To {
+			return all, nil
+		}
+		if wanted > 0 {
+			page.Limit = min(page.Limit, wanted-int64(len(all)))
+		}
+	}
+}
+
 // Range returns the keys directly in a bucket, such as "a/1" in "a", from `from` up to but without
 // `to`. An empty bound and a limit of 0 mean none. A key that others add to the range is a conflict.
 func (t *Transaction) Range(bucket, from, to string, limit int) ([]*Entry, error) {
@@ -207,7 +305,7 @@ func (t *Transaction) Range(bucket, from, to string, limit int) ([]*Entry, error
 	if limit > 0 {
 		request.Limit += int64(len(own)) // own deletions take their place
 	}
-	stored, err := t.read(&pb.ReadRequest{Range: request})
+	stored, err := t.readRange(request)
 	if err != nil {
 		return nil, err
 	}

@@ -14,7 +14,8 @@ namespace {
 using client::Step;
 using Found = client::PlanReply::Found;
 
-constexpr size_t kTextBytesMax = size_t{8} << 20;
+constexpr size_t kTextBytesMax = size_t{512}
+                                 << 20;  // the largest transaction, with each byte escaped
 
 class Txn final : public Verb {
  public:

@@ -27,6 +27,8 @@ struct Call {
   NodeClient& client;
   const Input& in;
   Output out;
+  // Frees the bytes of a long request. `in` must not be read afterwards.
+  Callback<void()> drop_request;
 
   // Calls a function of kahuna/client, which takes the client, these arguments and a callback.
   template <class T, class Function, class... Arguments>
@@ -116,6 +118,7 @@ struct Method {
   Outcome (*run)(Call& call);
   bool may_wait = false;  // for as long as its client likes
   bool needs_cluster = true;
+  bool takes_long_requests = false;  // as long as the largest transaction
 };
 std::span<const Method> key_methods();
 std::span<const Method> watch_methods();

@@ -55,7 +55,7 @@ std::string as_utf8(std::string_view bytes) {
 
 }  // namespace
 
-Result<> validate(const Shape& shape, std::string_view bytes) {
+Result<> validate(const Shape& shape, std::string_view bytes, Pacer* pacer) {
   try {
     protozero::pbf_reader reader(bytes.data(), bytes.size());
     while (reader.next()) {
@@ -65,6 +65,7 @@ Result<> validate(const Shape& shape, std::string_view bytes) {
                                              std::to_string(reader.tag()) +
                                              "; leave the field out, or upgrade the server");
       RETURN_IF_ERROR(validate_field(*field, reader));
+      if (pacer != nullptr) pacer->spend(Duration::nanos(300));
     }
   } catch (const protozero::exception&) {
     return fail(ErrorCode::kInvalid, "the request is not a protobuf message");
@@ -98,6 +99,10 @@ Input Input::message(std::string_view name) const {
   return {inner_shape(field(name)), bytes(name)};
 }
 
+Input Input::item(std::string_view name, std::string_view bytes) const {
+  return {inner_shape(field(name)), bytes};
+}
+
 std::vector<Input> Input::messages(std::string_view name) const {
   const Shape& shape = inner_shape(field(name));
   std::vector<Input> items;
@@ -125,13 +130,14 @@ Result<std::optional<Duration>> Input::ttl() const {
   return millis("ttl_ms", 1, kCenturyMs);
 }
 
-void Input::add_to(Hash128& hash) const {
+void Input::add_to(Hash128& hash, Pacer* pacer) const {
   for (const FieldShape& each : *shape_) {
     if (each.name == "wait_ms") continue;
     const bool is_message = each.type == FieldType::kMessage;
     const bool is_zero = !fields_.flag(each.number) && fields_.bytes(each.number).empty();
     if (!has(each) || (is_zero && !each.is_optional && !each.is_list && !is_message)) continue;
     const auto add = [&](std::string_view value) {
+      if (pacer != nullptr) pacer->spend(work_for(value));
       hash.add(each.number);
       is_message ? Input(inner_shape(each), value).add_to(hash) : hash.add(as_bytes(value));
     };

@@ -10,13 +10,19 @@
 #include "kahuna/gateway/v1/schema.h"
 #include "net/codec/grpc/message.h"
 #include "runtime/hash.h"
+#include "runtime/pacer.h"
 #include "runtime/time.h"
 
 namespace kahuna::gateway::v1 {
 
 // kInvalid: the bytes are no such message. An unknown field is refused too, because it may be a
 // condition that a newer client relies on.
-Result<> validate(const Shape& shape, std::string_view bytes);
+Result<> validate(const Shape& shape, std::string_view bytes, Pacer* pacer = nullptr);
+
+// The work of one pass over an item of a list.
+inline Duration work_for(std::string_view item) {
+  return Duration::nanos(1000 + (std::ssize(item) / 2));
+}
 
 // Points into bytes that validate() has accepted.
 class Input {
@@ -36,6 +42,8 @@ class Input {
   std::vector<std::string_view> all(std::string_view name) const;
   Input message(std::string_view name) const;
   std::vector<Input> messages(std::string_view name) const;
+  // For long lists: `bytes` is an item of all(name).
+  Input item(std::string_view name, std::string_view bytes) const;
 
   // kInvalid unless the number is within [least, most]. Nothing: an optional field is absent.
   Result<std::optional<int64_t>> bounded(std::string_view name, int64_t least,
@@ -45,7 +53,7 @@ class Input {
   Result<std::optional<Duration>> ttl() const;
 
   // Adds the values of all fields. Every encoding of one message adds the same.
-  void add_to(Hash128& hash) const;
+  void add_to(Hash128& hash, Pacer* pacer = nullptr) const;
 
  private:
   const FieldShape& field(std::string_view name) const;

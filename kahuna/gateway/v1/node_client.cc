@@ -43,7 +43,8 @@ Result<> Backend::check_serving() const {
                                            : "this node is still starting; try again in a moment");
 }
 
-Result<std::optional<OperationId>> operation_of(std::string_view method, const Input& request) {
+Result<std::optional<OperationId>> operation_of(std::string_view method, const Input& request,
+                                                Pacer* pacer) {
   const std::string_view id = request.bytes("request_id");
   if (id.empty()) return std::nullopt;
   uint64_t watermark = 0;
@@ -54,7 +55,7 @@ Result<std::optional<OperationId>> operation_of(std::string_view method, const I
                 "and a text that no other request has, such as a UUID");
   Hash128 hash;
   hash.add(as_bytes(method));
-  request.add_to(hash);
+  request.add_to(hash, pacer);
   return OperationId{hash.low() | 1, (hash.high() >> 2) + 1, Watermark(watermark)};
 }
 

@@ -34,7 +34,8 @@ struct Backend {
 
 // The first operation id of a request with the field request_id; nothing if that is empty. It depends
 // on the whole request, so another request with the same id is another operation.
-Result<std::optional<OperationId>> operation_of(std::string_view method, const Input& request);
+Result<std::optional<OperationId>> operation_of(std::string_view method, const Input& request,
+                                                Pacer* pacer = nullptr);
 
 class NodeClient final : public client::Client {
  public:

@@ -8,7 +8,9 @@
 #include "kahuna/gateway/server/access_policy.h"
 #include "kahuna/gateway/server/admission.h"
 #include "kahuna/gateway/v1/call.h"
+#include "kahuna/gateway/v1/json_pieces.h"
 #include "kahuna/text/reader.h"
+#include "kahuna/txn/limits.h"
 #include "net/codec/grpc/call.h"
 #include "net/codec/http/limits.h"
 #include "runtime/check.h"
@@ -16,7 +18,10 @@
 namespace kahuna::gateway::v1 {
 namespace {
 
-constexpr const char* kTooLong = "the request has more than 4 MiB";
+// The largest transaction fits in JSON.
+constexpr size_t kLongRequestBytesMax = 2 * txn::kBytesMax;
+constexpr const char* kTooLong =
+    "the request has more than 4 MiB; a transaction may have 160 MiB if it is not compressed";
 
 struct Route {
   const Method& method;
@@ -33,6 +38,7 @@ struct Arrival {
   bool is_json = false;
   bool is_gzip = false;
   std::string body;
+  MemoryCharge long_body;  // a body beyond grpc::kMessageBytesMax, which the port does not charge
 };
 
 node::Ending ending_of(const Outcome& outcome) {
@@ -49,8 +55,34 @@ node::Ending ending_of(const Outcome& outcome) {
   }
 }
 
+constexpr size_t kJsonPieceBytes = size_t{32} << 10;
+
+Result<> translate_in_pieces(Pacer& pacer, Arrival& arrival) {
+  constexpr size_t kPieceBytesMax = size_t{16} << 20;
+  constexpr Duration kWorkPerByte = Duration::nanos(10);
+  MemoryCharge translated(arrival.settings.charge->account());
+  RETURN_IF_ERROR(translated.take(arrival.body.size()));
+  std::string message;
+  message.reserve(arrival.body.size());
+  for (JsonPieces pieces(arrival.body, kJsonPieceBytes); !pieces.at_end();) {
+    const auto piece = pieces.next(kPieceBytesMax);
+    if (!piece)
+      return fail(ErrorCode::kInvalid, "a field or item of the request has more than 16 MiB");
+    pacer.spend(kWorkPerByte * std::ssize(*piece));
+    RETURN_IF_ERROR(translated.admit((http::kRequestCopies * piece->size()) +
+                                     text::Reader::memory_for(*piece, 0)));
+    ASSIGN_OR_RETURN(const std::string fields,
+                     json_to_protobuf(Schema::get().dialect(), *piece, arrival.route->request));
+    message += fields;
+  }
+  arrival.body.swap(message);
+  arrival.long_body.set(std::min(arrival.long_body.bytes(), arrival.body.size()));
+  return {};
+}
+
 // Leaves valid protobuf in the body.
-Result<> decode(Arrival& arrival) {
+Result<> decode(Pacer& pacer, Arrival& arrival) {
+  const bool may_be_long = arrival.route->method.takes_long_requests;
   MemoryCharge& charge = *arrival.settings.charge;
   const Shape& shape = arrival.route->request;
   std::string& body = arrival.body;
@@ -60,13 +92,23 @@ Result<> decode(Arrival& arrival) {
     RETURN_IF_ERROR(charge.take(http::kRequestCopies * message.bytes.size()));
     body = std::move(message.bytes);
   }
-  if (arrival.is_json && !body.empty()) {
+  if (arrival.is_json && may_be_long && body.size() > kJsonPieceBytes) {
+    RETURN_IF_ERROR(translate_in_pieces(pacer, arrival));
+  } else if (arrival.is_json && !body.empty()) {
     RETURN_IF_ERROR(charge.take(text::Reader::memory_for(body, http::kItemBytes)));
     ASSIGN_OR_RETURN(body, json_to_protobuf(Schema::get().dialect(), body, shape));
   }
-  RETURN_IF_ERROR(validate(shape, body));
+  RETURN_IF_ERROR(validate(shape, body, &pacer));
   const size_t items = grpc::Fields(body).count();
-  return items > shape.size() ? charge.take(items * http::kItemBytes) : Result<>();
+  // The reads, the conditions and both branches.
+  if (may_be_long && items > (3 * txn::kKeysMax) + shape.size())
+    return fail(ErrorCode::kTooLarge, "the transaction has more than " +
+                                          std::to_string(txn::kKeysMax) + " keys; do it in parts");
+  // A step becomes no request of its own, and its method makes one copy of a long body.
+  constexpr size_t kStepBytes = 256;
+  const size_t item_bytes = items <= shape.size() ? 0 : may_be_long ? kStepBytes : http::kItemBytes;
+  const size_t more = (items * item_bytes) + arrival.long_body.bytes();
+  return more > 0 ? charge.take(more) : Result<>();
 }
 
 Outcome run(Suspend s, Backend& backend, Arrival& arrival) {
@@ -77,14 +119,18 @@ Outcome run(Suspend s, Backend& backend, Arrival& arrival) {
     settings.caller->prepare(s);
     RETURN_IF_ERROR(settings.caller->may_enter());
   }
-  RETURN_IF_ERROR(decode(arrival));
+  Pacer pacer(s);
+  RETURN_IF_ERROR(decode(pacer, arrival));
   const Input in(route.request, arrival.body);
   settings.ephemeral = in.knows("ephemeral") && in.flag("ephemeral");
   if (in.knows("request_id")) {
-    ASSIGN_OR_RETURN(settings.operation, operation_of(route.method.name, in));
+    ASSIGN_OR_RETURN(settings.operation, operation_of(route.method.name, in, &pacer));
   }
   NodeClient client(backend, settings);
-  Call call{s, backend, *arrival.channel, client, in, Output(route.response)};
+  Call call{s, backend, *arrival.channel, client, in, Output(route.response), [&arrival] {
+              std::string().swap(arrival.body);
+              arrival.long_body.set(0);
+            }};
   Outcome outcome = route.method.run(call);
   if (outcome) call.send();
   return outcome;
@@ -117,8 +163,32 @@ class Receiver {
   Receiver& operator=(const Receiver&) = delete;
   ~Receiver() { cancel(); }
 
-  std::string& body() { return arrival_.body; }
-  size_t bytes() const { return arrival_.body.size(); }
+  size_t bytes_max() const {
+    return is_receiving() && arrival_.route->method.takes_long_requests && !arrival_.is_gzip
+               ? kLongRequestBytesMax
+               : grpc::kMessageBytesMax;
+  }
+  void add(std::string bytes) {
+    if (!is_receiving()) return;
+    std::string& body = arrival_.body;
+    const size_t total = body.size() + bytes.size();
+    if (total > bytes_max()) return reject(Code::kInvalidArgument, kTooLong);
+    if (total > grpc::kMessageBytesMax) {
+      MemoryCharge& charge = arrival_.long_body;
+      if (charge.bytes() == 0) charge = MemoryCharge(arrival_.settings.charge->account());
+      if (Result<> taken = charge.take(total - charge.bytes()); !taken) {
+        Failure failure(std::move(taken.error()));
+        return reject(failure.code, std::move(failure.text));
+      }
+      body.reserve(bytes_max());  // untouched pages take no memory, and growth would copy
+    }
+    if (body.empty())
+      body = std::move(bytes);
+    else
+      body += bytes;
+  }
+  // For the port's charge. It is not 0 for a long body, whose client must continue to send.
+  size_t bytes() const { return arrival_.long_body.bytes() > 0 ? 1 : arrival_.body.size(); }
   bool is_receiving() const { return arrival_.channel != nullptr; }
   void begin() {
     if (is_receiving()) start(fibers_, backend_, std::exchange(arrival_, {}));
@@ -143,15 +213,16 @@ class GrpcReceiver final : public grpc::Handler {
 
   void on_message(grpc::Message message) override {
     if (message.is_cut) return receiver_.reject(Code::kInvalidArgument, kTooLong);
-    if (std::exchange(has_request_, true))
+    if (std::exchange(has_request_, !message.continues))
       return receiver_.reject(Code::kInvalidArgument, "the method takes one request");
-    receiver_.body() = std::move(message.bytes);
+    receiver_.add(std::move(message.bytes));
   }
   void on_half_close() override {
     if (!has_request_) return receiver_.reject(Code::kInvalidArgument, "the request is missing");
     receiver_.begin();
   }
   size_t kept_bytes() const override { return receiver_.bytes(); }
+  size_t long_bytes_max() const override { return receiver_.bytes_max(); }
   void on_closing() override { receiver_.cancel(); }
 
  private:
@@ -164,11 +235,7 @@ class ConnectReceiver final : public http::Exchange {
   ConnectReceiver(Fibers& fibers, std::shared_ptr<Backend> backend, Arrival arrival)
       : receiver_(fibers, std::move(backend), std::move(arrival)) {}
 
-  void on_body(ByteView bytes) override {
-    if (receiver_.bytes() + bytes.size() > grpc::kMessageBytesMax)
-      receiver_.reject(Code::kInvalidArgument, kTooLong);
-    if (receiver_.is_receiving()) receiver_.body() += as_text(bytes);
-  }
+  void on_body(ByteView bytes) override { receiver_.add(std::string(as_text(bytes))); }
   void on_end() override { receiver_.begin(); }
   void on_closing() override { receiver_.cancel(); }
   std::optional<size_t> kept_bytes() const override {

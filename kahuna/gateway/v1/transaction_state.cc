@@ -3,6 +3,7 @@
 #include <optional>
 #include <utility>
 
+#include "kahuna/txn/limits.h"
 #include "net/codec/grpc/message.h"
 #include "runtime/hash.h"
 
@@ -28,6 +29,10 @@ void read_ranges(const grpc::Fields& fields, grpc::Number number, Ranges& ranges
     const grpc::Fields range(bytes);
     ranges.emplace(range.text(kFrom), range.text(kTo));
   }
+}
+
+size_t ranges_in(const txn::ReadSet& reads) {
+  return reads.ranges.size() + reads.certain.size() + reads.claims.size();
 }
 
 void write_claims(grpc::Writer& writer, const txn::ClaimSet& claims) {
@@ -69,7 +74,8 @@ std::string encode(const TransactionState& state) {
   return grpc::Writer().number(kChecksum, crc32c(as_bytes(content))).text(kContent, content).take();
 }
 
-Result<TransactionState> decode_states(std::span<const std::string_view> states) {
+Result<TransactionState> decode_states(std::span<const std::string_view> states,
+                                       const std::function<Result<>(size_t ranges)>& admit) {
   if (states.empty())
     return fail(ErrorCode::kInvalid,
                 "the states are missing; pass those that Transactions/Read returned, or use "
@@ -90,9 +96,15 @@ Result<TransactionState> decode_states(std::span<const std::string_view> states)
     all.failures = uint32_t(state.number(kFailures));
     all.reads.is_uncertain |= state.flag(kIsUncertain);
     if (all.reads.first_key.empty()) all.reads.first_key = state.text(kFirstKey);
+    if (state.count() > 3 * txn::kKeysMax)
+      return fail(ErrorCode::kTooLarge, "the transaction reads more than " +
+                                            std::to_string(txn::kKeysMax) +
+                                            " keys; do it in parts");
+    const size_t known = ranges_in(all.reads);
     read_ranges(state, kRanges, all.reads.ranges);
     read_ranges(state, kCertain, all.reads.certain);
     read_claims(state, all.reads.claims);
+    if (admit) RETURN_IF_ERROR(admit(ranges_in(all.reads) - known));
     all.reads.has_claimed |= state.flag(kHasClaimed);
     all.conflicts = uint32_t(state.number(kConflicts));
     all.restarts |= state.flag(kRestarts);

@@ -4,6 +4,7 @@
 // names its reads too: the commit needs the right to read each of them.
 #pragma once
 
+#include <functional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -26,6 +27,8 @@ struct TransactionState {
 // The checksum makes a state that was cut or changed by accident invalid. It would lose reads.
 std::string encode(const TransactionState& state);
 // Joins the reads of the states. kInvalid: there is none, one is damaged, or they are of several attempts.
-Result<TransactionState> decode_states(std::span<const std::string_view> states);
+// `admit` may refuse the new ranges of each state.
+Result<TransactionState> decode_states(std::span<const std::string_view> states,
+                                       const std::function<Result<>(size_t ranges)>& admit = {});
 
 }  // namespace kahuna::gateway::v1

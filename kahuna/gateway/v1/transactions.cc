@@ -11,6 +11,7 @@
 #include "kahuna/partition/format/fence.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/txn/fence.h"
+#include "kahuna/txn/limits.h"
 
 namespace kahuna::gateway::v1 {
 namespace {
@@ -49,9 +50,14 @@ Result<Condition> condition_in(const Input& in) {
   return condition;
 }
 
-Result<std::vector<Step>> steps_in(const Input& in, std::string_view field) {
+Result<std::vector<Step>> steps_in(Call& call, std::string_view field) {
+  Pacer pacer(call.s);
   std::vector<Step> steps;
-  for (const Input& each : in.messages(field)) {
+  const std::vector<std::string_view> items = call.in.all(field);
+  steps.reserve(items.size());
+  for (const std::string_view item : items) {
+    pacer.spend(work_for(item));
+    const Input each = call.in.item(field, item);
     ASSIGN_OR_RETURN(const auto what, only_field(each, "a step", {"get", "put", "delete"}));
     if (what != "put") {
       steps.push_back({what == "get" ? Step::What::kGet : Step::What::kDelete, each.text(what)});
@@ -64,13 +70,16 @@ Result<std::vector<Step>> steps_in(const Input& in, std::string_view field) {
   return steps;
 }
 
-Result<client::Plan> plan_in(const Input& in) {
+Result<client::Plan> plan_in(Call& call) {
+  Pacer pacer(call.s);
   client::Plan plan;
-  for (const Input& each : in.messages("conditions")) {
-    ASSIGN_OR_RETURN(plan.conditions.emplace_back(), condition_in(each));
+  for (const std::string_view item : call.in.all("conditions")) {
+    pacer.spend(work_for(item));
+    ASSIGN_OR_RETURN(plan.conditions.emplace_back(),
+                     condition_in(call.in.item("conditions", item)));
   }
-  ASSIGN_OR_RETURN(plan.then, steps_in(in, "then"));
-  ASSIGN_OR_RETURN(plan.otherwise, steps_in(in, "otherwise"));
+  ASSIGN_OR_RETURN(plan.then, steps_in(call, "then"));
+  ASSIGN_OR_RETURN(plan.otherwise, steps_in(call, "otherwise"));
   if (plan.conditions.empty() && plan.then.empty())
     return fail(ErrorCode::kInvalid, "the transaction has no conditions and no steps in then");
   return plan;
@@ -81,7 +90,8 @@ bool only_reads(const std::vector<Step>& steps) {
 }
 
 Outcome run_plan(Call& call) {
-  ASSIGN_OR_RETURN(const client::Plan plan, plan_in(call.in));
+  ASSIGN_OR_RETURN(client::Plan plan, plan_in(call));
+  call.drop_request();
   // A replay would lose the results, and reads are safe to repeat.
   const bool is_read_only = only_reads(plan.then) && only_reads(plan.otherwise);
   if (is_read_only) call.client.settings.operation.reset();
@@ -95,7 +105,9 @@ Outcome run_plan(Call& call) {
   const std::vector<Step>& steps = reply.held ? plan.then : plan.otherwise;
   const bool are_lost = reply.results.size() != steps.size();
   call.out.flag("succeeded", reply.held);
+  Pacer pacer(call.s);
   for (size_t i = 0; i < steps.size() && !are_lost; ++i) {
+    pacer.spend(work_for(reply.results[i].value.value));
     Output result = call.out.inner("results"), entry = result.inner("entry");
     result.flag("found", reply.results[i].done && steps[i].what != Step::What::kPut);
     if (reply.results[i].done && steps[i].what == Step::What::kGet)
@@ -108,16 +120,25 @@ Outcome run_plan(Call& call) {
 
 // --- interactive ---
 
+Result<TransactionState> states_in(Call& call, std::span<const std::string_view> states) {
+  Pacer pacer(call.s);
+  return decode_states(states, [&](size_t ranges) {
+    constexpr size_t kRangeBytes = 320;  // in the state, and in the attempt
+    pacer.spend(Duration::micros(static_cast<int64_t>(ranges)));
+    return call.client.settings.charge->take(ranges * kRangeBytes);
+  });
+}
+
 // The state from which a read continues.
 Result<TransactionState> state_in(Call& call) {
   const Input& in = call.in;
   const std::string_view state = in.bytes("state");
   if (!state.empty() && in.has("retry"))
     return fail(ErrorCode::kInvalid, "only the first read of an attempt has the field retry");
-  if (!state.empty()) return decode_states({&state, 1});
+  if (!state.empty()) return states_in(call, {&state, 1});
   if (!in.has("retry")) return TransactionState();
   const Input retry = in.message("retry");
-  ASSIGN_OR_RETURN(TransactionState aborted, decode_states(retry.all("states")));
+  ASSIGN_OR_RETURN(TransactionState aborted, states_in(call, retry.all("states")));
   if (!retry.flag("read_only")) return claim_for_retry(call, std::move(aborted));
   return TransactionState{
       aborted.age, aborted.failures + 1, {.certain = std::move(aborted.reads.ranges)}};
@@ -187,6 +208,9 @@ Result<> read_entries(Call& call, TransactionState& state, bool queues) {
 Outcome read_in_transaction(Call& call) {
   if (call.in.all("keys").empty() && !call.in.has("range"))
     return refuse(Code::kInvalidArgument, "the read names no keys and no range");
+  if (call.in.all("keys").size() > txn::kKeysMax)
+    return refuse(Code::kInvalidArgument,
+                  "the read names more than " + std::to_string(txn::kKeysMax) + " keys");
   ASSIGN_OR_RETURN(TransactionState state, state_in(call));
   const bool queues = call.in.flag("queue") && call.backend.service.view().level() >= kQueueLevel;
   state.restarts |= queues;
@@ -198,6 +222,8 @@ Outcome read_in_transaction(Call& call) {
   call.out.text("state", encode(state))
       .flag("queues", queues)
       .flag("holds_locks", state.may_hold_locks);
+  state.reads = {.at = state.reads.at};
+  call.out.text("base_state", encode(state));
   return {};
 }
 
@@ -250,8 +276,11 @@ Outcome explain_conflict(Call& call, const std::string& what) {
 
 // `conflict` is that of TransactionState.
 Outcome commit_attempt(Call& call, txn::Attempt& attempt, std::string_view conflict) {
-  ASSIGN_OR_RETURN(const std::vector<Step> writes, steps_in(call.in, "writes"));
-  for (const Step& step : writes) {
+  ASSIGN_OR_RETURN(std::vector<Step> writes, steps_in(call, "writes"));
+  Pacer pacer(call.s);
+  for (Step& each : writes) {
+    const Step step = std::move(each);
+    pacer.spend(work_for(step.value));
     if (step.what == Step::What::kGet)
       return refuse(Code::kInvalidArgument, "a commit takes no get; use Transactions/Read");
     step.what == Step::What::kPut ? attempt.put(step.key, step.value, step.ttl)
@@ -270,9 +299,12 @@ Outcome commit(Call& call) {
   const Input& in = call.in;
   TransactionState state;
   if (in.has("states") || !in.has("fences")) {
-    ASSIGN_OR_RETURN(state, decode_states(in.all("states")));
+    ASSIGN_OR_RETURN(state, states_in(call, in.all("states")));
   }
   call.client.observe(state.reads.at);
+  // A read from a base state does not know which keys are certain.
+  if (std::ranges::includes(state.reads.certain, state.reads.ranges))
+    state.reads.is_uncertain = false;
   const std::string conflict = state.conflict;
   txn::Attempt attempt =
       resume_to_end(call, std::move(state), txn::Isolation(in.number("isolation")));
@@ -282,7 +314,7 @@ Outcome commit(Call& call) {
 }
 
 Outcome roll_back(Call& call) {
-  ASSIGN_OR_RETURN(TransactionState state, decode_states(call.in.all("states")));
+  ASSIGN_OR_RETURN(TransactionState state, states_in(call, call.in.all("states")));
   txn::Attempt attempt = resume_to_end(call, std::move(state));
   release_locks(call, attempt);
   return {};
@@ -292,8 +324,10 @@ Outcome roll_back(Call& call) {
 
 std::span<const Method> transaction_methods() {
   static constexpr std::array kMethods{
-      Method{"Transactions/Run", run_plan}, Method{"Transactions/Read", read_in_transaction},
-      Method{"Transactions/Commit", commit}, Method{"Transactions/Rollback", roll_back}};
+      Method{.name = "Transactions/Run", .run = run_plan, .takes_long_requests = true},
+      Method{.name = "Transactions/Read", .run = read_in_transaction, .takes_long_requests = true},
+      Method{.name = "Transactions/Commit", .run = commit, .takes_long_requests = true},
+      Method{.name = "Transactions/Rollback", .run = roll_back, .takes_long_requests = true}};
   return kMethods;
 }
 

@@ -4159,8 +4159,10 @@ type ReadResponse struct {
 	// The cluster has applied `queue`. A retry then waits its turn, and needs no pause before it.
 	Queues bool `protobuf:"varint,3,opt,name=queues,proto3" json:"queues,omitempty"`
 	// Other transactions wait until Commit or Rollback, or until the locks expire.
-	HoldsLocks    bool  `protobuf:"varint,4,opt,name=holds_locks,json=holdsLocks,proto3" json:"holds_locks,omitempty"`
-	Watermark     int64 `protobuf:"varint,15,opt,name=watermark,proto3" json:"watermark,omitempty"`
+	HoldsLocks bool `protobuf:"varint,4,opt,name=holds_locks,json=holdsLocks,proto3" json:"holds_locks,omitempty"`
+	// A short state that records no reads. Pass it to further reads, and give the commit all their states.
+	BaseState     []byte `protobuf:"bytes,5,opt,name=base_state,json=baseState,proto3" json:"base_state,omitempty"`
+	Watermark     int64  `protobuf:"varint,15,opt,name=watermark,proto3" json:"watermark,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4221,6 +4223,13 @@ func (x *ReadResponse) GetHoldsLocks() bool {
 		return x.HoldsLocks
 	}
 	return false
+}
+
+func (x *ReadResponse) GetBaseState() []byte {
+	if x != nil {
+		return x.BaseState
+	}
+	return nil
 }
 
 func (x *ReadResponse) GetWatermark() int64 {
@@ -5273,13 +5282,15 @@ const file_kahuna_v1_proto_rawDesc = "" +
 	"\x04keys\x18\x02 \x03(\tR\x04keys\x12&\n" +
 	"\x05range\x18\x03 \x01(\v2\x10.kahuna.v1.RangeR\x05range\x12&\n" +
 	"\x05retry\x18\x04 \x01(\v2\x10.kahuna.v1.RetryR\x05retry\x12\x14\n" +
-	"\x05queue\x18\x05 \x01(\bR\x05queue\"\xa7\x01\n" +
+	"\x05queue\x18\x05 \x01(\bR\x05queue\"\xc6\x01\n" +
 	"\fReadResponse\x12*\n" +
 	"\aentries\x18\x01 \x03(\v2\x10.kahuna.v1.EntryR\aentries\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\fR\x05state\x12\x16\n" +
 	"\x06queues\x18\x03 \x01(\bR\x06queues\x12\x1f\n" +
 	"\vholds_locks\x18\x04 \x01(\bR\n" +
-	"holdsLocks\x12\x1c\n" +
+	"holdsLocks\x12\x1d\n" +
+	"\n" +
+	"base_state\x18\x05 \x01(\fR\tbaseState\x12\x1c\n" +
 	"\twatermark\x18\x0f \x01(\x03R\twatermark\")\n" +
 	"\x0fRollbackRequest\x12\x16\n" +
 	"\x06states\x18\x01 \x03(\fR\x06states\"0\n" +
