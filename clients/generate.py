@@ -31,6 +31,7 @@ SHAPES = {
     "string": "bytes",
     "[ubyte]": "bytes",
     "[Position]": "pairs",
+    "Upload": "struct",
 }
 ABSENT_IS_NOT_EMPTY = {("Parameter", "value")}
 FIELD = re.compile(r"(\w+):\s*(\S+)(?: = (\S+))? \(id: (\d+)\)")
@@ -73,6 +74,7 @@ def python() -> Iterator[str]:
         "?": ("bool", "False"),
         "bytes": ("bytes", 'b""'),
         "pairs": ("tuple[tuple[int, int], ...]", "()"),
+        "struct": ("tuple[int, ...]", "()"),
     }
     for table, fields in tables():
         yield f"\n\n@dataclass\nclass {table}(Table):"
@@ -98,6 +100,7 @@ def typescript() -> Iterator[str]:
         "Q": ("bigint", "0n"),
         "bytes": ("Buffer", "EMPTY"),
         "pairs": ("[bigint, bigint][]", "[]"),
+        "struct": ("bigint[] | undefined", "undefined"),
     }
     for table, fields in tables():
         yield f"\nexport interface {table} {{"

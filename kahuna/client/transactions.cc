@@ -9,15 +9,14 @@
 #include "schemas/kinds_generated.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
+#include "kahuna/client/plan_requests.h"
 
 namespace kahuna::client {
 namespace {
 
 constexpr uint8_t kCommit = uint8_t(wire::RequestKind::Commit);
 
-uint64_t ttl_millis(std::optional<Duration> ttl) {
-  return ttl ? static_cast<uint64_t>(std::max<int64_t>(ttl->nanos() / 1'000'000, 1)) : 0;
-}
+
 
 }  // namespace
 
@@ -47,6 +46,7 @@ class Attempts : public std::enable_shared_from_this<Attempts> {
       replace();
       return ready({});
     }
+    retries_.extend(attempt_->extra_time());
     if (retries_.left() <= Duration()) return time_out(std::move(ready));
     // Locks do not help against a condition that never holds.
     constexpr int kImmediateRetriesMax = 8;
@@ -164,30 +164,6 @@ Result<Committed> run(Suspend s, Host& host, Client& client, TransactionOptions 
 
 namespace {
 
-std::string body_of(const Plan& plan) {
-  return make_body([&](auto& builder) {
-    std::vector<flatbuffers::Offset<txn::Condition>> conditions;
-    for (const Condition& each : plan.conditions) {
-      const auto key = bytes_in(builder, each.key), value = bytes_in(builder, each.value);
-      conditions.push_back(txn::CreateCondition(builder, key, static_cast<uint8_t>(each.of),
-                                                static_cast<uint8_t>(each.relation), each.number,
-                                                value));
-    }
-    const auto steps = [&](const std::vector<Step>& list) {
-      std::vector<flatbuffers::Offset<txn::Step>> all;
-      for (const Step& each : list) {
-        const auto key = bytes_in(builder, each.key), value = bytes_in(builder, each.value);
-        all.push_back(txn::CreateStep(builder, static_cast<uint8_t>(each.what), key, value,
-                                      ttl_millis(each.ttl)));
-      }
-      return builder.CreateVector(all);
-    };
-    const auto all = builder.CreateVector(conditions);
-    const auto then = steps(plan.then), otherwise = steps(plan.otherwise);
-    return txn::CreateTransaction(builder, 0, 0, 0, all, then, otherwise);
-  });
-}
-
 // The first key that it may write, or else any.
 std::string anchor_of(const Plan& plan) {
   for (const auto* steps : {&plan.then, &plan.otherwise})
@@ -217,29 +193,29 @@ Result<PlanReply> plan_reply(const Reply& reply) {
 struct Planned : std::enable_shared_from_this<Planned> {
   Host& host;
   Client& client;
-  const std::string anchor, body;
+  const std::shared_ptr<const Plan> plan;
+  const txn::CommitSize size;
   Callback<void(Result<PlanReply>)> done;
   ConflictRetries retries;
 
-  Planned(Host& h, Client& c, const Plan& plan, Duration timeout,
+  Planned(Host& h, Client& c, std::shared_ptr<const Plan> its_plan, txn::CommitSize its_size, Duration timeout,
           Callback<void(Result<PlanReply>)> d)
       : host(h),
         client(c),
-        anchor(anchor_of(plan)),
-        body(body_of(plan)),
+        plan(std::move(its_plan)), size(its_size),
         done(std::move(d)),
         retries(h, c, timeout) {}
 
   void begin() {
     Request request{.kind = kCommit,
                     .writes = true,
-                    .key = anchor,
-                    .body = body,
+                    .key = anchor_of(*plan),
                     .timeout = std::max(retries.left(), Duration::millis(1))};
-    client.ask(std::move(request), [self = shared_from_this()](Result<Reply> reply) {
+    send_plan(client, std::move(request), plan, size, [self = shared_from_this()](Result<Reply> reply) {
       if (!reply) return self->done(fail(std::move(reply.error())));
       if (reply->done) return self->done(plan_reply(*reply));
-      const auto again = self->retries.next();
+      if (self->size.is_large()) self->retries.extend(txn::time_for(self->size.items, self->size.bytes));
+ const auto again = self->retries.next();
       if (!again) return self->done(fail(ConflictRetries::over()));
       self->host.clock->call_at(*again, [self, alive = self->client.alive()] {
         if (!alive.expired()) self->begin();
@@ -252,7 +228,17 @@ struct Planned : std::enable_shared_from_this<Planned> {
 
 void carry_out(Host& host, Client& client, Plan plan, std::optional<Duration> timeout,
                Callback<void(Result<PlanReply>)> done) {
-  std::make_shared<Planned>(host, client, plan, timeout.value_or(TransactionOptions().timeout),
+  carry_out_shared(host, client, std::make_shared<const Plan>(std::move(plan)), timeout, std::move(done));
+}
+
+void carry_out_shared(Host& host, Client& client, std::shared_ptr<const Plan> plan, std::optional<Duration> timeout,
+               Callback<void(Result<PlanReply>)> done) {
+  const Result<txn::CommitSize> size = size_of(*plan);
+  if (!size)
+    return host.scheduler->post([alive = client.alive(), error = size.error(), done = std::move(done)]() mutable {
+      if (!alive.expired()) done(fail(std::move(error)));
+    });
+  std::make_shared<Planned>(host, client, std::move(plan), *size, timeout.value_or(TransactionOptions().timeout),
                             std::move(done))
       ->begin();
 }

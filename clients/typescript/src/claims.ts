@@ -27,7 +27,7 @@ export class Claims {
   /** By idOf(). */
   readonly held = new Set<string>();
   private readonly wanted = new Map<string, Range & { exclusive: boolean }>();
-  private readonly backoff: Backoff;
+  readonly backoff: Backoff;
   private bytes = 0;
   private retries = 0;
   private closed = false;

@@ -49,6 +49,7 @@ export enum Kind {
   SequenceDelete = 38,
   Commit = 42,
   TxnRead = 51,
+  Stage = 52,
   Confirm = 60,
   Claim = 62,
 }
@@ -95,6 +96,7 @@ export const READS = new Set([
   Kind.TxnRead,
   Kind.Confirm,
   Kind.Claim,
+  Kind.Stage,
 ]);
 
 const CRC_TABLE = Int32Array.from({ length: 256 }, (_, crc) => {

@@ -2,8 +2,11 @@
 
 export const EMPTY: Buffer = Buffer.alloc(0);
 
-/** bool, ubyte, uint, long, ulong, a vector of bytes or of ulong pairs, a table, or a vector of tables. */
-type Shape = '?' | 'B' | 'I' | 'q' | 'Q' | 'bytes' | 'pairs' | Nested | [Nested];
+/**
+ * bool, ubyte, uint, long, ulong, a vector of bytes or of ulong pairs, a struct of ulongs (only in
+ * requests), a table, or a vector of tables.
+ */
+type Shape = '?' | 'B' | 'I' | 'q' | 'Q' | 'bytes' | 'pairs' | 'struct' | Nested | [Nested];
 type Nested = { readonly layout: Layout };
 type Layout = readonly [name: string, slot: number, shape: Shape, absent: unknown][];
 type Fields = Record<string, unknown>;
@@ -35,14 +38,17 @@ class Writer {
     });
     const slots = Math.max(-1, ...present.map(([, slot]) => slot)) + 1;
     const vtable = this.reserve(2 * slots);
-    // Every field gets 8 bytes, which aligns all types.
-    const start = this.reserve(8 * present.length);
+    // Every number gets 8 bytes, which aligns all types.
+    const offsets = [4];
+    for (const [name, , shape] of present)
+      offsets.push(offsets.at(-1)! + (shape === 'struct' ? (fields[name] as []).length * 8 : 8));
+    const start = this.reserve(offsets.at(-1)! - 4);
     this.data.writeUInt16LE(4 + 2 * slots, vtable);
-    this.data.writeUInt16LE(4 + 8 * present.length, vtable + 2);
+    this.data.writeUInt16LE(offsets.at(-1)!, vtable + 2);
     this.data.writeInt32LE(start - vtable, start);
     present.forEach(([name, slot, shape], index) => {
-      this.data.writeUInt16LE(4 + 8 * index, vtable + 4 + 2 * slot);
-      this.field(start + 4 + 8 * index, shape, fields[name]);
+      this.data.writeUInt16LE(offsets[index]!, vtable + 4 + 2 * slot);
+      this.field(start + offsets[index]!, shape, fields[name]);
     });
     return start;
   }
@@ -50,6 +56,8 @@ class Writer {
   private field(at: number, shape: Shape, value: unknown): void {
     if (shape === 'q') this.data.writeBigInt64LE(value as bigint, at);
     else if (shape === 'Q') this.data.writeBigUInt64LE(value as bigint, at);
+    else if (shape === 'struct')
+      (value as bigint[]).forEach((number, i) => this.data.writeBigUInt64LE(number, at + 8 * i));
     else if (shape === 'bytes') {
       const bytes = value as Buffer;
       const first = this.vector(at, bytes.length, 1);

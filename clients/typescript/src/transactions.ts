@@ -1,6 +1,6 @@
 // Transactions, by the protocol of kahuna/txn/attempt.h.
 //
-// All reads see one snapshot. The commit is one request, which writes only if the reads still hold.
+// All reads see one snapshot. The commit writes only if the reads still hold.
 // A transaction that only reads ends without a request, unless a read was uncertain
 // (kahuna/node/transactions/read_confirmation.h). Ephemeral keys have no snapshots, so each of
 // their reads checks the earlier ones. Contended keys are locked (claims.ts).
@@ -14,9 +14,12 @@ import { FRESH, Kind, LATEST, Outcome, Queued } from './protocol';
 import { randomBytes } from './runtime';
 import * as schema from './schema';
 import { EMPTY } from './tables';
+import { Commit, KEYS_MAX, tooLarge } from './uploads';
 import { checkOptions, Entry, integer, Integer, toBytes, toText, ttl, Value } from './values';
 
 const ATTEMPT_MS_MAX = 300_000;
+/** Further reads wait, so that their timeouts do not run in a queue. */
+const READS_AT_ONCE = 512;
 const ANY_REVISION = -2n;
 const KEEPS_EXPIRY = 1; // partition::Keeps
 const CONFLICT = 4; // partition::Verdict; the key follows
@@ -41,6 +44,8 @@ interface Restart {
   /** Reads that need no confirmation at `at`. */
   certain: ReadonlySet<string>;
   hasClaimed?: boolean;
+  /** The leaders keep the keys of a large attempt, so it needs no claims. */
+  isReserved?: boolean;
 }
 const FIRST: Restart = { failures: 0, at: 0n, certain: new Set() };
 
@@ -71,6 +76,7 @@ export class Transaction {
   #firstRead?: Promise<unknown>;
   #readsBegun = 0;
   #readsOpen = 0;
+  readonly #waitingReads: (() => void)[] = [];
   #anchor?: Buffer;
   #uncertain = false;
   #overtaken = false;
@@ -132,7 +138,7 @@ export class Transaction {
 
   async #awaitRestart(next: Restart): Promise<Restart> {
     // A reader whose confirmation has failed gets a certain snapshot, and needs no locks.
-    if (next.failures > 0) {
+    if (next.failures > 0 || next.isReserved) {
       await this.#claims.pause();
       return next;
     }
@@ -240,6 +246,8 @@ export class Transaction {
 
   #note(key: Buffer, read: schema.TxnRead, uncertain: boolean): void {
     const id = idOf(read.from, read.to);
+    if (this.#reads.size >= KEYS_MAX && !this.#reads.has(id))
+      throw tooLarge('reads', `${KEYS_MAX} keys and ranges`);
     this.#anchor ??= key;
     this.#reads.set(id, read);
     if (uncertain && !this.#start.certain.has(id)) this.#uncertain = true;
@@ -249,9 +257,11 @@ export class Transaction {
   async #runRead<T>(read: () => Promise<T>): Promise<T> {
     while (this.#firstRead) await this.#firstRead;
     this.#readsBegun++;
-    this.#readsOpen++;
+    if (++this.#readsOpen > READS_AT_ONCE)
+      await new Promise<void>((resume) => this.#waitingReads.push(resume));
     const result = read().finally(() => {
       this.#readsOpen--;
+      this.#waitingReads.pop()?.();
       this.#firstRead = undefined;
     });
     if (!this.#at) this.#firstRead = result.catch(() => {});
@@ -272,7 +282,8 @@ export class Transaction {
   /** Reads the snapshot. The first read gets its timestamp, and a queued read may move it. */
   async #read(request: KeyRequest): Promise<schema.Response> {
     const begun = this.#readsBegun;
-    const response = await this.#callQueued({ ...request, at: this.#at || FRESH });
+    const age = this.#start.isReserved ? this.#claims.age : 0n;
+    const response = await this.#callQueued({ ...request, age, at: this.#at || FRESH });
     if (response.queued === Queued.Restart) return this.#readWithoutLocks(request, response.value);
     if (!this.#at) {
       this.#at = response.at;
@@ -298,7 +309,7 @@ export class Transaction {
     const { certain, hasClaimed } = this.#start;
     if (this.#readsOpen > 1 || this.#reads.size > QUEUED_READS_MAX || certain.size > 0)
       return EMPTY;
-    if (!this.#mayWrite || this.#overtaken || this.#ended) return EMPTY;
+    if (!this.#mayWrite || this.#overtaken || this.#ended || this.#start.isReserved) return EMPTY;
     if (held.has(idOf(positionOf(key)))) return EMPTY;
     const earlier = this.#dispatcher.ephemeral ? [] : [...this.#reads.values()];
     return schema.Queue.encode({ age, earlier, locks: held.size, hasClaimed });
@@ -398,7 +409,12 @@ export class Transaction {
   async #confirm(key: Buffer): Promise<Restart | undefined> {
     if (this.#dispatcher.ephemeral && this.#anchor) await this.#readEphemeral(key, true);
     const isOneKey = this.#reads.size === 1 && this.#found.size === 1;
-    if (!this.#uncertain || !this.#isSerializable || isOneKey) return undefined;
+    if (!this.#isSerializable || isOneKey) return undefined;
+    // One request confirms only so many reads, and ends no reservation.
+    const commit = new Commit([...this.#reads.values()], []);
+    if (commit.isLarge && (this.#uncertain || this.#start.isReserved))
+      return this.#send(commit, key);
+    if (!this.#uncertain) return undefined;
     const [at, age] = [this.#at, this.#claims.age];
     const failures = this.#start.failures + 1;
     const body = schema.Confirm.encode({ at, reads: [...this.#reads.values()], attempt: failures });
@@ -418,29 +434,31 @@ export class Transaction {
     if (!this.#at && !this.#dispatcher.ephemeral)
       this.#assignAge((await this.#dispatcher.call({ kind: Kind.Timestamp })).version);
     const writes = [...this.#writes.values()].map((write) => {
+      if (this.#reads.size === 0) return write;
       const read = this.#reads.get(idOf(positionOf(write.key)));
       if (read) return { ...write, at: read.at, revision: read.revision };
-      return this.#reads.size > 0 ? { ...write, at: this.#at } : write;
+      return { ...write, at: this.#at };
     });
     // The key only chooses the partition that decides.
     const key = writes[0]?.key ?? this.#anchor ?? SLASH;
     const validates = this.#isSerializable || this.#dispatcher.ephemeral;
     const reads = [...(validates ? this.#reads.values() : []), ...this.#locks.values()];
-    const body = schema.Transaction.encode({
-      age: this.#claims.age,
-      reads,
-      writes,
-      restarts: true,
-    });
+    return this.#send(new Commit(reads, writes), key);
+  }
+
+  async #send(commit: Commit, key: Buffer): Promise<Restart | undefined> {
     this.#hasSentCommit = true;
-    const response = await this.#dispatcher.call({ kind: Kind.Commit, key, body });
+    const response = await commit.send(this.#dispatcher, key, this.#claims.age);
     if (response.outcome !== Outcome.Done) {
       if (response.body[0] === CONFLICT) this.#claims.conflict = response.body.subarray(1);
-      return FIRST;
+      this.#claims.age ||= response.age;
+      this.#claims.backoff.extend(commit.extraMs);
+      return { ...FIRST, isReserved: commit.isLarge && response.age > 0n };
     }
     // The commit has released the locks of its writes.
     const { held } = this.#claims;
-    if (held.size > 0) for (const write of writes) held.delete(idOf(positionOf(write.key)));
+    if (held.size > 0)
+      for (const write of this.#writes.values()) held.delete(idOf(positionOf(write.key)));
     return undefined;
   }
 }

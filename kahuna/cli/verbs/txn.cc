@@ -29,15 +29,15 @@ class Txn final : public Verb {
   }
 
   int run(World& world, const ConnectOptions& connect) override {
-    const auto plan = read();
-    if (!plan) {
-      const bool is_unreadable = status_of(plan.error().code) != kUsage;
-      return failed({is_unreadable ? ErrorCode::kInvalid : plan.error().code, plan.error().text},
-                    connect);
+    Result<client::Plan> parsed = read();
+    if (!parsed) {
+      const bool is_unreadable = status_of(parsed.error().code) != kUsage;
+      return failed({is_unreadable ? ErrorCode::kInvalid : parsed.error().code, parsed.error().text}, connect);
     }
+    const auto plan = std::make_shared<const client::Plan>(*std::move(parsed));
     const auto client = make_client(world, connect);
     const auto reply = ask<client::PlanReply>(world, *client, [&](auto& its, auto done) {
-      client::carry_out(world.host(), its, *plan, connect.timeout, std::move(done));
+      client::carry_out_shared(world.host(), its, plan, connect.timeout, std::move(done));
     });
     if (!reply) return failed(reply.error(), connect);
     const std::vector<Step>& steps = reply->held ? plan->then : plan->otherwise;

@@ -1,12 +1,10 @@
 #include "kahuna/gateway/v1/transaction_locks.h"
 
-#include <algorithm>
-#include <ranges>
 #include <utility>
+#include <ranges>
 
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/state/kinds.h"
-#include "kahuna/txn/limits.h"
 
 namespace kahuna::gateway::v1 {
 namespace {
@@ -22,11 +20,7 @@ txn::TransactionOptions claim_options() {
 txn::Restart restart_after(Call& call, txn::ReadSet reads) {
   for (auto& [range, claim] : reads.claims) claim.held = false;  // the commit has released them
   const Input retry = call.in.message("retry");
-  // An attempt claims no more. The commit of a larger one has reserved its keys.
-  std::vector<std::string_view> written = retry.all("written_keys");
-  written.resize(std::min(written.size(), txn::kEntryKeysMax));
-  while (reads.ranges.size() > txn::kEntryKeysMax)
-    reads.ranges.erase(std::prev(reads.ranges.end()));
+  const std::vector<std::string_view> written = retry.all("written_keys");
   for (const std::string_view key : written)
     reads.claims[{partition::position_of(key), {}}].exclusive = true;
   if (written.empty())
@@ -54,14 +48,13 @@ TransactionState claim_for_retry(Call& call, TransactionState aborted) {
 txn::Attempt resume_to_end(Call& call, TransactionState state, txn::Isolation isolation) {
   // A read without `queue` does not pass the claims on. The reads name nearly the same keys.
   if (state.may_hold_locks && state.reads.claims.empty())
-    for (const auto& range : state.reads.ranges | std::views::take(txn::kEntryKeysMax))
-      state.reads.claims[range].held = true;
+    for (const auto& range : state.reads.ranges | std::views::take(txn::kEntryKeysMax)) state.reads.claims[range].held = true;
   txn::Attempt attempt(call.client,
                        {.isolation = isolation,
                         .timeout = NodeClient::kTimeout,
                         .runs_once = true,
                         .restarts = state.restarts},
-                       state.age, {.failures = state.failures});
+                       state.age, {.failures = state.failures, .is_reserved = state.is_reserved});
   attempt.adopt(state.reads);
   return attempt;
 }

@@ -14,7 +14,7 @@ namespace {
 constexpr grpc::Number kChecksum = 1, kContent = 2;
 constexpr grpc::Number kAt = 1, kAge = 2, kFailures = 3, kIsUncertain = 4, kFirstKey = 5,
                        kRanges = 6, kCertain = 7, kClaims = 8, kHasClaimed = 9, kConflicts = 10,
-                       kRestarts = 11, kConflictKey = 12, kMayHoldLocks = 13;
+                       kRestarts = 11, kConflictKey = 12, kMayHoldLocks = 13, kIsReserved = 14;
 constexpr grpc::Number kFrom = 1, kTo = 2, kIsExclusive = 3, kIsHeld = 4;
 
 using Ranges = decltype(txn::ReadSet::ranges);
@@ -66,7 +66,8 @@ std::string encode(const TransactionState& state) {
       .number(kConflicts, state.conflicts)
       .number(kRestarts, state.restarts ? 1 : 0)
       .number(kMayHoldLocks, state.may_hold_locks ? 1 : 0)
-      .text(kConflictKey, state.conflict);
+      .number(kIsReserved, state.is_reserved ? 1 : 0)
+.text(kConflictKey, state.conflict);
   write_claims(writer, state.reads.claims);
   write_ranges(writer, kRanges, state.reads.ranges);
   write_ranges(writer, kCertain, state.reads.certain);
@@ -107,7 +108,8 @@ Result<TransactionState> decode_states(std::span<const std::string_view> states,
     if (admit) RETURN_IF_ERROR(admit(ranges_in(all.reads) - known));
     all.reads.has_claimed |= state.flag(kHasClaimed);
     all.conflicts = uint32_t(state.number(kConflicts));
-    all.restarts |= state.flag(kRestarts);
+    all.is_reserved |= state.flag(kIsReserved);
+ all.restarts |= state.flag(kRestarts);
     all.may_hold_locks |= state.flag(kMayHoldLocks);
     if (all.conflict.empty()) all.conflict = state.text(kConflictKey);
   }

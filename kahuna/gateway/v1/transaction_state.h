@@ -22,6 +22,7 @@ struct TransactionState {
   bool may_hold_locks = false;
   // A read has met a conflict over this key. The attempt reads on without locks, and cannot write.
   std::string conflict;
+  bool is_reserved = false;  // as in txn::Restart
 };
 
 // The checksum makes a state that was cut or changed by accident invalid. It would lose reads.

@@ -90,19 +90,20 @@ bool only_reads(const std::vector<Step>& steps) {
 }
 
 Outcome run_plan(Call& call) {
-  ASSIGN_OR_RETURN(client::Plan plan, plan_in(call));
+  const auto plan = std::make_shared<client::Plan>();
+  ASSIGN_OR_RETURN(*plan, plan_in(call));
   call.drop_request();
   // A replay would lose the results, and reads are safe to repeat.
-  const bool is_read_only = only_reads(plan.then) && only_reads(plan.otherwise);
+  const bool is_read_only = only_reads(plan->then) && only_reads(plan->otherwise);
   if (is_read_only) call.client.settings.operation.reset();
   client::PlanReply reply;
   do {
     ASSIGN_OR_RETURN(reply, await<Result<client::PlanReply>>(call.s, [&](auto done) {
-                       client::carry_out(call.backend.host, call.client, plan, NodeClient::kTimeout,
+                       client::carry_out_shared(call.backend.host, call.client, plan, NodeClient::kTimeout,
                                          std::move(done));
                      }));
   } while (is_read_only && reply.replayed);
-  const std::vector<Step>& steps = reply.held ? plan.then : plan.otherwise;
+  const std::vector<Step>& steps = reply.held ? plan->then : plan->otherwise;
   const bool are_lost = reply.results.size() != steps.size();
   call.out.flag("succeeded", reply.held);
   Pacer pacer(call.s);
@@ -139,6 +140,9 @@ Result<TransactionState> state_in(Call& call) {
   if (!in.has("retry")) return TransactionState();
   const Input retry = in.message("retry");
   ASSIGN_OR_RETURN(TransactionState aborted, states_in(call, retry.all("states")));
+  if (aborted.reads.ranges.size() + retry.all("written_keys").size() > txn::kEntryKeysMax &&
+      call.backend.service.view().level() >= kLargeTransactionsLevel)
+    return TransactionState{.age = aborted.age, .restarts = true, .is_reserved = true};
   if (!retry.flag("read_only")) return claim_for_retry(call, std::move(aborted));
   return TransactionState{
       aborted.age, aborted.failures + 1, {.certain = std::move(aborted.reads.ranges)}};
@@ -184,7 +188,7 @@ Result<> read_entries(Call& call, TransactionState& state, bool queues) {
       .timeout = NodeClient::kTimeout, .restarts = state.restarts, .queues = queues};
   options.keys_max += state.reads.ranges.size();  // the commit limits the total
   txn::Attempt attempt(call.client, std::move(options), state.age,
-                       {.failures = state.failures, .certain = state.reads.certain});
+                       {.failures = state.failures, .certain = state.reads.certain, .is_reserved = state.is_reserved});
   attempt.adopt(state.reads);
   Result<> read = read_keys(call, attempt, call.in.all("keys"));
   if (read && call.in.has("range")) read = read_range(call, attempt, call.in.message("range"));
@@ -227,7 +231,12 @@ Outcome read_in_transaction(Call& call) {
   return {};
 }
 
-Result<> require_fences(Call& call, txn::Attempt& attempt) {
+using Fences = std::vector<std::pair<std::string, Revision>>;
+
+Result<Fences> require_fences(Call& call, txn::Attempt& attempt) {
+  if (call.in.all("fences").size() > txn::kEntryKeysMax)
+ return fail(ErrorCode::kTooLarge, "a commit has at most " + std::to_string(txn::kEntryKeysMax) + " fences");
+  Fences fences;
   for (const Input& fence : call.in.messages("fences")) {
     RETURN_IF_ERROR(fence.bounded("token", 0));
     const std::string lock = fence.text("lock");
@@ -239,8 +248,9 @@ Result<> require_fences(Call& call, txn::Attempt& attempt) {
       ASSIGN_OR_RETURN(newest, txn::find_hold(call.s, call.client, lock, token));
     }
     attempt.require(lock, token, newest);
-  }
-  return {};
+ fences.emplace_back(lock, token);
+ }
+ return fences;
 }
 
 // The anchor does not record the key of a conflict, and a retry must get the first message again.
@@ -248,7 +258,7 @@ Result<> require_fences(Call& call, txn::Attempt& attempt) {
 std::string keys_of_conflict(const Call& call, const txn::Attempt& attempt) {
   constexpr size_t kNamedMax = 4;
   const std::string& key = attempt.restart().conflict;
-  if (!key.empty() && !call.in.has("request_id")) return "the key " + access::shown(key);
+  if (!key.empty() && !call.client.settings.operation) return "the key " + access::shown(key);
   const txn::ReadSet reads = attempt.read_set();
   std::string text = "its keys";
   size_t named = 0;
@@ -260,10 +270,9 @@ std::string keys_of_conflict(const Call& call, const txn::Attempt& attempt) {
 }
 
 // The commit itself checks the fences, so that a retry finds an earlier success.
-Outcome explain_conflict(Call& call, const std::string& what) {
-  for (const Input& fence : call.in.messages("fences")) {
-    const std::string lock = fence.text("lock");
-    const auto hold = txn::find_hold(call.s, call.client, lock, Revision(fence.number("token")));
+Outcome explain_conflict(Call& call, const Fences& fences, const std::string& what) {
+ for (const auto& [lock, token] : fences) {
+ const auto hold = txn::find_hold(call.s, call.client, lock, token);
     if (!hold && Failure(hold.error()).code == Code::kInvalidArgument) return fail(hold.error());
     if (!hold) break;
     if (!*hold)
@@ -286,11 +295,12 @@ Outcome commit_attempt(Call& call, txn::Attempt& attempt, std::string_view confl
     step.what == Step::What::kPut ? attempt.put(step.key, step.value, step.ttl)
                                   : attempt.remove(step.key);
   }
-  RETURN_IF_ERROR(require_fences(call, attempt));
+  ASSIGN_OR_RETURN(const Fences fences, require_fences(call, attempt));
+  call.drop_request();
   if (!conflict.empty() && !writes.empty())
-    return explain_conflict(call, "the key " + access::shown(conflict));
+    return explain_conflict(call, fences, "the key " + access::shown(conflict));
   ASSIGN_OR_RETURN(const auto committed, attempt.commit(call.s));
-  if (!committed) return explain_conflict(call, keys_of_conflict(call, attempt));
+  if (!committed) return explain_conflict(call, fences, keys_of_conflict(call, attempt));
   call.out.number("version", int64_t(committed->version.value()));
   return {};
 }

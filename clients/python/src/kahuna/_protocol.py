@@ -54,13 +54,14 @@ class Kind(IntEnum):
     SEQUENCE_DELETE = 38
     COMMIT = 42
     TXN_READ = 51
+    STAGE = 52
     CONFIRM = 60
     CLAIM = 62
 
 
 READS = {
     *(Kind.GET, Kind.TIMESTAMP, Kind.LIST, Kind.WATCH, Kind.READ, Kind.HISTORY, Kind.RANGE),
-    *(Kind.LEASE_SHOW, Kind.LOCK_SHOW, Kind.TXN_READ, Kind.CONFIRM, Kind.CLAIM),
+    *(Kind.LEASE_SHOW, Kind.LOCK_SHOW, Kind.TXN_READ, Kind.CONFIRM, Kind.CLAIM, Kind.STAGE),
 }
 
 

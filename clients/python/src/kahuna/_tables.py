@@ -7,6 +7,7 @@ from ._errors import InvalidRequest
 
 T = TypeVar("T", bound="Table")
 # A letter of `struct`, "bytes", "pairs", a table, or a vector of the one table in the list.
+# A "struct" consists of ulongs, and only requests have one.
 Shape = Union[str, "type[Table]", "list[type[Table]]"]
 
 
@@ -48,14 +49,15 @@ def _write_table(out: bytearray, table: Table) -> int:
             present.append((name, slot, shape))
             if slot >= slots:
                 slots = slot + 1
-    # Every field gets 8 bytes, which aligns all types.
-    offsets = [0] * slots
-    for index, (_, slot, _) in enumerate(present):
-        offsets[slot] = 4 + 8 * index
+    # Every number gets 8 bytes, which aligns all types.
+    offsets, size = [0] * slots, 4
+    for name, slot, shape in present:
+        offsets[slot] = size
+        size += 8 * len(values[name]) if shape == "struct" else 8
     vtable = _begin(out)
-    out += struct.pack(f"<HH{len(offsets)}H", 4 + 2 * len(offsets), 4 + 8 * len(present), *offsets)
+    out += struct.pack(f"<HH{len(offsets)}H", 4 + 2 * len(offsets), size, *offsets)
     start = _begin(out)
-    out += struct.pack("<i", start - vtable) + bytes(8 * len(present))
+    out += struct.pack("<i", start - vtable) + bytes(size - 4)
     for name, slot, shape in present:
         value, at = values[name], start + offsets[slot]
         if isinstance(shape, str) and len(shape) == 1:
@@ -64,6 +66,8 @@ def _write_table(out: bytearray, table: Table) -> int:
             except struct.error:
                 kind = "a signed" if shape == "q" else "an unsigned"
                 raise InvalidRequest(f"{name} is {value!r}; pass {kind} 64-bit integer") from None
+        elif shape == "struct":
+            struct.pack_into(f"<{len(value)}Q", out, at, *value)
         elif isinstance(shape, type):
             _link(out, at, _write_table(out, value))
         else:

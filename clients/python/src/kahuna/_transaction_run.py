@@ -35,7 +35,7 @@ class Run:
 
     async def begin(self) -> Transaction:
         # A reader whose confirmation has failed gets a certain snapshot, and needs no locks.
-        if self._restart.failures or not await self._claim():
+        if self._restart.failures or self._restart.is_reserved or not await self._claim():
             await self._pause()
         is_serializable = self._isolation == "serializable"
         self._attempt = Transaction(self._dispatcher, is_serializable, self._restart, self._claims)
@@ -58,7 +58,9 @@ class Run:
         if restart is None:
             return True
         self._restart = restart
-        self._attempt._want_locks()
+        self._attempts.extend(restart.extra_s)
+        if not restart.is_reserved:
+            self._attempt._want_locks()
         return False
 
     async def close(self) -> None:

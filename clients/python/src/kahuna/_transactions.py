@@ -1,6 +1,6 @@
 """Transactions, by the protocol of kahuna/txn/attempt.h.
 
-All reads see one snapshot. The commit is one request, which writes only if the reads still hold. A
+All reads see one snapshot. The commit writes only if the reads still hold. A
 transaction that only reads ends without a request, unless a read was uncertain
 (kahuna/node/transactions/read_confirmation.h). Ephemeral keys have no snapshots, so each of their
 reads checks the earlier ones. Contended keys are locked (kahuna/node/transactions/README.md).
@@ -20,11 +20,13 @@ from ._positions import bucket_of, position_in, position_of
 from ._protocol import FRESH, LATEST, Kind, Outcome, Queued
 from ._runtime import Signal
 from ._schema import Request, Response, TxnRead, Write
+from ._uploads import KEYS_MAX, Commit, too_large
 from ._values import Entry, bounds_of, to_bytes, to_text, ttl_ms
 
 Isolation = Literal["serializable", "snapshot"]
 T = TypeVar("T")
 ATTEMPT_S_MAX = 300
+URGENT_READS_MAX = 1024
 _CONFLICT = b"\4"  # partition::Verdict; the key follows
 
 
@@ -50,6 +52,8 @@ class Restart(NamedTuple):
     at: int = FRESH
     certain: frozenset[Range] = frozenset()  # reads that need no confirmation at `at`
     has_claimed: bool = False
+    is_reserved: bool = False  # the leaders keep the keys of a large attempt, so it needs no claims
+    extra_s: float = 0  # that the earlier attempt adds to the timeout
 
 
 def identity_of(found: Response) -> int:
@@ -157,7 +161,8 @@ class Transaction:
 
     async def _call(self, request: Request) -> Response:
         # The waiters for its locks may fill all of this client's connections.
-        return await self._dispatcher.call(request, is_urgent=bool(self._claims.held))
+        is_urgent = bool(self._claims.held) and self._reads_open <= URGENT_READS_MAX
+        return await self._dispatcher.call(request, is_urgent=is_urgent)
 
     async def _run_read(self, read: Callable[[], Awaitable[T]]) -> T:
         """Runs a get or a scan. Without a snapshot, concurrent ones wait for it."""
@@ -178,6 +183,8 @@ class Transaction:
     async def _read(self, request: Request) -> Response:
         """Reads the snapshot. The first read gets its timestamp, and a queued read may move it."""
         request.at, begun = self._at, self._reads_begun
+        if self._restart.is_reserved:
+            request.age = self._claims.age
         response = await self._call_queued(request)
         if self._at == FRESH:
             self._at = response.at
@@ -199,6 +206,7 @@ class Transaction:
             self._reads_open > 1
             or len(self._reads) > QUEUED_READS_MAX
             or self._restart.certain
+            or self._restart.is_reserved
             or self._is_overtaken
             or self._has_ended
             or (position_of(key), b"") in claims.held
@@ -221,6 +229,8 @@ class Transaction:
         return Overtaken("another writer has changed a key that the transaction has read")
 
     def _note(self, key: bytes, read: TxnRead, is_uncertain: bool) -> None:
+        if len(self._reads) >= KEYS_MAX and (read.from_, read.to) not in self._reads:
+            raise too_large("reads", f"{KEYS_MAX} keys and ranges")
         self._anchor = self._anchor or key
         self._reads.setdefault((read.from_, read.to), read)
         self._is_uncertain |= is_uncertain and (read.from_, read.to) not in self._restart.certain
@@ -287,7 +297,15 @@ class Transaction:
         is_one_key = len(self._reads) == len(self._found) == 1
         if self._dispatcher.ephemeral and self._reads:
             await self._read_ephemeral(self._anchor, checks_only=True)
-        elif self._is_uncertain and self._is_serializable and not is_one_key:
+        elif self._restart.is_reserved or (
+            self._is_uncertain and self._is_serializable and not is_one_key
+        ):
+            # One request confirms only so many reads, and ends no reservation.
+            commit = Commit(tuple(self._reads.values()) if self._is_serializable else (), ())
+            if commit.is_large:
+                return await self._send(commit)
+            if not self._is_uncertain or not self._is_serializable:
+                return None
             failures = self._restart.failures + 1
             body = _schema.Confirm(self._at, tuple(self._reads.values()), attempt=failures).encode()
             request = Request(kind=Kind.CONFIRM, key=self._anchor, body=body, age=self._claims.age)
@@ -307,24 +325,27 @@ class Transaction:
             # A timestamp orders it after all transactions that have ended.
             await self._call(Request(kind=Kind.TIMESTAMP))
         for key, write in self._writes.items():
-            if read := self._reads.get((position_of(key), b"")):
+            if self._reads and (read := self._reads.get((position_of(key), b""))):
                 write.at, write.revision = read.at, read.revision
             elif self._reads and self._at != FRESH:
                 write.at = self._at
         validated = self._reads if self._is_serializable or self._dispatcher.ephemeral else {}
         reads = *validated.values(), *self._locks.values()
-        writes = tuple(self._writes.values())
-        body = _schema.Transaction(self._claims.age, reads, writes, restarts=True).encode()
+        return await self._send(Commit(reads, tuple(self._writes.values())))
+
+    async def _send(self, commit: Commit) -> Restart | None:
         # The key only chooses the partition that decides.
         anchor = next(iter(self._writes), self._anchor or b"/")
-        response = await self._call(Request(kind=Kind.COMMIT, key=anchor, body=body))
+        claims = self._claims
+        response = await commit.send(self._dispatcher, anchor, claims.age, bool(claims.held))
         if response.outcome == Outcome.DONE:
             if self._claims.held:  # the commit has released the locks of its writes
                 self._claims.held.difference_update(self._written())
             return None
         if response.body.startswith(_CONFLICT):
             self._claims.conflict = response.body.removeprefix(_CONFLICT)
-        return Restart()
+        claims.age = claims.age or response.age
+        return Restart(is_reserved=commit.is_large and bool(response.age), extra_s=commit.extra_s)
 
     def _written(self) -> list[Range]:
         return [(position_of(key), b"") for key in self._writes]
