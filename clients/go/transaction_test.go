@@ -136,3 +136,28 @@ func TestTransactionsValidateEachChainOfReads(t *testing.T) {
 		}
 	}
 }
+
+func TestALargeTransactionRunsAgainAfterAConflict(t *testing.T) {
+	db := connect(t, kahuna.Config{Timeout: time.Minute})
+	keys := make([]string, 5000)
+	for i := range keys {
+		keys[i] = fmt.Sprint("bulk/", i)
+	}
+	var last *kahuna.Entry
+	must(0, db.Transact(t.Context(), func(txn *kahuna.Transaction) error {
+		if last = must(txn.GetMany(keys...))[len(keys)-1]; last == nil {
+			must(db.Put(t.Context(), keys[len(keys)-1], nil))
+		}
+		for _, key := range keys {
+			txn.Put(key, make([]byte, 1600))
+		}
+		return nil
+	}))
+	must(0, db.Transact(t.Context(), func(txn *kahuna.Transaction) error {
+		if found := must(txn.Range("bulk", "", "", 0)); len(found) != len(keys) || last == nil {
+			t.Errorf("found %d keys, after reading %v", len(found), last)
+		}
+		return errorOf(txn.GetMany(keys...))
+	}))
+	must(db.RunScript(t.Context(), "let all = get keys by bucket bulk for k in all do delete (k) end", nil))
+}

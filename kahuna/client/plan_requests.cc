@@ -20,13 +20,15 @@ auto plan_item(flatbuffers::FlatBufferBuilder& builder, const Condition& each) {
 auto plan_item(flatbuffers::FlatBufferBuilder& builder, const Step& each) {
   const auto key = bytes_in(builder, each.key), value = bytes_in(builder, each.value);
   const int64_t ttl_ms = each.ttl ? std::max<int64_t>(each.ttl->millis(), 1) : 0;
-  return txn::CreateStep(builder, static_cast<uint8_t>(each.what), key, value, static_cast<uint64_t>(ttl_ms));
+  return txn::CreateStep(builder, static_cast<uint8_t>(each.what), key, value,
+                         static_cast<uint64_t>(ttl_ms));
 }
 
 // The items of a plan that are not sent yet.
 class UnsentItems {
  public:
-  explicit UnsentItems(const Plan& plan) : conditions_(plan.conditions), then_(plan.then), otherwise_(plan.otherwise) {}
+  explicit UnsentItems(const Plan& plan)
+      : conditions_(plan.conditions), then_(plan.then), otherwise_(plan.otherwise) {}
 
   bool empty() const { return conditions_.empty() && then_.empty() && otherwise_.empty(); }
 
@@ -44,7 +46,8 @@ class UnsentItems {
       };
       const auto conditions = take_from(conditions_);
       const auto then = take_from(then_), otherwise = take_from(otherwise_);
-      return txn::CreateTransaction(builder, 0, 0, 0, conditions, then, otherwise, 0, 0, false, 0, false, upload);
+      return txn::CreateTransaction(builder, 0, 0, 0, conditions, then, otherwise, 0, 0, false, 0,
+                                    false, upload);
     });
   }
 
@@ -60,16 +63,18 @@ Result<txn::CommitSize> size_of(const Plan& plan) {
   for (const Condition& each : plan.conditions) size.add(each.key.size() + each.value.size());
   for (const auto* steps : {&plan.then, &plan.otherwise})
     for (const Step& each : *steps) size.add(each.key.size() + each.value.size());
-  if (std::max({plan.conditions.size(), plan.then.size(), plan.otherwise.size()}) <= txn::kKeysMax &&
+  if (std::max({plan.conditions.size(), plan.then.size(), plan.otherwise.size()}) <=
+          txn::kKeysMax &&
       size.bytes - (size.items * txn::CommitSize::kItemBytes) <= txn::kBytesMax)
     return size;
   return fail(ErrorCode::kTooLarge, "a transaction has at most " + std::to_string(txn::kKeysMax) +
                                         " conditions, as many steps in a branch, and " +
-                                        std::to_string(txn::kBytesMax >> 20) + " MiB; do it in parts");
+                                        std::to_string(txn::kBytesMax >> 20) +
+                                        " MiB; do it in parts");
 }
 
-void send_plan(Client& client, Request commit, const std::shared_ptr<const Plan>& plan, txn::CommitSize size,
-               Callback<void(Result<Reply>)> done) {
+void send_plan(Client& client, Request commit, const std::shared_ptr<const Plan>& plan,
+               txn::CommitSize size, Callback<void(Result<Reply>)> done) {
   if (size.items == 0 || !(size.is_large() || FAULT_POINT(small_plan_goes_in_pieces))) {
     commit.body = UnsentItems(*plan).take(nullptr);
     return client.ask(std::move(commit), std::move(done));

@@ -12,7 +12,7 @@ namespace kahuna::client {
 Result<txn::CommitSize> size_of(const Plan& plan);
 
 // `commit` has no body yet, and `size` is from size_of().
-void send_plan(Client& client, Request commit, const std::shared_ptr<const Plan>& plan, txn::CommitSize size,
-               Callback<void(Result<Reply>)> done);
+void send_plan(Client& client, Request commit, const std::shared_ptr<const Plan>& plan,
+               txn::CommitSize size, Callback<void(Result<Reply>)> done);
 
 }  // namespace kahuna::client

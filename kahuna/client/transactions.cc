@@ -4,19 +4,17 @@
 #include <utility>
 
 #include "kahuna/client/conflict_retries.h"
+#include "kahuna/client/plan_requests.h"
 #include "kahuna/client/request.h"
 #include "schemas/body.h"
 #include "schemas/kinds_generated.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
-#include "kahuna/client/plan_requests.h"
 
 namespace kahuna::client {
 namespace {
 
 constexpr uint8_t kCommit = uint8_t(wire::RequestKind::Commit);
-
-
 
 }  // namespace
 
@@ -198,11 +196,12 @@ struct Planned : std::enable_shared_from_this<Planned> {
   Callback<void(Result<PlanReply>)> done;
   ConflictRetries retries;
 
-  Planned(Host& h, Client& c, std::shared_ptr<const Plan> its_plan, txn::CommitSize its_size, Duration timeout,
-          Callback<void(Result<PlanReply>)> d)
+  Planned(Host& h, Client& c, std::shared_ptr<const Plan> its_plan, txn::CommitSize its_size,
+          Duration timeout, Callback<void(Result<PlanReply>)> d)
       : host(h),
         client(c),
-        plan(std::move(its_plan)), size(its_size),
+        plan(std::move(its_plan)),
+        size(its_size),
         done(std::move(d)),
         retries(h, c, timeout) {}
 
@@ -211,16 +210,18 @@ struct Planned : std::enable_shared_from_this<Planned> {
                     .writes = true,
                     .key = anchor_of(*plan),
                     .timeout = std::max(retries.left(), Duration::millis(1))};
-    send_plan(client, std::move(request), plan, size, [self = shared_from_this()](Result<Reply> reply) {
-      if (!reply) return self->done(fail(std::move(reply.error())));
-      if (reply->done) return self->done(plan_reply(*reply));
-      if (self->size.is_large()) self->retries.extend(txn::time_for(self->size.items, self->size.bytes));
- const auto again = self->retries.next();
-      if (!again) return self->done(fail(ConflictRetries::over()));
-      self->host.clock->call_at(*again, [self, alive = self->client.alive()] {
-        if (!alive.expired()) self->begin();
-      });
-    });
+    send_plan(client, std::move(request), plan, size,
+              [self = shared_from_this()](Result<Reply> reply) {
+                if (!reply) return self->done(fail(std::move(reply.error())));
+                if (reply->done) return self->done(plan_reply(*reply));
+                if (self->size.is_large())
+                  self->retries.extend(txn::time_for(self->size.items, self->size.bytes));
+                const auto again = self->retries.next();
+                if (!again) return self->done(fail(ConflictRetries::over()));
+                self->host.clock->call_at(*again, [self, alive = self->client.alive()] {
+                  if (!alive.expired()) self->begin();
+                });
+              });
   }
 };
 
@@ -228,18 +229,20 @@ struct Planned : std::enable_shared_from_this<Planned> {
 
 void carry_out(Host& host, Client& client, Plan plan, std::optional<Duration> timeout,
                Callback<void(Result<PlanReply>)> done) {
-  carry_out_shared(host, client, std::make_shared<const Plan>(std::move(plan)), timeout, std::move(done));
+  carry_out_shared(host, client, std::make_shared<const Plan>(std::move(plan)), timeout,
+                   std::move(done));
 }
 
-void carry_out_shared(Host& host, Client& client, std::shared_ptr<const Plan> plan, std::optional<Duration> timeout,
-               Callback<void(Result<PlanReply>)> done) {
+void carry_out_shared(Host& host, Client& client, std::shared_ptr<const Plan> plan,
+                      std::optional<Duration> timeout, Callback<void(Result<PlanReply>)> done) {
   const Result<txn::CommitSize> size = size_of(*plan);
   if (!size)
-    return host.scheduler->post([alive = client.alive(), error = size.error(), done = std::move(done)]() mutable {
-      if (!alive.expired()) done(fail(std::move(error)));
-    });
-  std::make_shared<Planned>(host, client, std::move(plan), *size, timeout.value_or(TransactionOptions().timeout),
-                            std::move(done))
+    return host.scheduler->post(
+        [alive = client.alive(), error = size.error(), done = std::move(done)]() mutable {
+          if (!alive.expired()) done(fail(std::move(error)));
+        });
+  std::make_shared<Planned>(host, client, std::move(plan), *size,
+                            timeout.value_or(TransactionOptions().timeout), std::move(done))
       ->begin();
 }
 

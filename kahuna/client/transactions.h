@@ -95,7 +95,7 @@ struct PlanReply {
 void carry_out(Host& host, Client& client, Plan plan, std::optional<Duration> timeout,
                Callback<void(Result<PlanReply>)> done);
 // The same without a copy of a large plan.
-void carry_out_shared(Host& host, Client& client, std::shared_ptr<const Plan> plan, std::optional<Duration> timeout,
-               Callback<void(Result<PlanReply>)> done);
+void carry_out_shared(Host& host, Client& client, std::shared_ptr<const Plan> plan,
+                      std::optional<Duration> timeout, Callback<void(Result<PlanReply>)> done);
 
 }  // namespace kahuna::client

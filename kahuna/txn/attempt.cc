@@ -13,6 +13,9 @@ Attempt::Attempt(Attempt&&) noexcept = default;
 Timestamp Attempt::age() const {
   return state_->age;
 }
+Duration Attempt::extra_time() const {
+  return time_for(state_->reads.size() + state_->writes.size(), state_->bytes);
+}
 const Restart& Attempt::restart() const {
   if (state_->takes_automatic_locks() && state_->next.failures == 0 && !state_->next.is_reserved)
     state_->next.claims = state_->next_claims();

@@ -187,6 +187,8 @@ class Attempt {
   // The same, but leaves its automatic locks to the claim() of the next attempt.
   void unlock();
   Timestamp age() const;
+  // The time that its size adds to the transaction's timeout.
+  Duration extra_time() const;
   // For the next attempt. With it, other transactions cannot starve this one.
   const Restart& restart() const;
   // A read has shown that it cannot be committed any more.

@@ -38,7 +38,5 @@ struct CommitPieces {
 // `commit` has no body yet. `sender` outlives the call of `done`.
 void send_pieces(RequestSender& sender, Request commit, CommitPieces pieces,
                  Callback<void(Result<Reply>)> done);
-// For a `commit` of conditions and steps, of any size. A refusal may run `done` inside the call.
-void send_plan(RequestSender& sender, Request commit, Callback<void(Result<Reply>)> done);
 
 }  // namespace kahuna::txn

@@ -259,6 +259,21 @@ class ClientTest(unittest.TestCase):
         self.assertEqual([(c.revision, c.value) for c in db.history("range/1")], [(2, b"again"), (1, None), (0, b"1")])
         self.assertEqual([db.get("range/1", revision=0).text, list(db.history("range/none"))], ["1", []])
 
+    def test_a_large_transaction_runs_again_after_a_conflict(self):
+        seen = []
+
+        def body(txn):
+            seen.append(txn.get("bulk/0"))
+            if len(seen) == 1:
+                db.put("bulk/0", "other")
+            for i in range(5000):
+                txn.put(f"bulk/{i}", bytes(500))
+
+        db.transaction(body)
+        self.assertEqual([seen[-1].text, len(db.transaction(lambda txn: txn.scan("bulk")))], ["other", 5000])
+        self.assertRaisesRegex(kahuna.InvalidRequest, "100000", db.transaction, lambda txn: [txn.delete(f"bulk/{i}") for i in range(100_001)])
+        self.assertEqual(db.run("let all = get keys by bucket bulk for k in all do delete (k) end return count(all)").text, "5000")
+
     def test_many_keys(self):
         items = {f"many{i % 7}/{i}": bytes([i % 256]) * (4 << 10) for i in range(2100)}
         db.put_many(items)

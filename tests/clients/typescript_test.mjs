@@ -118,6 +118,20 @@ await test('history and ranges', async () => {
   same([await text('range/1', { revision: 0 }), await take(db.history('range/none'))], ['1', []]);
 });
 
+await test('a large transaction runs again after a conflict', async () => {
+  const keys = upTo(5000).map((i) => `bulk/${i}`);
+  const count = async (txn) => (await Promise.all(keys.map((key) => txn.get(key)))).filter(Boolean);
+  const found = await db.transaction(async (txn) => {
+    const { length } = await count(txn);
+    if (length === 0) await db.put(keys[0], 'other');
+    for (const key of keys) txn.put(key, Buffer.alloc(500));
+    return length;
+  });
+  same([found, (await db.transaction(count)).length], [1, 5000]);
+  await db.run('let all = get keys by bucket bulk for k in all do delete (k) end');
+  same(await db.get(keys[4999]), undefined);
+});
+
 await test('many keys', async () => {
   const items = new Map(upTo(2100).map((i) => [`many${i % 7}/${i}`, `${i}`.padEnd(4096)]));
   await db.putMany(items);

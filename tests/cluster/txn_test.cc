@@ -153,12 +153,9 @@ TEST_F(SharedTxn, ReportsErrorsAndChangesNothing) {
   expect_said("reserved", txn("\nput wrong 1\nput __kahuna:roster 2\n"));
   expect_said("UTF-8", txn("\nput wrong caf\xe9\n"));
   std::string many = "\n";
-  for (int i = 0; i < 4097; ++i) many += "put wrong" + std::to_string(i) + " 1\n";
-  expect_said("4096", txn(many));
-  std::string large = "\nput wrong 1\n";
-  for (const std::string& key : spread("large"))
-    large += "put " + key + " " + std::string(700'000, 'x') + "\n";
-  expect_said("bytes", txn(large));
+  for (int i = 0; i < 100'001; ++i) many += "put wrong" + std::to_string(i) + " 1\n";
+  expect_said("100000", txn(many));
+  expect_said("bytes", txn("\nput wrong 1\nput large " + std::string(3'000'000, 'x') + "\n"));
   EXPECT_EQ(cluster_->run({"get", "wrong"}).status, 1);
   const Ran missing = txn("", {"/no/such/file"});
   EXPECT_NE(missing.status, 0);

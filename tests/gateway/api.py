@@ -396,6 +396,19 @@ class Transactions(Case):
                       "let all = get keys by bucket heavy set 'heavy/0' 1":
             self.assertEqual(call("Scripts/Run", script=script + " return count(all)")["values"][0]["value"], b64("34"))
 
+    def test_large_transactions(self):
+        keys = [f"bulk/{number}" for number in range(5000)]
+        self.assertTrue(call("Transactions/Run", then=[put_step(key, "a" * 900) for key in keys], request_id=request_id())["succeeded"])
+        first = call("Transactions/Read", keys=keys[:2500])
+        second = call("Transactions/Read", 1, keys=keys[2500:], state=first["baseState"])
+        self.assertEqual(len(first["entries"] + second["entries"]), len(keys))
+        put(keys[-1], "changed")
+        self.fails("aborted", call, "Transactions/Commit", states=[first["state"], second["state"]], writes=[put_step(keys[0], "b")])
+        self.fails("invalid_argument", call, "Transactions/Run", then=[{"delete": keys[0]}] * 100_001, says="100000")
+        self.assertEqual(get(keys[0]), "a" * 900)
+        call("Scripts/Run", script="let all = get keys by bucket bulk for k in all do delete (k) end", request_id=request_id())
+        self.assertNotIn("entries", call("Transactions/Read", range={"bucket": "bulk"}))
+
     def test_scripts(self):
         ran = call("Scripts/Run", script="return [@a + @b, 2]", parameters=[{"name": "a", "value": "x"}, {"name": "@b", "value": "y"}])
         self.assertEqual([each.get("value") for each in ran["values"]], [b64("xy"), b64("2")])

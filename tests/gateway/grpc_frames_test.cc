@@ -30,6 +30,20 @@ TEST(GrpcFrames, KeepsOnlyTheBeginningOfALongMessage) {
   EXPECT_EQ(reader.next().value()->bytes, "b");
 }
 
+TEST(GrpcFrames, PassesALongMessageInParts) {
+  FrameReader reader(kMessageBytesMax + 1);
+  reader.add(as_bytes(frame_head(kMessageBytesMax + 1) + "a"));
+  EXPECT_TRUE(reader.next().value()->continues);
+  EXPECT_FALSE(reader.next().value());
+  reader.add(as_bytes(std::string(kMessageBytesMax, 'a') + frame_head(1) + "b"));
+  const auto rest = reader.next().value();
+  EXPECT_FALSE(rest->continues);
+  EXPECT_EQ(rest->bytes.size(), kMessageBytesMax);
+  EXPECT_EQ(reader.next().value()->bytes, "b");
+  reader.add(as_bytes(frame_head(kMessageBytesMax + 2) + std::string(100, 'a')));
+  EXPECT_TRUE(reader.next().value()->is_cut);
+}
+
 TEST(GrpcFrames, UnpacksGzipOnlyUpToTheLimit) {
   FrameReader reader;
   for (const size_t size : {kMessageBytesMax, kMessageBytesMax + 1, 4 * kMessageBytesMax}) {

@@ -9,6 +9,7 @@ import pathlib
 import sys
 import time
 import unittest
+from typing import Any
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from clients import BATCH, MIB, Http2, SingleNode, b64, batch_get, connect, grpc_get, read_exactly
@@ -53,7 +54,38 @@ class Large(unittest.TestCase):
         keys = {"key": b64(b"w/"), "range_end": b64(b"w0")}
         counted = self.node.ask("POST", "/v3/kv/range", keys | {"count_only": True}, self.node.etcd)[1]
         self.assertEqual(json.loads(counted)["count"], "60")
-        self.assertIn(b"--request-memory-mib", self.node.ask("POST", "/v3/kv/range", keys, self.node.etcd)[1])
+        self.check_long_ranges(keys)
+
+    def post(self, path: str, body: object, port: int = 0) -> Any:
+        return json.loads(self.node.ask("POST", path, body, port)[1])
+
+    def check_long_ranges(self, keys: dict[str, str]) -> None:
+        names = [b64(name) for name in sorted(b"w/%d" % i for i in range(60))]
+        http2 = self.http2(self.node.etcd)
+        for method in "Range", "RangeStream":
+            http2.send(http2.open("/etcdserverpb.KV/" + method), message(field(1, b"w/") + field(2, b"w0")))
+        http2.read_all()
+        self.assertEqual([size // len(VALUE) for size in http2.received.values()], [60, 60])
+        cases: list[tuple[dict[str, Any], list[str]]] = [
+            ({"limit": 12, "serializable": True}, names[:12]), ({"limit": 12, "sort_order": "DESCEND"}, names[:-13:-1]),
+            ({"limit": 3, "sort_target": "VALUE", "keys_only": True}, names[:3])]
+        for options, expected in cases:
+            found = self.post("/v3/kv/range", keys | options, self.node.etcd)
+            self.assertEqual(([each["key"] for each in found["kvs"]], found["count"], found["more"]), (expected, "60", True))
+        deleted = self.post("/v3/kv/deleterange", keys | {"prev_kv": True}, self.node.etcd)
+        self.assertEqual(([each["key"] for each in deleted["prev_kvs"]], deleted["deleted"]), (names, "60"))
+        self.assertTrue({each["value"] for each in deleted["prev_kvs"]} == {b64(VALUE)})
+
+    def test_a_large_session_reads_its_pages_and_commits(self) -> None:
+        self.post("/v1/kv/try-execute-tx-script", {"script": b64(b"for i in 1000..5999 do set ('page/' + to_string(i)) 1 end")})
+        within = {"transactionId": self.post("/v1/kv/start-tx-session", {"coordinatorKey": "c", "timeout": 60_000})["transactionId"]}
+        self.post("/v1/kv/try-delete-many", {"items": [{"key": f"page/{i}", "durability": 1} | within for i in range(1001, 5990)]})
+        for i in range(3):
+            self.post("/v1/kv/try-set", {"key": f"page/7{i}", "value": b64(VALUE)} | within)
+        page = self.post("/v1/kv/get-by-range", {"prefix": "page", "limit": 3} | within)
+        self.assertEqual([each["key"] for each in page["items"]], ["page/1000", "page/5990", "page/5991"])
+        self.post("/v1/kv/commit-tx-session", within | {"coordinatorKey": "c"})
+        self.assertEqual(len(json.loads(self.node.ask("GET", "/v1/keys?prefix=page/")[1])["keys"]), 14)
 
     def test_a_redis_pipeline_of_large_reads_is_answered(self) -> None:
         connection = self.enterContext(connect(self.node.redis))
@@ -95,7 +127,7 @@ class Large(unittest.TestCase):
         self.assertEqual(answer, (200, VALUE))
 
     def test_a_session_refuses_writes_beyond_the_commit_limit(self) -> None:
-        for sizes in ([2 * MIB], [MIB - 100] * 3):
+        for sizes in ([2 * MIB], [MIB - 100, 2 * MIB]):
             begun = self.node.ask("POST", "/v1/kv/start-tx-session", {"coordinatorKey": "c", "timeout": 60_000})[1]
             within = {"transactionId": json.loads(begun)["transactionId"]}
             types = [json.loads(self.node.ask("POST", "/v1/kv/try-set", {"key": f"s/{i}", "value": b64(bytes(size))} |

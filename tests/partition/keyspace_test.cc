@@ -105,6 +105,21 @@ struct Keyspace : testing::Test {
   SemanticLevel level = kKeyspaceLevel;
 };
 
+TEST_F(Keyspace, ALongTransactionIsOneRevisionFromItsLevelOn) {
+  std::vector<Step> steps;
+  for (size_t i = 0; i < kTxnStepsMax; ++i) steps.push_back(put(std::to_string(i)));
+  level = SemanticLevel(10);
+  EXPECT_EQ(run(txn(steps)).refusal, Refusal::kTooManySteps);
+  level = kLargeTransactionsLevel;
+  const Status status = run(txn(steps)).status;
+  EXPECT_EQ(status.revision, 2);
+  EXPECT_EQ(status.keys, std::ssize(steps));
+  steps.front() = erase({"9998", "9999"});
+  EXPECT_EQ(run(txn(steps)).refusal, Refusal::kDuplicateKey);
+  steps.push_back(put("more"));
+  EXPECT_EQ(run(txn(steps)).refusal, Refusal::kTooManySteps);
+}
+
 TEST_F(Keyspace, SkipsTheRevisionsOfEachRestoreAndKeepsItsHistory) {
   const auto at = [](uint64_t millis) { return Timestamp((1'800'000'000'000 + millis) << 16); };
   const auto revisions_from = [&](int64_t first) {

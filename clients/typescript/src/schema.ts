@@ -202,6 +202,7 @@ export interface Put {
   place: bigint;
   attached: bigint;
   flushable: boolean;
+  events: Buffer;
 }
 export const Put = new Table<Put>([
   ['ttlMs', 0, 'Q', 0n],
@@ -210,13 +211,16 @@ export const Put = new Table<Put>([
   ['place', 3, 'Q', 0n],
   ['attached', 4, 'Q', 0n],
   ['flushable', 5, '?', false],
+  ['events', 6, 'bytes', EMPTY],
 ]);
 
 export interface Extend {
   ttlMs: bigint;
+  events: Buffer;
 }
 export const Extend = new Table<Extend>([
   ['ttlMs', 0, 'Q', 0n],
+  ['events', 1, 'bytes', EMPTY],
 ]);
 
 export interface Read {
@@ -344,10 +348,12 @@ export const Hold = new Table<Hold>([
 export interface Add {
   amount: bigint;
   flushable: boolean;
+  events: Buffer;
 }
 export const Add = new Table<Add>([
   ['amount', 0, 'q', 0n],
   ['flushable', 1, '?', false],
+  ['events', 2, 'bytes', EMPTY],
 ]);
 
 export interface Added {
@@ -576,6 +582,7 @@ export interface Write {
   flushable: boolean;
   identity: bigint;
   follows: boolean;
+  events: Buffer;
 }
 export const Write = new Table<Write>([
   ['key', 0, 'bytes', EMPTY],
@@ -588,6 +595,7 @@ export const Write = new Table<Write>([
   ['flushable', 7, '?', false],
   ['identity', 8, 'Q', 0n],
   ['follows', 9, '?', false],
+  ['events', 10, 'bytes', EMPTY],
 ]);
 
 export interface Condition {
@@ -629,6 +637,7 @@ export interface Transaction {
   note: Buffer;
   recordsOutcome: boolean;
   restarts: boolean;
+  upload: bigint[] | undefined;
 }
 export const Transaction = new Table<Transaction>([
   ['age', 0, 'Q', 0n],
@@ -641,6 +650,7 @@ export const Transaction = new Table<Transaction>([
   ['note', 7, 'bytes', EMPTY],
   ['recordsOutcome', 8, '?', false],
   ['restarts', 10, '?', false],
+  ['upload', 11, 'struct', undefined],
 ]);
 
 export interface Found {
@@ -769,6 +779,7 @@ export interface Watch {
   waitMs: bigint;
   parts: [bigint, bigint][];
   id: bigint;
+  puts: boolean;
 }
 export const Watch = new Table<Watch>([
   ['prefix', 0, '?', false],
@@ -777,6 +788,7 @@ export const Watch = new Table<Watch>([
   ['waitMs', 3, 'Q', 0n],
   ['parts', 4, 'pairs', []],
   ['id', 5, 'Q', 0n],
+  ['puts', 6, '?', false],
 ]);
 
 export interface Event {
@@ -830,6 +842,8 @@ export interface Run {
   parameters: Parameter[];
   onlyCompiles: boolean;
   noWait: boolean;
+  mayExtend: boolean;
+  extraMs: number;
 }
 export const Run = new Table<Run>([
   ['text', 0, 'bytes', EMPTY],
@@ -837,6 +851,8 @@ export const Run = new Table<Run>([
   ['parameters', 2, [Parameter], []],
   ['onlyCompiles', 3, '?', false],
   ['noWait', 4, '?', false],
+  ['mayExtend', 5, '?', false],
+  ['extraMs', 6, 'I', 0],
 ]);
 
 export interface Value {
@@ -866,6 +882,7 @@ export interface Ran {
   text: Buffer;
   timedOut: boolean;
   forgotten: boolean;
+  needsMs: number;
 }
 export const Ran = new Table<Ran>([
   ['kind', 0, 'B', 0],
@@ -877,4 +894,5 @@ export const Ran = new Table<Ran>([
   ['text', 7, 'bytes', EMPTY],
   ['timedOut', 8, '?', false],
   ['forgotten', 6, '?', false],
+  ['needsMs', 9, 'I', 0],
 ]);

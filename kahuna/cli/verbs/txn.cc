@@ -32,7 +32,9 @@ class Txn final : public Verb {
     Result<client::Plan> parsed = read();
     if (!parsed) {
       const bool is_unreadable = status_of(parsed.error().code) != kUsage;
-      return failed({is_unreadable ? ErrorCode::kInvalid : parsed.error().code, parsed.error().text}, connect);
+      return failed(
+          {is_unreadable ? ErrorCode::kInvalid : parsed.error().code, parsed.error().text},
+          connect);
     }
     const auto plan = std::make_shared<const client::Plan>(*std::move(parsed));
     const auto client = make_client(world, connect);

@@ -1,7 +1,7 @@
 #include "kahuna/gateway/v1/transaction_locks.h"
 
-#include <utility>
 #include <ranges>
+#include <utility>
 
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/state/kinds.h"
@@ -48,7 +48,8 @@ TransactionState claim_for_retry(Call& call, TransactionState aborted) {
 txn::Attempt resume_to_end(Call& call, TransactionState state, txn::Isolation isolation) {
   // A read without `queue` does not pass the claims on. The reads name nearly the same keys.
   if (state.may_hold_locks && state.reads.claims.empty())
-    for (const auto& range : state.reads.ranges | std::views::take(txn::kEntryKeysMax)) state.reads.claims[range].held = true;
+    for (const auto& range : state.reads.ranges | std::views::take(txn::kEntryKeysMax))
+      state.reads.claims[range].held = true;
   txn::Attempt attempt(call.client,
                        {.isolation = isolation,
                         .timeout = NodeClient::kTimeout,

@@ -67,7 +67,7 @@ std::string encode(const TransactionState& state) {
       .number(kRestarts, state.restarts ? 1 : 0)
       .number(kMayHoldLocks, state.may_hold_locks ? 1 : 0)
       .number(kIsReserved, state.is_reserved ? 1 : 0)
-.text(kConflictKey, state.conflict);
+      .text(kConflictKey, state.conflict);
   write_claims(writer, state.reads.claims);
   write_ranges(writer, kRanges, state.reads.ranges);
   write_ranges(writer, kCertain, state.reads.certain);
@@ -109,7 +109,7 @@ Result<TransactionState> decode_states(std::span<const std::string_view> states,
     all.reads.has_claimed |= state.flag(kHasClaimed);
     all.conflicts = uint32_t(state.number(kConflicts));
     all.is_reserved |= state.flag(kIsReserved);
- all.restarts |= state.flag(kRestarts);
+    all.restarts |= state.flag(kRestarts);
     all.may_hold_locks |= state.flag(kMayHoldLocks);
     if (all.conflict.empty()) all.conflict = state.text(kConflictKey);
   }

@@ -99,8 +99,8 @@ Outcome run_plan(Call& call) {
   client::PlanReply reply;
   do {
     ASSIGN_OR_RETURN(reply, await<Result<client::PlanReply>>(call.s, [&](auto done) {
-                       client::carry_out_shared(call.backend.host, call.client, plan, NodeClient::kTimeout,
-                                         std::move(done));
+                       client::carry_out_shared(call.backend.host, call.client, plan,
+                                                NodeClient::kTimeout, std::move(done));
                      }));
   } while (is_read_only && reply.replayed);
   const std::vector<Step>& steps = reply.held ? plan->then : plan->otherwise;
@@ -188,7 +188,9 @@ Result<> read_entries(Call& call, TransactionState& state, bool queues) {
       .timeout = NodeClient::kTimeout, .restarts = state.restarts, .queues = queues};
   options.keys_max += state.reads.ranges.size();  // the commit limits the total
   txn::Attempt attempt(call.client, std::move(options), state.age,
-                       {.failures = state.failures, .certain = state.reads.certain, .is_reserved = state.is_reserved});
+                       {.failures = state.failures,
+                        .certain = state.reads.certain,
+                        .is_reserved = state.is_reserved});
   attempt.adopt(state.reads);
   Result<> read = read_keys(call, attempt, call.in.all("keys"));
   if (read && call.in.has("range")) read = read_range(call, attempt, call.in.message("range"));
@@ -235,7 +237,8 @@ using Fences = std::vector<std::pair<std::string, Revision>>;
 
 Result<Fences> require_fences(Call& call, txn::Attempt& attempt) {
   if (call.in.all("fences").size() > txn::kEntryKeysMax)
- return fail(ErrorCode::kTooLarge, "a commit has at most " + std::to_string(txn::kEntryKeysMax) + " fences");
+    return fail(ErrorCode::kTooLarge,
+                "a commit has at most " + std::to_string(txn::kEntryKeysMax) + " fences");
   Fences fences;
   for (const Input& fence : call.in.messages("fences")) {
     RETURN_IF_ERROR(fence.bounded("token", 0));
@@ -248,9 +251,9 @@ Result<Fences> require_fences(Call& call, txn::Attempt& attempt) {
       ASSIGN_OR_RETURN(newest, txn::find_hold(call.s, call.client, lock, token));
     }
     attempt.require(lock, token, newest);
- fences.emplace_back(lock, token);
- }
- return fences;
+    fences.emplace_back(lock, token);
+  }
+  return fences;
 }
 
 // The anchor does not record the key of a conflict, and a retry must get the first message again.
@@ -271,8 +274,8 @@ std::string keys_of_conflict(const Call& call, const txn::Attempt& attempt) {
 
 // The commit itself checks the fences, so that a retry finds an earlier success.
 Outcome explain_conflict(Call& call, const Fences& fences, const std::string& what) {
- for (const auto& [lock, token] : fences) {
- const auto hold = txn::find_hold(call.s, call.client, lock, token);
+  for (const auto& [lock, token] : fences) {
+    const auto hold = txn::find_hold(call.s, call.client, lock, token);
     if (!hold && Failure(hold.error()).code == Code::kInvalidArgument) return fail(hold.error());
     if (!hold) break;
     if (!*hold)

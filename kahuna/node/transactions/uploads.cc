@@ -14,9 +14,10 @@ namespace kahuna::node {
 Uploads::Uploads(Host& host, Service& service, size_t value_bytes_max, Run run)
     : host_(host), service_(service), value_bytes_max_(value_bytes_max), run_(std::move(run)) {
   const auto serve = [this](Call&& call) {
-    const Result<bool> staged = stage(std::move(call.request));
+    const auto staged = stage(std::move(call.request));
     if (!staged) return call.done({.error = staged.error()});
-    call.done({.answer = *staged ? Answer::kFound : Answer::kNotFound});
+    if (!*staged) return call.done({.answer = Answer::kNotFound});
+    call.done({.answer = Answer::kFound, .value = std::to_string(**staged)});
   };
   service.handlers().add(partition::kTxnStage, {.serve = serve});
 }
@@ -41,7 +42,7 @@ Result<> Uploads::charge(Open& open, size_t writes, size_t bytes, size_t anchor_
   return its.take(total - its.bytes());
 }
 
-Result<bool> Uploads::stage(Request piece) {
+Result<std::optional<uint64_t>> Uploads::stage(Request piece) {
   if (service_.view().level() < kLargeTransactionsLevel)
     return fail(ErrorCode::kVersion, "some members do not know this request yet");
   piece.command.kind = partition::kCommit;
@@ -55,11 +56,12 @@ Result<bool> Uploads::stage(Request piece) {
   const auto [found, is_new] = open_.try_emplace(name, *host_.clock);
   Open& open = found->second;
   std::vector<Request>& pieces = open.uploaded.pieces;
-  if (upload->number() < pieces.size()) return true;
+  const uint64_t hash = hash64(as_bytes(piece.command.body), upload->hash());
+  if (upload->number() < pieces.size()) return hash;
   if (upload->hash() != open.hash && !MUTANT(upload_goes_on_after_a_loss)) {
     SOMETIMES(upload_is_lost);
     open_.erase(found);
-    return false;
+    return std::nullopt;
   }
   if (is_new)
     open.uploaded.charge =
@@ -76,11 +78,11 @@ Result<bool> Uploads::stage(Request piece) {
     open_.erase(found);
     return fail(std::move(taken.error()));
   }
-  open.hash = hash64(as_bytes(piece.command.body), upload->hash());
+  open.hash = hash;
   SOMETIMES(piece_is_uploaded);
   pieces.push_back(std::move(piece));
   open.idle.start_after(kIdleMax, [this, name] { open_.erase(Name(name)); });
-  return true;
+  return hash;
 }
 
 void Uploads::commit(Call&& call) {

@@ -45,8 +45,8 @@ class Uploads {
     Timer idle;
   };
 
-  // False: earlier pieces are lost.
-  Result<bool> stage(Request piece);
+  // The hash for the next piece. Nothing: earlier pieces are lost.
+  Result<std::optional<uint64_t>> stage(Request piece);
   Result<> charge(Open& open, size_t writes, size_t bytes, size_t anchor_bytes);
 
   Host& host_;

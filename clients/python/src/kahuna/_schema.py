@@ -213,6 +213,7 @@ class Put(Table):
     place: int = 0
     attached: int = 0
     flushable: bool = False
+    events: bytes = b""
     LAYOUT = (
         ("ttl_ms", 0, "Q"),
         ("keep_ttl", 1, "?"),
@@ -220,14 +221,17 @@ class Put(Table):
         ("place", 3, "Q"),
         ("attached", 4, "Q"),
         ("flushable", 5, "?"),
+        ("events", 6, "bytes"),
     )
 
 
 @dataclass
 class Extend(Table):
     ttl_ms: int = 0
+    events: bytes = b""
     LAYOUT = (
         ("ttl_ms", 0, "Q"),
+        ("events", 1, "bytes"),
     )
 
 
@@ -367,9 +371,11 @@ class Hold(Table):
 class Add(Table):
     amount: int = 0
     flushable: bool = False
+    events: bytes = b""
     LAYOUT = (
         ("amount", 0, "q"),
         ("flushable", 1, "?"),
+        ("events", 2, "bytes"),
     )
 
 
@@ -617,6 +623,7 @@ class Write(Table):
     flushable: bool = False
     identity: int = 0
     follows: bool = False
+    events: bytes = b""
     LAYOUT = (
         ("key", 0, "bytes"),
         ("value", 1, "bytes"),
@@ -628,6 +635,7 @@ class Write(Table):
         ("flushable", 7, "?"),
         ("identity", 8, "Q"),
         ("follows", 9, "?"),
+        ("events", 10, "bytes"),
     )
 
 
@@ -673,6 +681,7 @@ class Transaction(Table):
     note: bytes = b""
     records_outcome: bool = False
     restarts: bool = False
+    upload: tuple[int, ...] = ()
     LAYOUT = (
         ("age", 0, "Q"),
         ("reads", 1, [TxnRead]),
@@ -684,6 +693,7 @@ class Transaction(Table):
         ("note", 7, "bytes"),
         ("records_outcome", 8, "?"),
         ("restarts", 10, "?"),
+        ("upload", 11, "struct"),
     )
 
 
@@ -823,6 +833,7 @@ class Watch(Table):
     wait_ms: int = 0
     parts: tuple[tuple[int, int], ...] = ()
     id: int = 0
+    puts: bool = False
     LAYOUT = (
         ("prefix", 0, "?"),
         ("positions", 1, "pairs"),
@@ -830,6 +841,7 @@ class Watch(Table):
         ("wait_ms", 3, "Q"),
         ("parts", 4, "pairs"),
         ("id", 5, "Q"),
+        ("puts", 6, "?"),
     )
 
 
@@ -888,12 +900,16 @@ class Run(Table):
     parameters: tuple[Parameter, ...] = ()
     only_compiles: bool = False
     no_wait: bool = False
+    may_extend: bool = False
+    extra_ms: int = 0
     LAYOUT = (
         ("text", 0, "bytes"),
         ("hash", 1, "bytes"),
         ("parameters", 2, [Parameter]),
         ("only_compiles", 3, "?"),
         ("no_wait", 4, "?"),
+        ("may_extend", 5, "?"),
+        ("extra_ms", 6, "I"),
     )
 
 
@@ -926,6 +942,7 @@ class Ran(Table):
     text: bytes = b""
     timed_out: bool = False
     forgotten: bool = False
+    needs_ms: int = 0
     LAYOUT = (
         ("kind", 0, "B"),
         ("reason", 1, "bytes"),
@@ -936,4 +953,5 @@ class Ran(Table):
         ("text", 7, "bytes"),
         ("timed_out", 8, "?"),
         ("forgotten", 6, "?"),
+        ("needs_ms", 9, "I"),
     )
