@@ -116,6 +116,7 @@ function readField(shape: Shape, data: Buffer, at: number): unknown {
   if (shape === 'I') return data.readUInt32LE(at);
   if (shape === 'q') return data.readBigInt64LE(at);
   if (shape === 'Q') return data.readBigUInt64LE(at);
+  if (shape === 'struct') throw new RangeError('no response has a struct');
   if (typeof shape === 'object' && !Array.isArray(shape))
     return readTable(shape.layout, data, follow(data, at));
   const first = follow(data, at) + 4;

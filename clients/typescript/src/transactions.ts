@@ -232,6 +232,7 @@ export class Transaction {
       flushable: false,
       identity: 0n,
       follows: false,
+      events: EMPTY,
     };
     this.#writes.set(toText(key), { ...write, at: 0n, revision: ANY_REVISION });
   }
