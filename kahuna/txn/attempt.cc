@@ -281,6 +281,8 @@ void Attempt::commit(CommitAs how, Callback<void(Result<std::optional<Committed>
     if (!reply) return done(fail(std::move(reply.error())));
     if (!reply->done) {
       if (!its->age) its->age = reply->age;
+      if (its->writes.empty() && !its->expects && its->commit_size().is_large())
+        its->next.failures = its->restart.failures + 1;
       its->next.is_reserved = reply->age && its->commit_size().is_large();
       constexpr char kConflict = 4;  // partition::Verdict
       if (reply->body.starts_with(kConflict)) its->next.conflict = reply->body.substr(1);

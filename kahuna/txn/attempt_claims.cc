@@ -89,6 +89,17 @@ Request Attempt::State::claims_request(bool releases) const {
 }
 
 void Attempt::State::release_claims() {
+  if (options.restarts && (restart.is_reserved || next.is_reserved)) {
+    restart.is_reserved = next.is_reserved = false;
+    std::string body = make_body([&](auto& builder) {
+      return CreateClaims(builder, age.value(), 0, false, /*releases=*/true);
+    });
+    sender.ask({.kind = static_cast<uint8_t>(wire::RequestKind::TxnClaim),
+                .key = "/",
+                .body = std::move(body),
+                .timeout = kCommitTimeoutMin},
+               [](const Result<Reply>&) {});
+  }
   if (std::ranges::none_of(claims, [](const auto& each) { return each.second.held; })) return;
   sender.ask(claims_request(/*releases=*/true), [](const Result<Reply>&) {});
   for (auto& [range, claim] : claims) claim.held = false;

@@ -129,6 +129,19 @@ TEST(LargeCommit, AReservationDelaysOnlyItsKeysAndExpires) {
   EXPECT_TRUE(*reserved && (*reserved)->ok());
 }
 
+TEST(LargeCommit, GivingUpEndsTheReservation) {
+  LargeWorld world;
+  txn::Attempt attempt(world, {.restarts = true});
+  attempt.get("k7", [](const auto&) {});
+  world.node.advance(10_ms);
+  world.node.write_now("k7", "new", /*ephemeral=*/false);
+  ASSERT_FALSE(world.commit(attempt, "v").value());
+  const auto reserved = world.node.put("k8", "w");
+  attempt.give_up();
+  world.node.advance(1_ms);
+  EXPECT_TRUE(*reserved && (*reserved)->ok());
+}
+
 TEST(LargeCommit, OutlastsTheMemoryOfOperations) {
   LargeWorld world;
   world.amid_prepares([&] {

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "kahuna/node/transactions/automatic_locks.h"
+#include "kahuna/node/transactions/reservations.h"
 #include "kahuna/node/transactions/write_locks.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
@@ -168,6 +169,12 @@ Result<Response> AutomaticLocks::claim(Suspend s, Call& call, Time deadline) {
     return fail(ErrorCode::kVersion,
                 "this cluster takes no automatic locks until all members are upgraded");
   ASSIGN_OR_RETURN(const auto claims, claims_in(request));
+  if (claims->releases() && !claims->claims()) {  // a large transaction has ended
+    for (const partition::Descriptor& each : *service_.view().map())
+      messages_.cluster().send(ReservedKeys().request(each.id, Timestamp(claims->age()), {}),
+                               deadline, [](Response&&) {});
+    return Response{.answer = Answer::kDone};
+  }
   Claiming claiming(*this, *claims, request.ephemeral, deadline);
   if (claims->releases()) {
     claiming.release_from(0, /*has_ended=*/true);

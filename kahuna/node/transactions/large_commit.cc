@@ -50,10 +50,11 @@ Response LargeCommit::run(const Uploaded* uploaded, Timestamp new_age) {
     outcome = messages_.decide(s_, id_, request_.command.key, commit_,
                                std::max(deadline_, now() + Duration::seconds(1)), note,
                                request_.command.operation, txn::receipts_of(*header_));
-  const bool restarts = header_->restarts() && valid && outcome &&
-                        outcome->verdict == partition::Verdict::kAborted &&
+  const bool restarts = (header_->restarts() || (writes_.empty() && size_.is_large())) && valid &&
+                        outcome && outcome->verdict == partition::Verdict::kAborted &&
                         refusal_ != txn::kLockedBody;
   if (!restarts) reserve({});
+  if (commit_ && header_->session() != 0) unlock();
   if (outcome && has_record_) resolve(outcome->is_this_run ? commit_ : Timestamp());
   if (restarts) reserve(time_of_next_attempt());
   // The abort is recorded, whatever has become of a Prepare.
@@ -95,10 +96,14 @@ Result<> LargeCommit::index(const Uploaded& uploaded) {
       }
       ++key.count;
       key.bytes += name.size() + view_of(write->value()).size() + view_of(write->events()).size();
+      if (key.bytes > txn::kEntryBytesMax)
+        return fail(ErrorCode::kTooLarge, "the writes of one key in a commit exceed 2 MiB");
+      size_.add(view_of(write->value()).size());
       writes_.push_back(write);
     }
     for (const txn::Read* read : all(its.reads())) {
       const std::string_view from = view_of(read->from());
+      size_.add(from.size());
       if (!read->to())
         add_reserved(partition::key_of(from), from);
       else
@@ -135,17 +140,34 @@ void LargeCommit::reserve(Duration lasts) {
 
 void LargeCommit::on_progress() {
   progress_ = now();
-  if (now() >= renew_at_) reserve(kReservationLasts);
+  if (now() < renew_at_) return;
+  reserve(kReservationLasts);
+  if (!has_record_ || is_decided_) return;
+  const auto shown = messages_.show(s_, {id_, request_.command.key}, renew_at_);
+  is_decided_ = shown && shown->is_decided();
+}
+
+// A commit ends its session's locks in the partitions that it writes.
+void LargeCommit::unlock() {
+  std::vector<Request> requests;
+  const partition::Descriptor* owner = nullptr;
+  for (const PieceKey& key : keys_) {
+    if (owner && owner->contains(key.position)) continue;
+    owner = &map_.owner_of(key.position);
+    std::string body = make_body([&](auto& builder) {
+      return txn::CreateLock(builder, header_->session(), 0, bytes_in(builder, key.position));
+    });
+    requests.push_back(txn_request(partition::kTxnUnlock, request_.command.operation,
+                                   std::string(key.key), std::move(body)));
+  }
+  messages_.cluster().call_all(s_, std::move(requests), now() + kReservationLasts / 3);
 }
 
 // Twice the time from the first attempt's start to this commit, so it grows with each conflict.
 Duration LargeCommit::time_of_next_attempt() const {
-  size_t keys = 0;
-  for (const auto& each : reserved_) keys += each.second.hashes.size();
-  const size_t bytes = std::min<size_t>(header_->upload()->bytes(), txn::kBytesMax);
   const auto millis = txn::millis_of(began_) - txn::millis_of(std::min(age_, began_));
-  return txn::kShortLock +
-         Duration::millis(std::min<int64_t>(2 * millis, txn::time_for(keys, bytes).millis()));
+  return txn::kShortLock + Duration::millis(std::min<int64_t>(
+                               2 * millis, txn::time_for(size_.items, size_.bytes).millis()));
 }
 
 // --- the phases ---
@@ -190,7 +212,8 @@ Request LargeCommit::prepare_request(PieceSender::Keys keys) const {
 
 Result<bool> LargeCommit::prepare() {
   const auto accept = [this](Response& response) {
-    if (response.body.starts_with(static_cast<char>(partition::Verdict::kPrepared))) return true;
+    if (response.body.starts_with(static_cast<char>(partition::Verdict::kPrepared)))
+      return !is_decided_;
     // Only a batch tells a lock from a conflict.
     if (header_->restarts() || !response.is_locked()) refusal_ = std::move(response.body);
     return false;

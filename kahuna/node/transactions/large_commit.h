@@ -15,6 +15,7 @@
 #include "kahuna/node/transactions/piece_sender.h"
 #include "kahuna/node/transactions/reservations.h"
 #include "kahuna/node/transactions/uploads.h"
+#include "kahuna/txn/upload.h"
 #include "schemas/body.h"
 #include "schemas/txn_generated.h"
 
@@ -35,6 +36,7 @@ class LargeCommit {
   void add_reserved(std::string_view key, std::string_view position);
   void reserve(Duration lasts);
   void on_progress();
+  void unlock();
   Duration time_of_next_attempt() const;
   // For these three, false is a conflict.
   Result<bool> prepare_and_check(const Uploaded& uploaded);
@@ -61,6 +63,8 @@ class LargeCommit {
   std::vector<PieceKey> keys_;  // the same, in that order
   size_t prepared_ = 0;         // only so many of them may have intents
   bool has_record_ = false;
+  bool is_decided_ = false;  // such as by an older transaction that has aborted it
+  txn::CommitSize size_;
   std::map<PartitionId, ReservedKeys> reserved_;
   Time renew_at_ = Time::max();
   Timestamp age_, began_, commit_;

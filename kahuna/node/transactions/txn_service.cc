@@ -157,7 +157,6 @@ void TxnService::admit(Write& write, Callback<void(std::optional<Response>)> the
     // A piece passes automatic locks, since their holders may be waiting for its reservation.
     then(std::nullopt);
     locks_.release(id, txn::automatic_owner(terms.age));
-    if (terms.session.session != 0) locks_.release(id, terms.session);
   }
 }
 

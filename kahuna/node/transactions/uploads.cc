@@ -7,9 +7,26 @@
 #include "runtime/hash.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
+#include "schemas/tables.h"
 #include "schemas/txn_generated.h"
 
 namespace kahuna::node {
+namespace {
+
+// The items of a body may share their bytes.
+size_t decoded_bytes(const txn::Transaction& piece) {
+  size_t bytes = 0;
+  const auto add = [&](const auto*... fields) { bytes += (view_of(fields).size() + ...); };
+  for (const txn::Read* each : all(piece.reads())) add(each->from(), each->to());
+  for (const txn::Write* each : all(piece.writes()))
+    add(each->key(), each->value(), each->events());
+  for (const txn::Condition* each : all(piece.conditions())) add(each->key(), each->value());
+  for (const auto* steps : {piece.then(), piece.otherwise()})
+    for (const txn::Step* each : all(steps)) add(each->key(), each->value());
+  return bytes;
+}
+
+}  // namespace
 
 Uploads::Uploads(Host& host, Service& service, size_t value_bytes_max, Run run)
     : host_(host), service_(service), value_bytes_max_(value_bytes_max), run_(std::move(run)) {
@@ -17,7 +34,12 @@ Uploads::Uploads(Host& host, Service& service, size_t value_bytes_max, Run run)
     const auto staged = stage(std::move(call.request));
     if (!staged) return call.done({.error = staged.error()});
     if (!*staged) return call.done({.answer = Answer::kNotFound});
-    call.done({.answer = Answer::kFound, .value = std::to_string(**staged)});
+    // In a later turn: a sender on this loop sends its next piece inside `done`.
+    host_.clock->call_at(
+        host_.clock->now() + Duration::micros(200),
+        lifetime_.guard([done = std::make_shared<Respond>(std::move(call.done)), hash = **staged] {
+          (*done)({.answer = Answer::kFound, .value = std::to_string(hash)});
+        }));
   };
   service.handlers().add(partition::kTxnStage, {.serve = serve});
 }
@@ -50,7 +72,8 @@ Result<std::optional<uint64_t>> Uploads::stage(Request piece) {
   RETURN_IF_ERROR(validate_write(piece.command, value_bytes_max_));
   const auto body = Body<txn::Transaction>::read_again(piece.command.body);
   const txn::Upload* upload = body->upload();
-  if (!upload || upload->id() == 0 || !piece.command.value.empty() || !piece.cursor.empty())
+  if (!upload || upload->id() == 0 || !piece.command.value.empty() || !piece.cursor.empty() ||
+      piece.command.conditions.if_value)
     return fail(ErrorCode::kInvalid, "the transaction is malformed");
   const Name name{piece.command.key, upload->id()};
   const auto [found, is_new] = open_.try_emplace(name, *host_.clock);
@@ -67,7 +90,8 @@ Result<std::optional<uint64_t>> Uploads::stage(Request piece) {
     open.uploaded.charge =
         MemoryCharge(make_counted<MemoryAccount>(service_.budget(), MemoryAccount::Kind::kSession));
   open.writes += body->writes() ? body->writes()->size() : 0;
-  open.bytes += sizeof piece + name.first.size() + piece.command.body.size();
+  open.bytes +=
+      sizeof piece + name.first.size() + std::max(piece.command.body.size(), decoded_bytes(*body));
   Result<> taken = charge(open, std::max<size_t>(open.writes, upload->writes()),
                           std::max<size_t>(open.bytes, upload->bytes()), name.first.size());
   const bool has_steps = body->conditions() || body->then() || body->otherwise();
@@ -87,13 +111,16 @@ Result<std::optional<uint64_t>> Uploads::stage(Request piece) {
 
 void Uploads::commit(Call&& call) {
   const partition::Command& command = call.request.command;
-  const std::pair operation{command.operation.client, command.operation.sequence};
   const txn::Upload upload = *Body<txn::Transaction>::read_again(command.body)->upload();
+  const std::array operation{command.operation.client, command.operation.sequence, upload.id(),
+                             upload.hash()};
   std::shared_ptr<const Uploaded> uploaded;
   if (auto open = open_.extract({command.key, upload.id()});
       open && open.mapped().hash == upload.hash())
     uploaded = std::make_shared<Uploaded>(std::move(open.mapped().uploaded));
   std::vector<Respond>& waiting = running_[operation];
+  // With pieces of its own it is another run of the operation, and the anchor commits only one.
+  if (uploaded && !waiting.empty()) return run_(std::move(call), std::move(uploaded));
   waiting.push_back(std::move(call.done));
   if (waiting.size() > 1) return;
   call.done = [this, operation](Response&& response) {

@@ -6,6 +6,7 @@
 //   UPL3 a commit that is sent again shares the response of the one that runs.
 #pragma once
 
+#include <array>
 #include <map>
 #include <memory>
 #include <string>
@@ -54,7 +55,8 @@ class Uploads {
   const size_t value_bytes_max_;
   const Run run_;
   std::map<Name, Open> open_;
-  std::map<std::pair<uint64_t, uint64_t>, std::vector<Respond>> running_;  // by operation
+  std::map<std::array<uint64_t, 4>, std::vector<Respond>> running_;  // by operation and upload
+  Lifetime lifetime_;
 };
 
 }  // namespace kahuna::node

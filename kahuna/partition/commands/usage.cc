@@ -207,10 +207,11 @@ std::unique_ptr<BlockedRead> block_on_intent(const Transactions& transactions,
                                              const PositionRange& page, Query query) {
   const auto* blocker = transactions.blocker_of(page, query.last_intent);
   if (!blocker || MUTANT(usage_passes_over_intents)) return nullptr;
-  Timestamp newest;
-  for (const auto& [position, intent] : transactions.intents())
-    newest = std::max(newest, intent.version);
-  query.last_intent = std::min(query.last_intent, newest);
+  if (query.last_intent == kLatest) {
+    query.last_intent = {};
+    for (const auto& [position, intent] : transactions.intents())
+      query.last_intent = std::max(query.last_intent, intent.version);
+  }
   return std::make_unique<BlockedRead>(encode_intent_owner(blocker->first, blocker->second),
                                        std::move(query));
 }
