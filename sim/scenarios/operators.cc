@@ -132,8 +132,7 @@ void a_cache_keeps_its_used_keys(Stage& s) {
   add_and_check(6);
   const size_t leader = s.settle();
   s.crash(leader);
-  s.settle();
-  s.settle(kMeta);
+  s.writes_go_on("another node leads");
   add_and_check(6);
   s.start(leader);
 }

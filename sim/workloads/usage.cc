@@ -26,7 +26,8 @@ constexpr std::string_view kUsedPrefix = "used-", kUsedSetting = "usage-setting"
 constexpr uint64_t kUsedKeys = 6, kUsedValueBytesMax = 100;
 // Operation::value of a write in a transaction, and of a report that need not count its intents.
 constexpr ValueId kLeavesIntents = 1, kIgnoresIntents = 1;
-constexpr ValueId kMayBeEvicted = 2;
+// Of a write to a cache, and of a read whose reply has the bytes of the value.
+constexpr ValueId kMayBeEvicted = 2, kReadsBytes = 2;
 
 struct CachedKeys {
   std::string_view prefix;
@@ -96,9 +97,9 @@ class UsageGenerator final : public Generator {
       const auto bytes_of = [](const std::optional<client::Value>& found) {
         return Reply{.done = true, .value = found ? std::ssize(found->value) : 0};
       };
-      return issuer_.client().get(
-          key, std::nullopt,
-          record(issuer_.begin(operation(key, arrival, Function::kRead)), bytes_of));
+      Operation read = operation(key, arrival, Function::kRead);
+      read.value = kReadsBytes;
+      return issuer_.client().get(key, std::nullopt, record(issuer_.begin(read), bytes_of));
     }
     client::PutOptions options;
     if (!keys.is_kept && draws.chance(1, 2)) options.ttl = Duration::seconds(10);
@@ -206,7 +207,7 @@ Judgement check_usage(const History& history, const Family* family) {
       writes[op->key].push_back(op);
   }
   for (const Operation* op : all) {
-    if (op->function != Function::kRead || !op->is_ok()) continue;
+    if (op->function != Function::kRead || op->value != kReadsBytes || !op->is_ok()) continue;
     const auto [least, most] = possible_bytes(writes[op->key], *op);
     if (const auto bytes = op->reply.value; bytes < least || bytes > most)
       return failed(fmt::format("a key of a cache has {} bytes, not {} to {}", bytes, least, most),
