@@ -114,7 +114,7 @@ Result<Reply> sort_elements(Args args, Database& db) {
   ASSIGN_OR_RETURN(SortOptions options, parse_sort_options(args));
   ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(args[1]));
   const Type type = seen.exists ? collections::type_of(seen.value) : Type::kList;
-  if (type == Type::kString || type == Type::kHash) return wrong_type();
+  if (type == Type::kString || type == Type::kHash || type == Type::kStream) return wrong_type();
   ASSIGN_OR_RETURN(Collection source, open_key(db, args[1], type));
   ASSIGN_OR_RETURN(Items items, all_items(db, source));
   // A set has no order of its own.
