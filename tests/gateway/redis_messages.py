@@ -83,7 +83,7 @@ class Messages(unittest.TestCase):
                 return self.writer("PUBLISH", "a", text) == 1 and subscriber.reply()
 
         self.assertTrue(until("the message arrives", delivered) == [b"message", b"a", text])
-        self.assertRaisesRegex(ErrorReply, "16 MiB", self.writer, "PUBLISH", "a", text + b"x")
+        self.assertRaisesRegex(ErrorReply, "at most", self.writer, "PUBLISH", "a", text + b"x")
 
     def test_sentinels_name_the_advertised_address(self) -> None:
         self.cluster.nodes[2].restart("--redis-advertise", "127.0.0.9:7", "--redis-master-name", "cache")
