@@ -90,7 +90,7 @@ Type Session::refuse_write(const Error& error, const Name& name) {
 void Session::on_read(size_t key_bytes) {
   constexpr size_t kReadBytes = 256;
   // Each key takes a request of the client, or several.
-  constexpr Duration kTimePerRead = Duration::millis(3);
+  constexpr Duration kTimePerRead = Duration::millis(20);
   durable_client_.charge->set(0);  // the session keeps no value that it has read
   charge_->add(kReadBytes + key_bytes);
   earned_until_ = std::min(earned_until_ + kTimePerRead, locks_until_ + Sessions::kTimeoutMax);

@@ -222,7 +222,10 @@ Result<> ScriptStore::pause(Duration work) {
   constexpr int kPausesInBatchMax = 10;
   if (world_.delays_others && ++pauses_ > kPausesInBatchMax)
     return fail(ErrorCode::kOverloaded, "the script is too slow for a batch");
-  has_stopped_ = limited_ && (limited_->keys() > txn::kEntryKeysMax ||
+  // Between distant nodes, fewer reads use up the time.
+  constexpr size_t kSlowKeysMin = 128;
+  const bool is_late = world_.deadline - world_.host.clock->now() < Duration::seconds(2);
+  has_stopped_ = limited_ && (limited_->keys() > (is_late ? kSlowKeysMin : txn::kEntryKeysMax) ||
                               limited_->bytes() > 4 * txn::kEntryBytesMax);
   if (has_stopped_) return too_late();
   pacer_.spend(work);
