@@ -174,11 +174,14 @@ std::string anchor_of(const Plan& plan) {
 }
 
 Result<PlanReply> plan_reply(const Reply& reply) {
-  const auto body = Body<txn::Results>::read(reply.body);
-  if (!body) return strange();
-  PlanReply answer{.held = (*body)->held(), .version = reply.version, .replayed = reply.replayed};
-  if ((*body)->results())
-    for (const txn::Found* each : *(*body)->results())
+  // The largest plan has more results than Body::read() accepts.
+  flatbuffers::Verifier verifier(reinterpret_cast<const uint8_t*>(reply.body.data()),
+                                 reply.body.size());
+  if (reply.body.empty() || !verifier.VerifyBuffer<txn::Results>(nullptr)) return strange();
+  const auto body = Body<txn::Results>::read_again(reply.body);
+  PlanReply answer{.held = body->held(), .version = reply.version, .replayed = reply.replayed};
+  if (body->results())
+    for (const txn::Found* each : *body->results())
       answer.results.push_back({.done = each->done(),
                                 .value = {.value = std::string(view_of(each->value())),
                                           .revision = Revision(each->revision()),

@@ -406,6 +406,7 @@ class Transactions(Case):
         self.fails("aborted", call, "Transactions/Commit", states=[first["state"], second["state"]], writes=[put_step(keys[0], "b")])
         self.fails("invalid_argument", call, "Transactions/Run", then=[{"delete": keys[0]}] * 100_001, says="100000")
         self.assertEqual(get(keys[0]), "a" * 900)
+        self.assertEqual(len(call("Transactions/Run", then=[{"get": "bulk/none"}] * 100_000)["results"]), 100_000)
         call("Scripts/Run", script="let all = get keys by bucket bulk for k in all do delete (k) end", request_id=request_id())
         self.assertNotIn("entries", call("Transactions/Read", range={"bucket": "bulk"}))
 
