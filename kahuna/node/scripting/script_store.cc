@@ -31,6 +31,16 @@ std::unexpected<Error> too_late() {
   return fail(ErrorCode::kTimeout, "the script timed out");
 }
 
+// A list of so many keys is too long for the usual timeout.
+constexpr size_t kLongListKeys = 4 * txn::kEntryKeysMax;
+
+// Between distant nodes, fewer reads use up the time.
+bool is_large(const ScriptStore::World& world, size_t keys, size_t keys_max = txn::kEntryKeysMax) {
+  constexpr size_t kSlowKeysMin = 128;
+  const bool is_late = world.deadline - world.host.clock->now() < Duration::seconds(2);
+  return keys > (is_late ? kSlowKeysMin : keys_max);
+}
+
 }  // namespace
 
 void ScriptStore::forget_earlier_reads() {
@@ -110,10 +120,14 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::bucket(bool ephemeral,
   size_t taken = 0;
   forget_earlier_reads();
   if (is_of_attempt(ephemeral, past)) {
-    ASSIGN_OR_RETURN(
-        std::vector<txn::Item> items,
-        world_.attempt.scan(s_, bucket,
-                            {.bytes = bytes, .is_exact = true, .only_keys = past.only_keys}));
+    ASSIGN_OR_RETURN(std::vector<txn::Item> items,
+                     world_.attempt.scan(s_, bucket,
+                                         {.limit = limited_ ? kLongListKeys : 0,
+                                          .bytes = bytes,
+                                          .is_exact = true,
+                                          .only_keys = past.only_keys}));
+    has_stopped_ = limited_ && items.size() == kLongListKeys;
+    if (has_stopped_) return too_late();
     for (txn::Item& item : items) {
       found.push_back({std::move(item.key), seen(std::exchange(item.value, {}), item.ttl)});
       pacer_.spend(Duration::nanos(300));
@@ -141,6 +155,8 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::bucket(bool ephemeral,
     if (taken > bytes) return too_much();
     cursor = std::move(reply.page.cursor);
     if (cursor.empty()) return found;
+    has_stopped_ = limited_ && is_large(world_, found.size(), kLongListKeys);
+    if (has_stopped_) return too_late();
   }
 }
 
@@ -172,6 +188,8 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::prefix(bool ephemeral,
     }
     from = view_of((*listing)->next());
     if (from.empty()) return found;
+    has_stopped_ = limited_ && is_large(world_, found.size(), kLongListKeys);
+    if (has_stopped_) return too_late();
   }
 }
 
@@ -222,10 +240,7 @@ Result<> ScriptStore::pause(Duration work) {
   constexpr int kPausesInBatchMax = 10;
   if (world_.delays_others && ++pauses_ > kPausesInBatchMax)
     return fail(ErrorCode::kOverloaded, "the script is too slow for a batch");
-  // Between distant nodes, fewer reads use up the time.
-  constexpr size_t kSlowKeysMin = 128;
-  const bool is_late = world_.deadline - world_.host.clock->now() < Duration::seconds(2);
-  has_stopped_ = limited_ && (limited_->keys() > (is_late ? kSlowKeysMin : txn::kEntryKeysMax) ||
+  has_stopped_ = limited_ && (is_large(world_, limited_->keys()) ||
                               limited_->bytes() > 4 * txn::kEntryBytesMax);
   if (has_stopped_) return too_late();
   pacer_.spend(work);
