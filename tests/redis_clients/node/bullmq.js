@@ -1,4 +1,4 @@
-// BullMQ: 20 workers, and a listener on the queue's stream of events.
+// BullMQ: 20 producers, 20 workers, and a listener on the queue's stream of events.
 'use strict';
 const assert = require('node:assert/strict');
 const { createRequire } = require('node:module');
@@ -30,10 +30,12 @@ async function main() {
     return 2 * job.data.number;
   };
   const workers = Array.from({ length: WORKERS }, () => new Worker(name, work, { connection, ...recovery }).on('error', onError));
-  for (let number = 0; number < JOBS;) {
-    const options = { jobId: `n${number}`, ...[{ delay: 50 }, { priority: 3 }][number % 50] };
-    await queue.add('double', { number }, options).then(() => number++, onError);
-  }
+  await Promise.all(workers.map(async (_, first) => {
+    for (let number = first; number < JOBS;) {
+      const options = { jobId: `n${number}`, ...[{ delay: 50 }, { priority: 3 }][number % 50] };
+      await queue.add('double', { number }, options).then(() => number += WORKERS, onError);
+    }
+  }));
   while (results.size < JOBS) await sleep(50);
   for (let number = 0; number < JOBS; number++) assert.equal(results.get(`n${number}`), 2 * number);
   if (!losesNode) assert.equal(runs, JOBS);
