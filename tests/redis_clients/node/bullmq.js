@@ -16,6 +16,7 @@ const recovery = losesNode ? { lockDuration: 5000, stalledInterval: 2000, maxSta
 
 function onError(error) {
   if (!losesNode) throw error;
+  console.log(error.message);
 }
 
 async function main() {
@@ -25,6 +26,8 @@ async function main() {
   events.on('completed', ({ jobId, returnvalue }) => results.set(jobId, returnvalue));
   events.on('failed', ({ failedReason }) => assert.fail(failedReason));
   let runs = 0;
+  const report = counts => console.log(`${runs} runs, ${results.size} results`, JSON.stringify(counts));
+  setInterval(() => queue.getJobCounts().then(report, error => report(error.message)), 20000).unref();
   const work = async job => {
     if (++runs === JOBS / 2) console.log('halfway');
     return 2 * job.data.number;
