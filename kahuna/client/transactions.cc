@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "kahuna/client/conflict_retries.h"
-#include "kahuna/client/plan_requests.h"
+#include "kahuna/client/internal/plan_requests.h"
 #include "kahuna/client/request.h"
 #include "schemas/body.h"
 #include "schemas/kinds_generated.h"

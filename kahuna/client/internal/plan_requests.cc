@@ -1,4 +1,4 @@
-#include "kahuna/client/plan_requests.h"
+#include "kahuna/client/internal/plan_requests.h"
 
 #include <algorithm>
 #include <span>
