@@ -77,6 +77,7 @@ class Commands(Load):
 
 
 def fill(client: Client, size: int) -> None:
+    client.socket.settimeout(None)  # a batch takes seconds, and the node has its own deadline
     for start in range(0, size, BATCH):
         members = [f"{number:012}" for number in range(start, min(start + BATCH, size))]
         client("RPUSH", f"list:{size}", *members)
