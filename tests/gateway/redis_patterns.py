@@ -114,6 +114,13 @@ def split(text: str) -> list[list[str]]:
     return [pattern.split() for pattern in text.split(";") if pattern.strip()]
 
 
+def has_bad_subcommand(command: Command) -> bool:
+    """In MULTI and scripts, Redis refuses it before it runs, and Kahuna when it runs."""
+    lengths = {"CREATE": range(5, 99), "SETID": range(5, 99), "DESTROY": [4], "CREATECONSUMER": [5], "DELCONSUMER": [5],
+               "STREAM": range(3, 99), "GROUPS": [3], "CONSUMERS": [4]}
+    return command[0] in ("XGROUP", "XINFO") and len(command) not in lengths.get(command[1], [])
+
+
 class Draws:
     def __init__(self, seed: int, version: tuple[int, ...]) -> None:
         self.random = random.Random(seed)
@@ -251,7 +258,7 @@ class Draws:
             return ["EVAL", script] + self.one_of(SCRIPTS[script])
         command = self.expand(self.random.choice(self.patterns))
         if self.random.random() < 0.06 and command[0] not in self.unspoiled:
-            command = self.spoiled(command)
+            command = command if has_bad_subcommand(spoiled := self.spoiled(command)) else spoiled
         if command[0].startswith("Z") and not self.has_negative_offsets:
             command = [word.lstrip("-") if before == "LIMIT" else word for before, word in zip(["", *command], command)]
         if chance < 0.19 and command[0] not in UNSCRIPTED and len(command) < 1000:

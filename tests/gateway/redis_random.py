@@ -16,7 +16,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import Cluster, redis_server
 from redis_patterns import CHOICES, SCANS, TIMES, UNORDERED, UNWATCHED, Command, Draws
 from redis_replies import Connection, Reply, pairs, shape, shortest, shown, texts, typed
-from redis_stream_replies import comparable, has_bad_subcommand
+from redis_stream_replies import comparable
 
 State = dict[tuple[str, str], tuple[str, Reply, Reply]]  # for a database and a key: type, content and PEXPIRETIME
 DATABASES = ("0", "1", "15")
@@ -181,7 +181,6 @@ class Comparison:
             watch = [draws.one_of("WATCH { key }"), draws.command()] if chance < 0.14 else []
             watch = [command for command in watch if UNWATCHED.isdisjoint(command)]
             queued = [draws.command() for _ in range(draws.random.randrange(8))]
-            queued = [command for command in queued if not has_bad_subcommand(command)]
             self.batch(watch + [["MULTI"], *queued, ["DISCARD" if chance > 0.195 else "EXEC"]])
         elif chance > 0.97:
             self.exchange_dumps(draws.word("key"))

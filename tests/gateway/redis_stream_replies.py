@@ -10,13 +10,6 @@ COUNTS, COUNTS_SINCE = {"entries-read", "lag"}, (8, 4)
 IDLE_CONSUMERS_SINCE = 7, 2
 
 
-def has_bad_subcommand(command: Command) -> bool:
-    """In MULTI, Redis refuses it at once, and Kahuna when it runs."""
-    lengths = {"CREATE": range(5, 99), "SETID": range(5, 99), "DESTROY": [4], "CREATECONSUMER": [5], "DELCONSUMER": [5],
-               "STREAM": range(3, 99), "GROUPS": [3], "CONSUMERS": [4]}
-    return command[0] in ("XGROUP", "XINFO") and len(command) not in lengths.get(command[1], [])
-
-
 def without_times(rows: Reply) -> Reply:
     """The time of a pending entry is the last item but one."""
     return rows[0], [(kind, [*row[:-2], row[-1]]) for kind, row in rows[1]]
