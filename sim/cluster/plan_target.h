@@ -23,6 +23,7 @@ class PlanTarget final : public FaultTarget {
         inspector_(inspector) {}
 
   size_t nodes() const override { return nodes_.size(); }
+  size_t founders() const override { return members_.founders(); }
   NodeHandle handle(size_t node) const override { return nodes_.handle(node); }
   bool up(size_t node) const override { return nodes_.up(node); }
   bool is_ready(size_t node) const override { return nodes_.is_ready(node); }

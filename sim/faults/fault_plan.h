@@ -124,6 +124,7 @@ class FaultTarget {
  public:
   virtual ~FaultTarget() = default;
   virtual size_t nodes() const = 0;
+  virtual size_t founders() const { return nodes(); }
   virtual NodeHandle handle(size_t node) const = 0;
   // A process runs there.
   virtual bool up(size_t node) const = 0;

@@ -436,7 +436,7 @@ bool FaultPlan::apply_to_clock(FaultKind kind, size_t node, RandomStream& random
 }
 
 bool FaultPlan::set_wrong_clock(RandomStream& random, std::string& text) {
-  if (target_.nodes() < 3) return false;
+  if (target_.founders() < 3) return false;
   if (!wrong_clock_) wrong_clock_ = world_.random("wrong-clock").below(target_.nodes());
   // From 16 seconds to 17 years.
   const Duration size = Duration::seconds(int64_t{16} << random.below(26));
