@@ -236,6 +236,35 @@ class Rights(Secured):
         self.assertEqual([recorded(writer.frame()).split()[0] for _ in range(6)], ["+OK", "-NOPERM", "+OK", "+OK", "-NOPERM", "-EXECABORT"])
         self.assertEqual(clients["root"].record("EXISTS", "no"), 0)
 
+    def test_streams_whose_keys_follow_options(self) -> None:
+        clients = {user: self.redis(user) for user in ("root", "keeper", "writer", "reader", "stranger")}
+        commands = {"write": ["XGROUP CREATE app/x else/g 0 MKSTREAM", "XREADGROUP GROUP else/g c BLOCK 1 STREAMS app/x >"],
+                    "read": ["XREAD STREAMS app/x 0", "XREAD BLOCK 1 STREAMS app/x $", "XINFO STREAM app/x FULL"],
+                    "all": ["XREAD STREAMS app/x other 0 0", "XREADGROUP GROUP STREAMS app/x STREAMS other >"]}
+        script = "EVAL", "return redis.pcall(unpack(ARGV))", 0
+        for right, lines in commands.items():
+            for line in lines:
+                self.check(right, line, lambda user, sent: "NOPERM" in str(clients[user].record(*sent)), line.split())
+                self.assertEqual(["NOPERM" in str(clients[user].record(*script, *line.split())) for user in USERS[right]],
+                                 [False, True], line)
+        self.assertEqual(clients["writer"]("EVAL", "return #KEYS", 2, "", "app/x"), 2)
+
+    def test_a_revoked_right_ends_blocked_reads_of_streams(self) -> None:
+        self.add_user("packer", "write", "orders/")
+        root, reader, consumer = map(self.redis, ("root", "packer", "packer"))
+        until("the node knows the user", lambda: consumer.record("XGROUP", "CREATE", "orders/x", "g", 0, "MKSTREAM") == "+OK")
+        reader.send("XREAD", "BLOCK", 0, "STREAMS", "orders/x", 0)
+        consumer.send("XREADGROUP", "GROUP", "g", "c", "BLOCK", 0, "STREAMS", "orders/x", ">")
+        until("both wait", lambda: b"blocked_clients:2" in root("INFO", "clients"))
+        self.root("role", "grant", "packer", "read", "orders/")
+        self.assertIn("NOPERM", recorded(consumer.frame()))
+        root("XADD", "orders/x", "1-1", "item", "tea")
+        self.assertEqual(reader.reply(), [[b"orders/x", [[b"1-1", [b"item", b"tea"]]]]])
+        self.assertEqual(root("XPENDING", "orders/x", "g")[0], 0)
+        reader.send("XREAD", "BLOCK", 0, "STREAMS", "orders/x", "$")
+        self.root("role", "revoke", "packer", "orders/")
+        self.assertIn("NOPERM", recorded(reader.frame()))
+
     def test_every_user_may_ask_a_sentinel(self):
         reader, query = self.redis("reader"), ("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
         self.assertIn(b":".join(until("a master is named", lambda: reader(*query))).decode(), self.resp)
