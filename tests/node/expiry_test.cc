@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "kahuna/node/memory/expiry_pace.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/lease.h"
 #include "kahuna/partition/state/kinds.h"
 #include "schemas/body.h"
@@ -61,6 +62,34 @@ TEST_F(ExpiryTest, GetsThroughManyAtOnceBeforeTheyAreSaved) {
   EXPECT_TRUE(replica_.get("later").has_value());
   expire(1501);
   EXPECT_FALSE(replica_.get("later").has_value());
+}
+
+TEST_F(ExpiryTest, NamesFewDroppedTreesBeyondThoseThatACommandRemoves) {
+  constexpr size_t kTrees = 250;  // a command removes 16
+  const auto run = [&](const partition::Command& command, uint64_t now) {
+    replica_.stage(command, LogTime(now), kDatabasesLevel);
+    for (const auto& change : replica_.machine().changed()) expiry_.changed(Index(), change);
+  };
+  const auto set = [&](const std::string& key, const std::string& value) {
+    run(partition::set_command(key, value, ++sequence_), 1000);
+  };
+  const auto page = [](size_t i) {
+    return partition::page_key(std::to_string(i), 0x3131313131313131, 1);
+  };
+  expiry_.begin();
+  load();
+  for (size_t i = 0; i < kTrees; ++i) {
+    set(std::to_string(i), std::string(partition::kTreeBegin) + "11111111");
+    set(page(i), std::string(16 << 10, 'p'));
+    set(std::to_string(i), "text");
+  }
+  size_t named = 0;
+  for (uint64_t now = 2000; now < 2020; ++now) {
+    run(expiry_.name(LogTime(now), {}), now);
+    named += expiry_.named_keys();
+  }
+  for (size_t i = 0; i < kTrees; ++i) ASSERT_FALSE(replica_.get(page(i))) << i;
+  EXPECT_LE(named, 4 * kTrees);
 }
 
 // A snapshot is held, so they cannot be forgotten yet.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kahuna/node/memory/expiry_pace.h"
 #include "kahuna/partition/format/lease.h"
 #include "kahuna/partition/format/lock.h"
 #include "kahuna/partition/format/position.h"
@@ -37,6 +38,8 @@ void Expiry::changed(Index entry, const partition::StateMachine::Changed& change
   if (change.alive && change.deadline > partition::kLeaseEnded)
     live_from_ = std::min(live_from_, change.deadline);
   if (change.before == change.deadline) return;
+  if (change.was_alive && change.alive && partition::owner_bytes_of_page(change.position) > 0)
+    ++postponed_trees_;
   const bool was_known = change.before && change.before <= all_.known.deadline;
   if (change.before) {
     const partition::Mortal former{change.before, std::string(change.position)};
@@ -87,7 +90,14 @@ Result<> Expiry::load(Queue& queue, partition::DeadlineSet set, partition::State
   return {};
 }
 
+void Expiry::update_useful_keys() {
+  const size_t postponed = std::min(std::exchange(postponed_trees_, 0), named_keys_);
+  if (postponed > 0) useful_keys_ = ExpiryPace::kStepKeys;
+  useful_keys_ = std::max(useful_keys_, 2 * (named_keys_ - postponed));
+}
+
 partition::Command Expiry::name(LogTime now, Timestamp horizon, size_t keys_max) {
+  update_useful_keys();
   std::vector<std::string> positions;
   size_t bytes = 0;
   const auto take_due = [&](Queue& queue, Queue& other, size_t most) {
@@ -102,7 +112,7 @@ partition::Command Expiry::name(LogTime now, Timestamp horizon, size_t keys_max)
     return taken;
   };
   take_due(urgent_, all_, std::max(keys_max, kUrgentMin));
-  named_keys_ = take_due(all_, urgent_, keys_max);
+  named_keys_ = take_due(all_, urgent_, std::min(keys_max, useful_keys_));
   if (named_keys_ > 0 && named_keys_ == keys_max) SOMETIMES(many_keys_expire_at_once);
   // Deleted keys that a held snapshot has kept are behind all_.known.
   if (now.value() > began_.value() + kRescanMs) {

@@ -85,6 +85,9 @@ class Expiry {
     LogTime bound() const { return order.empty() ? known.deadline : next(); }  // none is earlier
   };
 
+  // A command removes only so many pages, and writes a new deadline for each further tree. So the
+  // next one names at most twice the positions that the last one has finished.
+  void update_useful_keys();
   void add(Queue& queue, partition::Mortal mortal);
   Result<> load(Queue& queue, partition::DeadlineSet set, partition::StateMachine& state);
 
@@ -95,6 +98,8 @@ class Expiry {
   LogTime began_;             // the last full scan
   std::vector<Index> named_;  // the entries of expiry commands, until they are applied
   size_t named_keys_ = 0;
+  size_t postponed_trees_ = 0;  // dropped trees that the last command has not finished
+  size_t useful_keys_ = SIZE_MAX;
 };
 
 }  // namespace kahuna::node
