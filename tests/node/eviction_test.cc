@@ -148,6 +148,19 @@ TEST_F(Evicting, FindsTheKeysThatDidNotFitIntoMemory) {
   EXPECT_FALSE(has("c:300"));
 }
 
+TEST(EvictionCandidates, SamplingCausesNoLosses) {
+  Candidates candidates;
+  candidates.set_memory(1000);
+  for (int lap = 0; lap < 2; ++lap)
+    for (uint64_t rank = 9; rank > 0; --rank) candidates.put(std::to_string(rank), {.rank = rank});
+  ASSERT_TRUE(candidates.is_partial());
+  EXPECT_EQ(candidates.losses(), 0U);
+  candidates.erase("1");
+  candidates.put("2", {.rank = 20});
+  candidates.rerank(candidates.order().begin(), 30);
+  EXPECT_EQ(candidates.losses(), 3U);
+}
+
 TEST(EvictionPlan, OnlyAGrowingCacheIsBehind) {
   node::Quotas quotas{{{.name = "c:", .bytes_max = 1000, .policy = EvictionPolicy::kAllKeysLru}}};
   node::EvictionPlanner planner;

@@ -15,7 +15,7 @@ constexpr int kVersionBitsBelowMs = 16;  // kahuna/txn/timeline.h
 constexpr uint64_t kSharedReadMs = 1000;
 constexpr size_t kSharedReadsMax = 8192;
 constexpr size_t kCandidateMemoryMin = size_t{16} << 10, kOfferedNameBytesMax = size_t{128} << 10;
-// Keys that the walk ranks for each requested victim, and candidates that one offer looks at.
+// Keys that the walk ranks for each wanted victim, and candidates that one offer looks at.
 constexpr size_t kSamplesPerVictim = 4, kOfferStepsMax = 4 * kVictimsMax;
 
 RecordWalk walk_for_caches(const Caches::Partition& partition) {
@@ -141,7 +141,11 @@ std::vector<KeyRead> Caches::take_reads() {
 Result<> Caches::refill(Cache& cache, const Partition& partition, size_t victims) {
   Candidates& candidates = cache.candidates;
   if (victims == 0 || !candidates.is_partial()) return {};
-  size_t samples = kSamplesPerVictim * victims;
+  // Most offered keys stay, so a partition with enough candidates samples only for those it lost.
+  const size_t losses = candidates.losses();
+  const size_t wanted = candidates.order().size() < victims ? victims : std::min(victims, losses);
+  if (wanted == 0) return {};
+  size_t samples = kSamplesPerVictim * wanted;
   const auto sample = [&](std::string_view position, const Head& head) {
     if (samples == 0) return false;
     samples -= update(cache, position, head) ? 1 : 0;

@@ -36,6 +36,9 @@ class Candidates {
   void rerank(Order::const_iterator key, uint64_t rank);
   const Order& order() const { return order_; }
 
+  // The keys that have gone or changed their rank since walked_to(), except for lack of memory.
+  size_t losses() const { return losses_; }
+
   // Some evictable keys may be missing.
   bool is_partial() const { return is_partial_; }
   // The walk goes on there; empty: at the partition's start.
@@ -44,9 +47,12 @@ class Candidates {
   void walked_to(std::string next);
 
  private:
+  // Returns the rank that the key had.
+  std::optional<uint64_t> remove(std::string_view position);
+
   std::map<std::string, uint64_t, std::less<>> ranks_;
   Order order_;
-  size_t bytes_ = 0, bytes_max_ = 0;
+  size_t bytes_ = 0, bytes_max_ = 0, losses_ = 0;
   std::string cursor_;
   bool is_partial_ = false, is_lap_partial_ = false;
 };
