@@ -49,12 +49,14 @@ void Waiters::serve(node::Call&& call) {
     leave(key, ticket);
     return call.done({.answer = node::Answer::kNotSet});
   }
-  Waiter& waiter = queues_[key].waiters.try_emplace(ticket, *cluster_.host.clock).first->second;
+  Queue& queue = queues_[key];
+  Waiter& waiter = queue.waiters.try_emplace(ticket, *cluster_.host.clock).first->second;
+  waiter.type = static_cast<collections::Type>(in.number());
+  queue.is_for_stream |= waiter.type == collections::Type::kStream;
   if (waiter.pop) std::exchange(waiter.pop, {})(false);
   if (waiter.respond) waiter.respond({.answer = node::Answer::kNotSet});
   waiter.respond = std::move(call.done);
   waiter.state = State::kWaits;
-  waiter.type = static_cast<collections::Type>(in.number());
   const Duration wait = Duration::millis(
       static_cast<int64_t>(std::min(in.number(), static_cast<uint64_t>(kPollMax.millis()))));
   if (waiter.type == collections::Type::kStream) {
@@ -86,10 +88,11 @@ void Waiters::leave(const std::string& key, Ticket ticket) {
   Waiter& waiter = left.mapped();
   if (waiter.pop) waiter.pop(false);
   answer(key, ticket, waiter, node::Answer::kNotSet);
-  release_pops(queue->second);
+  const bool pops = waiter.type != collections::Type::kStream;
+  if (pops) release_pops(queue->second);
   if (queue->second.waiters.empty() && !queue->second.is_reading)
     queues_.erase(queue);
-  else if (waiter.state != State::kWaits)
+  else if (waiter.state != State::kWaits && (pops || waiter.group))  // its turn may pass on
     read_size(key);
 }
 
@@ -120,7 +123,7 @@ void Waiters::read_size(const std::string& key) {
 
 void Waiters::give_turns(const std::string& key, std::string_view value) {
   const collections::Type type = collections::type_of(value);
-  give_stream_turns(key, collections::summary_of(value).version);
+  if (queues_.at(key).is_for_stream) give_stream_turns(key, collections::summary_of(value).version);
   if (type == collections::Type::kString || type == collections::Type::kStream) return;
   uint64_t elements = collections::size_of(value);
   for (auto& [ticket, waiter] : queues_.at(key).waiters) {

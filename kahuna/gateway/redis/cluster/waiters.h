@@ -55,6 +55,7 @@ class Waiters {
   struct Queue {
     std::map<Ticket, Waiter> waiters;
     bool is_reading = false, has_changed = false;
+    bool is_for_stream = false;  // a reader of a stream has joined it
   };
 
   Waiter* find(const std::string& key, Ticket ticket);
