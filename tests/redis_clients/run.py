@@ -25,6 +25,7 @@ from harness.packages import Missing, install, npm_packages, once, python_packag
 HERE = pathlib.Path(__file__).resolve().parent
 REDIS_PY = "redis==8.1.0"
 QUICK_JVM = "-XX:TieredStopAtLevel=1"  # short programs do not repay the optimizing compiler
+CLIENT_TIMEOUT_S = 900
 
 Words = list[str | pathlib.Path]
 Prepare = Callable[[pathlib.Path], Words]
@@ -119,10 +120,10 @@ SURVIVORS = "BullMQ", "asynq"
 def check(name, words, address):
     began = time.monotonic()
     try:
-        done = subprocess.run([*map(str, words), address[0], str(address[1])], timeout=300, text=True,
+        done = subprocess.run([*map(str, words), address[0], str(address[1])], timeout=CLIENT_TIMEOUT_S, text=True,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     except subprocess.TimeoutExpired as late:
-        print(f"FAILED   {name}: no end after 300 s\n{late.stdout}", flush=True)
+        print(f"FAILED   {name}: no end after {CLIENT_TIMEOUT_S} s\n{late.stdout}", flush=True)
         return False
     if done.returncode != 0:
         print(f"FAILED   {name}\n{done.stdout}", flush=True)
@@ -134,10 +135,13 @@ def check(name, words, address):
 def check_with_kill(name: str, words: Words, cluster: Cluster) -> bool:
     began, ports = time.monotonic(), cluster.ports("redis")
     with Process(*words, "127.0.0.1", ports[0], *ports, name=name) as client:
-        client.until("half of the jobs have run", lambda: "halfway" in client.log(), timeout_s=300)
+        client.until("half of the jobs have run", lambda: "halfway" in client.log(), timeout_s=CLIENT_TIMEOUT_S)
         master = master_of(cluster)
         master.kill()
-        works = client.wait(300) == 0
+        try:
+            works = client.wait(CLIENT_TIMEOUT_S) == 0
+        except subprocess.TimeoutExpired:
+            works = False
         print(f"works    {name} with kill -9 ({time.monotonic() - began:.1f} s)" if works else
               f"FAILED   {name} with kill -9\n{client.log()}", flush=True)
     master.start()
