@@ -441,6 +441,20 @@ void endless_script(Stage& s) {
   must_answer(s, client, {"EXISTS endless", "INCR endless"}, "0 | 1");
 }
 
+// As a job queue deletes its jobs. Each DEL takes a round trip, and the script begins again with a
+// snapshot when it has read many keys.
+void script_with_distant_keys(Stage& s) {
+  s.lead_all(0);
+  RedisConnection client(s, 1);
+  must_answer(s, client, {"SET a599 1"}, "OK");
+  s.set_latency(Duration::millis(5), 1);
+  must_answer(
+      s, client,
+      {R"(EVAL "local n = 0 for i = 1, 600 do )"
+       R"(n = n + redis.call('del', 'a' .. i, 'b' .. i, 'c' .. i, 'd' .. i) end return n" 0)"},
+      "1");
+}
+
 // Each pipeline has more work than the world allows a turn (world_process.cc).
 void heavy_commands(Stage& s) {
   s.settle();
@@ -590,6 +604,9 @@ constexpr Scenario kRedisScenarios[] = {
      setting_of_notifications_is_lost},
     {"redis-endless-script", "R-9", "an endless Lua script ends without its writes", kQuietRedis,
      "", endless_script},
+    {"redis-distant-script", "R-9-distant", "a script gets the time for a thousand round trips",
+     "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,slow-disk-after-ms=0", "",
+     script_with_distant_keys},
     {"redis-heavy-script", "R-9-heavy", "heavy scripts and transactions share their loop",
      "protocol=redis,rate=20,sessions-spare=0,disk.kind=fast,value-bytes-max=20000", "",
      heavy_commands},

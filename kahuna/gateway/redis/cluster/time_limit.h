@@ -25,7 +25,8 @@ class TimeLimit {
     keys_ += keys;
     bytes_ += bytes;
     waited_ += std::min(waited, kRoundTripMax);
-    if (extend_ && is_large()) deadline_ = extend_(earned());
+    delayed_ += std::clamp(waited, kRoundTripMax, kSlowRoundTripMax) - kRoundTripMax;
+    if (extend_ && is_large()) deadline_ = extend_(std::min(earned() + delayed_, kEarnedMax));
   }
   // Smaller work keeps the usual deadline, which the timeouts of clients rely on.
   bool is_large() const { return may_be_large && earned() >= kEarnedMin; }
@@ -36,6 +37,7 @@ class TimeLimit {
 
  private:
   static constexpr Duration kEarnedMin = Duration::millis(500), kRoundTripMax = Duration::millis(5);
+  static constexpr Duration kSlowRoundTripMax = Duration::millis(100);
 
   Duration earned() const { return std::min(txn::time_for(keys_, bytes_) + waited_, kEarnedMax); }
 
@@ -43,6 +45,8 @@ class TimeLimit {
   Extend extend_;
   size_t keys_ = 0, bytes_ = 0;
   Duration waited_;
+  // The waits beyond kRoundTripMax. They give time to large work, but make no work large.
+  Duration delayed_;
 };
 
 }  // namespace kahuna::gateway::redis

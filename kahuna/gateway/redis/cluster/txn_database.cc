@@ -104,7 +104,9 @@ Result<> TxnDatabase::prefetch(std::span<const std::string> keys) {
 Result<> TxnDatabase::fetch_at_once(const std::vector<std::string_view>& keys, bool keeps_values) {
   constexpr Duration kReadWork = Duration::micros(1);
   RETURN_IF_ERROR(spend(kReadWork * std::ssize(keys)));
+  const Time sent = cluster_.host.clock->now();
   ASSIGN_OR_RETURN(auto seen, attempt_.look_all(s_, keys));
+  if (!MUTANT(redis_joint_reads_earn_no_time)) limit_.earn(0, 0, cluster_.host.clock->now() - sent);
   for (size_t i = 0; i < keys.size(); ++i)
     RETURN_IF_ERROR(note_found(keys[i], std::move(seen[i]), keeps_values));
   return {};

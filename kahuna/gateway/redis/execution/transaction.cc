@@ -66,11 +66,16 @@ class SharedRun {
       fixed.may_be_large = !first.unit.is_pipeline;  // it can run in steps
       return fixed;
     }
-    TimeLimit limit(batch_.deadline(), [this](Duration earned) {
+    // Earlier attempts may have used all of their time.
+    const Duration earlier = batch_.conflicts() < kTimedAttemptsMax
+                                 ? batch_.deadline() - first.usual_deadline
+                                 : Duration();
+    TimeLimit limit(batch_.deadline(), [this, earlier](Duration earned) {
       const auto attempts =
           static_cast<int64_t>(std::min(batch_.conflicts() + 1, kTimedAttemptsMax));
+      const Duration all = std::max(earned * attempts, earlier + earned);
       batch_.extend_deadline(open_.front()->usual_deadline +
-                             std::min(earned * attempts, TimeLimit::kEarnedMax * 2));
+                             std::min(all, TimeLimit::kEarnedMax * 2));
       return batch_.deadline();
     });
     const UnitSize size = unit_size(first.unit);
