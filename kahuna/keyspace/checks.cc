@@ -4,6 +4,7 @@
 #include <set>
 
 #include "kahuna/keyspace/messages.h"
+#include "kahuna/keyspace/uploads.h"
 
 namespace kahuna::keyspace {
 namespace {
@@ -15,7 +16,7 @@ bool has_writes(const Step& step) {
 }
 
 struct Extent {
-  size_t steps_max, steps = 0, bytes = 0;
+  size_t steps_max, steps = 0, bytes = 0, step_bytes_max = 0;
 };
 
 Refusal check_plain(const Step& step) {
@@ -33,7 +34,9 @@ Refusal check_plain(const Step& step) {
 // `room`: the longest list that the transactions around this step leave it.
 Refusal check_step(const Step& step, size_t room, size_t depth, Extent& extent) {
   extent.steps += 1 + step.compares.size();
-  extent.bytes += step.keys.key.size() + step.keys.end.size() + step.value.size();
+  const size_t bytes = step.keys.key.size() + step.keys.end.size() + step.value.size();
+  extent.bytes += bytes;
+  extent.step_bytes_max = std::max(extent.step_bytes_max, bytes);
   if (extent.steps > extent.steps_max || depth > kDepthMax) return Refusal::kTooManySteps;
   if (step.what != Step::What::kTxn) return check_plain(step);
   const size_t longest = std::max({step.compares.size(), step.then.size(), step.otherwise.size()});
@@ -91,6 +94,24 @@ std::optional<Footprint> footprint_of(const Step& step) {
   return either;
 }
 
+Refusal check_whole(const Step& step, size_t list_max, size_t steps_max, size_t bytes_max) {
+  Extent extent{steps_max};
+  if (const Refusal refusal = check_step(step, list_max, 0, extent); refusal != Refusal::kNone)
+    return refusal;
+  if (extent.bytes > bytes_max || extent.step_bytes_max > kRequestBytesMax)
+    return Refusal::kTooLarge;
+  return step.what != Step::What::kTxn || footprint_of(step) ? Refusal::kNone
+                                                             : Refusal::kDuplicateKey;
+}
+
+Refusal check_piece(const Request& request, SemanticLevel level) {
+  // A leader may learn of the level later than the sender.
+  if (level < kLargeTransactionsLevel) return Refusal::kUploadLost;
+  return size_t(request.seconds) > kUploadPiecesMax || request.step.value.size() > kUploadPieceBytes
+             ? Refusal::kTooLarge
+             : Refusal::kNone;
+}
+
 Refusal check_load(const Request& request) {
   if (request.loaded.size() > kStepsMax || request.revision > kFirstRevisionMax)
     return Refusal::kTooLarge;
@@ -114,13 +135,13 @@ uint8_t kind_of(const Request& request) {
   if (request.what == Request::What::kStep)
     return has_writes(request.step) ? kWriteKind : kReadKind;
   if (request.what == Request::What::kAwaitEvents) return kAwaitKind;
-  return request.what < Request::What::kStatus || request.what == Request::What::kLoad ? kWriteKind
+  return request.what < Request::What::kStatus || request.what >= Request::What::kLoad ? kWriteKind
                                                                                        : kReadKind;
 }
 
 Refusal check(const Request& request, SemanticLevel level) {
   using enum Request::What;
-  if (request.what > kLoad || (request.what != kGrant && request.seconds < 0))
+  if (request.what > kRunUpload || (request.what != kGrant && request.seconds < 0))
     return Refusal::kMalformed;
   if (request.seconds > kSecondsMax) return Refusal::kTooManySeconds;
   if (request.leases.size() > kRenewalsMax ||
@@ -132,17 +153,16 @@ Refusal check(const Request& request, SemanticLevel level) {
       (request.leases.size() != 1 || (request.what == kGrant && request.leases[0] == 0)))
     return Refusal::kMalformed;
   if (request.what == kLoad) return check_load(request);
+  if (request.what == kStage || request.what == kRunUpload) return check_piece(request, level);
   if (request.what != kStep) return Refusal::kNone;
-  const bool takes_many = level >= kLargeTransactionsLevel;
-  Extent extent{takes_many ? 1 + kTxnStepsMax : kStepsMax};
-  if (const Refusal refusal =
-          check_step(request.step, takes_many ? kTxnStepsMax : kBranchStepsMax, 0, extent);
-      refusal != Refusal::kNone)
-    return refusal;
-  if (extent.bytes > kRequestBytesMax) return Refusal::kTooLarge;
-  return request.step.what != Step::What::kTxn || footprint_of(request.step)
-             ? Refusal::kNone
-             : Refusal::kDuplicateKey;
+  return level >= kLargeTransactionsLevel
+             ? check_whole(request.step, kTxnStepsMax, 1 + kTxnStepsMax, kRequestBytesMax)
+             : check_whole(request.step, kBranchStepsMax, kStepsMax, kRequestBytesMax);
+}
+
+Refusal check_upload(const Step& transaction) {
+  if (transaction.what != Step::What::kTxn) return Refusal::kMalformed;
+  return check_whole(transaction, kUploadListMax, 1 + kUploadStepsMax, kUploadBytesMax);
 }
 
 }  // namespace kahuna::keyspace

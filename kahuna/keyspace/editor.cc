@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "kahuna/keyspace/uploads.h"
 #include "runtime/probe.h"
 
 namespace kahuna::keyspace {
@@ -273,6 +274,8 @@ void Editor::on_deadline(std::string_view record, size_t& work) {
     work += exists() ? sweep_history() : sweep_everything(stored->bytes);
   else if (!exists())
     records_.remove(record);
+  else if (shelf == Shelf::kUpload)
+    work += StoredUpload(records_, int64_t(number_in(record.substr(kShelfBytes)))).remove(records_);
   else if (shelf == Shelf::kLease)
     work += end_lease(int64_t(number_in(record.substr(kShelfBytes))));
   else

@@ -22,6 +22,7 @@ void Evaluation::run(const Request& request, Reply& reply) {
   else
     reply.step = run(request.step);
   reply.refusal = refusal_;
+  if (inner_steps_ > kTxnStepsMax) std::ranges::sort(changes_, {}, &Pair::key);
   if (!is_refused()) return;
   reply.step = {};
   changes_.clear();
@@ -37,8 +38,12 @@ StepReply Evaluation::run(const Step& step) {
     case Step::What::kTxn:
       reply.succeeded =
           std::ranges::all_of(step.compares, [this](const Compare& each) { return holds(each); });
-      for (const Step& inner : reply.succeeded ? step.then : step.otherwise)
+      for (const Step& inner : reply.succeeded ? step.then : step.otherwise) {
+        // A frame has room for the replies of kTxnStepsMax steps beside kTxnReplyBytesMax.
+        constexpr size_t kStepReplyBytes = 48;
+        if (++inner_steps_ > kTxnStepsMax) spend(kStepReplyBytes);
         reply.replies.push_back(run(inner));
+      }
   }
   reply.revision = revision_ + (changes_.empty() ? 0 : 1);
   return reply;

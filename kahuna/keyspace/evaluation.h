@@ -18,7 +18,8 @@ struct StepLimits {
 };
 inline constexpr StepLimits kFormerStepLimits{65'536, kChangesMax, SIZE_MAX};
 inline constexpr StepLimits kStepLimits{size_t{1} << 22, size_t{1} << 18, size_t{1} << 26};
-// Each step of a transaction may leave one shared place unfilled.
+// Each step of a transaction may leave one shared place unfilled. The changes of more steps are
+// sorted by key, and fill their places.
 static_assert(kChangesMax + kStepLimits.changes / kSharersMax + kTxnStepsMax < 1 << 16);
 
 class Evaluation {
@@ -68,7 +69,7 @@ class Evaluation {
   Refusal refusal_ = Refusal::kNone;
   std::vector<Pair> changes_;
   std::map<std::string, size_t> changed_;  // indexes of the first so many of changes_
-  size_t keys_read_ = 0, bytes_read_ = 0, changed_key_bytes_ = 0;
+  size_t inner_steps_ = 0, keys_read_ = 0, bytes_read_ = 0, changed_key_bytes_ = 0;
 };
 
 }  // namespace kahuna::keyspace

@@ -31,6 +31,8 @@ enum class Shelf : char {
   kDeleted = 'd',
   kKey = 'k',
   kLease = 'l',
+  kPiece = 'p',
+  kUpload = 'q',
   kReleased = 'r',
   kSweep = 's',
   kTicks = 't'

@@ -4,6 +4,7 @@
 
 #include "kahuna/keyspace/editor.h"
 #include "kahuna/keyspace/evaluation.h"
+#include "kahuna/keyspace/uploads.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 
@@ -21,7 +22,8 @@ Lease renew(Editor& editor, int64_t id) {
   return editor.prolong(id, lease.granted_seconds);
 }
 
-Refusal edit(Editor& editor, const Request& request, SemanticLevel level, Reply& reply) {
+Refusal edit(MutableRecords& records, Editor& editor, const Request& request, SemanticLevel level,
+             Reply& reply) {
   if (!editor.exists()) return Refusal::kNoKeyspace;
   switch (request.what) {
     case Request::What::kStep: {
@@ -29,6 +31,16 @@ Refusal edit(Editor& editor, const Request& request, SemanticLevel level, Reply&
       evaluation.run(request, reply);
       editor.commit(evaluation.changes());
       return reply.refusal;
+    }
+    case Request::What::kStage:
+      return StoredUpload(records, request.revision).add(records, request);
+    case Request::What::kRunUpload: {
+      const StoredUpload upload(records, request.revision);
+      Request whole;
+      const Refusal refusal = upload.join(records, request.seconds, whole);
+      if (refusal != Refusal::kNone) return refusal;
+      upload.keep(records, request.seconds);
+      return edit(records, editor, whole, level, reply);
     }
     case Request::What::kCompact: return editor.compact(request.revision);
     case Request::What::kGrant:
@@ -117,7 +129,7 @@ Reply execute(MutableRecords& records, const Request& request, const LogEntry& e
   Reply reply;
   reply.refusal = request.what == Request::What::kCreate
                       ? editor.create(entry.nonce, request.revision, request.seconds)
-                      : edit(editor, request, entry.level, reply);
+                      : edit(records, editor, request, entry.level, reply);
   editor.save(entry.term);
   reply.status = editor.root().status;
   receipt = {reply.status.id, before, reply.status.revision, uint64_t(reply.refusal)};
@@ -137,6 +149,13 @@ Reply repeat(Records& records, const Request& request, const Receipt& receipt) {
   if (!MUTANT(keyspace_repeats_the_newest_revision)) reply.status.revision = receipt.after;
   if (reply.refusal != Refusal::kNone) return reply;
   if (request.what == Request::What::kGrant) reply.leases = {granted(request)};
+  if (request.what == Request::What::kRunUpload) {
+    Request whole;
+    const StoredUpload upload(records, request.revision);
+    if (view.exists() && upload.join(records, request.seconds, whole) == Refusal::kNone)
+      return repeat(records, whole, receipt);
+    reply.refusal = Refusal::kReplyLost;
+  }
   if (request.what != Request::What::kStep) return reply;
   const bool is_kept = view.exists() && reply.status.id == receipt.keyspace &&
                        receipt.before >= reply.status.compacted;

@@ -1,5 +1,6 @@
 #include "kahuna/keyspace/messages.h"
 
+#include "kahuna/keyspace/uploads.h"
 #include "schemas/body.h"
 #include "schemas/keyspace_generated.h"
 #include "schemas/tables.h"
@@ -106,6 +107,19 @@ bool unflatten(const tables::Reply& from, uint32_t& next, StepReply& reply, size
   return true;
 }
 
+// An uploaded transaction and its reply have more tables than Body::read() accepts.
+template <class Table>
+std::optional<Body<Table>> read_body(std::string_view bytes) {
+  if (bytes.size() < Body<Table>::kTablesMax) return Body<Table>::read(bytes);
+  const bool is_aligned = reinterpret_cast<uintptr_t>(bytes.data()) % sizeof(int64_t) == 0;
+  const std::string copy(is_aligned ? std::string_view() : bytes);
+  flatbuffers::Verifier verifier(
+      reinterpret_cast<const uint8_t*>(is_aligned ? bytes.data() : copy.data()), bytes.size(),
+      /*max_depth=*/8, kUploadStepsMax + 2);
+  if (!verifier.VerifyBuffer<Table>(nullptr)) return std::nullopt;
+  return Body<Table>::read_again(bytes);
+}
+
 template <class Table>
 std::string finished(Builder& b, Offset<Table> root) {
   b.Finish(root);
@@ -129,7 +143,7 @@ std::string encode(const Request& request) {
 }
 
 std::optional<Request> decode_request(std::string_view body) {
-  const auto table = Body<tables::Request>::read(body);
+  const auto table = read_body<tables::Request>(body);
   if (!table) return std::nullopt;
   const tables::Request& t = **table;
   Request request{.what = Request::What(t.what()),
@@ -172,7 +186,7 @@ std::string encode(const Reply& reply) {
 }
 
 std::optional<Reply> decode_reply(std::string_view body) {
-  const auto table = Body<tables::Reply>::read(body);
+  const auto table = read_body<tables::Reply>(body);
   if (!table) return std::nullopt;
   const tables::Reply& t = **table;
   Reply reply{.refusal = Refusal(t.refusal()),

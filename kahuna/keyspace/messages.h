@@ -109,7 +109,9 @@ struct Request {
     // Adds `loaded` with their own revisions, and lets `leases` last `seconds`. The keyspace must be empty, or have
     // no change since its compaction. It is then compacted at `revision`, unless it has passed that. Without `loaded`,
     // a keyspace that is not empty only changes the seconds of leases that it has.
-    kLoad
+    kLoad,
+    kStage,     // uploads.h
+    kRunUpload  // likewise
   };
   What what = What::kStep;
   Step step;
@@ -140,7 +142,8 @@ enum class Refusal : uint8_t {
   kLeaseExists,
   kTooManySeconds,
   kReplyLost,  // an earlier attempt was executed, and its revision has been compacted since
-  kInUse       // a load has met the writes of a client
+  kInUse,      // a load has met the writes of a client
+  kUploadLost  // the transaction may be sent again
 };
 
 struct Status {

@@ -359,5 +359,17 @@ class Statements(Case):
         self.assertEqual(self.k.revision(), 1)
 
 
+@only_kahuna
+class LargeTransactions(Case):
+    flags = ("--etcd-large-txns",)
+
+    def test_a_transaction_above_one_entry_takes_one_revision(self):
+        absent = [{"key": "k0", "target": "VERSION", "version": 0}]
+        steps = [put(f"k{i}", "v" * 100) for i in range(17_000)]
+        self.assertEqual(len(self.k("kv/txn", compare=absent, success=steps)["responses"]), len(steps))
+        self.assertFalse(self.k("kv/txn", compare=absent, success=steps).get("succeeded"))
+        self.assertEqual((self.k.revision(), self.k("kv/range", count_only=True, **ALL)["count"]), (2, len(steps)))
+
+
 if __name__ == "__main__":
     unittest.main()

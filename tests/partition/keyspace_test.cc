@@ -5,6 +5,7 @@
 
 #include "kahuna/keyspace/evaluation.h"
 #include "kahuna/keyspace/pages.h"
+#include "kahuna/keyspace/uploads.h"
 #include "kahuna/partition/format/restored.h"
 #include "kahuna/partition/format/rows.h"
 #include "kahuna/partition/indexes/middle.h"
@@ -118,6 +119,53 @@ TEST_F(Keyspace, ALongTransactionIsOneRevisionFromItsLevelOn) {
   EXPECT_EQ(run(txn(steps)).refusal, Refusal::kDuplicateKey);
   steps.push_back(put("more"));
   EXPECT_EQ(run(txn(steps)).refusal, Refusal::kTooManySteps);
+}
+
+struct KeyspaceUpload : Keyspace {
+  KeyspaceUpload() { level = kLargeTransactionsLevel; }
+  // Returns the request that executes it.
+  Request upload(std::vector<Step> steps) {
+    const std::string body = encode(Request{.step = txn(std::move(steps))});
+    Request next{.what = kStage, .revision = int64_t(sequence)};
+    for (size_t at = 0; at < body.size(); at += kUploadPieceBytes, ++next.seconds) {
+      next.step.value = body.substr(at, kUploadPieceBytes);
+      EXPECT_EQ(ask(next).refusal, Refusal::kNone);
+    }
+    return {.what = kRunUpload, .revision = next.revision, .seconds = next.seconds};
+  }
+};
+
+TEST_F(KeyspaceUpload, DescendingKeysFitIntoOneRevision) {
+  std::vector<Step> steps;
+  for (size_t i = 0; i < kUploadListMax; ++i) steps.push_back(put(std::to_string(999'999 - i)));
+  EXPECT_EQ(ask(upload(std::move(steps))).step.replies.size(), kUploadListMax);
+  const std::vector<Event> events = ask({.what = kEvents, .revision = 2}).events;
+  ASSERT_EQ(events.size(), kUploadListMax);
+  EXPECT_EQ(events.back().pair.modified, 2);
+}
+
+TEST_F(KeyspaceUpload, ARepeatGetsItsReplyWhileThePiecesLast) {
+  const std::string value(kRequestBytesMax - 1, 'v');
+  const Request last = upload({put("a", value), put("b", value)});
+  EXPECT_EQ(ask(last).status.revision, 2);
+  --sequence;
+  EXPECT_EQ(ask(last).step.replies.size(), 2U);
+  pass(kUploadKeptMs + 10);
+  --sequence;
+  EXPECT_EQ(ask(last).refusal, Refusal::kReplyLost);
+  EXPECT_EQ(ask({kStatus}).status.revision, 2);
+}
+
+TEST_F(KeyspaceUpload, ARefusedOrAbandonedOneLeavesNothing) {
+  const size_t before = records();
+  EXPECT_EQ(ask(upload({put("a"), put("a")})).refusal, Refusal::kDuplicateKey);
+  EXPECT_EQ(ask(upload({put("a", std::string(kRequestBytesMax, 'v'))})).refusal,
+            Refusal::kTooLarge);
+  const Request late = upload({put("a")});
+  pass(kUploadKeptMs + 10);
+  EXPECT_EQ(ask(late).refusal, Refusal::kUploadLost);
+  EXPECT_EQ(records(), before);
+  EXPECT_EQ(check({kStage}, SemanticLevel(10)), Refusal::kUploadLost);
 }
 
 TEST_F(Keyspace, SkipsTheRevisionsOfEachRestoreAndKeepsItsHistory) {

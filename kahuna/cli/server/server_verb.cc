@@ -78,6 +78,8 @@ void ServerVerb::declare_listeners(Syntax& syntax) {
          "milliseconds between progress notifications to an idle watch");
   number(syntax, "--etcd-port-offset", options_.etcd.port_offset, {0, 65'534},
          "is added to the ports of keyspaces, for several nodes on one host");
+  syntax.option("--etcd-large-txns", options_.etcd.takes_large_txns,
+                "an etcd transaction may have 100,000 operations and 80 MiB");
 }
 
 void ServerVerb::declare_cluster(Syntax& syntax) {

@@ -60,8 +60,9 @@ bool Call::accepts(const Result<Reply>& reply) {
 }
 
 bool Call::adds_data(const Request& operation) {
+  const bool is_first_piece = operation.what == Request::What::kStage && operation.seconds == 0;
   return operation.what == Request::What::kGrant ||
-         (operation.what == Request::What::kStep && has_put(operation.step));
+         ((operation.what == Request::What::kStep || is_first_piece) && has_put(operation.step));
 }
 
 // Other loops may have written or compacted since this loop's last request.

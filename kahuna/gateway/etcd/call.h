@@ -20,17 +20,20 @@ class Call : public std::enable_shared_from_this<Call> {
   // Runs `then(call, reply)` if the keyspace serves the request, and fails the call otherwise.
   // When the keyspace "default" is missing, it is created and the method runs again.
   template <std::invocable<Call&, Reply&> Then>
-  void submit(Request operation, Then then, size_t pairs_bytes_max = 0) {
+  void submit(Request operation, Then then, size_t pairs_bytes_max = 0, Duration extra_time = {}) {
     if (space->may_be_full() && adds_data(operation)) return refuse_if_full();
     context.keyspaces.send(
         space->name, std::move(operation),
         [self = shared_from_this(), then = std::move(then)](Result<Reply> reply) mutable {
           if (self->accepts(reply)) then(*self, *reply);
         },
-        node::Keyspaces::kTimeout, charge_for_replies(), {.pairs_bytes_max = pairs_bytes_max});
+        node::Keyspaces::kTimeout + extra_time, charge_for_replies(),
+        {.pairs_bytes_max = pairs_bytes_max});
   }
   // Likewise, and answers with the header alone.
   void submit(Request operation);
+  // Whether a full keyspace refuses the request.
+  static bool adds_data(const Request& operation);
 
   // Checks against the current users. Null for `keys` means any key of the keyspace.
   Outcome<> authorize(Right right, const keyspace::Keys* keys) const;
@@ -94,7 +97,6 @@ class Call : public std::enable_shared_from_this<Call> {
   // Null for a call that waits: it polls, and keeps no reply.
   std::shared_ptr<MemoryCharge> charge_for_replies() const;
   bool accepts(const Result<Reply>& reply);
-  static bool adds_data(const Request& operation);
   void refuse_if_full();
   Outcome<> authorize_account(Right right, const keyspace::Keys* keys) const;
   void count(node::Ending ending) { std::exchange(begun_, {}).end(ending); }

@@ -1,5 +1,6 @@
 #include "kahuna/gateway/etcd/dispatcher.h"
 
+#include "kahuna/gateway/etcd/large_txn.h"
 #include "kahuna/gateway/etcd/members.h"
 #include "kahuna/gateway/etcd/tokens.h"
 #include "kahuna/node/auth/gate.h"
@@ -40,22 +41,30 @@ class Dispatcher final : public grpc::Handler, public std::enable_shared_from_th
 
   void on_message(grpc::Message message) override {
     call_->counted->received_bytes += message.bytes.size();
-    if (message.is_cut || message.bytes.size() > kRequestBytesMax)
+    if (message.is_cut || message.bytes.size() > std::max(kRequestBytesMax, long_bytes_max()))
       return call_->fail(failure_of(Refusal::kTooLarge));
+    if (message.continues || !parts_.empty()) {
+      parts_ += message.bytes;
+      if (message.continues) return;
+      message.bytes = std::exchange(parts_, {});
+    }
     if (!Fields(message.bytes).is_valid()) return call_->fail(failure_of(Refusal::kMalformed));
     if (stream_) return stream_->on_message(std::move(message));
     if (++messages_ == 1) call_->request = std::move(message.bytes);
   }
   void on_half_close() override {
     if (stream_) return stream_->on_half_close();
-    if (messages_ != 1)
+    if (messages_ != 1 || !parts_.empty())
       return call_->fail({Code::kInvalidArgument, "kahuna: this method takes one request"});
     call_->method.run(*call_);
   }
   bool is_full() const override {
     return call_->is_open() && (!is_admitted_ || (stream_ && stream_->is_full()));
   }
-  size_t kept_bytes() const override { return call_->request.size(); }
+  size_t kept_bytes() const override { return call_->request.size() + parts_.size(); }
+  size_t long_bytes_max() const override {
+    return takes_large_txn(*call_) ? kLargeTxnMessageBytesMax : 0;
+  }
   void on_closing() override {
     if (call_->method.span != Span::kShort) call_->fail(kStopped);
   }
@@ -105,6 +114,7 @@ class Dispatcher final : public grpc::Handler, public std::enable_shared_from_th
   ServerContext& context_;
   const Time deadline_;
   std::shared_ptr<grpc::Handler> stream_;
+  std::string parts_;  // of a long message
   size_t messages_ = 0;
   bool is_admitted_ = false;
 };

@@ -17,6 +17,7 @@ struct Options {
   std::string scheme = "http";
   Address advertise;
   uint16_t port_offset = 0;        // is added to the ports of keyspaces
+  bool takes_large_txns = false;   // large_txn.h
   int64_t history_seconds = 3600;  // of the keyspace "default"; 0: all
   Duration progress_interval = Duration::seconds(600);
   http::Limits limits;  // of all ports together

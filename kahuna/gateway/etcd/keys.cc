@@ -1,4 +1,5 @@
 // The service KV.
+#include "kahuna/gateway/etcd/large_txn.h"
 #include "kahuna/gateway/etcd/lease_rights.h"
 #include "kahuna/gateway/etcd/long_range.h"
 #include "kahuna/gateway/etcd/methods.h"
@@ -9,7 +10,9 @@ namespace {
 
 // None: the call has failed.
 std::optional<Request> allowed_step(Call& call, Step::What what) {
-  Outcome<Step> step = read_step(what, call.request);
+  Outcome<Step> step =
+      read_step(what, call.request,
+                takes_large_txn(call) ? keyspace::kUploadStepsMax : keyspace::kTxnStepsMax);
   if (!step) call.fail(step.error());
   if (!step || !call.may(*step)) return std::nullopt;
   return Request{.step = *std::move(step)};
@@ -24,13 +27,11 @@ void send_step_reply(Call& call, const Outline& outline, Reply& reply) {
 }
 
 void run_step(Call& call, Request operation) {
-  Outline outline(operation.step);
-  call.submit(
-      std::move(operation),
-      [outline = std::move(outline)](Call& self, Reply& reply) {
-        send_step_reply(self, outline, reply);
-      },
-      joined_bytes_max(call));
+  auto then = [outline = Outline(operation.step)](Call& self, Reply& reply) {
+    send_step_reply(self, outline, reply);
+  };
+  if (needs_upload(call, operation)) return upload_txn(call, std::move(operation), std::move(then));
+  call.submit(std::move(operation), std::move(then), joined_bytes_max(call));
 }
 
 void read_serializable(Call& call) {

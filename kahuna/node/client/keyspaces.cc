@@ -13,7 +13,7 @@ void Keyspaces::send(std::string_view name, keyspace::Request operation, Done do
                      Duration timeout, std::shared_ptr<MemoryCharge> charge, Reading reading) {
   if (operation.what == keyspace::Request::What::kGrant && operation.leases.size() == 1 &&
       operation.leases[0] == 0)
-    operation.leases[0] = int64_t(random_.next() >> 1 | uint64_t{1} << 62);
+    operation.leases[0] = draw_id();
   if (const auto refusal = keyspace::check(operation); refusal != keyspace::Refusal::kNone)
     return done(keyspace::Reply{refusal});
   read_page(

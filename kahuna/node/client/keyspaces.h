@@ -32,6 +32,8 @@ class Keyspaces {
   void send(std::string_view name, keyspace::Request operation, Done done,
             Duration timeout = kTimeout, std::shared_ptr<MemoryCharge> charge = nullptr,
             Reading reading = {false, false, 0});
+  // For a lease or an upload. It is positive.
+  int64_t draw_id() { return int64_t(random_.next() >> 1 | uint64_t{1} << 62); }
 
  private:
   struct Pending {

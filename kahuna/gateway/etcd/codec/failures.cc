@@ -24,6 +24,7 @@ Failure failure_of(keyspace::Refusal refusal) {
     case kTooManySeconds: return etcd_error("too large lease TTL", Code::kOutOfRange);
     case kLeaseNotFound: return etcd_error("requested lease not found", Code::kNotFound);
     case kLeaseExists: return etcd_error("lease already exists", Code::kFailedPrecondition);
+    case kUploadLost: return kLeaderChanged;
     case kReplyLost: return kTimedOut;
     case kBeingDestroyed:
       return {Code::kUnavailable, "kahuna: the keyspace is being deleted; try again"};

@@ -54,6 +54,8 @@ bool read_compare(const Fields& fields, keyspace::Compare& compare) {
 
 class StepDecoder {
  public:
+  explicit StepDecoder(size_t steps_max) : steps_max_(steps_max) {}
+
   Outcome<> read(std::string_view message, Step& step, size_t depth) {
     const Fields fields(message);
     if (!fields.is_valid()) return refused(Refusal::kMalformed);
@@ -80,12 +82,12 @@ class StepDecoder {
 
  private:
   Outcome<> read_txn(const Fields& fields, Step& step, size_t depth) {
+    if (fields.count() > steps_max_) return refused(Refusal::kTooManySteps);
     const auto compares = fields.all(etcdpb::Txn::kCompare),
                then = fields.all(etcdpb::Txn::kSuccess),
                otherwise = fields.all(etcdpb::Txn::kFailure);
     steps_ += compares.size() + then.size() + otherwise.size();
-    if (steps_ > keyspace::kTxnStepsMax || depth > keyspace::kDepthMax)
-      return refused(Refusal::kTooManySteps);
+    if (steps_ > steps_max_ || depth > keyspace::kDepthMax) return refused(Refusal::kTooManySteps);
     for (const std::string_view each : compares)
       if (!read_compare(Fields(each), step.compares.emplace_back()))
         return refused(Refusal::kMalformed);
@@ -107,7 +109,7 @@ class StepDecoder {
     return {};
   }
 
-  size_t steps_ = 0;
+  size_t steps_max_, steps_ = 0;
 };
 
 // Clients send the filters packed or singly. Each known filter takes one byte. `message` is valid protobuf.
@@ -133,10 +135,10 @@ void add_unless_zero(pbf_writer& to, grpc::Number number, uint64_t value) {
 
 }  // namespace
 
-Outcome<Step> read_step(Step::What what, std::string_view message) {
+Outcome<Step> read_step(Step::What what, std::string_view message, size_t steps_max) {
   Outcome<Step> step(std::in_place);
   step->what = what;
-  if (auto done = StepDecoder().read(message, *step, 0); !done)
+  if (auto done = StepDecoder(steps_max).read(message, *step, 0); !done)
     step = std::unexpected(done.error());
   return step;
 }

@@ -17,7 +17,8 @@ using keyspace::Step;
 
 inline constexpr size_t kRequestBytesMax = 2 << 20;
 
-Outcome<Step> read_step(Step::What what, std::string_view message);
+Outcome<Step> read_step(Step::What what, std::string_view message,
+                        size_t steps_max = keyspace::kTxnStepsMax);
 
 struct WatchRequest {
   enum class What : uint8_t { kUnknown, kCreate, kCancel, kProgress };
