@@ -37,6 +37,7 @@ Session::Session(Cluster& cluster, FailedReaders& failed_readers, const Moment& 
       options_(begin),
       number_(number_of(id)),
       locks_until_(cluster.host.clock->now() + timeout),
+      until_max_(cluster.host.clock->now() + Sessions::kTimeoutMax * 2),
       earned_until_(until),
       charge_(std::make_shared<MemoryCharge>(std::move(charge))),
       durable_client_(cluster, operation_of(id, begin.coordinator_key), /*ephemeral=*/false, until),
@@ -93,7 +94,7 @@ void Session::on_read(size_t key_bytes) {
   constexpr Duration kTimePerRead = Duration::millis(20);
   durable_client_.charge->set(0);  // the session keeps no value that it has read
   charge_->add(kReadBytes + key_bytes);
-  earned_until_ = std::min(earned_until_ + kTimePerRead, locks_until_ + Sessions::kTimeoutMax);
+  earned_until_ = std::min(earned_until_ + kTimePerRead, until_max_);
   until = std::max(until, std::min(earned_until_, cluster_.host.clock->now() + Sessions::kGoesOn));
   durable_client_.extend(until);
   ephemeral_client_.extend(until);

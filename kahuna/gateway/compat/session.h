@@ -111,6 +111,7 @@ class Session {
   const Begin options_;
   const uint64_t number_;  // of its locks
   const Time locks_until_;
+  const Time until_max_;
   Time earned_until_;  // `until` never passes it
   const std::shared_ptr<MemoryCharge> charge_;
   size_t durable_bytes_ = 0;   // of the keys and values in writes_
