@@ -161,3 +161,24 @@ func TestALargeTransactionRunsAgainAfterAConflict(t *testing.T) {
 	}))
 	must(db.RunScript(t.Context(), "let all = get keys by bucket bulk for k in all do delete (k) end", nil))
 }
+
+func TestALargeTransactionPassesABusyWriter(t *testing.T) {
+	db := connect(t, kahuna.Config{Timeout: time.Minute})
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	go func() {
+		for ctx.Err() == nil {
+			_, _ = db.Put(ctx, "busy/hot", nil)
+		}
+	}()
+	attempts := 0
+	must(0, db.Transact(ctx, func(txn *kahuna.Transaction) error {
+		if attempts++; attempts > 8 {
+			return fmt.Errorf("the writer has won %d times", attempts-1)
+		}
+		for i := range 5000 {
+			txn.Delete(fmt.Sprint("busy/", i))
+		}
+		return errorOf(txn.Range("busy", "", "", 0))
+	}))
+}

@@ -24,6 +24,8 @@ export class Claims {
   age = 0n;
   /** The key of the last conflict, if it is known. */
   conflict = EMPTY;
+  /** The leaders may keep the keys of a large attempt. */
+  isReserved = false;
   /** By idOf(). */
   readonly held = new Set<string>();
   private readonly wanted = new Map<string, Range & { exclusive: boolean }>();
@@ -90,6 +92,8 @@ export class Claims {
   async close(): Promise<void> {
     this.closed = true;
     await this.release();
+    // A release without claims ends the reservation.
+    if (this.isReserved) await this.send(true, REQUEST_MS_MIN);
   }
 
   private checkDeadline(): void {
@@ -113,7 +117,8 @@ export class Claims {
       .sort((a, b) => a.from.compare(b.from));
     this.held.clear();
     const snapshot = !this.dispatcher.ephemeral;
-    const body = schema.Claims.encode({ age: this.age, claims, snapshot, releases });
+    const listed = claims.length > 0 ? { claims } : {};
+    const body = schema.Claims.encode({ age: this.age, ...listed, snapshot, releases });
     // The key only chooses the node that sends the claims to their partitions.
     const first = claims.find(({ to }) => to.length === 0);
     const request = { kind: Kind.Claim, key: first ? keyOf(first.from) : SLASH, body };

@@ -137,6 +137,7 @@ export class Transaction {
   }
 
   async #awaitRestart(next: Restart): Promise<Restart> {
+    if (next.isReserved) this.#claims.isReserved = true;
     // A reader whose confirmation has failed gets a certain snapshot, and needs no locks.
     if (next.failures > 0 || next.isReserved) {
       await this.#claims.pause();

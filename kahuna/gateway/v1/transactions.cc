@@ -184,8 +184,10 @@ Result<> read_range(Call& call, txn::Attempt& attempt, const Input& range) {
 
 // Adds the entries to the response, and the reads to `state`.
 Result<> read_entries(Call& call, TransactionState& state, bool queues) {
-  txn::TransactionOptions options{
-      .timeout = NodeClient::kTimeout, .restarts = state.restarts, .queues = queues};
+  // A failed read keeps the reservation, since its client may continue with a shorter one.
+  txn::TransactionOptions options{.timeout = NodeClient::kTimeout,
+                                  .restarts = state.restarts && !state.is_reserved,
+                                  .queues = queues};
   options.keys_max += state.reads.ranges.size();  // the commit limits the total
   txn::Attempt attempt(call.client, std::move(options), state.age,
                        {.failures = state.failures,
@@ -227,7 +229,7 @@ Outcome read_in_transaction(Call& call) {
   if (!queues && !call.in.bytes("state").empty()) state.reads.claims.clear();
   call.out.text("state", encode(state))
       .flag("queues", queues)
-      .flag("holds_locks", state.may_hold_locks);
+      .flag("holds_locks", state.may_hold_locks || state.is_reserved);
   state.reads = {.at = state.reads.at};
   call.out.text("base_state", encode(state));
   return {};
@@ -322,7 +324,16 @@ Outcome commit(Call& call) {
   txn::Attempt attempt =
       resume_to_end(call, std::move(state), txn::Isolation(in.number("isolation")));
   Outcome outcome = commit_attempt(call, attempt, conflict);
-  release_locks(call, attempt);
+  const bool is_reserved =
+      !outcome && outcome.error().code == Code::kAborted && attempt.restart().is_reserved;
+  if (is_reserved) {
+    // The reservation of a large transaction must last until its next attempt.
+    txn::Attempt claims =
+        resume_to_end(call, {.age = attempt.age(), .reads = {.claims = attempt.read_set().claims}});
+    release_locks(call, claims);
+  } else {
+    release_locks(call, attempt);
+  }
   return outcome;
 }
 

@@ -27,6 +27,7 @@ class Claims:
         self.conflict = b""  # the key of the last conflict, if it is known
         self.wanted: dict[Range, bool] = {}  # True: exclusive
         self.held: set[Range] = set()
+        self.is_reserved = False  # the leaders may keep the keys of a large attempt
         self.is_closed = False  # the transaction has ended
         self._dispatcher = dispatcher
 
@@ -69,6 +70,15 @@ class Claims:
             return
         request = self._request(self.held, releases=True)
         self.held.clear()
+        await self._send_release(request)
+
+    async def close(self) -> None:
+        self.is_closed = True
+        await self.release()
+        if self.is_reserved:  # a release without claims ends the reservation
+            await self._send_release(self._request((), releases=True))
+
+    async def _send_release(self, request: Request) -> None:
         with suppress(KahunaError):
             await self._dispatcher.call(request, REQUEST_S_MIN, is_urgent=True)
 

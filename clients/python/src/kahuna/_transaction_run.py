@@ -58,14 +58,14 @@ class Run:
         if restart is None:
             return True
         self._restart = restart
+        self._claims.is_reserved |= restart.is_reserved
         self._attempts.extend(restart.extra_s)
         if not restart.is_reserved:
             self._attempt._want_locks()
         return False
 
     async def close(self) -> None:
-        self._claims.is_closed = True
-        await self._claims.release()
+        await self._claims.close()
 
     async def _claim(self) -> bool:
         """Waits for the locks of the earlier attempts' keys. False: the attempt runs without."""
