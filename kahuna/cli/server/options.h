@@ -17,6 +17,7 @@ struct EtcdOptions {
   std::string scheme;             // of `advertise`; empty: --etcd-advertise is not given
   Address advertise;
   uint16_t port_offset = 0;
+  bool takes_large_txns = false;
   int64_t history_seconds = 3600;
   Duration progress_interval = Duration::seconds(600);
 };

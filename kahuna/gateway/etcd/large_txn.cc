@@ -26,7 +26,7 @@ struct TxnUpload {
 };
 
 void continue_upload(Call& call, const std::shared_ptr<TxnUpload>& upload) {
-  constexpr Duration kTimePerPiece = Duration::millis(100);
+  constexpr Duration kTimePerPiece = Duration::millis(250);
   if (!call.is_open()) return call.fail(kLeaderChanged);
   Request request = upload->next;
   // The short uploads of the fault point have two pieces.
