@@ -543,6 +543,38 @@ void script_outgrows_its_queue(Stage& s) {
          reader.call({"LPOP jobs"}) == Replies{std::string(1'100'000, 'x')});
 }
 
+// The script's first key has an intent, and its last one only a reservation.
+void writers_wait_for_a_large_commit(Stage& s) {
+  s.settle();
+  s.lead_all(0);
+  s.set_latency(Duration::millis(2), 0);
+  RedisConnection large(s, 0);
+  std::deque<RedisConnection> writers;
+  while (writers.size() < 12) writers.emplace_back(s, 1);
+  s.hold("prepared_piece_is_short", 0);
+  const uint64_t pieces = s.probe("piece_is_prepared");
+  const auto ended =
+      send_command(s, large,
+                   R"(EVAL "for i = 1, 4200 do redis.call('set', 'big/k' .. i, 1) end )"
+                   R"(redis.call('zadd', 'big/a', 0, 0) redis.call('zadd', 'big/z', 0, 0) " 0)");
+  s.until("it has intents", [&] { return s.probe("piece_is_prepared") > pieces + 10; });
+  const auto replies = std::make_shared<Replies>();
+  for (size_t i = 0; i < writers.size(); ++i) {
+    s.as_client([&](Host&) {
+      writers[i].send({i % 2 == 0 ? "ZADD big/a 1 1" : "ZADD big/z 1 1"},
+                      [replies](Replies all) { replies->push_back(all.empty() ? "" : all[0]); });
+    });
+    s.run(Duration::millis(73));
+  }
+  s.must("the writers are answered", [&] { return replies->size() == writers.size(); });
+  s.hold("prepared_piece_is_short", 0, false);
+  for (const std::string& reply : *replies)
+    s.must("a writer learns its outcome: " + reply, !reply.contains("unknown"));
+  s.prove("a writer has waited in vain",
+          std::ranges::any_of(*replies, [](const auto& each) { return each.starts_with('-'); }));
+  s.must("the script ends", [&] { return !ended->empty(); });
+}
+
 // The port has room for one connection.
 void clients_retry_at_a_full_port(Stage& s) {
   s.settle();
@@ -619,6 +651,12 @@ constexpr Scenario kRedisScenarios[] = {
     {"redis-large-values", "R-10-large", "a script writes a string and an element above 1 MiB",
      "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,value-bytes-max=1048576", "",
      script_outgrows_its_queue},
+    {"redis-large-waiters", "R-10-waiters", "writers of one key time out behind a large commit",
+     "groups=1,protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,disk.tail_per_million=0,"
+     "slow-disk-after-ms=0,timeouts-vary=off,value-bytes-max=200000,net.ns_per_kib=800,"
+     "net.window_bytes=4194304,append-bytes-max=262144,retention=100s,loop-frame-bytes=33554432,"
+     "operation-records-max=65536",
+     "", writers_wait_for_a_large_commit},
     {"redis-failed-state", "R-11",
      "commands that set the state of a Redis connection fail inside pipelines",
      "protocol=redis,rate=20,sessions-spare=0,disk.kind=fast,request-memory-bytes=1048576", "",

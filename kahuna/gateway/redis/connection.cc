@@ -7,6 +7,7 @@
 #include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/node/auth/caller.h"
 #include "kahuna/node/auth/gate.h"
+#include "kahuna/node/client/late_refusal.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 
@@ -410,7 +411,9 @@ void Connection::on_response(Entry& entry, node::Response&& response) {
       const bool is_too_old = code == ErrorCode::kTooOld;
       if (is_too_old) entry.operation = context_.cluster.next_operation();
       entry.is_doubtful = node::may_have_run(code);
-      if (is_too_old || may_retry(code) != Retry::kNever) return retry(entry);
+      const bool is_late = node::is_late_refusal(code, kRequestTimeout,
+                                                 entry.until - context_.cluster.host.clock->now());
+      if (is_too_old || (may_retry(code) != Retry::kNever && !is_late)) return retry(entry);
     } else if (entry.is_doubtful) {
       response.error.code = ErrorCode::kUnknown;
     }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kahuna/node/client/late_refusal.h"
 #include "runtime/probe.h"
 #include "runtime/retry_pause.h"
 
@@ -90,6 +91,7 @@ void Router::attempt(uint64_t number) {
   if (MUTANT(router_retries_with_new_id) && pending.in_doubt)
     request.command.operation.client = random_.next();
   request.timeout = std::max(pending.deadline - host_.clock->now(), Duration::millis(1));
+  pending.request.timeout = request.timeout;
   CountedPtr<Responder> responder = make_counted<Attempt>(*this, pending.charge);
   if (submit_) return submit_(std::move(request), std::move(responder), number);
   service_.ask(std::move(request), std::move(responder), number);
@@ -123,8 +125,12 @@ void Router::on_response(uint64_t number, Response&& response) {
     constexpr uint32_t kFullDiskPausesMax = 14;
     const bool stays_full = code == ErrorCode::kNoSpace && pending.pauses > kFullDiskPausesMax &&
                             !pending.in_doubt && !pending.request.ephemeral;
+    const bool is_late =
+        pending.request.command.operation.client != 0 && !pending.in_doubt &&
+        !pending.request.ephemeral &&
+        is_late_refusal(code, pending.request.timeout, pending.deadline - host_.clock->now());
     if ((is_reborn || may_retry(code) != Retry::kNever) && again < pending.deadline && !is_gone &&
-        !stays_full) {
+        !stays_full && !is_late) {
       SOMETIMES(router_retries);
       host_.clock->call_at(again, lifetime_.guard([this, number] { attempt(number); }));
       return;

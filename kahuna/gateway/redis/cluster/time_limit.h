@@ -28,6 +28,11 @@ class TimeLimit {
     delayed_ += std::clamp(waited, kRoundTripMax, kSlowRoundTripMax) - kRoundTripMax;
     if (extend_ && is_large()) deadline_ = extend_(std::min(earned() + delayed_, kEarnedMax));
   }
+  // Between the units of a batch: the work of others does not make a unit large.
+  void forget_work() {
+    keys_ = bytes_ = 0;
+    waited_ = {};
+  }
   // Smaller work keeps the usual deadline, which the timeouts of clients rely on.
   bool is_large() const { return may_be_large && earned() >= kEarnedMin; }
   bool is_fixed() const { return !extend_; }

@@ -9,6 +9,7 @@
 #include "kahuna/gateway/redis/cluster/cluster.h"
 #include "kahuna/gateway/redis/protocol/limits.h"
 #include "kahuna/partition/format/hidden_keys.h"
+#include "kahuna/txn/upload.h"
 #include "runtime/probe.h"
 #include "runtime/sync.h"
 
@@ -279,7 +280,9 @@ Result<> TxnDatabase::finish(size_t other_bytes) {
   RETURN_IF_ERROR(spend({}));  // a command may have turned the timeout into its reply
   RETURN_IF_ERROR(admit_by_quotas());
   size_t keys = 0, pages = 0, bytes = 0;
+  txn::CommitSize commit;  // as the attempt will count it
   for (auto& [key, slot] : slots_) {
+    if (slot.found) commit.add(key.size());
     if (!slot.is_written()) continue;
     const size_t size = slot.value ? slot.value->size() : 0;
     if (size > partition::kValueBytesMax)
@@ -288,7 +291,9 @@ Result<> TxnDatabase::finish(size_t other_bytes) {
                   "members run a version that does");
     pacer_.spend(kSlotWork + collections::work_of_bytes(size));
     ++keys;
-    pages += finish_pages(key, slot, bytes);
+    commit.add(key.size());
+    for (size_t left = finish_pages(key, slot, bytes); left > 0; --left, ++pages)
+      commit.add(partition::kPagePrefix.size() + partition::kPageDigits + key.size());
     bytes += key.size() + size;
     if (slot.removes)
       attempt_.remove(key);
@@ -298,11 +303,13 @@ Result<> TxnDatabase::finish(size_t other_bytes) {
       attempt_.extend(key, duration_of(slot.ttl_ms));
     if (slot.value) std::string().swap(*slot.value);
   }
+  commit.bytes += bytes;
   return check_size(keys, bytes,
-                    bytes + other_bytes + (keys * kPerKeyBytes) + (pages * kPerPageBytes));
+                    bytes + other_bytes + (keys * kPerKeyBytes) + (pages * kPerPageBytes),
+                    commit.is_large());
 }
 
-Result<> TxnDatabase::check_size(size_t keys, size_t bytes, size_t entry_bytes) {
+Result<> TxnDatabase::check_size(size_t keys, size_t bytes, size_t entry_bytes, bool needs_pieces) {
   const auto too_large = [](size_t keys_max, size_t bytes_max) {
     return fail(ErrorCode::kTooLarge,
                 "one command or transaction may write " + std::to_string(keys_max) + " keys and " +
@@ -312,7 +319,10 @@ Result<> TxnDatabase::check_size(size_t keys, size_t bytes, size_t entry_bytes) 
   if (has_level && (keys > kKeysMax || bytes > kWrittenBytesMax))
     return too_large(kKeysMax, kWrittenBytesMax);
   if (has_level && !limit_.is_fixed()) return {};
-  if (keys <= txn::kEntryKeysMax && entry_bytes <= txn::kEntryBytesMax) return {};
+  // A commit in pieces would outlast a fixed deadline.
+  if (keys <= txn::kEntryKeysMax && entry_bytes <= txn::kEntryBytesMax &&
+      !(has_level && needs_pieces))
+    return {};
   needs_more_time_ = has_level;
   return too_large(txn::kEntryKeysMax, txn::kEntryBytesMax);
 }

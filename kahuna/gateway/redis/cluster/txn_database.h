@@ -122,7 +122,7 @@ class TxnDatabase final : public Database {
   Result<> fetch_at_once(const std::vector<std::string_view>& keys, bool keeps_values);
   Result<Seen> read(std::string_view key, bool needs_value);
   Result<> check_time();
-  Result<> check_size(size_t keys, size_t bytes, size_t entry_bytes);
+  Result<> check_size(size_t keys, size_t bytes, size_t entry_bytes, bool needs_pieces);
   Result<> note_found(std::string_view key, txn::Attempt::Seen&& seen, bool keeps_value);
   Slot& slot_of(std::string_view key);
   Slot& slot_to_write(std::string_view key);

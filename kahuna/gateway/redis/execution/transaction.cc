@@ -184,15 +184,36 @@ class SharedRun {
         [](const node::Response& each) { return each.answer != node::Answer::kFound; });
   }
 
-  Result<End> try_once(txn::Attempt& attempt, TxnDatabase& db) {
+  // A read may wait for an intent until the batch's deadline, which is that of its last unit.
+  // Earlier units leave meanwhile, so that their senders learn in time that nothing was done.
+  void abort_units_when_due(Timer& timer) {
+    const Time due = std::ranges::min(open_, {}, &Execution::deadline)->deadline;
+    if (open_.size() == 1 || MUTANT(redis_unit_waits_for_its_batch)) return;
+    timer.start_at(due, [this, &timer] {
+      const auto first = std::ranges::min_element(open_, {}, &Execution::deadline);
+      (*first)->abort("it timed out behind other requests", /*is_recorded=*/false);
+      batch_.remove(**first);
+      open_.erase(first);
+      abort_units_when_due(timer);
+    });
+  }
+
+  Result<> fetch_keys(TxnDatabase& db) {
+    Timer timer(*cluster_.host.clock);
+    abort_units_when_due(timer);
     // Few keys share one round trip.
     if (!to_read_.empty() && to_peek_.size() <= kSinglePartitionKeysMax) to_read_.merge(to_peek_);
     RETURN_IF_ERROR(db.fetch(std::exchange(to_read_, {})));
-    RETURN_IF_ERROR(db.fetch(std::exchange(to_peek_, {}), /*keeps_values=*/false));
+    return db.fetch(std::exchange(to_peek_, {}), /*keeps_values=*/false);
+  }
+
+  Result<End> try_once(txn::Attempt& attempt, TxnDatabase& db) {
+    RETURN_IF_ERROR(fetch_keys(db));
     std::vector<Outcome> outcomes;
     txn::CommitAs how;
     for (Execution* each : open_) {
       const size_t writes = db.writes();
+      if (batch_.is_shared()) db.limit().forget_work();
       Scope scope{.s = s_,
                   .context = context_,
                   .deadline = batch_.deadline(),
