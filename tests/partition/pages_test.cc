@@ -55,6 +55,15 @@ TEST_F(RedisKeys, PatchTurnsOneValueIntoAnother) {
       EXPECT_EQ(patched(before, make_patch(before, after)), after);
 }
 
+TEST_F(RedisKeys, PatchHoldsOnlyTheChangedByte) {
+  const std::string before(50, 'a');
+  for (size_t at = 0; at < before.size(); ++at) {
+    const std::string after = std::string(before).replace(at, 1, "b");
+    EXPECT_EQ(patched(before, make_patch(before, after)), after);
+    EXPECT_EQ(make_patch(before, after).size(), make_patch("a", "b").size());
+  }
+}
+
 TEST_F(RedisKeys, ScanOfABucketSkipsPages) {
   for (const char* key : {"b/1", "b/2"}) write_tree(key, 5);
   for (const bool descending : {false, true}) {

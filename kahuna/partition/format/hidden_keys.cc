@@ -38,7 +38,8 @@ std::string page_key(std::string_view key, uint64_t tree, uint64_t page) {
   name.append(kPagePrefix);
   append_hex(name, tree, kTreeDigits);
   append_hex(name, page, kPageDigits - kTreeDigits);
-  return name.append(key);
+  name.append(key);
+  return name;
 }
 
 std::optional<uint64_t> tree_of(std::string_view value) {

@@ -37,8 +37,11 @@ uint64_t hash_of_space(std::string_view space) {
 }
 
 bool are_page_digits(std::string_view text) {
-  return std::ranges::all_of(
-      text, [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
+  // No branch depends on a digit, since the digits are random.
+  size_t count = 0;
+  for (const char c : text)
+    count += size_t{static_cast<uint8_t>(c - '0') < 10} + size_t{static_cast<uint8_t>(c - 'a') < 6};
+  return count == text.size();
 }
 
 }  // namespace
@@ -65,11 +68,13 @@ std::string_view space_of(std::string_view key) {
 }
 
 [[gnu::noinline]] static std::string position_of_any(std::string_view key) {
-  if (const std::string_view owner = owner_of_page(key); !owner.empty())
-    return position_in(space_of(owner), owner)
-        .append(kPageMark)
-        .append(key.substr(kPagePrefix.size(), kPageDigits))
-        .append(kKeyEnd);
+  if (const std::string_view owner = owner_of_page(key); !owner.empty()) {
+    std::string position = hash_prefix(hash_of_space(space_of(owner)));
+    position.reserve(kPrefixBytes + owner.size() + kPageMark.size() + kPageDigits + kKeyEnd.size());
+    append_escaped(position, owner);
+    append_all(position, kPageMark, key.substr(kPagePrefix.size(), kPageDigits), kKeyEnd);
+    return position;
+  }
   const bool is_meta = key.starts_with(kReservedPrefix) && !key.starts_with(kNamedPrefix);
   std::string position = is_meta
                              ? std::string{kTenant, kMetaMode}
@@ -103,6 +108,7 @@ std::string key_of(std::string_view position) {
   if (!body.contains('\0')) return std::string(body);
   std::string key;
   if (owner_bytes_of_page(position) > 0) {
+    key.reserve(kPagePrefix.size() + body.size());
     key.append(kPagePrefix).append(body.substr(body.size() - kPageDigits));
     body.remove_suffix(kPageDigits + kPageMark.size());
   }

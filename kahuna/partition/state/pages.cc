@@ -23,19 +23,33 @@ void schedule_removal(Change& change, const std::string& position, const Head& f
                   {.deadline = deadline_of(0, change), .type = kDroppedTreeType});
 }
 
+// The length of the common start or end.
+size_t common_bytes(std::string_view a, std::string_view b, bool at_end) {
+  constexpr size_t kStep = 16;
+  const size_t size = std::min(a.size(), b.size());
+  size_t same = 0;
+  const auto goes_on = [&](size_t bytes) {
+    return same + bytes <= size &&
+           std::memcmp(&a[at_end ? a.size() - same - bytes : same],
+                       &b[at_end ? b.size() - same - bytes : same], bytes) == 0;
+  };
+  while (goes_on(kStep)) same += kStep;
+  while (goes_on(1)) ++same;
+  return same;
+}
+
 }  // namespace
 
-std::string make_patch(std::string_view before, std::string_view after) {
-  const size_t start = std::ranges::mismatch(before, after).in1 - before.begin();
+[[gnu::flatten]] std::string make_patch(std::string_view before, std::string_view after) {
+  const size_t start = common_bytes(before, after, /*at_end=*/false);
   before.remove_prefix(start);
   after.remove_prefix(start);
-  const size_t end =
-      std::mismatch(before.rbegin(), before.rend(), after.rbegin(), after.rend()).first -
-      before.rbegin();
+  const size_t end = common_bytes(before, after, /*at_end=*/true);
   const KeptLengths kept{static_cast<uint32_t>(start), static_cast<uint32_t>(end)};
   std::string patch(sizeof kept, '\0');
   std::memcpy(patch.data(), kept.data(), sizeof kept);
-  return patch.append(after.substr(0, after.size() - end));
+  patch.append(after.substr(0, after.size() - end));
+  return patch;
 }
 
 std::string patched(std::string_view before, std::string_view patch) {
