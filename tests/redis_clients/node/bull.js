@@ -9,9 +9,15 @@ const [folder, host, port] = process.argv.slice(2);
 const Queue = createRequire(path.resolve(folder) + path.sep)('bull');
 const JOBS = Number(process.env.JOBS), WORKERS = 20;
 
+// Bull catches the exceptions of its listeners, so they cannot fail by throwing.
+function fail(error) {
+  console.log(error);
+  process.exit(1);
+}
+
 async function main() {
   const queue = new Queue(`jobs-${process.pid}`, { redis: { host, port: Number(port) } }), results = [];
-  queue.on('error', assert.ifError).on('failed', (_, error) => assert.ifError(error));
+  queue.on('error', fail).on('failed', (_, error) => fail(error));
   queue.on('completed', (_, result) => results.push(result));
   queue.process(WORKERS, async job => job.data.number);
   const numbers = [...Array(JOBS).keys()];
