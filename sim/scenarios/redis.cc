@@ -569,7 +569,8 @@ void writers_wait_for_a_large_commit(Stage& s) {
   s.must("the writers are answered", [&] { return replies->size() == writers.size(); });
   s.hold("prepared_piece_is_short", 0, false);
   for (const std::string& reply : *replies)
-    s.must("a writer learns its outcome: " + reply, !reply.contains("unknown"));
+    s.must("a writer succeeds or may try again: " + reply,
+           !reply.starts_with('-') || reply.starts_with("-TRYAGAIN"));
   s.prove("a writer has waited in vain",
           std::ranges::any_of(*replies, [](const auto& each) { return each.starts_with('-'); }));
   s.must("the script ends", [&] { return !ended->empty(); });

@@ -1,4 +1,4 @@
-// A leader ends a write's wait in a queue shortly before the request's deadline, so that the
+// A leader ends a request's wait for a key shortly before its deadline, so that the
 // refusal arrives in time. Another attempt would lose that margin, and end with kUnknown.
 #pragma once
 
@@ -8,7 +8,7 @@
 
 namespace kahuna::node {
 
-// True: the write is not sent again. Its attempt had `timeout`, of which `left` remains.
+// True: the request is not sent again. Its attempt had `timeout`, of which `left` remains.
 inline bool is_late_refusal(ErrorCode code, Duration timeout, Duration left) {
   return (code == ErrorCode::kOverloaded || code == ErrorCode::kTimeout) && left < timeout / 4 &&
          !MUTANT(late_refusal_is_retried);

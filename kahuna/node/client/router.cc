@@ -126,8 +126,8 @@ void Router::on_response(uint64_t number, Response&& response) {
     const bool stays_full = code == ErrorCode::kNoSpace && pending.pauses > kFullDiskPausesMax &&
                             !pending.in_doubt && !pending.request.ephemeral;
     const bool is_late =
-        pending.request.command.operation.client != 0 && !pending.in_doubt &&
-        !pending.request.ephemeral &&
+        (pending.request.command.operation.client != 0 || code == ErrorCode::kOverloaded) &&
+        !pending.in_doubt && !pending.request.ephemeral &&
         is_late_refusal(code, pending.request.timeout, pending.deadline - host_.clock->now());
     if ((is_reborn || may_retry(code) != Retry::kNever) && again < pending.deadline && !is_gone &&
         !stays_full && !is_late) {

@@ -168,9 +168,26 @@ void Service::release(PartitionId id) {
   consider_idle();
 }
 
-Error Service::blocked() {
-  return {ErrorCode::kOverloaded, "too many requests wait for transactions that are under way"};
+// The wait ends before the deadline, so that a node that has forwarded the request gets the refusal.
+void Service::await_intent(Token token, std::string_view intent, Timestamp age, size_t bytes,
+                           Callback<void()> retry) {
+  const auto refuse_with = [this, token](const char* text) {
+    if (pending_.find(token)) finish(token, {.error = {ErrorCode::kOverloaded, text}});
+  };
+  const Pending& pending = *pending_.find(token);
+  auto timer = std::make_unique<Timer>(*host_.clock);
+  timer->start_at(std::max(host_.clock->now(), pending.received + pending.timeout * 9 / 10), [=] {
+    SOMETIMES(wait_for_an_intent_times_out);
+    refuse_with("another transaction is still committing this key; try again");
+  });
+  const bool waits = links_.barrier->await_intent(
+      intent, age, bytes, [this, token, timer = std::move(timer), retry = std::move(retry)]() mutable {
+        timer->cancel();
+        if (pending_.find(token)) retry();
+      });
+  if (!waits) refuse_with("too many requests wait for transactions that are under way");
 }
+
 
 Error Service::overloaded() const {
   return {ErrorCode::kOverloaded,
@@ -549,12 +566,10 @@ void Service::on_refused(Token token, const partition::Reply& reply) {
     return call(*handler, token, request);
   }
   const Timestamp age = partition::age_of(refused->command);
-  const bool waits = links_.barrier->await_intent(
-      refused->intent, age, reply.body.size(),
-      [this, token, partition, command = std::move(refused->command)]() mutable {
-        if (pending_.find(token)) write(token, partition, command, /*ephemeral=*/false);
-      });
-  if (!waits) finish(token, {.error = blocked()});
+  await_intent(token, refused->intent, age, reply.body.size(),
+               [this, token, partition, command = std::move(refused->command)]() mutable {
+                 write(token, partition, command, /*ephemeral=*/false);
+               });
 }
 
 void Service::on_write(Token token, Result<partition::Reply>&& reply) {
@@ -596,14 +611,10 @@ void Service::on_read(Token token, Result<ReadAnswer>&& found) {
     const std::shared_ptr<partition::BlockedRead> blocked_read = std::move(found->blocked_read);
     const PartitionId partition = pending->partition;
     const size_t bytes = blocked_read->query.key.size() + blocked_read->query.body.size();
-    const bool waits = links_.barrier->await_intent(
-        blocked_read->intent, blocked_read->query.age, bytes,
-        [this, token, partition, blocked_read] {
-          if (pending_.find(token))
-            read(token, {.partition = partition, .query = std::move(blocked_read->query)});
-        });
-    if (!waits) finish(token, {.error = blocked()});
-    return;
+    return await_intent(token, blocked_read->intent, blocked_read->query.age, bytes,
+                        [this, token, partition, blocked_read] {
+                          read(token, {.partition = partition, .query = std::move(blocked_read->query)});
+                        });
   }
   if (!found)
     return finish(token,

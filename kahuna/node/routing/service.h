@@ -182,7 +182,8 @@ class Service final : public FrontendApi {
   bool has_unseen_timestamp(const Request& request) const;
   void check_time(Request& request, Origin origin);
   Error overloaded() const;
-  static Error blocked();
+  void await_intent(Token token, std::string_view intent, Timestamp age, size_t bytes,
+                    Callback<void()> retry);
   // Whether this node leads the partition and this is that loop. Otherwise the request was refused, or sent on.
   bool is_served_here(Request& request, PartitionId partition, size_t loop, Origin& origin);
   void cross(Request& request, size_t loop, Origin origin);
