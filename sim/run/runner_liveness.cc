@@ -293,12 +293,19 @@ class Liveness {
                                     world_.now() + patience_);
     if (world_.stopped()) return std::nullopt;
     if (auto wrong = settled ? std::nullopt : misplaced()) return wrong;
-    if (!settled)
-      return Violation{"liveness",
-                       fmt::format("the replicas did not converge within {} of virtual time\n{}",
-                                   to_string(patience_), cluster_.inspector.describe())};
-    if (auto text = cluster_.inspector.differences(core_, partitions_))
-      return Violation{"convergence", *text + "\n" + cluster_.inspector.describe()};
+    // Idle leaders log their time while keys have deadlines. Across continents one of several
+    // partitions may always have such an entry under way, so each is compared between two of its own.
+    for (const PartitionId id : partitions_) {
+      if (!settled && !world_.run_until([&] { return cluster_.inspector.settled(core_, {id}); },
+                                        world_.now() + Duration::seconds(2))) {
+        if (world_.stopped()) return std::nullopt;
+        return Violation{"liveness",
+                         fmt::format("the replicas did not converge within {} of virtual time\n{}",
+                                     to_string(patience_), cluster_.inspector.describe())};
+      }
+      if (auto text = cluster_.inspector.differences(core_, {id}))
+        return Violation{"convergence", *text + "\n" + cluster_.inspector.describe()};
+    }
     return std::nullopt;
   }
 
