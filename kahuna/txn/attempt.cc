@@ -296,7 +296,7 @@ void Attempt::commit(CommitAs how, Callback<void(Result<std::optional<Committed>
     if (!range.second.empty() && read.at != state.at)
       state.earlier_ranges.emplace_back(range, read);
   if (size.is_large() || how.in_pieces || FAULT_POINT(small_commit_goes_in_pieces))
-    return send_pieces(state.sender, std::move(request), state.pieces(std::move(how)),
+    return send_pieces(state.sender, std::move(request), state.pieces(std::move(how), size),
                        std::move(on_reply));
   request.body = state.body(how, nullptr);
   state.sender.ask(std::move(request), std::move(on_reply));

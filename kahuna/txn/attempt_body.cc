@@ -61,8 +61,8 @@ CommitSize Attempt::State::commit_size() const {
   return size;
 }
 
-CommitPieces Attempt::State::pieces(CommitAs how) {
-  CommitPieces all{.size = commit_size(), .writes = writes.size()};
+CommitPieces Attempt::State::pieces(CommitAs how, CommitSize total) {
+  CommitPieces all{.size = total, .writes = writes.size()};
   all.commit = std::bind_front(&State::body, shared_from_this(), std::move(how));
   all.next = [this, read = reads.begin(), write = writes.begin()](const Upload& upload) mutable {
     if (upload.number() > 0 && read == reads.end() && write == writes.end()) return std::string();

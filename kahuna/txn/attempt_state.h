@@ -377,7 +377,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   // With an upload it has no reads and writes.
   std::string body(const CommitAs& how, const Upload* upload) const;
   CommitSize commit_size() const;
-  CommitPieces pieces(CommitAs how);
+  CommitPieces pieces(CommitAs how, CommitSize total);
 };
 
 }  // namespace kahuna::txn

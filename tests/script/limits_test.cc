@@ -83,8 +83,9 @@ TEST(ScriptLimits, BoundMemory) {
        "The JSON of a value has at most 4 MiB at line 1"},
       // A short text that describes very much.
       {kLong + "let held = [] for i in 1..220 do let held = append(held, s + 'x') end "
-       "let s = '[],' for i in 1..16 do let s = s + s end let a = '[' + s + '0]' let b = a + ',' "
-       "return from_json('[' + b + b + b + b + b + b + a + ']')",
+               "let s = '[],' for i in 1..16 do let s = s + s end let a = '[' + s + '0]' let b = a "
+               "+ ',' "
+               "return from_json('[' + b + b + b + b + b + b + a + ']')",
        "The JSON value exceeds a script's memory limit at line 1"},
       {"let s = '0,' for i in 1..17 do let s = s + s end return from_json('[' + s + '0]')",
        "An array or object has at most 100000 items at line 1"},

@@ -100,6 +100,7 @@ Result<> LargeCommit::index(const Uploaded& uploaded) {
         return fail(ErrorCode::kTooLarge, "the writes of one key in a commit exceed 2 MiB");
       size_.add(view_of(write->value()).size());
       writes_.push_back(write);
+      let_others_run(s_, size_.items);
     }
     for (const txn::Read* read : all(its.reads())) {
       const std::string_view from = view_of(read->from());
@@ -109,11 +110,14 @@ Result<> LargeCommit::index(const Uploaded& uploaded) {
       else
         for (const auto& [partition, parts] : by_partition(map_, {checked_read(*read)}))
           reserved_[partition].add(parts.front().from, parts.front().to);
+      let_others_run(s_, size_.items);
     }
-    let_others_run(s_);
   }
   keys_.reserve(by_position_.size());
-  for (const auto& each : by_position_) keys_.push_back(each.second);
+  for (const auto& each : by_position_) {
+    keys_.push_back(each.second);
+    if (keys_.size() % txn::CommitSize::kPieceItemsMax == 0) let_others_run(s_);
+  }
   for (auto& [partition, keys] : reserved_) {
     let_others_run(s_);
     std::ranges::sort(keys.hashes);

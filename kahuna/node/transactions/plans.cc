@@ -185,8 +185,8 @@ class PlanUnit final : public TxnUnit {
         ASSIGN_OR_RETURN(partition::StepResult result, run_step(*step, keys, own));
         values += results.emplace_back(std::move(result)).value.size();
         if (values > kResponseBytesMax) return too_large();
+        if (uploaded_) let_others_run(s, results.size());
       }
-      if (uploaded_) let_others_run(s);
     }
     // With the other branch's keys the commit spans partitions, so no later write shares its version.
     PlanKeys::Needed others;

@@ -61,6 +61,12 @@ void let_others_run(Suspend s) {
   s.sleep_until(s.fibers().clock().now() + Duration::millis(1));
 }
 
+void let_others_run(Suspend s, size_t keys) {
+  constexpr size_t kKeysBetweenPauses = 64;
+  if (keys % kKeysBetweenPauses == 0)
+    s.sleep_until(s.fibers().clock().now() + Duration::micros(200));
+}
+
 Result<> Regrouping::pause(Suspend s) {
   SOMETIMES(transaction_meets_another_map);
   const Time again = s.fibers().clock().now() + backoff_.next();

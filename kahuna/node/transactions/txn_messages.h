@@ -90,6 +90,8 @@ Response commit_response(const std::optional<TxnOutcome>& outcome, Result<bool> 
                          const std::string& note, const std::string& refusal);
 // Between the steps of long work on a loop.
 void let_others_run(Suspend s);
+// The same, now and then, in a loop that has passed so many keys.
+void let_others_run(Suspend s, size_t keys);
 
 txn::Id txn_id_of(const OperationId& id);
 Request txn_request(partition::CommandKind kind, const OperationId& id, std::string key,

@@ -36,7 +36,7 @@ Uploads::Uploads(Host& host, Service& service, size_t value_bytes_max, Run run)
     if (!*staged) return call.done({.answer = Answer::kNotFound});
     // In a later turn: a sender on this loop sends its next piece inside `done`.
     host_.clock->call_at(
-        host_.clock->now() + Duration::micros(200),
+        host_.clock->now() + Duration::millis(2),
         lifetime_.guard([done = std::make_shared<Respond>(std::move(call.done)), hash = **staged] {
           (*done)({.answer = Answer::kFound, .value = std::to_string(hash)});
         }));
