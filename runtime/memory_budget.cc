@@ -61,6 +61,11 @@ Result<> MemoryAccount::admit(size_t more, size_t held, size_t margin) const {
     return fail(ErrorCode::kUnauthenticated,
                 "this cluster has users: present a password, a token or a certificate");
   if (more > budget.request_bytes_max() + margin) return beyond_any_request(budget);
+  // One request may have several accounts, so its own bytes may be the cause.
+  if (held > capacity / 4)
+    return fail(ErrorCode::kOverloaded, "this node has no memory for so much now; raise " +
+                                            std::string(kBudgetOption) +
+                                            ", send less at a time, or try again later");
   return fail(ErrorCode::kOverloaded, "this node has no memory for more requests; try again later");
 }
 

@@ -15,7 +15,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from clients import BATCH, MIB, Http2, SingleNode, b64, batch_get, connect, grpc_get, read_exactly
 from harness import until
 from harness.http2 import field, message
-from harness.resp import encode
+from harness.resp import Client, ErrorReply, encode
 
 KEYS, VALUE = 140, bytes(1_000_000)
 SET, ABORTED, INVALID_INPUT = 0, 102, 100
@@ -94,6 +94,16 @@ class Large(unittest.TestCase):
         reply = b"$1000000\r\n" + VALUE + b"\r\n"
         for _ in range(400):
             self.assertEqual(read_exactly(connection, len(reply))[:100], reply[:100])
+
+    def test_a_redis_transaction_beyond_the_budget_names_the_setting(self) -> None:
+        redis = self.enterContext(Client(self.node.redis))
+        redis("AUTH", self.node.token)
+        for values in 6, 12:
+            redis("MULTI")
+            for i in range(values):
+                redis("SET", f"multi/{i}", bytes(5 * MIB))
+            self.assertRaisesRegex(ErrorReply, "ERR .* --request-memory-mib", redis, "EXEC")
+            self.assertEqual(redis("EXISTS", "multi/0"), 0)
 
     def test_a_listing_may_be_larger_than_the_budget(self) -> None:
         for query, count in (("", KEYS), ("&limit=33", 33)):

@@ -87,6 +87,11 @@ void Connection::exec(const CountedPtr<Entry>& entry) {
         watched && !watched->empty()
             ? Reply{.kind = Reply::Kind::kNilList}
             : Reply::error("EXECABORT Transaction discarded because its WATCH has failed."));
+  // The transaction needs room for a copy of its values.
+  if (queued->bytes > txn::kEntryBytesMax)
+    if (const Result<> fits = MemoryCharge(account()).admit(queued->memory + queued->bytes);
+        !fits && is_beyond_memory_budget(fits.error()))
+      return entry->reply(reply_of(fits.error()));
   queued->replies.reserve(queued->entries.size());
   if (!watched) watched = std::make_shared<std::vector<Watched>>();
   for (const CountedPtr<Entry>& each : queued->entries) {

@@ -58,10 +58,14 @@ Result<> Uploads::charge(Open& open, size_t writes, size_t bytes, size_t anchor_
   const size_t total = bytes + (writes > 0 ? bytes + (writes * (kIntentBytes + anchor_bytes)) : 0);
   MemoryCharge& its = open.uploaded.charge;
   if (total <= its.bytes()) return {};
-  // The sender may hold a copy on this node, and would wait for that memory in vain.
-  if (total + bytes > service_.budget()->request_bytes_max())
-    RETURN_IF_ERROR(its.admit(total + bytes));
-  return its.take(total - its.bytes());
+  // A sender on this node holds one to three copies, and would wait for that memory in vain.
+  const size_t bytes_max = service_.budget()->request_bytes_max();
+  if (total + bytes > bytes_max) RETURN_IF_ERROR(its.admit(total + bytes));
+  Result<> taken = its.take(total - its.bytes());
+  const size_t with_copies = total + (3 * bytes);
+  if (!taken && with_copies > bytes_max && open_.size() == 1 && running_.empty())
+    RETURN_IF_ERROR(its.admit(with_copies));
+  return taken;
 }
 
 Result<std::optional<uint64_t>> Uploads::stage(Request piece) {
