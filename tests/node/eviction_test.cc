@@ -140,6 +140,18 @@ TEST_F(Evicting, PagesOfAnEvictedCollectionPushOutNoFurtherKey) {
   EXPECT_FALSE(is_full());
 }
 
+TEST_F(Evicting, KeysLargerThanTheCacheGoFirst) {
+  add_quota("c:", 10'050);
+  for (int i = 0; i < 100; ++i) put("c:" + std::to_string(i));
+  EXPECT_EQ(settle(), 0);
+  const std::string large(20'000, 'v');
+  run({.key = "c:plain", .value = large});
+  run({.key = "c:tree", .value = std::string(kTreeBegin) + "11111111"});
+  run({.key = page_key("c:tree", 0x3131313131313131, 1), .value = large});
+  EXPECT_EQ(settle(), 2);
+  EXPECT_FALSE(has("c:plain") || has("c:tree"));
+}
+
 TEST_F(Evicting, FindsTheKeysThatDidNotFitIntoMemory) {
   add_quota("c:", 10'050);
   for (int i = 0; i < 500; ++i) put("c:" + std::to_string(i));

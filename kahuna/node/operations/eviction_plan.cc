@@ -20,6 +20,7 @@ struct MergedOffers {
   struct Offered {
     const partition::Victim* victim;
     size_t page;
+    uint64_t rank;
   };
 
   void add(const partition::Offer& offer, size_t page) {
@@ -28,7 +29,11 @@ struct MergedOffers {
     dropped_bytes += dropped;
     next_rank = std::min(next_rank, offer.next_rank);
     has_more = has_more || offer.has_more;
-    for (const partition::Victim& victim : offer.victims) offered.push_back({&victim, page});
+    for (const partition::Victim& victim : offer.victims) {
+      // A key that fills the quota alone goes first, or it would push out all others (CCH4).
+      const uint64_t rank = victim.bytes >= quota->limit() ? 0 : victim.rank;
+      if (rank != UINT64_MAX) offered.push_back({&victim, page, rank});
+    }
   }
 
   Quota* quota = nullptr;
@@ -51,7 +56,7 @@ std::vector<MergedOffers> merge_offers(Quotas& quotas,
     MergedOffers cache{.quota = &quotas.all[i], .index = i};
     for (size_t page = 0; page < pages.size(); ++page)
       if (row < pages[page].offers.size()) cache.add(pages[page].offers[row], page);
-    std::ranges::stable_sort(cache.offered, {}, [](const auto& each) { return each.victim->rank; });
+    std::ranges::stable_sort(cache.offered, {}, &MergedOffers::Offered::rank);
     caches.push_back(std::move(cache));
   }
   std::ranges::stable_sort(caches, std::greater(),
@@ -63,9 +68,9 @@ EvictionPlanner::Plan take_victims(std::vector<MergedOffers>& caches) {
   EvictionPlanner::Plan plan;
   std::set<std::string_view> taken;
   for (MergedOffers& cache : caches) {
-    for (const auto& [victim, page] : cache.offered) {
+    for (const auto& [victim, page, rank] : cache.offered) {
       if (cache.live_bytes < cache.quota->limit() && !MUTANT(eviction_takes_all_offers)) break;
-      if (victim->rank > cache.next_rank) break;
+      if (rank > cache.next_rank) break;
       if (!taken.insert(victim->position).second) continue;
       std::vector<partition::Victim>& victims = plan.victims[{cache.index, page}];
       victims.push_back(*victim);

@@ -17,6 +17,9 @@ constexpr size_t kSharedReadsMax = 8192;
 constexpr size_t kCandidateMemoryMin = size_t{16} << 10, kOfferedNameBytesMax = size_t{128} << 10;
 // Keys that the walk ranks for each wanted victim, and candidates that one offer looks at.
 constexpr size_t kSamplesPerVictim = 4, kOfferStepsMax = 4 * kVictimsMax;
+constexpr size_t kLargeKeyBytesMin = 4096, kLargestOffered = 4;
+// Eviction waits so long for the sizes of new trees. The longest string is counted by then.
+constexpr size_t kCountingRoundsMax = 8;
 
 RecordWalk walk_for_caches(const Caches::Partition& partition) {
   const size_t records = FAULT_POINT(eviction_walk_is_slow) ? 3 : 8192;
@@ -63,6 +66,7 @@ Caches::Caches(const std::vector<std::string>& bounds, const CacheQuery& query,
     cache.bound = bounds[i];
     cache.policy = query.prefixes[i].policy;
     if (cache.policy == EvictionPolicy::kNone) continue;
+    cache.largest.set_memory(kCandidateMemoryMin);
     evicting_.push_back(&cache);
     for (size_t other = 0; other < bounds.size(); ++other)
       if (lies_below(bounds[other], cache.bound)) cache.nested.push_back(&all_[other]);
@@ -94,6 +98,7 @@ uint64_t Caches::rank_of_read(const Cache& cache, std::string_view position) con
 
 bool Caches::update(Cache& cache, std::string_view position, const Head& head) {
   if (!cache.covers(position)) return false;
+  cache.largest.erase(position);
   if (!cache.may_take(position, head)) {
     cache.candidates.erase(position);
     return false;
@@ -101,10 +106,13 @@ bool Caches::update(Cache& cache, std::string_view position, const Head& head) {
   const uint64_t rank = cache.policy == EvictionPolicy::kVolatileTtl
                             ? head.fields.deadline.value()
                             : std::max(head.version.value(), rank_of_read(cache, position));
-  cache.candidates.put(position, {.rank = rank,
-                                  .fingerprint = fingerprint_of(head),
-                                  .bytes = counted_key_bytes(position) + head.value.size(),
-                                  .tree = tree_of(head.value)});
+  Candidates::Key key{.rank = rank,
+                      .fingerprint = fingerprint_of(head),
+                      .bytes = counted_key_bytes(position) + head.value.size(),
+                      .tree = tree_of(head.value)};
+  cache.candidates.put(position, key);
+  key.rank = key.tree ? 0 : ~key.bytes;
+  if (key.tree || key.bytes >= kLargeKeyBytesMin) cache.largest.put(position, key);
   return true;
 }
 
@@ -193,6 +201,30 @@ Result<> Caches::choose(Cache& cache, const Partition& partition, size_t victims
   return {};
 }
 
+Result<> Caches::add_largest(Cache& cache, const Partition& partition, Offer& offer) {
+  const Candidates::Order& order = cache.largest.order();
+  RecordWalk walk = walk_for_caches(partition);
+  const auto is_counting = [&] { return !order.empty() && order.begin()->second.rank == 0; };
+  while (is_counting()) {
+    const auto& [place, key] = *order.begin();
+    ASSIGN_OR_RETURN(const auto pages, trees_.bytes_of(walk, place.second, key.tree.value_or(0)));
+    if (!pages) break;
+    cache.largest.rerank(order.begin(), ~(key.bytes + *pages));
+  }
+  cache.rounds_counting = is_counting() ? cache.rounds_counting + 1 : 0;
+  if (is_counting() && cache.rounds_counting <= kCountingRoundsMax) {
+    offer.next_rank = 0;
+    offer.has_more = true;
+  }
+  const size_t victims_max = offer.victims.size() + kLargestOffered;
+  for (const auto& [place, key] : order) {
+    if (offer.victims.size() == victims_max) break;
+    if (key.rank != 0 && !partition.transactions.find(place.second))
+      offer.victims.push_back({std::string(place.second), key.fingerprint, UINT64_MAX, ~key.rank});
+  }
+  return {};
+}
+
 Result<std::vector<Offer>> Caches::offer(const Partition& partition, const CacheQuery& query) {
   constexpr uint64_t kUncountedTreeBytes = uint64_t{1} << 40;
   std::vector<Offer> offers(all_.size());
@@ -205,6 +237,7 @@ Result<std::vector<Offer>> Caches::offer(const Partition& partition, const Cache
     const size_t victims = std::min(query.prefixes[i].victims, kVictimsMax);
     RETURN_IF_ERROR(refill(all_[i], partition, victims));
     RETURN_IF_ERROR(choose(all_[i], partition, victims, offers[i]));
+    if (victims > 0) RETURN_IF_ERROR(add_largest(all_[i], partition, offers[i]));
   }
   return offers;
 }

@@ -4,7 +4,8 @@
 //   CCH1 a cache takes a key only if its own policy and those of all narrower quotas on the key allow it;
 //   CCH2 a cache of all of database 0 takes only keys that a flush of that database would delete;
 //   CCH3 a key's last use is its version or its last read, whichever is later. A read costs no
-//        reordering: the rank is corrected when the key would be offered.
+//        reordering: the rank is corrected when the key would be offered;
+//   CCH4 an offer ends with the largest keys, at the rank UINT64_MAX: one may exceed the quota alone.
 #pragma once
 
 #include <deque>
@@ -56,6 +57,8 @@ class Caches {
     EvictionPolicy policy = EvictionPolicy::kNone;
     std::vector<const Cache*> nested;  // with itself
     Candidates candidates;
+    Candidates largest;  // ranked by the complement of their bytes; 0: the pages are uncounted
+    size_t rounds_counting = 0;
 
     bool covers(std::string_view position) const;
     bool may_take(std::string_view position, const Head& head) const;
@@ -68,6 +71,7 @@ class Caches {
   bool update(Cache& cache, std::string_view position, const Head& head);
   Result<> refill(Cache& cache, const Partition& partition, size_t victims);
   Result<> choose(Cache& cache, const Partition& partition, size_t victims, Offer& offer);
+  Result<> add_largest(Cache& cache, const Partition& partition, Offer& offer);
 
   std::deque<Cache> all_;
   std::vector<Cache*> evicting_;
