@@ -4,8 +4,10 @@
 REDIS_SERVER names another server program. With RECORD=NAME, its sample replaces fuzz/corpus/rdb/NAME.rdb.
 """
 
+import bz2
 import contextlib
 import gzip
+import lzma
 import os
 import pathlib
 import re
@@ -163,6 +165,20 @@ class Rdb(unittest.TestCase):
         self.load(lines.encode())
         self.expect_same_data()
         self.load(file)  # so that FLUSHALL deletes the strings
+
+    def test_cut_headers_and_other_compressions_are_refused(self) -> None:
+        file = self.save()
+        for name, start in ("a.rdb", b""), ("a.rdb", b"REDIS"), ("a.rdb.gz", b""), ("a.rdb.gz", gzip.compress(b"RED")):
+            file.with_name(name).write_bytes(start)
+            self.assertIn("cut off", self.load(file.with_name(name), status=2))
+        for packed in bz2.compress(b"x"), lzma.compress(b"x"), b"\x04\x22\x4d\x18", b"7z\xbc\xaf\x27\x1c":
+            self.assertIn("unpack it first", self.load(packed, status=2))
+
+    def test_get_warns_of_a_header(self) -> None:
+        for size in 1, 2 * MIB:
+            self.node("SET", "text", b"v" * size)
+            done = subprocess.run([PROGRAM, "get", "text", "--endpoints", self.cluster.endpoints()], capture_output=True, check=True)
+            self.assertEqual(b"only the header" in done.stderr, size > MIB)
 
     def test_dumps_go_both_ways(self) -> None:
         for number in range(250):

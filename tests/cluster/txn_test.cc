@@ -58,6 +58,12 @@ TEST_F(SharedTxn, RunsOneBranchAndReportsIt) {
   EXPECT_EQ(get("job"), "");
 }
 
+TEST_F(SharedTxn, WarnsOfElseWithoutACondition) {
+  expect("\n\nput aa 1\n", "SUCCESS\n");
+  EXPECT_NE(txn("\n\nput aa 1\n").err.find("never run"), std::string::npos);
+  EXPECT_EQ(txn("\nput aa 1\n").err, "");
+}
+
 TEST_F(SharedTxn, ReadsAFileOfAnyEditor) {
   const std::string path = cluster_->place() + "/transaction.txt";
   std::ofstream(path, std::ios::binary)

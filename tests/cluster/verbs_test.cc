@@ -283,6 +283,7 @@ TEST(VerbsAlone, ABenchOfNobodySaysSoAndNothingElse) {
     const Ran ran = run_kahuna(words);
     EXPECT_EQ(ran.status, 3);
     EXPECT_EQ(ran.out, "");
+    EXPECT_NE(ran.err.find("the native one"), std::string::npos) << ran.err;
     EXPECT_NE(ran.err.find("is the cluster up?"), std::string::npos) << ran.err;
     words.emplace_back("--json");
     const Result<cli::Json> json = cli::parse_json(run_kahuna(words).out);

@@ -231,6 +231,7 @@ class Rights(Secured):
         self.assertGreater(len(commands), 45)
         for right, line in commands:
             self.check(right, line, lambda user, sent: str(clients[user].record(*sent)).startswith("-NOPERM"), line.split())
+        self.assertIn("MATCH PREFIX*", clients["reader"].record("SCAN", "0"))
         writer = clients["writer"]
         writer.socket.sendall(b"SET app/1 1\r\nSET no 1\r\nSET app/2 1\r\nMULTI\r\nSET no 1\r\nEXEC\r\n")
         self.assertEqual([recorded(writer.frame()).split()[0] for _ in range(6)], ["+OK", "-NOPERM", "+OK", "+OK", "-NOPERM", "-EXECABORT"])

@@ -29,9 +29,10 @@ Error with_advice(Error error, const ConnectOptions& connect) {
   for (const Address& endpoint : connect.endpoints) {
     list += (list.empty() ? "" : ",") + to_string(endpoint);
   }
-  error.text += "\n  endpoints: " + list +
-                "\n  is the cluster up? start one with 'kahuna local', or name its nodes with "
-                "--endpoints or KAHUNA_ENDPOINTS";
+  error.text +=
+      "\n  endpoints: " + list +
+      "\n  is the cluster up? start one with 'kahuna local', or name its nodes with "
+      "--endpoints or KAHUNA_ENDPOINTS\n  is each port the native one, not that of Redis or HTTP?";
   return error;
 }
 

@@ -171,8 +171,14 @@ class Import final : public Verb {
           {"KAHUNAB", "a backup; 'kahuna restore' reads it"},
           {"\x1f\x8b", kPacked},
           {"\x28\xb5\x2f\xfd", kPacked},
+          {"\xfd\x37zXZ", kPacked},
+          {"\x04\x22\x4d\x18", kPacked},
+          {"7z\xbc\xaf", kPacked},
           {"PK\x03\x04", kPacked}})
       if (bytes.starts_with(magic)) return fail(ErrorCode::kInvalid, "it is " + std::string(what));
+    // Text may begin like bzip2, so the magic of its first block counts too.
+    if (bytes.starts_with("BZh") && bytes.size() > 4 && bytes.substr(4).starts_with("1AY&SY"))
+      return fail(ErrorCode::kInvalid, "it is " + std::string(kPacked));
     return {};
   }
 

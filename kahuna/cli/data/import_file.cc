@@ -43,6 +43,14 @@ Result<std::string_view> unpack_piece(gzFile file, std::string& buffer) {
               code == Z_BUF_ERROR ? "it ends too early" : "gzip cannot unpack it");
 }
 
+// So few bytes do not show the format, and would pass as text without entries.
+Result<> refuse_cut_header(const std::string& path, std::string_view start) {
+  if (start.size() < rdb::kHeaderBytes && (path.ends_with(".rdb") || path.ends_with(".rdb.gz")))
+    return fail(ErrorCode::kDamaged,
+                path + " is cut off: it ends within the header of an RDB file");
+  return {};
+}
+
 }  // namespace
 
 ScratchFile::~ScratchFile() {
@@ -81,10 +89,12 @@ Result<> ImportFile::open(const std::string& path) {
   ASSIGN_OR_RETURN(descriptor_, console::open_input(path));
   start_ = lseek(descriptor_, 0, SEEK_CUR);
   RETURN_IF_ERROR(console::read_up_to(descriptor_, name_, rdb::kHeaderBytes, head_));
+  RETURN_IF_ERROR(refuse_cut_header(path, head_));
   if (!rdb::version_of(head_) && !head_.starts_with("\x1f\x8b")) return {};
   if (start_ < 0) RETURN_IF_ERROR(copy_to_scratch());
   const rdb::Source pieces = source();
   const Result<std::string_view> first = pieces();
+  if (first) RETURN_IF_ERROR(refuse_cut_header(path, *first));
   is_rdb_ = !first || rdb::version_of(*first);  // the reader reports an error
   return {};
 }

@@ -12,6 +12,7 @@
 #include "kahuna/client/many.h"
 #include "kahuna/console/files.h"
 #include "kahuna/console/output.h"
+#include "kahuna/partition/format/hidden_keys.h"
 
 namespace kahuna::cli {
 namespace {
@@ -184,6 +185,13 @@ class PutVerb final : public Verb {
   client::PutOptions how_;
 };
 
+void warn_of_header(std::string_view value) {
+  if (value.starts_with(partition::kTreeBegin))
+    console::print_error(
+        "kahuna: a value is only the header of a large string or collection of Redis; read it with "
+        "a Redis client or 'kahuna export'\n");
+}
+
 class GetVerb final : public Verb {
  public:
   void declare(Syntax& syntax) override {
@@ -223,6 +231,7 @@ class GetVerb final : public Verb {
     }
     const client::Found& found = **reply;
     const client::Value& value = found.value;
+    warn_of_header(value.value);
     if (connect.json) {
       Object out;
       out.truth("found", true).text_or_bytes("value", value.value);
@@ -246,6 +255,7 @@ class GetVerb final : public Verb {
         [&](auto& client, auto done) { client::get_many(client, keys, std::move(done)); },
         [](const std::optional<client::Value>& value) {
           if (!value) return Shown{std::nullopt, Object().truth("found", false), false};
+          warn_of_header(value->value);
           return Shown{value->value, Object()
                                          .truth("found", true)
                                          .text_or_bytes("value", value->value)

@@ -37,6 +37,10 @@ class Txn final : public Verb {
           connect);
     }
     const auto plan = std::make_shared<const client::Plan>(*std::move(parsed));
+    if (plan->conditions.empty() && !plan->otherwise.empty())
+      console::print_error(
+          "kahuna: the steps for else never run, as there is no condition; they begin after the "
+          "second empty line\n");
     const auto client = make_client(world, connect);
     const auto reply = ask<client::PlanReply>(world, *client, [&](auto& its, auto done) {
       client::carry_out_shared(world.host(), its, plan, connect.timeout, std::move(done));

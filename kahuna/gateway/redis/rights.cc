@@ -44,6 +44,8 @@ Result<> check_permission(node::Caller& caller, const Command& command, Args arg
   each_right(command, args, [&](access::Right right, std::string_view name, bool is_prefix) {
     if (permission) permission = is_prefix ? caller.may_all(right, name) : caller.may(right, name);
   });
+  if (!permission && permission.error().code == ErrorCode::kDenied && command.name == "scan")
+    permission.error().text += "; with rights on a prefix, use MATCH PREFIX*";
   return permission;
 }
 
