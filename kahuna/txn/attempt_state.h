@@ -195,7 +195,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   }
   // A write there depends on the first read of the key, perhaps in a range.
   Read read_of(std::string its_position) const {
-    const Range key{std::move(its_position), {}};
+    const Range key{std::move(its_position), std::string()};
     const std::string& position = key.first;
     const auto read = reads.find(key);
     if (read != reads.end()) return read->second;
