@@ -295,7 +295,9 @@ void Attempt::commit(CommitAs how, Callback<void(Result<std::optional<Committed>
   for (const auto& [range, read] : state.reads)
     if (!range.second.empty() && read.at != state.at)
       state.earlier_ranges.emplace_back(range, read);
-  if (size.is_large() || how.in_pieces || FAULT_POINT(small_commit_goes_in_pieces))
+  // Lost pieces abort a commit, but only a conflict may end a small one that writes nothing.
+  const bool may_abort = !state.writes.empty() || state.options.restarts;
+  if (size.is_large() || how.in_pieces || (may_abort && FAULT_POINT(small_commit_goes_in_pieces)))
     return send_pieces(state.sender, std::move(request), state.pieces(std::move(how), size),
                        std::move(on_reply));
   request.body = state.body(how, nullptr);
