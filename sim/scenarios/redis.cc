@@ -638,8 +638,9 @@ constexpr Scenario kRedisScenarios[] = {
     {"redis-endless-script", "R-9", "an endless Lua script ends without its writes", kQuietRedis,
      "", endless_script},
     {"redis-distant-script", "R-9-distant", "a script gets the time for a thousand round trips",
-     "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,slow-disk-after-ms=0", "",
-     script_with_distant_keys},
+     "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,slow-disk-after-ms=0,value-bytes-max="
+     "200000",
+     "", script_with_distant_keys},
     {"redis-heavy-script", "R-9-heavy", "heavy scripts and transactions share their loop",
      "protocol=redis,rate=20,sessions-spare=0,disk.kind=fast,value-bytes-max=20000", "",
      heavy_commands},
