@@ -46,11 +46,25 @@ Result<> KeyWriter::add(Suspend s, StoredKey key, PageStore& pages) {
 
 Result<> KeyWriter::flush(Suspend s) {
   const Time now = fresh_time(s);
-  Writes writes;
-  for (auto& [key, pages] : gathered_)
+  Writes writes, with_pages;
+  for (auto& [key, pages] : gathered_) {
     writes.push_back(write_of(std::move(key), std::move(pages), now));
-  ASSIGN_OR_RETURN(const uint64_t count, send(s, std::move(writes)));
+    if (options_.if_absent && !writes.back().companions.empty())
+      with_pages.push_back(writes.back());
+  }
+  ASSIGN_OR_RETURN(uint64_t count, send(s, std::move(writes)));
   if (count < gathered_.size() && !options_.if_absent) return commit_refused();
+  // A key with pages takes a commit, and an aborted commit looks like a key that has a value.
+  for (client::BatchedWrite& write : with_pages) {
+    if (count == gathered_.size()) break;
+    ASSIGN_OR_RETURN(const bool has_value, keeps_its_value(s, write.key));
+    const auto passed_ms = static_cast<uint64_t>((fresh_time(s) - now).millis());
+    if (has_value || (write.ttl_ms > 0 && write.ttl_ms <= passed_ms)) continue;
+    if (write.ttl_ms > 0) write.ttl_ms -= passed_ms;
+    ASSIGN_OR_RETURN(const uint64_t again, send(s, {std::move(write)}));
+    if (again == 0) return commit_refused();
+    ++count;
+  }
   done_ += gathered_.size();
   written_ += count;
   gathered_.clear();
