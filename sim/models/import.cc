@@ -121,6 +121,7 @@ class ImportModel final : importer::Scratch, collections::Storage {
     const std::optional<client::Found> found = get(name);
     const std::string dump =
         found ? rdb::dump_of(*this, name, found->value.value).value_or("damaged") : "";
+    if (test_.state().flush_has_begun && !follows_the_flush_) return;
     const bool arrives = !key.dump.empty() && (!if_absent_ || key.before.empty());
     const bool has_arrived = arrives && dump == key.dump;
     test_.expect(has_arrived || dump == key.before, "an imported key is whole or unchanged", name);
@@ -170,6 +171,7 @@ class ImportModel final : importer::Scratch, collections::Storage {
 
   ModelTest& test_;
   RandomStream& random_ = test_.random();
+  const bool follows_the_flush_ = test_.state().flush_has_ended;
   const bool if_absent_ = random_.chance(1, 3);
   const Trouble trouble_{static_cast<uint8_t>(random_.below(3))};
   std::string file_ = "REDIS0012", first_page_, page_;

@@ -151,6 +151,8 @@ struct WorkloadState {
   World* world = nullptr;  // for checks that need the true state of a connection or a link
 
   Time now() const { return true_time(true_time_context); }
+  // Of the run's only FLUSHDB of database 0, which deletes the collections of all workloads.
+  bool flush_has_begun = false, flush_has_ended = false;
 };
 
 class ClientDriver {

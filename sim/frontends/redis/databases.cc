@@ -222,7 +222,9 @@ bool awaits_first_flush(const Caller& caller) {
 void run_first_flush(Suspend s, Caller& caller, uint64_t arrival, RandomStream& random) {
   if (!caller.transcript().taken_databases.insert(0).second) return;
   DatabaseRound round(s, caller, arrival, random, 0);
+  caller.issuer.state().flush_has_begun = true;
   round.flush_beside_native_keys();
+  caller.issuer.state().flush_has_ended = !round.has_unknown_write;
   caller.transcript().flushes_first = round.has_unknown_write;
 }
 
