@@ -239,6 +239,7 @@ class Rights(Secured):
 
     def test_streams_whose_keys_follow_options(self) -> None:
         clients = {user: self.redis(user) for user in ("root", "keeper", "writer", "reader", "stranger")}
+        self.addCleanup(clients["root"], "DEL", "app/x")  # other tests list the prefix as text
         commands = {"write": ["XGROUP CREATE app/x else/g 0 MKSTREAM", "XREADGROUP GROUP else/g c BLOCK 1 STREAMS app/x >"],
                     "read": ["XREAD STREAMS app/x 0", "XREAD BLOCK 1 STREAMS app/x $", "XINFO STREAM app/x FULL"],
                     "all": ["XREAD STREAMS app/x other 0 0", "XREADGROUP GROUP STREAMS app/x STREAMS other >"]}
