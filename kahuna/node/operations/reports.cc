@@ -1,6 +1,8 @@
 #include "kahuna/node/operations/reports.h"
 
+#include <algorithm>
 #include <array>
+#include <tuple>
 
 #include "kahuna/keyspace/prefixes.h"
 #include "kahuna/node/api/reports.h"
@@ -19,6 +21,18 @@ using partition::UsageRow;
 
 constexpr size_t kReportsAtOnce = 8;
 constexpr Duration kActivityTimeout = Duration::seconds(1), kCountingRetry = Duration::millis(20);
+constexpr Duration kSettingTimeout = Duration::seconds(3);
+
+// Whether the leader of meta holds other limits or policies than `known`.
+bool is_outdated(Suspend s, Router& router, const Quotas& known, Time deadline) {
+  const Response stored = router.call(
+      s, {.command = {.kind = kSettingRequest, .key = std::string(kQuotasSetting)}}, deadline);
+  const auto limit = [](const Quota& quota) {
+    return std::tie(quota.is_of_keyspace, quota.name, quota.bytes_max, quota.policy);
+  };
+  return stored.ok() && !std::ranges::equal(decode_quotas(stored.body).value_or(known).all,
+                                            known.all, {}, limit, limit);
+}
 
 // "name", and where it lies: "database", "keyspace", or "kind" for a lock or a sequence.
 text::Object named(std::string_view name) {
@@ -220,9 +234,11 @@ Result<std::string> Reports::top(Suspend s, const text::Reader& parameters, bool
 Result<std::string> Reports::quotas(Suspend s, const UsageWalk& walk) {
   std::shared_ptr<const Quotas> quotas;
   Result<std::vector<UsageRow>> sizes;
+  const Time current_by = clock_.now() + kSettingTimeout;
   for (;; s.sleep_until(clock_.now() + kCountingRetry)) {
     // The monitor must not count other prefixes meanwhile.
     quotas = service_.view().quotas().get();
+    if (clock_.now() < current_by && is_outdated(s, router_, *quotas, current_by)) continue;
     sizes = walk.try_prefixes(
         s, EvictionPlanner::counting_query(*quotas, service_.view().map()->size()));
     if (sizes) break;
