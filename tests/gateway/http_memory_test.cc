@@ -85,6 +85,26 @@ TEST_F(HttpMemory, UploadsThatAreOpenedFirstAndFilledLaterStayWithinIt) {
   EXPECT_EQ(budget->used(), 0u);
 }
 
+TEST(HttpSignIn, UploadsOnManyStreamsWaitForTheCheckOfCredentials) {
+  const auto budget = make_counted<MemoryBudget>(size_t{128} << 20);
+  auto account = make_counted<MemoryAccount>(budget, MemoryAccount::Kind::kBeforeSignIn);
+  account->pending_sign_ins = 1;
+  World world{{.open_account = [&account] { return account; }}};
+  Http2Client client(world);
+  std::vector<int32_t> ids(80);
+  for (int32_t& id : ids) id = client.ask("POST", "/hello", std::string(90'000, 'x'), {}, false);
+  client.settle();
+  EXPECT_EQ(budget->refusals(), 0u);
+  account->pending_sign_ins = 0;
+  account->sign_in();
+  world.host.advance(Duration::seconds(1));
+  client.settle();
+  EXPECT_GT(budget->used(), ids.size() * 90'000);
+  for (const int32_t id : ids) client.extend(id, "x", true);
+  client.settle();
+  for (const int32_t id : ids) EXPECT_EQ(client.replies[id][":status"], "200");
+}
+
 TEST_F(HttpMemory, AnAnswerThatFlowControlHoldsBackHasADeadline) {
   Http2Client client(world, 1'000, false);
   const int32_t id = client.ask("POST", "/hello", std::string(50'000, 'x'));

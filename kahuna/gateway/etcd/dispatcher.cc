@@ -30,10 +30,10 @@ class Dispatcher final : public grpc::Handler, public std::enable_shared_from_th
     if (!context_.self || awaits_users || awaits_accounts ||
         ((has_users || call_->accounts()) && context_.directory.secret().empty())) {
       if (context_.now() >= deadline_) return call_->fail(kNoLeader);
-      return context_.later(kRetryPause, while_open(&Dispatcher::identify));
+      return context_.later(kRetryPause, signing_in(&Dispatcher::identify));
     }
     if (method.run == authenticate) return admit();
-    if (call_->accounts() && find_account(*call_, while_open(&Dispatcher::admit))) return;
+    if (call_->accounts() && find_account(*call_, signing_in(&Dispatcher::admit))) return;
     if (!has_users) return admit();
     call_->caller = caller_of(*call_);
     call_->caller->sign_in(call_->charge()->account(), while_open(&Dispatcher::admit));
@@ -73,6 +73,18 @@ class Dispatcher final : public grpc::Handler, public std::enable_shared_from_th
   Callback<void()> while_open(void (Dispatcher::*step)()) {
     return [weak = weak_from_this(), step] {
       if (const auto self = weak.lock(); self && self->call_->is_open()) (*self.*step)();
+    };
+  }
+
+  // The connection has a pending sign-in while the callback exists, so its uploads wait.
+  Callback<void()> signing_in(void (Dispatcher::*step)()) {
+    const CountedPtr<MemoryAccount>& account = call_->charge()->account();
+    if (!account || account->is_signed_in()) return while_open(step);
+    ++account->pending_sign_ins;
+    std::shared_ptr<void> pending(nullptr, [account](void*) { --account->pending_sign_ins; });
+    return [pending = std::move(pending), next = while_open(step)]() mutable {
+      pending.reset();
+      next();
     };
   }
 

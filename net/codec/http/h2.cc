@@ -17,10 +17,12 @@ namespace {
 // A client may send so much ahead: a message with one of the largest values fits.
 constexpr uint32_t kStreamWindow = uint32_t{1} << 20;
 constexpr int32_t kConnectionWindow = int32_t{8} << 20;
+// This fits the share of the memory budget that a connection has before its sign-in.
+constexpr int32_t kWindowBeforeSignIn = int32_t{1} << 20;
 // While large requests of so many bytes run, the connection's window does not open. So a client
 // that sends faster than the cluster writes is slowed, and not refused for lack of memory.
 constexpr size_t kRunningBytesMax = size_t{4} << 20, kLargeRequestBytes = size_t{16} << 10;
-constexpr Duration kUnreadInterval = Duration::seconds(1);
+constexpr Duration kUnreadInterval = Duration::seconds(1), kSignInInterval = Duration::millis(20);
 // Payloads of our PINGs. The ack of the first shows that the client has seen the GOAWAY. After
 // kGoAwayTimeout the server assumes so.
 constexpr std::string_view kGoAwayPing = "goodbye.", kKeepAlivePing = "you-on-?";
@@ -72,8 +74,7 @@ H2Protocol::H2Protocol(Transport& transport, const ServerContext& context, bool 
       {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, kHeadBytesMax},
   };
   CHECK_EQ(nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, settings, std::size(settings)), 0);
-  CHECK_EQ(nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, 0, kConnectionWindow),
-           0);
+  open_window();
   if (!is_refused) return;
   constexpr std::string_view kWhy = "this node has reached its connection limit";
   nghttp2_submit_goaway(session_, NGHTTP2_FLAG_NONE, 0, NGHTTP2_ENHANCE_YOUR_CALM, octets(kWhy),
@@ -105,6 +106,7 @@ void H2Protocol::flush() {
     if (it != streams_.end()) submit(*it->second);
   }
   touched_.clear();
+  open_window();
   while (transport_.unsent_bytes() < Transport::kFullBytes) {
     const uint8_t* frame = nullptr;
     const ssize_t size = nghttp2_session_mem_send(session_, &frame);
@@ -177,7 +179,7 @@ void H2Protocol::on_body(H2Stream& stream, ByteView bytes) {
   if (stream.is_left_over() && stream.dropped_bytes > kDroppedBytesMax)
     nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, stream.id, NGHTTP2_NO_ERROR);
   // Other streams continue while this one is paused.
-  if (running_bytes_ > kRunningBytesMax)
+  if (running_bytes_ > kRunningBytesMax || !is_signed_in())
     withheld_bytes_ += bytes.size();
   else
     nghttp2_session_consume_connection(session_, bytes.size());
@@ -198,7 +200,16 @@ void H2Protocol::on_request_end(H2Stream& stream) {
 
 void H2Protocol::end_running(H2Stream& stream) {
   running_bytes_ -= std::exchange(stream.running_bytes, 0);
-  if (withheld_bytes_ > 0 && running_bytes_ <= kRunningBytesMax)
+  if (withheld_bytes_ > 0) transport_.request_flush();
+}
+
+void H2Protocol::open_window() {
+  if (withheld_bytes_ > 0) window_checked_ = transport_.now();
+  const int32_t window = is_signed_in() ? kConnectionWindow : kWindowBeforeSignIn;
+  if (std::exchange(window_, window) != window)
+    CHECK_EQ(nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, 0, window), 0);
+  if (withheld_bytes_ > 0 && running_bytes_ <= kRunningBytesMax &&
+      (is_signed_in() || memory_.account()->pending_sign_ins == 0))
     nghttp2_session_consume_connection(session_, std::exchange(withheld_bytes_, 0));
 }
 
@@ -299,7 +310,10 @@ Time H2Protocol::deadline() const {
   const Limits& limits = context_.limits;
   if (ended_) return Time::max();
   Time at = closing_ == Closing::kAnnounced ? closing_at_ : Time::max();
-  if (streams_.empty()) return closing_ == Closing::kNo ? last_input_ + limits.idle_max : at;
+  if (withheld_bytes_ > 0 && window_ == kWindowBeforeSignIn)
+    at = std::min(at, window_checked_ + kSignInInterval);
+  if (streams_.empty())
+    return closing_ == Closing::kNo ? std::min(at, last_input_ + limits.idle_max) : at;
   at = std::min(
       at, pinged_ == Time() ? last_input_ + limits.ping_interval : pinged_ + limits.ping_timeout);
   if (memory_.bytes() > streams_.size() * kStreamBytes)
@@ -308,7 +322,7 @@ Time H2Protocol::deadline() const {
 }
 
 void H2Protocol::on_time() {
-  const Time now = transport_.now();
+  const Time now = window_checked_ = transport_.now();
   const Limits& limits = context_.limits;
   if (closing_ == Closing::kAnnounced && closing_at_ <= now) send_final_goaway();
   if (streams_.empty()) {

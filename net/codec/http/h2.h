@@ -51,6 +51,9 @@ class H2Protocol final : public Protocol {
   void on_request_end(H2Stream& stream);
   // The request has its response, or is gone.
   void end_running(H2Stream& stream);
+  // Sizes the connection's window, and returns the withheld bytes once the node can take more.
+  void open_window();
+  bool is_signed_in() const { return !memory_.account() || memory_.account()->is_signed_in(); }
   void on_stream_end(int32_t id);
   void on_pong(std::string_view payload);
 
@@ -79,13 +82,14 @@ class H2Protocol final : public Protocol {
   std::vector<int32_t> taken_;  // open responses that have nothing left to send
   MemoryCharge memory_;         // for the streams, and for responses that nghttp2 has not taken
   size_t running_bytes_ = 0;    // of large requests that are whole and have no response yet
-  size_t withheld_bytes_ = 0;   // of the connection's window, until these requests have responses
+  size_t withheld_bytes_ = 0;   // of the connection's window, until their responses or a sign-in
+  int32_t window_ = 0;
 
   enum class Closing : uint8_t { kNo, kAnnounced, kFinal } closing_ = Closing::kNo;
   Time closing_at_;           // kAnnounced: when it becomes final
   Time last_input_, pinged_;  // pinged_: when a PING was sent; 0: none is pending
   Time requests_checked_;     // for slow requests
-  Time responses_checked_;
+  Time responses_checked_, window_checked_;
   size_t resets_left_;
   Time resets_counted_;
   bool ended_ = false, input_ended_ = false;
