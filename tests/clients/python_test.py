@@ -2,6 +2,7 @@
 import asyncio
 import contextlib
 import ctypes
+import gc
 import json
 import os
 import pathlib
@@ -10,10 +11,12 @@ import signal
 import socket
 import ssl
 import subprocess
+import sys
 import tempfile
 import threading
 import time
 import unittest
+import warnings
 from concurrent.futures import ThreadPoolExecutor
 from itertools import islice
 from unittest import mock
@@ -686,8 +689,124 @@ class ClientTest(unittest.TestCase):
             self.assertRaises(kahuna.Unavailable, add, "shop/n", token=token, timeout=0.2, **wrong)
 
 
+class CloseTest(unittest.TestCase):
+    def assert_free(self, prefix: str) -> None:
+        self.assertEqual(list(db.locks(prefix)), [])
+
+    def test_releases_its_own_holds_and_ends_their_threads(self) -> None:
+        def on_lost(_: Exception) -> None:
+            client.close()
+            holders.append(len(db.lock_info("close/a").holders))
+
+        holders, threads = [], set(threading.enumerate())
+        with db.lease(600) as foreign, kahuna.Client() as client:
+            holds = [client.lease(600), client.lock("close/a", ttl=600, on_lost=on_lost),
+                     client.lock("close/b", ttl=600, shared=True), client.election("close/c").campaign(ttl=600)]
+            for each in holds:
+                each.acquire()
+            client.put("close/own", "", lease=holds[0])
+            client.put("close/foreign", "", lease=foreign.id)
+            client.put_many({f"close-pages/{number}": "" for number in range(1500)})
+            listing = client.scan("close-pages")
+            next(listing)
+            together(lambda _: (client.close(), self.assert_free("close/")), 4)
+            self.assertTrue(eventually(lambda: list(db.keys("close/")) == ["close/foreign"]))
+        self.assertEqual(holders, [1])
+        for each in holds:
+            self.assertEqual((each.held, each.lost.is_set()), (False, True))
+            self.assertRaisesRegex(kahuna.KahunaError, "closed", each.check)
+            each.release()
+        self.assertTrue(eventually(lambda: set(threading.enumerate()) <= threads))
+
+    def test_can_leave_holds_to_expire(self) -> None:
+        with kahuna.Client() as client:
+            client.lock("outlives", ttl=600).acquire()
+            client.close(release=False)
+        self.assertTrue(db.lock_info("outlives").holders)
+
+    def test_concurrent_calls_leave_no_lock(self) -> None:
+        def work(client: kahuna.Client, name: str) -> None:
+            while True:
+                with contextlib.suppress(kahuna.LockLost), client.lock(name, ttl=600):
+                    pass
+
+        for _ in range(20):
+            with ThreadPoolExecutor(6) as pool, kahuna.Client() as client:
+                workers = [pool.submit(work, client, f"racing/{number % 3}") for number in range(6)]
+                time.sleep(random.uniform(0, 0.05))
+            self.assertEqual([type(each.exception()) for each in workers], [kahuna.Closed] * 6)
+            self.assert_free("racing/")
+
+    def test_signal_handler_ends_the_wait_of_its_thread(self) -> None:
+        def close(*_: object) -> None:
+            client.close()
+            self.assertEqual(db.lock_info("queue").waiting, 0)
+
+        client = kahuna.Client()
+        self.addCleanup(signal.signal, signal.SIGUSR1, signal.signal(signal.SIGUSR1, close))
+        with db.lock("queue", ttl=600), ThreadPoolExecutor() as pool:
+            pool.submit(lambda: (eventually(lambda: db.lock_info("queue").waiting), os.kill(os.getpid(), signal.SIGUSR1)))
+            self.assertRaises(kahuna.Closed, client.lock("queue", ttl=600).acquire)
+        self.assert_free("queue")
+
+    def test_releases_the_locks_of_an_open_transaction(self) -> None:
+        async def record(dispatcher: Dispatcher, request: Request, *rest: object, **options: object) -> Response:
+            response = await real_call(dispatcher, request, *rest, **options)
+            if request.kind == Kind.CLAIM:
+                answered.append(Claims.decode(request.body).releases)
+            return response
+
+        def body(txn: kahuna.Transaction) -> None:
+            txn.get("open/k")
+            txn.put("open/k", "0")
+            if answered:
+                client.close()
+            else:
+                db.add("open/k")
+
+        client, real_call, answered = kahuna.Client(), Dispatcher.call, []
+        with mock.patch.object(Dispatcher, "call", record):
+            self.assertRaises(kahuna.Closed, client.transaction, body)
+        self.assertEqual(answered, [False, True])
+
+    def test_releases_at_the_end_of_a_program(self) -> None:
+        blocking = "db = kahuna.Client(); db.lock('exits', ttl=600).acquire()\n"
+        aio = "db = kahuna.aio.Client()\nasync def main(): await db.lock('exits', ttl=600).acquire()"
+        for program in (blocking + "atexit.register(db.close)", aio + "; db.close()\nasyncio.run(main())",
+                        aio + "; await db.close(); os._exit(0)\nasyncio.run(main())", aio + "\nasyncio.run(main()); db.close()"):
+            done = subprocess.run([sys.executable, "-c", "import asyncio, atexit, os, kahuna.aio\n" + program], check=False,
+                                  cwd=pathlib.Path(kahuna.__file__).parents[1], capture_output=True, text=True, timeout=60)
+            self.assertEqual((done.returncode, done.stderr, db.lock_info("exits").holders), (0, "", ()), program)
+
+    def test_dropped_clients_disconnect_unless_they_are_in_use(self) -> None:
+        async def main() -> None:
+            watch = await kahuna.aio.Client().watch("dropped")
+            async with kahuna.aio.Client().lock("dropped", ttl=600):
+                before = len(os.listdir("/proc/self/fd"))
+                for _ in range(50):
+                    await kahuna.aio.Client().get("dropped")
+                    kahuna.Client().get("dropped")
+                gc.collect()
+                self.assertTrue(await asyncio.to_thread(eventually, lambda: len(os.listdir("/proc/self/fd")) < before + 10))
+                db.put("dropped", "1")
+                self.assertEqual((await watch.poll(60)).text, "1")
+            self.assert_free("dropped")
+
+        with warnings.catch_warnings(action="ignore", category=ResourceWarning):
+            asyncio.run(main())
+
+
 class FailoverTest(unittest.TestCase):
     """These run last, and in this order."""
+
+    def test_0_close_gives_up_on_a_silent_cluster(self) -> None:
+        client = kahuna.Client(timeout=60)
+        for number in range(20):
+            client.lock(f"unreleased/{number}", ttl=600).acquire()
+        with frozen(*WORLD["pids"].values()):
+            began = time.monotonic()
+            client.close()
+            self.assertLess(time.monotonic() - began, 15)
 
     def test_1_holder_learns_of_a_silent_cluster(self):
         with self.assertRaises(kahuna.LockLost), db.lock("silent", ttl=0.5) as lock, frozen(*WORLD["pids"].values()):

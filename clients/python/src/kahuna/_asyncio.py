@@ -7,23 +7,35 @@ import asyncio
 import os
 import socket
 import ssl
+import sys
 import time
-from collections.abc import Coroutine
-from contextlib import suppress
+import weakref
+from collections.abc import Callable, Coroutine
+from contextlib import closing, suppress
 from random import Random, SystemRandom
 from typing import Any, TypeVar, cast
 
 from ._runtime import Signal, Socket, Waker, Work
 
 T = TypeVar("T")
-_TASKS: set["asyncio.Task[Any]"] = set()  # the event loop holds only weak references
+_TASKS: dict["asyncio.Task[Any]", None] = {}  # the event loop holds only weak references
 
 
 def _start(work: Coroutine[Any, Any, T], name: str | None = None) -> "asyncio.Task[T]":
     task = asyncio.create_task(work, name=name)
-    _TASKS.add(task)
-    task.add_done_callback(_TASKS.discard)
+    _TASKS[task] = None
+    task.add_done_callback(_TASKS.pop)
     return task
+
+
+def _run_on_new_loop(work: Coroutine[Any, Any, None]) -> None:
+    """Unlike asyncio.run(), it leaves the thread's current event loop in place."""
+    with closing(asyncio.new_event_loop()) as loop:
+        loop.run_until_complete(work)
+        while tasks := [each for each in _TASKS.copy() if each.get_loop() is loop]:
+            for each in tasks:
+                each.cancel()
+            loop.run_until_complete(asyncio.wait(tasks))
 
 
 class _Waker:
@@ -100,6 +112,29 @@ class _Socket(asyncio.Protocol):
             self._reader.set_result(None)
 
 
+class _OwnedSocket:
+    """Closes its socket when it is dropped. The event loop keeps the _Socket itself alive."""
+
+    def __init__(self, inner: _Socket) -> None:
+        self._inner = inner
+        weakref.finalize(self, _close_dropped, weakref.ref(inner), os.getpid())
+
+    def __getattr__(self, name: str) -> Any:
+        method = vars(self)[name] = getattr(self._inner, name)
+        return method
+
+
+def _close_dropped(dropped: "weakref.ref[_Socket]", pid: int) -> None:
+    """Any thread may collect garbage. A forked child shares the selector of its parent's loop."""
+    if (inner := dropped()) and not inner._is_lost and pid == os.getpid():
+        with suppress(RuntimeError):  # its event loop is closed
+            inner._loop.call_soon_threadsafe(inner.close)
+
+
+def _is_simulated(loop: asyncio.AbstractEventLoop) -> bool:
+    return type(loop).__module__.startswith(f"{__package__}.testing")
+
+
 def _close_late(connecting: "asyncio.Task[tuple[asyncio.Transport, _Socket]]") -> None:
     if not connecting.cancelled() and not connecting.exception():
         connecting.result()[1].close()
@@ -144,6 +179,28 @@ class EventLoop:
 
     spawn_short = spawn
 
+    def clean_up(self, work: Work, end: Callable[[], None]) -> None:
+        """Runs `work`, which must be bounded and repeatable, and then `end`.
+
+        It also works as the last statement under asyncio.run(), and outside of an event loop.
+        """
+
+        async def run() -> None:
+            try:
+                await work()
+            except asyncio.CancelledError:  # asyncio.run() cancels all tasks, and waits for them
+                await work()
+                raise
+            finally:
+                end()
+
+        if asyncio._get_running_loop():
+            _start(run(), "kahuna: closes")
+        elif sys.is_finalizing():
+            end()
+        else:
+            _run_on_new_loop(run())
+
     async def shield(self, work: Coroutine[Any, Any, T]) -> T:
         return await asyncio.shield(_start(work))
 
@@ -159,4 +216,8 @@ class EventLoop:
             connecting.cancel()
             connecting.add_done_callback(_close_late)
             raise
-        return connecting.result()[1]
+        inner = connecting.result()[1]
+        # A simulated run must not depend on the moment of a garbage collection.
+        if _is_simulated(loop):
+            return inner
+        return _OwnedSocket(inner)

@@ -235,7 +235,14 @@ class Client(_Wrapper[_client.Client]):
 
     transaction.__doc__ = _client.Client.transaction.__doc__
 
-    close = _plain(_client.Client.close)
+    def close(self, *, release: bool = True) -> None:
+        async def wait() -> None:
+            await self._core.close(release=release)
+
+        finish(wait())
+
+    close.__doc__ = _client.Client.close.__doc__
+
     now = _waiting(_client.Client.now)
     get = _waiting(_client.Client.get)
     put = _waiting(_client.Client.put)

@@ -74,17 +74,33 @@ class Claims:
 
     async def close(self) -> None:
         self.is_closed = True
-        await self.release()
+        try:
+            await self.release()
+            await self._end_reservation()
+        finally:
+            self._dispatcher.unregister(self)
+
+    def _on_close(self) -> None:
+        self.is_closed = True
+
+    async def _free(self, timeout: float) -> None:
+        """The transaction's thread may change `held` meanwhile, so it releases all wanted locks."""
+        if wanted := self.wanted.copy():
+            await self._send_release(self._request(wanted, releases=True))
+        await self._end_reservation()
+
+    async def _end_reservation(self) -> None:
         if self.is_reserved:  # a release without claims ends the reservation
             await self._send_release(self._request((), releases=True))
 
     async def _send_release(self, request: Request) -> None:
         with suppress(KahunaError):
-            await self._dispatcher.call(request, REQUEST_S_MIN, is_urgent=True)
+            await self._dispatcher.call(request, REQUEST_S_MIN, is_urgent=True, is_release=True)
 
     def _request(self, ranges: Iterable[Range], releases: bool) -> Request:
         claims = tuple(
-            _schema.Claim(*each, self.wanted[each], each in self.held) for each in sorted(ranges)
+            _schema.Claim(*each, self.wanted[each], releases or each in self.held)
+            for each in sorted(ranges)
         )
         body = _schema.Claims(self.age, claims, not self._dispatcher.ephemeral, releases)
         # The key only chooses the node that sends the claims to their partitions.

@@ -79,11 +79,16 @@ class Client:
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        self.close()
+        await self.close()
 
-    def close(self) -> None:
-        """Closes the connections and ends all watches. Locks and leases that are still held expire."""
-        self._dispatcher.close()
+    def close(self, *, release: bool = True) -> Awaitable[None]:
+        """Ends all calls and watches, releases this client's locks and leases, and disconnects.
+
+        The releases get 3 seconds at most. After that time, or with `release=False`, locks and
+        leases expire by their ttl. With asyncio a task sends them; await the result to wait for it.
+        """
+        check_flags(release=release)
+        return self._dispatcher.close(release)
 
     @property
     def endpoint(self) -> str:

@@ -24,6 +24,7 @@ from ._errors import (
 )
 from ._pool import Pool
 from ._protocol import EPHEMERAL, LATEST, LEVEL, PAYLOAD_BYTES_MAX, PROTOCOL, READS, Code, Kind
+from ._resources import Resource, Resources
 from ._routes import Routes
 from ._runtime import MAIN_THREAD, Runtime, Signal
 from ._schema import Hello, Request, Response
@@ -85,7 +86,7 @@ class Dispatcher:
         self.endpoint = runtime.random.choice(endpoints)
         self._routes = Routes(endpoints, ephemeral)
         self._endpoints, self._tls, self._credentials = endpoints, tls, credentials
-        self._closed = False
+        self._closed = self._is_disconnected = False  # between the two, only releases are sent
         self._cluster = self._watermark = self._version = self._sequence = 0
         self._members: list[str] = []  # that are no endpoints
         self._watched_member: str | None = None  # it has served the last request of a watch
@@ -93,19 +94,40 @@ class Dispatcher:
         self._enter_process()
 
     def _enter_process(self) -> None:
-        """A forked child must share neither sockets nor operation ids with its parent."""
+        """A forked child must share no sockets, operation ids or resources with its parent."""
         self._mutex = threading.Lock()
         self._pools: dict[object, Pool] = {}  # by scope
-        self._slots = Slots(self.runtime)
+        self._slots, self._resources = Slots(self.runtime), Resources(self.runtime)
         self._client = self.runtime.random.randrange(1, 2**64)
         self._pid = os.getpid()
 
-    def close(self) -> None:
+    @property
+    def is_closed(self) -> bool:
+        return self._closed
+
+    def register(self, resource: Resource) -> None:
+        """close() will release the resource. Raises Closed."""
         if self._pid != os.getpid():
             self._enter_process()
-        with self._mutex:
-            self._closed = True
-            pools, self._pools = self._pools, {}
+        self._resources.add(resource)
+        if self._closed:
+            self._resources.discard(resource)
+            raise Closed("the client was closed")
+
+    def unregister(self, resource: Resource) -> None:
+        if not self._closed:  # otherwise the close may have cut off its release
+            self._resources.discard(resource)
+
+    def close(self, release: bool = True) -> Resources:
+        if self._pid != os.getpid():
+            self._enter_process()
+        self._closed = True
+        self._resources.close(self.timeout if release else 0, self._disconnect)
+        return self._resources
+
+    def _disconnect(self) -> None:
+        self._is_disconnected = True
+        pools, self._pools = self._pools, {}
         for pool in list(pools.values()):
             pool.close()
 
@@ -120,10 +142,11 @@ class Dispatcher:
         waits: float = 0,
         stop: Signal | None = None,
         is_urgent: bool = False,
+        is_release: bool = False,
     ) -> Response:
         """Consumes `request`. The node may hold it for `waits` seconds, on top of `timeout`.
 
-        An urgent request does not queue behind others.
+        An urgent request does not queue behind others. A release goes on while the client closes.
         """
         size = sum(map(len, (request.key, request.value, request.compare_value, request.body)))
         if size > REQUEST_BYTES_MAX:
@@ -132,7 +155,8 @@ class Dispatcher:
             self._enter_process()
 
         def stopped() -> bool:
-            return self._closed or bool(stop and stop.is_set())
+            has_ended = self._is_disconnected if is_release else self._closed
+            return has_ended or bool(stop and stop.is_set())
 
         timeout = self.timeout if timeout is None else timeout
         slots, was_served = None if is_urgent else self._slots, False
@@ -245,7 +269,7 @@ class Dispatcher:
                 pool.on_refusal(connection)
             return response
         finally:
-            if self._pools.setdefault(scope, pool) is not pool or self._closed:
+            if self._pools.setdefault(scope, pool) is not pool or self._is_disconnected:
                 pool.close()
 
     async def _exchange(self, connection: Connection, request: Request, wait: Wait) -> Response:
@@ -254,8 +278,11 @@ class Dispatcher:
             request.id = self._sequence
             request.watermark, request.heard = self._watermark, self._version
         if request.kind not in READS and not request.client:
-            request.client, request.sequence = self._client, request.id
-            request.birth = request.watermark
+            request.sequence, request.birth = request.id, request.watermark
+            request.client = self._client
+        # This check follows the id, so a close knows the id of each request that is sent.
+        if wait.stopped():
+            raise Closed("the client or watch was closed")
         # An eighth of the time is kept for the answer's way back.
         request.timeout_us = max(1, int((wait.deadline - self.runtime.now()) * 875_000))
         sent = request

@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from ._dispatcher import Dispatcher
-from ._errors import InvalidRequest, KahunaError, Unavailable, UnknownOutcome
+from ._errors import Closed, InvalidRequest, KahunaError, Unavailable, UnknownOutcome
 
 if TYPE_CHECKING:
     import asyncio
@@ -49,6 +49,7 @@ class Hold(Generic[E]):
         self._is_used = False
         self._mutex = threading.Lock()
         self._loss: E | None = None
+        self._unreported: list[E] = []  # the loss by a close, until on_lost has got it
 
     async def __aenter__(self: H) -> H:
         await self.acquire()
@@ -81,25 +82,64 @@ class Hold(Generic[E]):
                     f"{self._title} serves for one hold; get another from the client"
                 )
             self._is_used = True
-        await self._begin()
+        self._dispatcher.register(self)
+        try:
+            await self._begin()
+        except BaseException as error:
+            if not self._dispatcher.is_closed:
+                await self._give_up()
+                raise
+            if not isinstance(error, KahunaError):
+                raise
         self._holder_pid = os.getpid()
+        if self._dispatcher.is_closed:
+            self._holder_pid = None
+            raise Closed(f"the client was closed while it acquired {self._title}")
         self._runtime.spawn(self._keep, f"kahuna: {self._title}")
 
     async def release(self) -> None:
         """Ends the hold. Raises LockLost or LeaseLost if it had ended before.
 
         If the cluster cannot be reached, the hold expires after its ttl, and nothing is raised.
+        It does nothing if the client's close() has released the hold.
         """
         if self._holder_pid != os.getpid():
             return
         with self._mutex:
             if self._released.is_set():
                 return
-            was_held = self.held
+            was_held = not self._loss and self._runtime.now() < self._safe_until
             self._released.set()
         await self._runtime.shield(self._finish(was_held))
         if self._loss:
             raise self._loss
+
+    def _on_close(self) -> None:
+        if not self.held:  # release() or the renewing task reports an earlier loss
+            return
+        with suppress(RuntimeError):  # the event loop of a waiter is closed
+            self._released.set()
+        self._loss = self._LOSS(f"{self._title} was lost: the client was closed")
+        self._unreported.append(self._loss)
+        with suppress(RuntimeError):
+            self.lost.set()
+
+    async def _free(self, timeout: float) -> None:
+        """The holder is notified before another can get the lock."""
+        try:
+            if self._unreported and self._on_lost:
+                self._on_lost(self._unreported.pop())
+        finally:
+            await self._withdraw(timeout)
+
+    async def _withdraw(self, timeout: float) -> None:
+        """Ends a hold that the cluster may have granted."""
+        with suppress(KahunaError):
+            await self._end(timeout)
+
+    async def _give_up(self) -> None:
+        """_begin() has failed."""
+        self._dispatcher.unregister(self)
 
     async def _begin(self) -> None:
         """Sets `_safe_until`."""
@@ -117,7 +157,8 @@ class Hold(Generic[E]):
             timeout = min(self._ttl, self._dispatcher.timeout) if was_held else WITHDRAW_S
             # A request that arrives after the expiry says nothing about the time of the hold.
             if not await self._end(timeout) and self._runtime.now() < self._safe_until:
-                reason = self._TAKEN
+                reason = reason if self._dispatcher.is_closed else self._TAKEN
+        self._dispatcher.unregister(self)
         if reason:
             self._lose(reason)
 
@@ -130,6 +171,7 @@ class Hold(Generic[E]):
         while not await runtime.wait(self._released, (self._safe_until - runtime.now()) / 3):
             reason = await self._renew()
             if reason and not self._released.is_set():
+                self._dispatcher.unregister(self)
                 self._lose(reason)
                 return
 

@@ -51,7 +51,9 @@ class Lease(Hold[LeaseLost]):
 
     async def _call(self, kind: Kind, new_ttl_ms: int, timeout: float) -> bool:
         request = Request(kind=kind, key=self.id.encode(), body=_schema.Grant(new_ttl_ms).encode())
-        response = await self._dispatcher.call(request, timeout, is_urgent=True)
+        response = await self._dispatcher.call(
+            request, timeout, is_urgent=True, is_release=kind == Kind.LEASE_REVOKE
+        )
         return response.outcome == Outcome.DONE
 
 

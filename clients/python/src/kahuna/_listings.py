@@ -36,6 +36,7 @@ class _SnapshotHold:
 
     async def begin(self) -> None:
         pause = RETRY_S
+        self._dispatcher.register(self)
         try:
             pause = await self._hold(HOLD_MS)
         finally:
@@ -51,14 +52,23 @@ class _SnapshotHold:
             while not await self._runtime.wait(self.ended, pause):
                 pause = await self._hold(HOLD_MS)
             await self._hold(0)
+        self._dispatcher.unregister(self)
         self._released.set()
+
+    def _on_close(self) -> None:
+        with suppress(RuntimeError):  # the event loop of its task is closed
+            self.ended.set()
+
+    async def _free(self, timeout: float) -> None:
+        with suppress(Closed):
+            await self._hold(0)
 
     async def _hold(self, ttl_ms: int) -> float:
         """Returns the seconds until the next renewal. Raises Closed."""
         request = Request(kind=Kind.HOLD, key=self._name)
         request.body = _schema.Hold(self._at, ttl_ms).encode()
         try:
-            await self._dispatcher.call(request, RETRY_S, is_urgent=True)
+            await self._dispatcher.call(request, RETRY_S, is_urgent=True, is_release=not ttl_ms)
         except Closed:
             raise
         except KahunaError as error:

@@ -12,7 +12,6 @@ from ._holds import SAFE_SHARE, WITHDRAW_S, Hold
 from ._listings import Names
 from ._pages import Pages
 from ._protocol import Kind, Outcome
-from ._runtime import Signal
 from ._schema import Request
 from ._values import check_flags, seconds, to_bytes, to_text, ttl_ms
 
@@ -57,16 +56,22 @@ class Lock(Hold[LockLost]):
     async def _begin(self) -> None:
         self._acquire.owner = b"%032x" % self._runtime.random.getrandbits(128)
         deadline = self._runtime.now() + self._wait
-        try:
-            while not await self._take(max(0, min(deadline - self._runtime.now(), WAIT_S_MAX))):
-                if self._runtime.now() >= deadline:
-                    raise LockBusy(f"{self._title} was not free within {self._wait} s")
-        except BaseException:
-            if self.token >= 0 or (self._unanswered and self._unanswered.again):
-                withdrawn = self._runtime.signal()
-                self._runtime.spawn(lambda: self._withdraw(withdrawn), f"kahuna: {self._title}")
-                await self._runtime.wait(withdrawn, WITHDRAW_S)
-            raise
+        while not await self._take(max(0, min(deadline - self._runtime.now(), WAIT_S_MAX))):
+            if self._runtime.now() >= deadline:
+                raise LockBusy(f"{self._title} was not free within {self._wait} s")
+
+    async def _give_up(self) -> None:
+        async def withdraw() -> None:
+            await self._withdraw(min(self._ttl, self._dispatcher.timeout))
+            self._dispatcher.unregister(self)
+            withdrawn.set()
+
+        if self.token >= 0 or (self._unanswered and self._unanswered.again):
+            withdrawn = self._runtime.signal()
+            self._runtime.spawn(withdraw, f"kahuna: {self._title}")
+            await self._runtime.wait(withdrawn, WITHDRAW_S)
+        else:
+            await super()._give_up()
 
     async def _take(self, wait: float) -> bool:
         body = replace(self._acquire, wait_ms=math.ceil(wait * 1000)).encode()
@@ -75,10 +80,10 @@ class Lock(Hold[LockLost]):
             Request(kind=Kind.LOCK, key=self._key, body=body),
         )
         response = await self._dispatcher.call(self._unanswered, waits=wait, is_urgent=wait > 0)
-        self._unanswered = None
         if response.outcome != Outcome.DONE:
+            self._unanswered = None
             return False
-        self.token = response.revision
+        self.token, self._unanswered = response.revision, None  # a close must see one of the two
         lasts = min(self._ttl, _schema.Granted.decode(response.body).left_ms / 1000)
         if self._runtime.now() - sent > lasts / 10:  # the time of the grant is too uncertain
             sent, lasts = self._runtime.now(), self._ttl
@@ -87,16 +92,16 @@ class Lock(Hold[LockLost]):
         self._safe_until = sent + lasts * SAFE_SHARE
         return self._lasts()
 
-    async def _withdraw(self, done: Signal) -> None:
-        timeout = min(self._ttl, self._dispatcher.timeout)
-        if self._unanswered and self._unanswered.again:
+    async def _withdraw(self, timeout: float) -> None:
+        request = self._unanswered
+        if request and request.client:
             # The request could arrive after the unlock. A copy that does not wait fixes its outcome.
             with suppress(KahunaError):
-                copy = replace(self._unanswered, body=self._acquire.encode())
-                await self._dispatcher.call(copy, timeout, is_urgent=True)
-        with suppress(KahunaError):
-            await self._end(timeout)
-        done.set()
+                copy = replace(request, body=self._acquire.encode(), again=True)
+                await self._dispatcher.call(copy, timeout, is_urgent=True, is_release=True)
+        elif self.token < 0:
+            return
+        await super()._withdraw(timeout)
 
     async def _extend(self, timeout: float) -> bool:
         return await self._call(Kind.RENEW, self._acquire.ttl_ms, timeout)
@@ -107,7 +112,9 @@ class Lock(Hold[LockLost]):
     async def _call(self, kind: Kind, new_ttl_ms: int, timeout: float) -> bool:
         body = _schema.Owner(self._acquire.owner, new_ttl_ms).encode()
         request = Request(kind=kind, key=self._key, body=body)
-        response = await self._dispatcher.call(request, timeout, is_urgent=True)
+        response = await self._dispatcher.call(
+            request, timeout, is_urgent=True, is_release=kind == Kind.UNLOCK
+        )
         return response.outcome == Outcome.DONE
 
 

@@ -4,6 +4,7 @@ import os
 import selectors
 import socket
 import ssl
+import sys
 import threading
 import time
 from collections import deque
@@ -157,10 +158,11 @@ class Threads:
         threading.Thread(target=lambda: finish(work()), name=name, daemon=True).start()
 
     def spawn_short(self, work: Work, name: str) -> None:
-        try:
-            self.spawn(work, name)
-        except RuntimeError:  # Python 3.12 starts no thread in a function of atexit
-            finish(work())
+        if not sys.is_finalizing():  # the start of a thread would then wait forever
+            with suppress(RuntimeError):  # Python 3.12 starts no thread in a function of atexit
+                self.spawn(work, name)
+                return
+        finish(work())
 
     async def shield(self, work: Coroutine[Any, Any, T]) -> T:
         return await work

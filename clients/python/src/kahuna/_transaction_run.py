@@ -32,6 +32,7 @@ class Run:
         self._dispatcher, self._isolation, self._timeout = dispatcher, isolation, timeout
         self._attempts, self._restart = Attempts(dispatcher.runtime, timeout), Restart()
         self._claims, self._retries = Claims(dispatcher), 0
+        dispatcher.register(self._claims)
 
     async def begin(self) -> Transaction:
         # A reader whose confirmation has failed gets a certain snapshot, and needs no locks.
