@@ -3,9 +3,11 @@ import { deepEqual as same, fail, ok, rejects, throws } from 'node:assert/strict
 import { spawn, spawnSync } from 'node:child_process';
 import { randomBytes, randomInt } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync as read } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync as read } from 'node:fs';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import * as kahuna from 'kahuna-client';
 import { Dispatcher } from './node_modules/kahuna-client/dist/dispatcher.js';
 import { Kind } from './node_modules/kahuna-client/dist/protocol.js';
@@ -566,6 +568,121 @@ await test('a watch finds the other members', async () => {
   const watch = await connect({ endpoints: only }).watch('roams');
   await connect({ endpoints: other }).put('roams', '1');
   same((await frozen([pid], () => take(watch, 1)))[0].text, '1');
+});
+
+await test('close releases its own holds and leaves the queues', async () => {
+  const [client, long] = [connect(), { ttlMs: 600_000 }];
+  const [foreign, busy] = [await db.lease(long), await db.lock('busy', long)];
+  const holds = await Promise.all([
+    client.lease(long),
+    client.lock('close/a', long),
+    client.lock('close/b', { ...long, shared: true }),
+    client.election('close/c').campaign('me', long),
+  ]);
+  await client.put('close/own', '', { lease: holds[0] });
+  await client.put('close/foreign', '', { lease: foreign.id });
+  const waiter = rejects(client.lock('busy', long), kahuna.Closed);
+  await eventually(async () => (await db.lockInfo('busy')).waiting);
+  holds[1].signal.addEventListener('abort', () => client.close());
+  void client.close();
+  for (const each of holds) ok(!each.held && each.signal.aborted);
+  await Promise.all([client.close(), waiter]);
+  same([await take(db.locks('close/')), (await db.lockInfo('busy')).waiting], [[], 0]);
+  await eventually(async () => `${await take(db.keys('close/'))}` === 'close/foreign');
+  for (const each of [...holds, foreign, busy]) await each.release();
+});
+
+await test('close can leave holds to expire', async () => {
+  const client = connect();
+  const lock = await client.lock('outlives', { ttlMs: 600_000 });
+  await client.close({ release: false });
+  await lock.release();
+  same((await db.lockInfo('outlives')).holders.length, 1);
+});
+
+await test('close beside concurrent calls leaves no lock', async () => {
+  for (let turn = 0; turn < 30; turn++) {
+    const client = connect();
+    const work = async (i) => {
+      for (;;) await client.withLock(`racing/${i % 3}`, () => {}, { ttlMs: 600_000 });
+    };
+    const workers = upTo(6).map((i) => rejects(work(i), kahuna.Closed));
+    await sleep(randomInt(40));
+    await Promise.all([client.close(), ...workers]);
+    same(await take(db.locks('racing/')), []);
+  }
+});
+
+await test('close releases an open transaction and an open listing', async (t) => {
+  const client = connect();
+  await db.putMany(new Map(upTo(1500).map((i) => [`close-pages/${i}`, ''])));
+  await client.scan('close-pages').next();
+  const { mock } = t.mock.method(Dispatcher.prototype, 'call');
+  let attempts = 0;
+  const body = async (txn) => {
+    await txn.get('open/k');
+    txn.put('open/k', '0');
+    await (++attempts === 1 ? db.add('open/k') : client.close());
+  };
+  await rejects(client.transaction(body), kahuna.Closed);
+  const releases = mock.calls.filter((call) => call.arguments[1]?.isRelease);
+  const kinds = releases.map((call) => call.result.then(() => call.arguments[0].kind));
+  same(await Promise.all(kinds), [Kind.Hold, Kind.Claim]);
+});
+
+await test('a program ends after a close without await', async () => {
+  for (const release of [true, false]) {
+    const program = `const db = new (require('kahuna-client').Client)();
+      db.lock('exits', { ttlMs: 600_000 }).then(() => void db.close({ release: ${release} }))`;
+    const options = { cwd: new URL('.', import.meta.url), timeout: 60_000 };
+    same(spawnSync(process.execPath, ['-e', program], options).status, 0);
+    same((await db.lockInfo('exits')).holders.length, release ? 0 : 1);
+  }
+});
+
+await test('close gives up on a silent cluster', async () => {
+  const client = connect();
+  await Promise.all(upTo(20).map((i) => client.lock(`unreleased/${i}`, { ttlMs: 600_000 })));
+  const began = performance.now();
+  await frozen(Object.values(world.pids), () => client.close());
+  ok(performance.now() - began < 15_000);
+});
+
+await test('dropped clients disconnect unless they are in use', async () => {
+  setFlagsFromString('--expose-gc');
+  const [collect, files] = [runInNewContext('gc'), () => readdirSync('/proc/self/fd').length];
+  const event = (await connect().watch('dropped')).next();
+  const lock = await connect().lock('dropped', { ttlMs: 600_000 });
+  const before = files();
+  for (let i = 0; i < 100; i++) await connect().withLock('dropped-too', () => {});
+  await eventually(() => (collect(), files() < before + 10));
+  await db.put('dropped', '1');
+  same((await event).value.text, '1');
+  await lock.release();
+  same((await db.lockInfo('dropped')).holders, []);
+});
+
+await test('results are written as JSON without loss', async () => {
+  const json = (result) => JSON.parse(JSON.stringify(result));
+  const watch = await db.watch('json');
+  for (const value of ['', '\ufeffé\0', Buffer.of(255, 0, 0xc3)]) {
+    await db.put('json', value, { ttlMs: 600_000 });
+    const [entry, event] = [await db.get('json'), (await watch.next()).value];
+    const others = [...(await take(db.history('json'), 1)), ...(await db.run('get json')).entries];
+    for (const result of [entry, event, ...others]) {
+      const copy = json(result);
+      same(copy.value, json(value));
+      same([BigInt(copy.revision), BigInt(copy.version)], [result.revision, result.version]);
+      for (const name of ['key', 'ttlMs', 'type', 'token']) same(copy[name], result[name]);
+    }
+  }
+  await db.withLock('json', async (lock) => {
+    same(json(lock), { name: 'json', token: `${lock.token}`, ephemeral: false });
+    same(json(await db.lockInfo('json')).holders[0].token, `${lock.token}`);
+  });
+  const [sequence, start] = [db.sequence('json'), 2n ** 62n + 1n];
+  await sequence.create({ start });
+  same(json(await sequence.reserve(2)), { first: `${start}`, last: `${start + 1n}` });
 });
 
 await test('another cluster ends a watch', async () => {

@@ -33,12 +33,18 @@ export class Claims {
   private bytes = 0;
   private retries = 0;
   private closed = false;
+  private readonly unregister: () => void;
 
   constructor(
     private readonly dispatcher: Dispatcher,
     private readonly timeoutMs: number,
   ) {
     this.backoff = new Backoff(dispatcher.runtime, timeoutMs);
+    this.unregister = dispatcher.register(() => {
+      // The close may have cut off a request that got the locks.
+      for (const id of this.wanted.keys()) this.held.add(id);
+      return this.close();
+    });
   }
 
   want({ from, to }: Range, exclusive: boolean): void {
@@ -94,6 +100,7 @@ export class Claims {
     await this.release();
     // A release without claims ends the reservation.
     if (this.isReserved) await this.send(true, REQUEST_MS_MIN);
+    this.unregister();
   }
 
   private checkDeadline(): void {
@@ -123,7 +130,7 @@ export class Claims {
     const first = claims.find(({ to }) => to.length === 0);
     const request = { kind: Kind.Claim, key: first ? keyOf(first.from) : SLASH, body };
     try {
-      const options = { timeoutMs: Math.max(timeoutMs, REQUEST_MS_MIN) };
+      const options = { timeoutMs: Math.max(timeoutMs, REQUEST_MS_MIN), isRelease: releases };
       return await this.dispatcher.call(request, options);
     } catch (error) {
       if (error instanceof KahunaError) return undefined;

@@ -18,6 +18,7 @@ import {
   Entry,
   integer,
   Integer,
+  isRecord,
   millis,
   toBytes,
   ttl,
@@ -28,6 +29,11 @@ import { Watch, WatchOptions } from './watches';
 import { Conditions, PutOptions, writeKey } from './writes';
 
 const CONDITIONS = ['ifValue', 'ifRevision', 'ifLock'] as const;
+
+export interface CloseOptions {
+  /** With false, locks and leases stay until their ttl is over. Default: true. */
+  release?: boolean;
+}
 
 export interface ReadOptions {
   /** Read as of this version from now(). */
@@ -61,9 +67,15 @@ export class Client {
     this.#dispatcher = dispatcherFor(options);
   }
 
-  /** Closes the connections and ends all watches. Locks and leases that are still held expire. */
-  close(): void {
-    this.#dispatcher.close();
+  /**
+   * Ends all calls and watches, releases this client's locks and leases, and disconnects.
+   * The releases get 3 seconds at most; the holds then expire by their ttl. It never rejects.
+   */
+  close(options: CloseOptions = {}): Promise<void> {
+    // As an event listener it gets arguments that are no options.
+    if (!isRecord(options)) return this.#dispatcher.close();
+    checkOptions(options, 'release');
+    return this.#dispatcher.close(options.release ?? true);
   }
 
   /** The node that gets the next request whose leader is not known. */

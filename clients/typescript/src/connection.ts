@@ -103,6 +103,10 @@ export class Connection {
     this.release(reason);
   }
 
+  onClientCollected(): void {
+    if (this.socket.isCollectable) this.close(new Error('the client was dropped'));
+  }
+
   /** Closes the connection once its requests have ended. */
   retire(): void {
     this.isRetired = true;

@@ -25,6 +25,7 @@ import {
   PROTOCOL,
   READS,
 } from './protocol';
+import { Release, releaseAll } from './resources';
 import { Routes } from './routes';
 import { random, randomBytes, Runtime, sleep } from './runtime';
 import { Hello, Request, Response } from './schema';
@@ -50,6 +51,10 @@ interface CallOptions {
   /** The node may hold the request for so long, on top of the timeout. */
   waitsMs?: number;
   signal?: AbortSignal;
+  /** The request goes on while the client closes. */
+  isRelease?: boolean;
+  /** The caller's object gets the operation id, for a later copy of the request. */
+  inPlace?: boolean;
 }
 
 /** Growing pauses, which end at a deadline. */
@@ -99,7 +104,10 @@ export class Dispatcher {
   private cluster = 0n;
   private watermark = 0n;
   private versionSeen = 0n;
-  private closed = false;
+  private readonly resources = new Set<Release>();
+  /** Once it is set, only releases are sent. */
+  private closing?: Promise<void>;
+  private isDisconnected = false;
   /** The members that are no endpoints. */
   private members: string[] = [];
   /** The member that has served the last request of a watch. */
@@ -117,22 +125,44 @@ export class Dispatcher {
   ) {
     this.endpoint = endpoints[Math.floor(random(runtime) * endpoints.length)]!;
     this.routes = new Routes(endpoints, ephemeral);
-    this.pool = new Pool(
-      runtime,
-      endpoints,
-      (endpoint) => this.dial(endpoint),
-      (endpoint) => (this.endpoint = endpoint),
-    );
+    this.pool = new Pool(runtime, endpoints, this);
     this.client = randomBytes(runtime, 8).readBigUInt64LE() | 1n;
   }
 
-  close(): void {
-    this.closed = true;
-    this.pool.close(new Closed('the client was closed'));
+  checkOpen(): void {
+    if (this.closing) throw new Closed('the client was closed');
+  }
+
+  /** close() calls `release`, unless the returned function was called before. Throws Closed. */
+  register(release: Release): () => void {
+    this.checkOpen();
+    this.resources.add(release);
+    return () => void this.resources.delete(release);
+  }
+
+  close(releases = true): Promise<void> {
+    if (this.closing) return this.closing;
+    let onClosed = () => {};
+    // It is set first, since a listener for the loss of a hold may call the client.
+    this.closing = new Promise((resolve) => (onClosed = resolve));
+    const reason = new Closed('the client was closed');
+    const disconnect = () => {
+      this.isDisconnected = true;
+      this.resources.clear();
+      for (const each of this.pool.all()) each.close(reason);
+      onClosed();
+    };
+    const resources = [...this.resources];
+    // A disconnected client sends no release, so the resources then only stop their timers.
+    if (!releases || resources.length === 0) disconnect();
+    else for (const each of this.pool.all()) each.release(reason);
+    if (resources.length > 0)
+      void releaseAll(this.runtime, resources, this.timeoutMs).then(disconnect);
+    return this.closing;
   }
 
   async call(fields: PartialRequest, callOptions: CallOptions = {}): Promise<Response> {
-    const request = { ...fields };
+    const request = callOptions.inPlace ? fields : { ...fields };
     const parts = [request.key, request.value, request.compareValue, request.body];
     const size = parts.reduce((sum, part) => sum + (part?.length ?? 0), 0);
     if (size > REQUEST_BYTES_MAX)
@@ -156,7 +186,7 @@ export class Dispatcher {
       : this.routes.find(request.kind, request.key, this.runtime.now());
     let members = first ? [first] : [];
     for await (const left of attempts(this.runtime, timeoutMs + waitsMs)) {
-      if (this.closed) throw new Closed('the client was closed');
+      if (this.isDisconnected || !callOptions.isRelease) this.checkOpen();
       if (signal?.aborted) throw new Closed('the call was aborted');
       const endpoint = members.pop() ?? this.endpoint;
       const isListed = this.endpoints.includes(endpoint);
@@ -166,8 +196,9 @@ export class Dispatcher {
       const [sentAt, isRetry] = [this.runtime.now(), reasons.size > 0];
       let response: Response | undefined;
       try {
-        response = await this.attempt(endpoint, request, allowedMs, isRetry, signal);
+        response = await this.attempt(endpoint, request, allowedMs, isRetry, callOptions);
       } catch (error) {
+        if (error instanceof Closed) continue; // the node has not failed
         // An earlier reason says more than a timeout.
         if (!(error instanceof NoAnswer && reasons.has(endpoint)))
           reasons.set(endpoint, (error as Error).message);
@@ -215,7 +246,7 @@ export class Dispatcher {
     request: PartialRequest,
     timeoutMs: number,
     isRetry: boolean,
-    signal?: AbortSignal,
+    { signal, isRelease }: CallOptions,
   ): Promise<Response> {
     const deadline = this.runtime.now() + timeoutMs;
     const connection = this.pool.get(endpoint);
@@ -228,6 +259,7 @@ export class Dispatcher {
       this.members = hello.members
         .map(({ address }) => address.toString())
         .filter((address) => !this.endpoints.includes(address));
+    if (!isRelease) this.checkOpen();
     if (signal?.aborted) throw new NoAnswer('aborted');
     this.observe(hello.watermark, 0n);
     this.routes.onConnected(endpoint, hello.node);
@@ -261,7 +293,7 @@ export class Dispatcher {
     request.birth = this.watermark;
   }
 
-  private dial(endpoint: string): Connection {
+  dial(endpoint: string): Connection {
     const { cluster, credentials } = this;
     const hello = Hello.encode({ protocol: PROTOCOL, level: LEVEL, cluster, ...credentials });
     return new Connection(this.runtime, endpoint, this.tls, hello, cluster);

@@ -20,6 +20,8 @@ export interface HoldTerms {
   /** Both return false if the cluster knows no such hold. */
   renew(timeoutMs: number): Promise<boolean>;
   end(timeoutMs: number): Promise<boolean>;
+  /** Called when the client's close() has nothing left to release. */
+  unregister(): void;
 }
 
 export class Hold {
@@ -27,6 +29,7 @@ export class Hold {
   readonly #loss = new AbortController();
   #safeUntil: number;
   #released = false;
+  #isClosed = false;
   #cancelTimer = () => {};
 
   /** @internal The hold lasts for `lastsMs` from the time `sent`. */
@@ -55,6 +58,7 @@ export class Hold {
   /**
    * Ends the hold. Throws LockLost or LeaseLost if it had ended before.
    * If the cluster cannot be reached, the hold expires after its ttl, and nothing is thrown.
+   * It does nothing if the client's close() has released the hold.
    */
   async release(): Promise<void> {
     if (this.#released) return;
@@ -64,9 +68,19 @@ export class Hold {
     if (!held) this.#lose(TOO_LATE);
     const timeoutMs = held ? Math.min(terms.ttlMs, terms.timeoutMs) : WITHDRAW_MS;
     const ended = await terms.end(timeoutMs).catch(() => undefined);
+    terms.unregister();
     // A request that arrives after the expiry says nothing about the time of the hold.
-    if (ended === false && this.#safeMs() > 0) this.#lose(terms.taken);
+    if (ended === false && !this.#isClosed && this.#safeMs() > 0) this.#lose(terms.taken);
     this.signal.throwIfAborted();
+  }
+
+  /** @internal The client is about to release the hold. */
+  onClose(): void {
+    this.#isClosed = true;
+    this.#cancelTimer();
+    if (this.#released) return;
+    this.#released = this.held; // release() reports an earlier loss
+    this.#lose(this.#released ? 'the client was closed' : TOO_LATE);
   }
 
   #safeMs(): number {
@@ -77,8 +91,9 @@ export class Hold {
     const renew = async () => {
       const reason = await this.#renew();
       if (this.#released) return;
-      if (reason) this.#lose(reason);
-      else this.#keep();
+      if (!reason) return this.#keep();
+      this.#terms.unregister();
+      this.#lose(reason);
     };
     this.#cancelTimer = this.#terms.runtime.setTimer(Math.max(0, this.#safeMs()) / 3, renew, true);
   }

@@ -2,6 +2,7 @@
 export type { Items } from './batches';
 export { Client } from './client';
 export type {
+  CloseOptions,
   GetOptions,
   ReadOptions,
   RetryOptions,

@@ -48,10 +48,10 @@ async function change(
   kind: Kind,
   id: Lease | string,
   ttlMs = 0,
-  timeoutMs?: number,
+  options: { timeoutMs?: number; isRelease?: boolean } = {},
 ) {
   const request = { kind, key: keyOf(id), body: schema.Grant.encode({ ttlMs: BigInt(ttlMs) }) };
-  return (await dispatcher.call(request, { timeoutMs })).outcome === Outcome.Done;
+  return (await dispatcher.call(request, options)).outcome === Outcome.Done;
 }
 
 /** @internal */
@@ -60,6 +60,7 @@ export async function grantLease(dispatcher: Dispatcher, options: LeaseOptions):
   const { runtime, timeoutMs } = dispatcher;
   const id = (randomBytes(runtime, 8).readBigUInt64LE() | 1n).toString(16).padStart(16, '0');
   const ttlMs = millis('ttlMs', options.ttlMs ?? 10_000, 1000);
+  let lease: Lease | undefined;
   const terms: HoldTerms = {
     runtime,
     title: `the lease ${id}`,
@@ -67,18 +68,30 @@ export async function grantLease(dispatcher: Dispatcher, options: LeaseOptions):
     timeoutMs,
     Loss: LeaseLost,
     taken: 'it expired or was revoked',
-    renew: (timeoutMs) => change(dispatcher, Kind.LeaseRenew, id, 0, timeoutMs),
-    end: (timeoutMs) => change(dispatcher, Kind.LeaseRevoke, id, 0, timeoutMs),
+    renew: (timeoutMs) => change(dispatcher, Kind.LeaseRenew, id, 0, { timeoutMs }),
+    end: (timeoutMs) => change(dispatcher, Kind.LeaseRevoke, id, 0, { timeoutMs, isRelease: true }),
+    unregister: dispatcher.register((timeoutMs) => {
+      lease?.onClose();
+      return terms.end(timeoutMs);
+    }),
   };
-  let sent = runtime.now();
-  await change(dispatcher, Kind.LeaseGrant, id, ttlMs);
-  while (runtime.now() - sent > ttlMs / 2) {
-    // Too little of it is certain.
-    sent = runtime.now();
-    if (!(await terms.renew(ttlMs / 2)))
-      throw new LeaseLost(`${terms.title} expired before its grant arrived; raise ttlMs`);
+  try {
+    let sent = runtime.now();
+    await change(dispatcher, Kind.LeaseGrant, id, ttlMs);
+    while (runtime.now() - sent > ttlMs / 2) {
+      // Too little of it is certain.
+      sent = runtime.now();
+      if (!(await terms.renew(ttlMs / 2)))
+        throw new LeaseLost(`${terms.title} expired before its grant arrived; raise ttlMs`);
+    }
+    dispatcher.checkOpen();
+    lease = new Lease(id, terms, sent);
+    return lease;
+  } catch (error) {
+    terms.unregister();
+    dispatcher.checkOpen();
+    throw error;
   }
-  return new Lease(id, terms, sent);
 }
 
 /** @internal */

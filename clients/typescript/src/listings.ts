@@ -1,9 +1,10 @@
 // Listings of keys, which read all their pages from one snapshot, and the history of a key.
 import type { Dispatcher } from './dispatcher';
 import { AccessDenied, Closed, InvalidRequest } from './errors';
+import { withJson } from './json';
 import { SLASH } from './positions';
 import { Kind } from './protocol';
-import { randomBytes, Runtime, sleep } from './runtime';
+import { randomBytes } from './runtime';
 import * as schema from './schema';
 import { EMPTY } from './tables';
 import { Entry, toBytes, toText } from './values';
@@ -17,18 +18,14 @@ type Renewal = (ttlMs: bigint) => Promise<number>;
 
 /** Keeps a snapshot readable. A failure is not thrown: the next page reports a lost snapshot. */
 class SnapshotHold {
-  #renewal?: Renewal;
-  isEnded = false;
+  #end?: () => Promise<void>;
 
   async keep(dispatcher: Dispatcher, at: bigint): Promise<void> {
-    if (this.#renewal || !at) return;
-    this.#renewal = renewalOf(dispatcher, at);
-    void renew(dispatcher.runtime, new WeakRef(this), this.#renewal, await this.#renewal(HOLD_MS));
+    if (!this.#end && at) this.#end = await keepSnapshot(dispatcher, at, new WeakRef(this));
   }
 
   async end(): Promise<void> {
-    this.isEnded = true;
-    await this.#renewal?.(0n);
+    await this.#end?.();
   }
 }
 
@@ -37,7 +34,8 @@ function renewalOf(dispatcher: Dispatcher, at: bigint): Renewal {
   return async (ttlMs) => {
     const body = schema.Hold.encode({ at, ttlMs });
     try {
-      await dispatcher.call({ kind: Kind.Hold, key, body }, { timeoutMs: RETRY_MS });
+      const options = { timeoutMs: RETRY_MS, isRelease: !ttlMs };
+      await dispatcher.call({ kind: Kind.Hold, key, body }, options);
       return RENEWAL_MS;
     } catch (error) {
       return error instanceof Closed ? 0 : error instanceof AccessDenied ? RENEWAL_MS : RETRY_MS;
@@ -45,18 +43,32 @@ function renewalOf(dispatcher: Dispatcher, at: bigint): Renewal {
   };
 }
 
-/** The reference is weak, because an iterator that is dropped never runs its `finally`. */
-async function renew(
-  runtime: Runtime,
+/**
+ * Returns the function that ends the hold.
+ * The reference is weak, because an iterator that is dropped never runs its `finally`.
+ */
+async function keepSnapshot(
+  dispatcher: Dispatcher,
+  at: bigint,
   hold: WeakRef<SnapshotHold>,
-  renewal: Renewal,
-  pauseMs: number,
-) {
-  while (pauseMs > 0) {
-    await sleep(runtime, pauseMs, false);
-    if (hold.deref()?.isEnded !== false) return;
-    pauseMs = await renewal(HOLD_MS);
-  }
+): Promise<() => Promise<void>> {
+  const renewal = renewalOf(dispatcher, at);
+  let isEnded = false;
+  let cancelTimer = () => {};
+  const end = async () => {
+    isEnded = true;
+    cancelTimer();
+    await renewal(0n);
+    unregister();
+  };
+  const renew = async () => {
+    const pauseMs = hold.deref() ? await renewal(HOLD_MS) : 0;
+    if (!pauseMs) unregister();
+    else if (!isEnded) cancelTimer = dispatcher.runtime.setTimer(pauseMs, renew, false);
+  };
+  const unregister = dispatcher.register(end);
+  await renew();
+  return end;
 }
 
 /** @internal With `at` 0 each page is read at the present. */
@@ -154,7 +166,7 @@ export async function* listHistory(
     for (const { alive, value, revision, version } of schema.Versions.decode(response.body)
       .versions) {
       from = revision - 1n;
-      yield { value: alive ? value : undefined, revision, version };
+      yield withJson({ value: alive ? value : undefined, revision, version });
     }
   } while (from >= 0n);
 }

@@ -1,7 +1,8 @@
 // Locks and their holders.
-import type { Dispatcher } from './dispatcher';
+import type { Dispatcher, PartialRequest } from './dispatcher';
 import { InvalidRequest, LockBusy, LockLost } from './errors';
 import { Hold, HoldTerms, WITHDRAW_MS } from './holds';
+import { jsonOf, withJson } from './json';
 import { listKeys } from './listings';
 import { Kind, Outcome } from './protocol';
 import { randomBytes } from './runtime';
@@ -36,6 +37,11 @@ export class Lock extends Hold {
   ) {
     super(...hold);
   }
+
+  /** For JSON.stringify(). BigInt() restores the token. */
+  toJSON(): Record<string, unknown> {
+    return jsonOf(this);
+  }
 }
 
 /** @internal */
@@ -62,8 +68,23 @@ export async function acquireLock(
   const deadline = runtime.now() + millis('waitMs', options.waitMs ?? Infinity, 0, Infinity);
   const call = (kind: Kind, newTtlMs: number) => async (timeoutMs: number) => {
     const body = Owner.encode({ owner, ttlMs: BigInt(newTtlMs) });
-    return (await dispatcher.call({ kind, key, body }, { timeoutMs })).outcome === Outcome.Done;
+    const how = { timeoutMs, isRelease: kind === Kind.Unlock };
+    return (await dispatcher.call({ kind, key, body }, how)).outcome === Outcome.Done;
   };
+  const bodyFor = (waitMs: number) =>
+    Acquire.encode({ owner, ttlMs: BigInt(ttlMs), shared, about, waitMs: BigInt(waitMs) });
+  let wasGranted = false;
+  let lock: Lock | undefined;
+  let unanswered: PartialRequest | undefined;
+  const unregister = dispatcher.register(async (timeoutMs) => {
+    lock?.onClose();
+    if (unanswered?.client) {
+      // The request could arrive after the unlock. A copy that does not wait fixes its outcome.
+      const copy = { ...unanswered, body: bodyFor(0), again: true };
+      await dispatcher.call(copy, { timeoutMs, isRelease: true }).catch(() => {});
+    }
+    if (wasGranted || unanswered?.client) await terms.end(timeoutMs);
+  });
   const terms: HoldTerms = {
     runtime,
     title: `the lock '${name}'`,
@@ -73,20 +94,15 @@ export async function acquireLock(
     taken: 'it expired or was unlocked by force',
     renew: call(Kind.Renew, ttlMs),
     end: call(Kind.Unlock, 0),
+    unregister,
   };
-  let wasGranted = false;
   try {
     do {
       let sent = runtime.now();
       const waitsMs = Math.ceil(Math.max(0, Math.min(deadline - sent, WAIT_MS_MAX)));
-      const body = Acquire.encode({
-        owner,
-        ttlMs: BigInt(ttlMs),
-        shared,
-        about,
-        waitMs: BigInt(waitsMs),
-      });
-      const response = await dispatcher.call({ kind: Kind.Lock, key, body }, { waitsMs, signal });
+      unanswered = { kind: Kind.Lock, key, body: bodyFor(waitsMs) };
+      const response = await dispatcher.call(unanswered, { waitsMs, signal, inPlace: true });
+      unanswered = undefined;
       if (response.outcome !== Outcome.Done) continue;
       wasGranted = true;
       let lastsMs = Math.min(ttlMs, Number(Granted.decode(response.body).leftMs));
@@ -95,12 +111,15 @@ export async function acquireLock(
         [sent, lastsMs] = [runtime.now(), ttlMs];
         if (!(await terms.renew(timeoutMs))) continue;
       }
-      const lock = new Lock(name, response.revision, dispatcher.ephemeral, terms, sent, lastsMs);
+      dispatcher.checkOpen();
+      lock = new Lock(name, response.revision, dispatcher.ephemeral, terms, sent, lastsMs);
       if (lock.held) return lock;
     } while (runtime.now() < deadline);
     throw new LockBusy(`the lock '${name}' was not free within ${options.waitMs} ms`);
   } catch (error) {
+    if (!signal?.aborted) dispatcher.checkOpen(); // the close withdraws the request
     if (wasGranted || !(error instanceof LockBusy)) await terms.end(WITHDRAW_MS).catch(() => {});
+    unregister();
     throw signal?.aborted ? signal.reason : error;
   }
 }
@@ -125,12 +144,9 @@ export interface LockInfo {
 export async function showLock(dispatcher: Dispatcher, name: string): Promise<[LockInfo, bigint]> {
   const response = await dispatcher.call({ kind: Kind.LockShow, key: lockKey(name) });
   const held = Held.decode(response.body);
-  const holders = held.holders.map(({ about, token, shared, leftMs }) => ({
-    about: toText(about),
-    token,
-    shared,
-    ttlMs: Number(leftMs),
-  }));
+  const holders = held.holders.map(({ about, token, shared, leftMs }) =>
+    withJson({ about: toText(about), token, shared, ttlMs: Number(leftMs) }),
+  );
   return [{ name, holders, waiting: held.waiting }, response.revision];
 }
 

@@ -8,7 +8,19 @@ const MOVES_MAX = 3;
 const MOVES_PERIOD_MS = 10_000;
 const REDIAL_MS = 1000;
 
+interface Owner {
+  /** The pool changes it when the requests move to a spare. */
+  endpoint: string;
+  dial(endpoint: string): Connection;
+}
+
+const OWNERS = new FinalizationRegistry<WeakRef<Pool>>((pool) => {
+  for (const each of pool.deref()?.all() ?? []) each.onClientCollected();
+});
+
 export class Pool {
+  /** Weak, since open sockets keep the pool alive. Each call, hold and watch keeps the owner. */
+  private readonly owner: WeakRef<Owner>;
   private readonly connections = new Map<string, Connection>();
   private retired: Connection[] = [];
   /** The times at which requests left a silent connection, the newest first. */
@@ -17,9 +29,11 @@ export class Pool {
   constructor(
     private readonly runtime: Runtime,
     private readonly endpoints: string[],
-    private readonly dial: (endpoint: string) => Connection,
-    private readonly onMove: (endpoint: string) => void,
-  ) {}
+    owner: Owner,
+  ) {
+    this.owner = new WeakRef(owner);
+    OWNERS.register(owner, new WeakRef(this));
+  }
 
   get(endpoint: string): Connection {
     return this.find(endpoint) ?? this.add(this.dial(endpoint));
@@ -34,8 +48,13 @@ export class Pool {
     connection.retire();
   }
 
-  close(reason: Error): void {
-    for (const each of [...this.connections.values(), ...this.retired]) each.close(reason);
+  all(): Connection[] {
+    return [...this.connections.values(), ...this.retired];
+  }
+
+  /** Only a call needs a connection, so the owner is alive. */
+  private dial(endpoint: string): Connection {
+    return this.owner.deref()!.dial(endpoint);
   }
 
   private find(endpoint: string): Connection | undefined {
@@ -63,7 +82,7 @@ export class Pool {
     if (silent.hello) this.moves = [this.runtime.now(), ...this.moves].slice(0, MOVES_MAX);
     const present = this.find(spare.endpoint);
     if (!present || present === silent) silent.spares.delete(this.add(spare));
-    this.onMove(spare.endpoint);
+    this.owner.deref()!.endpoint = spare.endpoint;
     // A distant node may be the only one that serves, so its handshake goes on.
     if (silent.hello || present === silent) silent.close(new Overtaken());
     else silent.release(new Overtaken());

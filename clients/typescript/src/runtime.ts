@@ -15,6 +15,8 @@ export interface SocketEvents {
 export interface Socket {
   write(data: Uint8Array): void;
   destroy(): void;
+  /** The garbage collection of its client destroys it. A simulated run must not depend on that. */
+  readonly isCollectable?: boolean;
 }
 
 export interface Runtime {
@@ -73,7 +75,7 @@ export const NODE: Runtime = {
       events.onClose(new Error(error.message || error.code)),
     );
     socket.on('close', () => events.onClose());
-    return socket.unref();
+    return Object.assign(socket.unref(), { isCollectable: true });
   },
 };
 

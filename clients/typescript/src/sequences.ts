@@ -1,6 +1,7 @@
 // Sequences of 64-bit numbers.
 import type { Dispatcher } from './dispatcher';
 import { NotFound } from './errors';
+import { withJson } from './json';
 import { Kind, Outcome } from './protocol';
 import * as schema from './schema';
 import { checkOptions, integer, Integer, toBytes } from './values';
@@ -68,7 +69,7 @@ export class Sequence {
     const idempotency = toBytes(options.idempotencyKey ?? '');
     const body = schema.Next.encode({ count: integer('count', count, 1n), idempotency });
     const { first, last } = schema.Values.decode(await this.#use(Kind.SequenceNext, body));
-    return { first, last };
+    return withJson({ first, last });
   }
 
   /** Returns false if it did not exist. */

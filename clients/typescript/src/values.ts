@@ -1,5 +1,6 @@
 // Converts between the caller's values and those of the protocol.
 import { InvalidRequest } from './errors';
+import { jsonOf } from './json';
 
 /** A string is stored as UTF-8. */
 export type Value = string | Uint8Array;
@@ -37,6 +38,11 @@ export class Entry {
   get text(): string {
     return Buffer.from(this.value).toString();
   }
+
+  /** For JSON.stringify(). BigInt() restores the numbers, and Buffer.from() the value. */
+  toJSON(): Record<string, unknown> {
+    return jsonOf({ ...this, version: this.version, ttlMs: this.ttlMs });
+  }
 }
 
 const MS_MAX = 100 * 365 * 86_400_000;
@@ -51,6 +57,7 @@ const FLAGS = [
   'gapless',
   'ephemeral',
   'reverse',
+  'release',
 ];
 
 function characterBytes(character: string): Buffer {
