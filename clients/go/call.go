@@ -57,6 +57,9 @@ func callAndWait[T any, P interface {
 
 func (o *operation) run(ctx context.Context, reply response) error {
 	c := o.client
+	lifetime := c.lifetime(ctx)
+	ctx, unbind := alsoEndedBy(ctx, lifetime)
+	defer unbind()
 	extra := extraTime(o.request)
 	usual, cancel := c.bound(ctx, o.wait)
 	defer cancel()
@@ -66,7 +69,7 @@ func (o *operation) run(ctx context.Context, reply response) error {
 	ctx, cancel = c.bound(ctx, o.wait+extra)
 	defer cancel()
 	last := errors.New("the call was not sent")
-	for attempts := 0; ctx.Err() == nil && c.closed.Err() == nil; attempts++ {
+	for attempts := 0; ctx.Err() == nil && lifetime.Err() == nil; attempts++ {
 		rounds := attempts / len(c.pool.endpoints)
 		isFinal, err := o.attempt(ctx, reply, attemptTimeout<<min(rounds/2, 3)+o.wait+extra)
 		if isFinal {
@@ -86,7 +89,7 @@ func (o *operation) run(ctx context.Context, reply response) error {
 		last = fmt.Errorf("%v; the endpoints must be the nodes' --http addresses, with TLS only if they have it", last)
 	}
 	cause := context.Cause(ctx)
-	if c.closed.Err() != nil {
+	if lifetime.Err() != nil {
 		cause = ErrClosed
 	}
 	if o.inDoubt {

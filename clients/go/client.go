@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -45,14 +46,18 @@ type Config struct {
 
 // Client is safe for use by many goroutines.
 type Client struct {
-	pool          pool
+	pool          *pool // it must not refer to the client, which could then never be collected
 	watermark     atomic.Int64
 	oldNodeSeen   atomic.Pointer[time.Time] // when a node last refused the field queue
 	authorization string
 	timeout       time.Duration
 	ephemeral     bool
-	closed        context.Context
-	close         context.CancelCauseFunc
+
+	// Between the ends of these two, the client sends only releases.
+	closed, disconnected context.Context
+	close, disconnect    context.CancelCauseFunc
+	resources            resources
+	cleanup              runtime.Cleanup
 }
 
 func alsoEndedBy(ctx, other context.Context) (context.Context, context.CancelFunc) {
@@ -74,8 +79,9 @@ func defaultEndpoints() []string {
 
 // New returns a client. It connects at its first call.
 func New(config Config) (*Client, error) {
-	c := &Client{timeout: config.Timeout, ephemeral: config.Ephemeral}
+	c := &Client{pool: &pool{}, timeout: config.Timeout, ephemeral: config.Ephemeral}
 	c.closed, c.close = context.WithCancelCause(context.Background())
+	c.disconnected, c.disconnect = context.WithCancelCause(context.Background())
 	if c.timeout == 0 {
 		c.timeout = 10 * time.Second
 	}
@@ -123,13 +129,9 @@ func New(config Config) (*Client, error) {
 		}
 		c.pool.links = append(c.pool.links, first)
 	}
+	// Each call, hold and watch refers to the client.
+	c.cleanup = runtime.AddCleanup(c, func(p *pool) { go p.close() }, c.pool)
 	return c, nil
-}
-
-// Close ends all calls and watches. Locks and leases count as lost, and end after their time to live.
-func (c *Client) Close() {
-	c.close(ErrClosed)
-	c.pool.close()
 }
 
 // Status describes one node, and the members that it knows.

@@ -14,10 +14,13 @@ type hold struct {
 }
 
 // keep starts the renewals. The cluster counts ttl from a moment after `sent`.
-func (c *Client) keep(sent time.Time, ttl time.Duration, renew func(context.Context) error) hold {
+// It calls release if the client closes first.
+func (c *Client) keep(sent time.Time, ttl time.Duration, renew, release func(context.Context) error) hold {
 	var h hold
 	h.ctx, h.stop = context.WithCancelCause(c.closed)
+	c.resources.add()
 	go func() {
+		defer c.resources.done()
 		for h.ctx.Err() == nil {
 			// The rates of two clocks may differ by a tenth.
 			ctx, cancel := context.WithDeadline(h.ctx, sent.Add(ttl-ttl/10))
@@ -31,9 +34,12 @@ func (c *Client) keep(sent time.Time, ttl time.Duration, renew func(context.Cont
 				err = renew(ctx)
 			}
 			cancel()
-			if err != nil {
+			if err != nil && c.closed.Err() == nil {
 				h.stop(fmt.Errorf("%w: %v", ErrLost, err))
 			}
+		}
+		if errors.Is(h.Err(), ErrClosed) {
+			_ = release(forRelease(h.ctx))
 		}
 	}()
 	return h

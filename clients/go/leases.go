@@ -7,7 +7,8 @@ import (
 	pb "kahuna/api/v1"
 )
 
-// Lease renews itself. Its keys are deleted at Revoke, or one time to live after its program has died.
+// Lease renews itself. Its keys are deleted at Revoke or the client's Close,
+// or one time to live after its program has died.
 type Lease struct {
 	hold
 	// ID is for WithLease, also in other programs.
@@ -17,6 +18,8 @@ type Lease struct {
 
 // Grant begins a lease with a time to live of at least a second. ctx bounds only this call.
 func (c *Client) Grant(ctx context.Context, ttl time.Duration) (*Lease, error) {
+	c.resources.add()
+	defer c.resources.done()
 	sent := time.Now()
 	reply, err := call[pb.LeaseResponse](ctx, c, pb.Leases_Grant_FullMethodName, &pb.GrantRequest{TtlMs: *millis(ttl)})
 	if err != nil {
@@ -32,13 +35,19 @@ func (c *Client) Grant(ctx context.Context, ttl time.Duration) (*Lease, error) {
 			return c.Grant(ctx, ttl)
 		}
 	}
-	return &Lease{c.keep(sent, ttl, renew), reply.Lease, c}, nil
+	revoke := func(ctx context.Context) error {
+		_, err := c.Revoke(ctx, reply.Lease)
+		return err
+	}
+	return &Lease{c.keep(sent, ttl, renew, revoke), reply.Lease, c}, nil
 }
 
 // Revoke ends the lease and deletes its keys, also if ctx has ended.
 func (l *Lease) Revoke(ctx context.Context) error {
+	l.client.resources.add()
+	defer l.client.resources.done()
 	l.stop(nil)
-	_, err := l.client.Revoke(context.WithoutCancel(ctx), l.ID)
+	_, err := l.client.Revoke(forRelease(ctx), l.ID)
 	return err
 }
 

@@ -42,6 +42,11 @@ func About(text string) LockOption { return func(r *pb.AcquireRequest) { r.About
 // not held. ctx does not bound the hold.
 func (c *Client) Lock(ctx context.Context, name string, options ...LockOption) (*Lock, error) {
 	const waitOfOneRequest = 5 * time.Second
+	c.resources.add()
+	defer c.resources.done()
+	if c.closed.Err() != nil {
+		return nil, errClosedBefore
+	}
 	request := c.lockRequest(name, options)
 	request.WaitMs = waitOfOneRequest.Milliseconds()
 	for {
@@ -61,6 +66,11 @@ func (c *Client) Lock(ctx context.Context, name string, options ...LockOption) (
 
 // TryLock returns ErrLocked in place of waiting.
 func (c *Client) TryLock(ctx context.Context, name string, options ...LockOption) (*Lock, error) {
+	c.resources.add()
+	defer c.resources.done()
+	if c.closed.Err() != nil {
+		return nil, errClosedBefore
+	}
 	request := c.lockRequest(name, options)
 	lock, err := c.acquire(ctx, request)
 	if isTransient(err) {
@@ -93,19 +103,26 @@ func (c *Client) acquire(ctx context.Context, request *pb.AcquireRequest) (*Lock
 	if err != nil {
 		return nil, err
 	}
-	return &Lock{c.keep(sent, ttl, renew), request.Name, reply.Token, request.Owner, c}, nil
+	release := func(ctx context.Context) error {
+		_, err := c.release(ctx, request.Name, request.Owner)
+		return err
+	}
+	return &Lock{c.keep(sent, ttl, renew, release), request.Name, reply.Token, request.Owner, c}, nil
 }
 
 // withdraw releases a lock that may have been granted unseen. It waits up to a second, and goes on in the background.
 func (c *Client) withdraw(request *pb.AcquireRequest) {
 	done := make(chan struct{})
+	ctx := forRelease(context.Background())
+	c.resources.add()
 	go func() {
+		defer c.resources.done()
 		defer close(done)
 		// The cluster records this answer, so a delayed copy of the request takes no lock after the release.
 		request.WaitMs = 0
 		resolve := operation{client: c, method: pb.Locks_Acquire_FullMethodName, request: request}
-		_ = resolve.run(context.Background(), &pb.HoldResponse{})
-		_, _ = c.release(context.Background(), request.Name, request.Owner)
+		_ = resolve.run(ctx, &pb.HoldResponse{})
+		_, _ = c.release(ctx, request.Name, request.Owner)
 	}()
 	select {
 	case <-done:
@@ -126,8 +143,10 @@ func (l *Lock) Unlock(ctx context.Context) error {
 	if errors.Is(before, context.Canceled) {
 		return nil
 	}
+	l.client.resources.add()
+	defer l.client.resources.done()
 	l.stop(nil)
-	released, err := l.client.release(context.WithoutCancel(ctx), l.Name, l.owner)
+	released, err := l.client.release(forRelease(ctx), l.Name, l.owner)
 	switch {
 	case before != nil:
 		return before

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -38,11 +39,13 @@ type Transaction struct {
 	writes map[string]*Step
 	failed error // of a read
 
-	reads      int
-	base       []byte        // a state without reads; older nodes send none
-	extra      time.Duration // that its size adds to the timeout
-	queues     bool          // the cluster has automatic locks
-	holdsLocks bool
+	reads  int
+	base   []byte        // a state without reads; older nodes send none
+	extra  time.Duration // that its size adds to the timeout
+	queues bool          // the cluster has automatic locks
+
+	// It is set while the attempt holds locks. Close reads it from another goroutine.
+	rollback atomic.Pointer[pb.RollbackRequest]
 }
 
 // timeLimit is the caller's deadline, or else the client's timeout and the time for the size.
@@ -116,25 +119,32 @@ func (c *Client) Transact(ctx context.Context, body func(*Transaction) error, op
 
 // run makes one attempt. It releases the locks on every way out, also after a panic.
 func (t *Transaction) run(body func(*Transaction) error) (isConflict bool, err error) {
-	defer t.rollBack()
+	t.client.resources.add()
+	stop := context.AfterFunc(t.client.closed, t.rollBack)
+	defer func() {
+		if stop() {
+			t.rollBack()
+		}
+	}()
 	if err := body(t); err != nil {
 		return false, err
 	}
 	err = t.end()
 	isConflict = errors.Is(err, ErrConflict)
 	if err == nil || isConflict {
-		t.holdsLocks = false // the commit has released them
+		t.rollback.Store(nil) // the commit has released them
 	}
 	return isConflict, err
 }
 
 func (t *Transaction) rollBack() {
-	if !t.holdsLocks {
+	defer t.client.resources.done()
+	request := t.rollback.Load()
+	if request == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.limit.parent), rollbackTimeout)
+	ctx, cancel := context.WithTimeout(forRelease(t.limit.parent), rollbackTimeout)
 	defer cancel()
-	request := &pb.RollbackRequest{States: t.commit.States[:1]}
 	_, _ = call[pb.RollbackResponse](ctx, t.client, pb.Transactions_Rollback_FullMethodName, request)
 }
 
@@ -194,7 +204,11 @@ func (t *Transaction) read(request *pb.ReadRequest) ([]*pb.Entry, error) {
 	t.base = reply.BaseState
 	t.extra += timeFor(len(reply.Entries), proto.Size(reply))
 	t.queues = t.queues || reply.Queues
-	t.holdsLocks = reply.HoldsLocks
+	var rollback *pb.RollbackRequest
+	if reply.HoldsLocks {
+		rollback = &pb.RollbackRequest{States: slices.Clone(t.commit.States[:1])}
+	}
+	t.rollback.Store(rollback)
 	return reply.Entries, nil
 }
 

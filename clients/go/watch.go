@@ -93,7 +93,7 @@ type watcher struct {
 }
 
 func (w *watcher) run(ctx context.Context) {
-	pool := &w.client.pool
+	pool := w.client.pool
 	for ctx.Err() == nil {
 		link, err := pool.acquire(true)
 		if err != nil {
