@@ -13,7 +13,7 @@ format_packages=(clang-format-22 python3)  # tests/lint says why this release
 lint_packages=("${format_packages[@]}" clang-tidy-22 shellcheck python3-pip npm)
 # Each test names its own packages in tests/CMakeLists.txt.
 bundled_packages=('libcurl4(t64)?')  # the archive holds it, although the program does not link it
-packaging_packages=(dpkg-dev file python3 patchelf openssl "${bundled_packages[@]}")
+packaging_packages=(dpkg-dev file python3 python3-pip python3-setuptools python3-wheel patchelf openssl "${bundled_packages[@]}")
 platform_packages=(debootstrap debian-archive-keyring python3-yaml curl openssl iproute2 procps)
 # For the packages in clients/ and the clients of Redis. Debian's Go is too old for go-redis, which is left out without Go 1.26.
 client_packages=(python3 redis-tools python3-pip npm default-jdk-headless maven)

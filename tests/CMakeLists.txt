@@ -64,7 +64,8 @@ kahuna_command_test(readme COMMAND readme/run ${PROJECT_SOURCE_DIR} ${PROJECT_BI
                     TARGETS kahuna COVERS README.md)
 kahuna_script_test(install_package install/package.py ${PROJECT_BINARY_DIR} PACKAGES ${packaging} mandoc
                    COVERS deploy cmake/manuals.py cmake/install.cmake tests/readme)
-kahuna_script_test(install_archive install/archive.py ${PROJECT_BINARY_DIR} PACKAGES ${packaging} ${pip} COVERS deploy/archive tests/readme)
+kahuna_script_test(install_archive install/archive.py ${PROJECT_BINARY_DIR} PACKAGES ${packaging} ${pip}
+                   COVERS clients/python/pyproject.toml deploy/archive tests/readme)
 kahuna_script_test(install_library install/library.py ${PROJECT_BINARY_DIR} COVERS examples cmake)
 kahuna_script_test(install_containers install/containers.py ${PROJECT_BINARY_DIR} PACKAGES python3-yaml curl COVERS deploy)
 

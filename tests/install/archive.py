@@ -1,8 +1,10 @@
 #!/usr/bin/python3 -B
-"""Makes the archive and the wheel. Each must run a seed with its own libraries, and have a licence notice for each."""
+"""Makes the archive and the wheels. Each program must run a seed with its own libraries, and have a licence notice for each."""
 import pathlib
+import platform
 import re
 import sys
+import zipfile
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from install.steps import BUILD, PLACE, SOURCE, run
@@ -24,11 +26,18 @@ def check(prefix):
         assert "opyright" in next(doc.glob(f"notices/{library}*.txt")).read_text(), library
 
 
+for outdated in "kahuna_client-0.0.1-py3-none-any.whl", f"kahuna_server-0.0.1-py3-none-linux_{platform.machine()}.whl":
+    (PLACE / outdated).touch()
 archive, wheel = run(SOURCE / "deploy/archive/make.py", BUILD, PLACE, umask=0o077).splitlines()
 for line in run("tar", "-tvf", archive).splitlines():
     assert re.match(r".rw.r-.r-. root/root", line), line
 (PLACE / "a prefix").mkdir()
 run("tar", "-xf", archive, "-C", PLACE / "a prefix", "--strip-components=1")
 check(PLACE / "a prefix")
-run(sys.executable, "-m", "pip", "install", "--no-index", "--target", PLACE / "installed", wheel)
+client = run(SOURCE / "deploy/archive/client.py", PLACE).strip()
+assert all(re.match(r"kahuna(_client-.*\.dist-info)?/", name) for name in zipfile.ZipFile(client).namelist())
+assert all(re.match(r"kahuna_server-.*\.(dist-info|data/(scripts|data))/", name) for name in zipfile.ZipFile(wheel).namelist())
+run(sys.executable, "-m", "pip", "install", "--no-index", "--target", PLACE / "installed", *PLACE.glob("*.whl"))
+run(sys.executable, "-c", "import kahuna.aio, kahuna.testing", env={"PYTHONPATH": str(PLACE / "installed")})
+assert "[pytest11]" in next(PLACE.glob("installed/kahuna_client-*/entry_points.txt")).read_text()
 check(PLACE / "installed")

@@ -70,7 +70,8 @@ def archive() -> None:
 def wheel() -> None:
     root = Root("wheel", "trixie")
     root.run(""". cmake/packages.sh; need python3-venv ca-certificates; python3 -m venv /opt/venv
-        /opt/venv/bin/pip install --no-index /package/*_$(uname -m).whl""")
+        /opt/venv/bin/pip install --no-index /package/*.whl
+        /opt/venv/bin/python -c 'import kahuna.testing'""")
     installed = Installation(root, "/opt/venv")
     check_readme(installed)
     check_tls_and_backups(installed)
@@ -103,7 +104,9 @@ def aarch64() -> None:
     root.run(CROSS_PACKAGES + """
         [ -f build/aarch64/build.ninja ] || cmake --preset aarch64 >/dev/null
         ninja -C build/aarch64 -k0 -j "$(compile_jobs)" kahuna {runtime,journal,engine,raft,partition}_tests
-        deploy/archive/make.py build/aarch64 /package""")
+        deploy/archive/make.py build/aarch64 /package
+        # pip refuses `/package/*.whl` if one of them is for another processor.
+        rm -rf /package/aarch64; mkdir /package/aarch64; mv /package/*_aarch64.whl /package/aarch64""")
     root.run(f"{UNPACK}; tests/platforms/aarch64.py /opt/host/bin/kahuna build/aarch64 /package/kahuna-*-aarch64.tar.gz")
 
 
