@@ -73,6 +73,13 @@ class Machine::HeldStream final : public Stream, private StreamHandler {
   bool has_handshake_, loses_reply_ = false, is_closed_ = false;
 };
 
+void set_application_epoch(World& world, NodeHandle machine) {
+  MachineClock& clock = world.clock(machine);
+  const TrueTime now = world.now();
+  const int64_t epoch_ns = clock.wall(now).nanos() - clock.wall_error(now).nanos() - now.nanos();
+  clock.step_wall(Duration::nanos(kApplicationEpoch.nanos() - epoch_ns));
+}
+
 Machine::Machine(World& world, size_t number, std::string name, MachineOptions options,
                  StepObserver on_step)
     : world_(world),
@@ -82,7 +89,10 @@ Machine::Machine(World& world, size_t number, std::string name, MachineOptions o
       on_step_(std::move(on_step)) {}
 
 void Machine::start() {
-  if (!handle_) handle_ = world_.add_node(name_, {.client = true, .spared = options_.is_spared});
+  if (!handle_) {
+    handle_ = world_.add_node(name_, {.client = true, .spared = options_.is_spared});
+    set_application_epoch(world_, handle_);
+  }
   host_ = world_.start(handle_);
   host_.network = this;
 }

@@ -16,6 +16,11 @@ namespace kahuna::sim {
 
 inline constexpr uint16_t kNativePort = 2073;
 
+// 2036-01-01 UTC. A time that the application has read from the real clock lies in the past.
+inline constexpr WallTime kApplicationEpoch = WallTime::from_nanos(2'082'758'400'000'000'000);
+// Steps the wall clock of a new machine, as if the run had begun then. The clock keeps its skew.
+void set_application_epoch(World& world, NodeHandle machine);
+
 struct MachineOptions {
   bool is_spared = false;  // no drawn fault strikes it
   bool may_crash = true;

@@ -86,6 +86,8 @@ Result<> Simulation::build() {
   state_.workload.etcd = {.history_seconds = 3600, .progress_interval = Duration::seconds(600)};
   state_.world = world_.get();
   cluster_ = std::make_unique<Cluster>(*world_, cluster, state_);
+  for (NodeHandle node{0}; node.index < world_->nodes(); ++node.index)
+    set_application_epoch(*world_, node);
   if (options_.record) recorder_ = std::make_unique<Recorder>(*world_, *cluster_);
   if (!spec_.pinned("fault.clients_too")) spec_.pin("fault.clients_too", "off");
   plan_ = std::make_unique<FaultPlan>(*world_, spec_, faults.of_cluster, cluster_->target,
