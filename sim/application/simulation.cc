@@ -254,7 +254,7 @@ RunReport Simulation::collect() {
     report.faults.push_back({std::string(name), true, count});
   if (recorder_) report.recording = recorder_->take();
   for (const Machine& machine : machines_) report.recording.machines.push_back(machine.name());
-  timeline_->write_to(report);
+  timeline_->write_to(report, /*folds=*/options_.record);
   report.work.push_back(processes_);
   if (const auto& violation = cluster_->run.violation())
     failure_ = fmt::format("Kahuna's own checker '{}': {}", violation->kind, violation->text);
@@ -263,7 +263,7 @@ RunReport Simulation::collect() {
   report.verdict = Verdict::kFail;
   report.reason = failure_->substr(0, end);
   if (end < failure_->size()) report.details = failure_->substr(end + 1) + "\n";
-  report.details += "\n" + explain(report);
+  report.details += "\n" + timeline_->explain(report);
   return report;
 }
 

@@ -213,7 +213,7 @@ class ReportPage {
     return list(report_.recording.calls, [&](const Recording::Call& call) -> std::string {
       if (left-- > kCallsMax) return {};
       return text::tuple_of(call.from.nanos(), call.to.nanos(), call.machine, call.outcome,
-                            cut(call.text, kTextMax));
+                            call.text);
     });
   }
 
