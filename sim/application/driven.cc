@@ -25,7 +25,10 @@ class Driven final : public Application {
     return link_.send({.verb = "begin", .id = kDriverProtocol, .payload = payload});
   }
   void on_start(Machine& machine) override { exchange(machine, "start"); }
-  void destroy(Machine& machine) override { processes_.erase(machine.number()); }
+  void destroy(Machine& machine) override {
+    for (auto& [id, socket] : processes_[machine.number()].sockets) socket.calls.on_process_end();
+    processes_.erase(machine.number());
+  }
   void on_crash(Machine& machine) override { exchange(machine, "crashed"); }
   void on_healed() override { exchange(simulation_->machine(0), "healed"); }
   Result<> end() override {
@@ -35,11 +38,11 @@ class Driven final : public Application {
 
  private:
   struct Socket final : StreamHandler {
-    Socket(Driven& driven, Machine& machine, uint64_t id, uint16_t port)
+    Socket(Driven& driven, Machine& machine, uint64_t id, const Address& address)
         : driven(driven),
           machine(machine),
           id(id),
-          calls(driven.simulation_->timeline(), machine, port) {}
+          calls(driven.simulation_->timeline(), driven.redis_, machine, address) {}
     // The driver may close the socket, so the exchange comes last.
     void on_data(ByteView bytes) override {
       calls.on_data(as_text(bytes));
@@ -47,7 +50,7 @@ class Driven final : public Application {
     }
     void on_writable() override {}
     void on_closed(Error reason) override {
-      calls.on_close();
+      calls.on_lost();
       driven.exchange(machine, "closed", id, reason.text);
     }
 
@@ -196,7 +199,7 @@ class Driven final : public Application {
     ASSIGN_OR_RETURN(const Address address, parse_address(command.payload));
     DrivenProcess& process = processes_[machine.number()];
     const uint64_t id = command.id;
-    if (!process.sockets.try_emplace(id, *this, machine, id, address.port).second)
+    if (!process.sockets.try_emplace(id, *this, machine, id, address).second)
       return refuse(command, "the id is in use");
     process.waits_for_socket = true;
     machine.host().network->connect(
@@ -204,7 +207,11 @@ class Driven final : public Application {
         [this, &machine, &process, id](Result<std::unique_ptr<Stream>> stream) {
           const auto socket = process.sockets.find(id);
           if (socket == process.sockets.end()) return;
-          if (!stream) return exchange(machine, "refused", id, stream.error().text);
+          if (!stream) {
+            socket->second.calls.on_refused(stream.error());
+            return exchange(machine, "refused", id, stream.error().text);
+          }
+          socket->second.calls.on_connected();
           socket->second.stream = std::move(*stream);
           socket->second.stream->set_handler(&socket->second);
           exchange(machine, "connected", id);
@@ -212,7 +219,7 @@ class Driven final : public Application {
     return {};
   }
 
-  static Result<> use_socket(DrivenProcess& process, const DriverCommand& command) {
+  Result<> use_socket(DrivenProcess& process, const DriverCommand& command) {
     const auto found = process.sockets.find(command.id);
     if (found == process.sockets.end()) return refuse(command, "this process has no such socket");
     Socket& socket = found->second;
@@ -222,15 +229,23 @@ class Driven final : public Application {
       return {};
     }
     if (!socket.stream) return refuse(command, "the socket is not connected");
+    if (command.number > simulation_->machines())
+      return refuse(command, "NUMBER is 0, or a machine's number plus 1");
     process.waits_for_socket = true;
-    socket.calls.on_send(command.payload);
-    socket.stream->write(as_bytes(command.payload));
+    const Machine& caller =
+        command.number == 0 ? socket.machine : simulation_->machine(command.number - 1);
+    const WireOutput output = socket.calls.on_send(caller, command.payload);
+    if (output.is_step)
+      socket.stream->write(as_bytes(output.bytes));
+    else
+      socket.machine.write_handshake(*socket.stream, as_bytes(output.bytes));
     return {};
   }
 
   const std::string path_;
   DriverLink link_;
   Simulation* simulation_ = nullptr;
+  RedisKnowledge redis_;
   std::map<size_t, DrivenProcess> processes_;  // by machine
   Result<> outcome_;
 };

@@ -126,6 +126,13 @@ void Machine::will_wait(std::string point) {
   await_end_of_turn();
 }
 
+void Machine::write_handshake(Stream& stream, ByteView bytes) {
+  const bool was_step = is_step_, has_sent = step_.sends;
+  stream.write(bytes);
+  is_step_ = was_step;
+  step_.sends = has_sent;
+}
+
 Result<std::unique_ptr<Listener>> Machine::listen(
     const Address& address, Callback<void(std::unique_ptr<Stream>)> on_accept) {
   return world_.host(handle_).network->listen(address, std::move(on_accept));

@@ -2,7 +2,7 @@
 // aim at a step of the process.
 //
 //   M1 a step is the end of a turn in which the process has written to a stream or has called
-//      will_wait(). The handshake of the native protocol is no step;
+//      will_wait(). A handshake is no step;
 //   M2 the bytes of a step leave only after the step's observer has returned false, or at release().
 #pragma once
 
@@ -56,8 +56,10 @@ class Machine final : private Network {
   // Closes the streams whose peer has gone without notice, as TCP's keepalive does in the end.
   void close_half_open_streams();
 
-  // Runs inside a turn of the process.
+  // These run inside a turn of the process.
   void will_wait(std::string point = {});
+  // Writes to a stream of this machine, and makes no step of it.
+  void write_handshake(Stream& stream, ByteView bytes);
 
  private:
   class HeldStream;

@@ -1,62 +1,68 @@
 #include "sim/application/wire_calls.h"
 
+#include <algorithm>
 #include <utility>
 
+#include "sim/application/http_calls.h"
+#include "sim/application/redis_calls.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
-namespace {
 
-// The texts and numbers of RESP, without its types and lengths.
-std::string resp_arguments(std::string_view bytes) {
-  std::string words;
-  const auto add = [&](std::string_view word) { (words += words.empty() ? "" : " ") += word; };
-  while (!bytes.empty() && words.size() <= Timeline::kTextBytesMax) {
-    const std::string_view line = bytes.substr(0, bytes.find("\r\n"));
-    bytes.remove_prefix(std::min(bytes.size(), line.size() + 2));
-    if (line.empty()) continue;
-    if (const auto length = parse_number(line.substr(1)); length && line[0] == '$') {
-      add(bytes.substr(0, std::min<uint64_t>(*length, Timeline::kTextBytesMax + 1)));
-      bytes.remove_prefix(std::min<uint64_t>(bytes.size(), *length));
-    } else if (line == "$-1" || line == "*-1" || line == "_") {
-      add("(nil)");
-    } else if (!std::string_view("*%~>").contains(line[0])) {
-      add(line.substr(std::string_view("+-:,#").contains(line[0]) ? 1 : 0));
-    }
-  }
-  return words;
+WireCalls::WireCalls(Timeline& timeline, RedisKnowledge& redis, const Machine& owner,
+                     const Address& address)
+    : timeline_(timeline) {
+  if (address.port == kNativePort) return;
+  protocol_ =
+      address.port == kRedisPort ? redis_calls(timeline, redis, owner) : http_calls(timeline);
+  const CallRequest request{.text = "connect " + to_string(address),
+                            .effect = CallEffect::kNone,
+                            .role = CallRequest::Role::kHandshake};
+  connect_ = WireProtocol::Waiting{timeline.begin(owner, request), timeline.now(), true};
 }
 
-std::string_view http_line(std::string_view bytes) {
-  return bytes.substr(0, bytes.find("\r\n"));
+void WireCalls::on_connected() {
+  if (connect_) timeline_.drop(connect_->call);
+  connect_.reset();
 }
 
-}  // namespace
+void WireCalls::on_refused(const Error& reason) {
+  const std::string text = reason.code == ErrorCode::kTimeout ? "timeout" : reason.text;
+  if (connect_) timeline_.end(connect_->call, {CallOutcome::kFailed, text});
+  connect_.reset();
+}
 
-void WireCalls::on_send(std::string_view bytes) {
-  if (port_ == kNativePort || call_) return;
-  if (port_ != kRedisPort) {
-    call_ = timeline_.begin(machine_, http_line(bytes));
-    return;
-  }
-  const std::string words = resp_arguments(bytes);
-  const bool is_handshake = words.starts_with("HELLO") || words.starts_with("CLIENT ");
-  if (!is_handshake) call_ = timeline_.begin(machine_, words);
+WireOutput WireCalls::on_send(const Machine& caller, std::string_view bytes) {
+  if (!protocol_) return {std::string(bytes), true};
+  WireOutput output = protocol_->on_send(caller, bytes);
+  if (is_lost_) end(Ending::kLost);
+  return output;
 }
 
 void WireCalls::on_data(std::string_view bytes) {
-  if (!call_) return;
-  const bool is_redis = port_ == kRedisPort;
-  const std::string reply = is_redis ? resp_arguments(bytes) : std::string(http_line(bytes));
-  const bool has_failed = is_redis ? bytes.starts_with('-') : bytes.starts_with("HTTP/1.1 5");
-  const CallOutcome outcome = !has_failed                         ? CallOutcome::kOk
-                              : bytes.contains("outcome unknown") ? CallOutcome::kUnknown
-                                                                  : CallOutcome::kFailed;
-  timeline_.end(*std::exchange(call_, std::nullopt), outcome, reply);
+  if (protocol_) protocol_->on_data(bytes);
 }
 
-void WireCalls::on_close() {
-  if (call_) timeline_.end(*std::exchange(call_, std::nullopt), CallOutcome::kUnknown, "no reply");
+void WireCalls::end(Ending ending) {
+  constexpr Duration kTimeoutMin = Duration::millis(1);
+  if (!protocol_) return;
+  is_lost_ = ending == Ending::kLost;
+  std::vector<WireProtocol::Waiting> all = protocol_->on_end(is_lost_);
+  if (connect_) all.push_back(*std::exchange(connect_, std::nullopt));
+  // One line is enough to show the failure of a connection.
+  bool shows_handshake = std::ranges::all_of(all, &WireProtocol::Waiting::is_handshake);
+  for (const WireProtocol::Waiting& each : all) {
+    const bool is_timeout =
+        ending == Ending::kClosed && timeline_.now() - each.since >= kTimeoutMin;
+    const std::string cause = is_lost_ ? "connection lost" : is_timeout ? "timeout" : "";
+    if (!each.is_handshake)
+      timeline_.end(each.call, {CallOutcome::kUnknown,
+                                cause.empty() ? "no reply" : cause + ", outcome unknown"});
+    else if (!cause.empty() && std::exchange(shows_handshake, false))
+      timeline_.end(each.call, {CallOutcome::kFailed, cause});
+    else
+      timeline_.drop(each.call);
+  }
 }
 
 }  // namespace kahuna::sim

@@ -1,28 +1,44 @@
 // Puts the requests of one Redis or HTTP connection on the timeline, since their libraries report
-// no calls. A call lasts from a write to the next data, so a pipeline counts as one call.
+// no calls. It lives from the connect to the close, and ignores the native port.
+//
+//   W1 each request is one call with its own reply, however the bytes are split;
+//   W2 the time is linear in the bytes;
+//   W3 connects and handshakes are no work, and show only if they fail. Passwords never show.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string_view>
 
-#include "sim/application/timeline.h"
+#include "sim/application/redis_knowledge.h"
+#include "sim/application/wire_protocol.h"
 
 namespace kahuna::sim {
 
 class WireCalls {
  public:
-  WireCalls(Timeline& timeline, const Machine& machine, uint16_t port)
-      : timeline_(timeline), machine_(machine), port_(port) {}
+  // The references outlive it. All connections of a run share `redis`.
+  WireCalls(Timeline& timeline, RedisKnowledge& redis, const Machine& owner,
+            const Address& address);
 
-  void on_send(std::string_view bytes);
+  void on_connected();
+  void on_refused(const Error& reason);
+  WireOutput on_send(const Machine& caller, std::string_view bytes);
   void on_data(std::string_view bytes);
-  void on_close();
+  // The node or the network has ended the connection.
+  void on_lost() { end(Ending::kLost); }
+  // The client has.
+  void on_close() { end(Ending::kClosed); }
+  void on_process_end() { end(Ending::kProcessEnded); }
 
  private:
+  enum class Ending : uint8_t { kLost, kClosed, kProcessEnded };
+  void end(Ending ending);
+
   Timeline& timeline_;
-  const Machine& machine_;
-  const uint16_t port_;
-  std::optional<uint64_t> call_;
+  std::unique_ptr<WireProtocol> protocol_;  // null for the native port
+  std::optional<WireProtocol::Waiting> connect_;
+  bool is_lost_ = false;
 };
 
 }  // namespace kahuna::sim

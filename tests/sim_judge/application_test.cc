@@ -1,8 +1,10 @@
+#include <fmt/core.h>
 #include <gtest/gtest.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
 
+#include <sstream>
 #include <thread>
 
 #include "sim/application/driven.h"
@@ -66,8 +68,7 @@ TEST(Application, ACrashedProcessSendsNothingMore) {
   EXPECT_TRUE(report.details.contains("get after -> none")) << report.details;
 }
 
-// The driver sends `commands` without a look at the events.
-Result<RunReport> run_driver(const std::string& commands) {
+Result<RunReport> run_with_link(const std::function<void(int link)>& drive) {
   const std::string path = "/tmp/kahuna-driver-" + std::to_string(getpid());
   sockaddr_un address{.sun_family = AF_UNIX};
   path.copy(address.sun_path, path.size());
@@ -77,7 +78,7 @@ Result<RunReport> run_driver(const std::string& commands) {
   int link = -1;
   std::thread driver([&] {
     link = accept(listener, nullptr, nullptr);
-    send(link, commands.data(), commands.size(), MSG_NOSIGNAL);
+    drive(link);
     shutdown(link, SHUT_WR);
   });
   auto report = Simulation::run({.seed = 7}, *driven_application(path));
@@ -86,6 +87,77 @@ Result<RunReport> run_driver(const std::string& commands) {
   close(listener);
   unlink(path.c_str());
   return report;
+}
+
+// The driver sends `commands` without a look at the events.
+Result<RunReport> run_driver(const std::string& commands) {
+  return run_with_link(
+      [&](int link) { send(link, commands.data(), commands.size(), MSG_NOSIGNAL); });
+}
+
+struct DrivenRequests {
+  Result<RunReport> report;
+  std::string replies;
+  int64_t wall_ns = 0;  // of the last event
+};
+
+// The test's machine adds machine 1, sends `bytes` with that NUMBER, and reads until the node closes.
+DrivenRequests drive_requests(uint16_t port, const std::string& bytes, uint64_t number = 0) {
+  std::map<std::string, std::string> commands = {
+      {"start", fmt::format("machine 1 0 3\nadaconnect 1 0 7\nn1:{}", port)},
+      {"connected", fmt::format("send 1 {} {}\n{}", number, bytes.size(), bytes)},
+      {"closed", "done 0 0 0\n"}};
+  DrivenRequests run;
+  run.report = run_with_link([&](int link) {
+    while (true) {
+      std::string line, verb, unused;
+      for (char c = 0; recv(link, &c, 1, 0) == 1 && c != '\n';) line += c;
+      if (line.empty() || line.starts_with("end")) return;
+      size_t size = 0;
+      std::istringstream(line) >> verb >> unused >> unused >> unused >> unused >> run.wall_ns >>
+          size;
+      std::string payload(size, ' ');
+      if (size > 0) recv(link, payload.data(), size, MSG_WAITALL);
+      if (verb == "data") run.replies += payload;
+      const std::string answer = commands[verb] + "idle 0 0 0\n";
+      if (verb != "begin") send(link, answer.data(), answer.size(), MSG_NOSIGNAL);
+    }
+  });
+  return run;
+}
+
+TEST(Application, ARequestOnASharedConnectionBelongsToTheNamedMachine) {
+  for (const uint64_t number : {0, 1, 2}) {
+    const RunReport report = drive_requests(kRedisPort, "INCR a\nQUIT\n", number).report.value();
+    ASSERT_EQ(report.recording.calls.size(), 1);
+    EXPECT_EQ(report.recording.calls[0].text, "INCR a -> 1");
+    EXPECT_EQ(report.recording.calls[0].machine, number / 2);
+    EXPECT_EQ(report.work[0].successes, number / 2);
+  }
+  EXPECT_FALSE(drive_requests(kRedisPort, "QUIT\n", 3).report);
+}
+
+TEST(Application, ProcessesAndNodesBeginIn2036AndKeysExpireAfter2038) {
+  const DrivenRequests run =
+      drive_requests(kRedisPort, "SET a 1 EXAT 2382758450\nTTL a\nXADD s * f v\nTIME\nQUIT\n");
+  EXPECT_EQ(run.wall_ns / 10'000'000'000, 208'275'840);
+  for (const char* part : {":30000004", "$15\r\n208275840", "$10\r\n208275840"})
+    EXPECT_TRUE(run.replies.contains(part)) << run.replies;
+}
+
+TEST(Application, TheClusterAcceptsProductionSettings) {
+  std::string commands = "AUTH pw\nAUTH app pw\nHELLO 3 SETNAME auth AUTH app pw\n";
+  for (int i = 0; i < 16; ++i) commands += fmt::format("SELECT {}\nINCR a\n", i);
+  const RunReport report = drive_requests(kRedisPort, commands + "QUIT\n").report.value();
+  EXPECT_EQ(report.recording.calls.size(), 16);
+  for (const Recording::Call& call : report.recording.calls) EXPECT_EQ(call.text, "INCR a -> 1");
+
+  const std::string rest =
+      " HTTP/1.1\r\nHost: etcd.internal\r\nConnection: close\r\n"
+      "Content-Type: application/json\r\nContent-Length: 14\r\n\r\n{\"key\":\"YQ==\"}";
+  EXPECT_TRUE(drive_requests(kEtcdPort, "POST /v3/kv/put" + rest).replies.contains("200 OK"));
+  EXPECT_TRUE(
+      drive_requests(kHttpPort, "POST /kahuna.v1.Keys/Put" + rest).replies.contains("200 OK"));
 }
 
 TEST(Application, ADriversCommandsEnterTheHash) {
