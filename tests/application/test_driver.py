@@ -1,8 +1,8 @@
 """The Python driver, as a user meets it. run.py runs this file with the installed wheel."""
 
 import asyncio
+import ctypes
 import datetime
-import itertools
 import os
 import queue
 import random
@@ -15,31 +15,18 @@ import uuid
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from pathlib import Path
 from time import monotonic
 from typing import Any
 from unittest import mock
 
 import kahuna.aio
 import pytest
+from failures import failure_of, run_alone
 from kahuna.testing import Simulation, SimulationError, simulate
 from kahuna.testing._decorator import settings
 
 import kahuna
-
-
-def failure_of(test: Callable[[Simulation], Any], **options: Any) -> str:
-    with pytest.raises(BaseException) as caught:
-        simulate(**{"seeds": 3} | options)(test)()
-    notes = getattr(caught.value, "__notes__", [])
-    return "\n".join([f"{caught.type.__name__}: {caught.value}", *notes])
-
-
-def run_alone(function: Callable[..., Any]) -> Callable[[Simulation], None]:
-    def test(sim: Simulation) -> None:
-        sim.spawn(function)
-        sim.run()
-
-    return test
 
 
 @pytest.fixture(autouse=True)
@@ -193,18 +180,23 @@ def test_a_process_restarts_after_an_outage(getlogin: mock.Mock, sim: Simulation
 def test_a_real_socket_is_reported_even_if_its_error_is_caught() -> None:
     def connect(_: object) -> None:
         with suppress(Exception), socket.socket() as own:
-            own.connect(listener.getsockname())
+            own.connect(address)
 
     with socket.create_server(("127.0.0.1", 0)) as listener:
+        address = listener.getsockname()
         assert "opens a real socket" in failure_of(run_alone(connect))
         endpoint = "{}:{}".format(*listener.getsockname())
         text = failure_of(run_alone(lambda _: kahuna.Client(endpoint).get("x")))
         assert f"real socket to {endpoint}" in text
 
 
-def test_a_difference_between_two_runs_names_the_call() -> None:
-    runs = itertools.count()
-    text = failure_of(run_alone(lambda db: db.put("run", str(next(runs)))))
+def test_a_difference_between_two_runs_names_the_call(tmp_path: Path) -> None:
+    def count_runs(db: kahuna.Client) -> None:
+        runs = str(len(os.listdir(tmp_path)))
+        (tmp_path / runs).touch()
+        db.put("run", runs)
+
+    text = failure_of(run_alone(count_runs))
     assert "not deterministic" in text
     assert "put('run', '0')" in text and "put('run', '1')" in text
 
@@ -232,10 +224,8 @@ def test_an_unknown_fault_lists_the_known_ones() -> None:
 
 def test_a_process_that_blocks_the_others_is_shown(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("kahuna.testing._driver.STALL_S", 4)
-    real = threading.Lock()
-    with real:
-        text = failure_of(run_alone(lambda _: real.acquire()), faults=False)
-    assert "has not waited for the simulation" in text and "real.acquire()" in text
+    text = failure_of(run_alone(lambda _: ctypes.CDLL(None).sleep(600)), faults=False)
+    assert "has not waited for the simulation" in text and "sleep(600)" in text
 
 
 def test_python_is_itself_again_after_a_test() -> None:

@@ -131,10 +131,6 @@ def _close_dropped(dropped: "weakref.ref[_Socket]", pid: int) -> None:
             inner._loop.call_soon_threadsafe(inner.close)
 
 
-def _is_simulated(loop: asyncio.AbstractEventLoop) -> bool:
-    return type(loop).__module__.startswith(f"{__package__}.testing")
-
-
 def _close_late(connecting: "asyncio.Task[tuple[asyncio.Transport, _Socket]]") -> None:
     if not connecting.cancelled() and not connecting.exception():
         connecting.result()[1].close()
@@ -216,8 +212,4 @@ class EventLoop:
             connecting.cancel()
             connecting.add_done_callback(_close_late)
             raise
-        inner = connecting.result()[1]
-        # A simulated run must not depend on the moment of a garbage collection.
-        if _is_simulated(loop):
-            return inner
-        return _OwnedSocket(inner)
+        return _OwnedSocket(connecting.result()[1])

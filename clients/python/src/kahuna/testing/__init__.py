@@ -1,5 +1,6 @@
 """Tests an application against a simulated cluster under faults, and replays each failure."""
 
+from . import _generators  # noqa: F401
 from ._decorator import simulate
 from ._failures import SimulationError
 from ._simulation import Process, Simulation

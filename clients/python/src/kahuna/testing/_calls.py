@@ -12,8 +12,9 @@ from typing import Any
 
 from .. import _blocking, _client
 from .._elections import Election
-from .._errors import UnknownOutcome
+from .._errors import Unavailable, UnknownOutcome
 from .._holds import Hold
+from .._leases import Lease
 from .._locks import Holder, Lock
 from .._pages import Pages
 from .._scripts import ScriptResult
@@ -49,6 +50,8 @@ def show(value: object) -> str:
 
 
 def _text(name: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> str:
+    if name.endswith(".renew"):
+        args = ()
     arguments = [*map(show, args), *(f"{key}={show(value)}" for key, value in kwargs.items())]
     return f"{name}({', '.join(arguments)})"
 
@@ -63,28 +66,35 @@ def _recorded(text: str) -> Iterator[list[str]]:
         if thread and thread.machine.hidden_calls is not None and text.startswith("  "):
             thread.machine.hidden_calls.append(f"{text.strip()} -> {''.join(result)}")
         return
-    number = next(thread.kernel.ids)
+    number = thread.kernel.new_id()
     thread.machine.command("call", number, 0, text)
     try:
         yield result
     except BaseException as error:
         is_certain = isinstance(error, Exception) and not isinstance(error, UnknownOutcome)
-        outcome, result = _FAILED if is_certain else _UNKNOWN, [type(error).__name__]
+        outcome, result = _FAILED if is_certain else _UNKNOWN, [_error_text(error)]
         raise
     finally:
         thread.machine.command("return", number, outcome, "".join(result))
 
 
+def _error_text(error: BaseException) -> str:
+    is_timeout = isinstance(error, (Unavailable, UnknownOutcome))
+    return type(error).__name__ + (" (timeout)" if is_timeout else "")
+
+
 def _result(name: str, owner: object, value: object) -> str:
     if name == "acquire" and isinstance(owner, Lock):
         return show(owner)
+    if name == "renew":
+        return "renewed" if value else "lost"
     if name == "put" and value is not None:
         return f"revision {value}"
     return show(value) if value is not None or name in ("get", "poll", "leader") else ""
 
 
 def _recorder(method: Any, prefix: Callable[[Any], str]) -> Any:
-    name = method.__name__
+    name = "renew" if method.__name__ == "_extend" else method.__name__
 
     @wraps(method)
     async def later(self: Any, /, *args: Any, **kwargs: Any) -> Any:
@@ -133,7 +143,9 @@ def recorders() -> Iterator[tuple[type, str, Any]]:
         (_client.Client, requests, lambda _: ""),
         (_blocking.Client, ["transaction"], lambda _: ""),
         (Transaction, ["get", "scan", "put", "delete"], lambda _: "  txn."),
-        (Hold, ["acquire", "release"], lambda hold: f"{hold._title.removeprefix('the ')}."),
+        (Hold, ["acquire", "release"], _titled),
+        (Lock, ["_extend"], _titled),
+        (Lease, ["_extend"], _titled),
         (Sequence, ["create", "alter", "next", "reserve", "delete"], _named),
         (Election, ["leader"], _named),
         (Watch, ["poll"], lambda watch: f"watch {show(watch._key).removeprefix('b')}."),
@@ -144,6 +156,10 @@ def recorders() -> Iterator[tuple[type, str, Any]]:
     for name in ("keys", "scan", "history", "locks"):
         yield _client.Client, name, _page_recorder(vars(_client.Client)[name])
     yield Pages, "next_page", _next_page
+
+
+def _titled(hold: Hold[Any]) -> str:
+    return f"{hold._title.removeprefix('the ')}."
 
 
 def _named(owner: Sequence | Election) -> str:

@@ -1,8 +1,7 @@
-"""Starts `kahuna sim --drive`, and calls the test once for each run that connects."""
+"""Starts `kahuna sim --drive` and the processes that serve its runs, and collects their reports."""
 
-import gc
 import os
-import select
+import pickle
 import shutil
 import signal
 import socket
@@ -10,16 +9,16 @@ import subprocess
 import sys
 import sysconfig
 import tempfile
-import warnings
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager, suppress
-from dataclasses import dataclass
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, field
+from multiprocessing.connection import Connection, Pipe, wait
 from typing import Any
-from unittest import mock
 
+from . import _runs
 from ._failures import SimulationError
-from ._kernel import Kernel, Stalled, local
-from ._simulation import Simulation
+from ._substitutes.patching import check_interpreter
+from ._substitutes.threads import EarlierThreads
 
 __tracebackhide__ = True
 STALL_S = 20
@@ -37,20 +36,34 @@ def find_program() -> str:
 
 @dataclass
 class Outcome:
-    status: int
-    text: str
-    failure: BaseException | None  # of the last run in this process
+    status: int = 0
+    text: str = ""
+    failure: BaseException | None = None  # of a replay
+    warnings: set[str] = field(default_factory=set)
+    endings: dict[str, str] = field(default_factory=dict)  # "" once the process has returned
+    results: dict[int, Any] = field(default_factory=dict)  # by seed
+
+    def add(self, report: _runs.Report) -> None:
+        for name, text in report.printed.items():
+            getattr(sys, name).write(text)
+        if report.fatal:
+            raise SimulationError(report.fatal)
+        self.failure = report.failure.unpack() if report.failure else None
+        self.warnings.update(report.warnings)
+        self.endings |= {k: text for k, text in report.endings.items() if self.endings.get(k) != ""}
+        if report.result:
+            self.results[report.seed] = pickle.loads(report.result)
 
 
 @dataclass
 class Driver:
-    test: Callable[[Simulation], Any]
-    tolerate: tuple[type[BaseException], ...]
+    plan: _runs.Plan
     show_progress: Callable[[str], None]
-    is_replay: bool = False  # a debugger may stop it for any time
     jobs: int = 1
 
     def run(self, arguments: list[str]) -> Outcome:
+        check_interpreter()
+        command = [find_program(), "sim", f"--jobs={self.jobs}", *arguments]
         with ExitStack() as stack:
             # The path of a socket is short.
             short = None if len(tempfile.gettempdir()) < 70 else "/tmp"
@@ -58,88 +71,50 @@ class Driver:
             listener = stack.enter_context(socket.socket(socket.AF_UNIX))
             listener.bind(path := os.path.join(folder, "driver"))
             listener.listen(self.jobs + 1)
-            listener.setblocking(False)
-            stack.enter_context(_without_collector())
-            for _ in range(self.jobs - 1):
-                stack.enter_context(self._worker(listener))
-            command = [find_program(), "sim", "--drive", path, f"--jobs={self.jobs}", *arguments]
+            listener.setblocking(True)
+            templates = [stack.enter_context(self._template(listener)) for _ in range(self.jobs)]
             simulator = stack.enter_context(
-                subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+                subprocess.Popen(
+                    [*command, "--drive", path], stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+                )
             )
             stack.callback(simulator.kill)
-            outcome = self._follow(simulator, listener)
+            outcome = self._follow(simulator, listener, templates)
         return outcome
 
-    def _follow(self, simulator: "subprocess.Popen[bytes]", listener: socket.socket) -> Outcome:
-        assert simulator.stdout
-        output, failure, line = b"", None, b""
-        while True:
-            if listener in select.select([listener, simulator.stdout], [], [])[0]:
-                failure = self._serve(listener)
-                if not select.select([simulator.stdout], [], [], 0)[0]:
-                    continue
-            if not (data := os.read(simulator.stdout.fileno(), 1 << 16)):
-                if line:
-                    self.show_progress("")
-                return Outcome(simulator.wait(), output.decode(errors="replace").strip(), failure)
-            output += data
-            while output.startswith(b"progress: ") and b"\n" in output:
-                line, _, output = output.partition(b"\n")
-                self.show_progress(line.decode().removeprefix("progress: "))
-
-    def _serve(self, listener: socket.socket) -> BaseException | None:
-        try:
-            link = listener.accept()[0]
-        except BlockingIOError:  # another job has taken the run
-            return None
-        with link, warnings.catch_warnings():
-            # A crash, or the end of a run, leaves connections open and coroutines unstarted.
-            warnings.simplefilter("ignore", ResourceWarning)
-            warnings.filterwarnings("ignore", r"coroutine '\w*(Lock|Hold)\._")
-            link.setblocking(True)
-            kernel = Kernel(link, None if self.is_replay else STALL_S, self.tolerate)
-            if kernel.is_over:
-                return None
-            thread = kernel.begin()
-            simulation = Simulation(kernel)
-            with mock.patch.dict(os.environ, KAHUNA_ENDPOINTS=",".join(simulation.endpoints)):
+    def _follow(self, simulator: Any, listener: socket.socket, templates: list[Any]) -> Outcome:
+        outcome, output, line = Outcome(), b"", b""
+        sources = [simulator.stdout, *templates]
+        while sources:
+            source: Any = wait(sources)[0]
+            if source is not simulator.stdout:
                 try:
-                    local.thread = thread
-                    simulation._test(self.test)
-                finally:
-                    local.thread = None
-                    kernel.close()
-            del simulation, thread
-            gc.collect()
-        if isinstance(kernel.failure, Stalled):
-            raise kernel.failure
-        return kernel.failure
+                    outcome.add(source.recv())
+                except EOFError:
+                    if simulator.stdout in sources:
+                        raise SimulationError("the process that forks the runs has died") from None
+                    sources.remove(source)
+            elif data := os.read(source.fileno(), 1 << 16):
+                output += data
+                while output.startswith(b"progress: ") and b"\n" in output:
+                    line, _, output = output.partition(b"\n")
+                    self.show_progress(line.decode().removeprefix("progress: "))
+            else:
+                sources.remove(source)
+                listener.shutdown(socket.SHUT_RDWR)
+        if line:
+            self.show_progress("")
+        outcome.status, outcome.text = simulator.wait(), output.decode(errors="replace").strip()
+        return outcome
 
     @contextmanager
-    def _worker(self, listener: socket.socket) -> Iterator[None]:
-        parent = os.getpid()
-        if (pid := os.fork()) == 0:
-            with suppress(BaseException):
-                while os.getppid() == parent:
-                    if select.select([listener], [], [], 1)[0]:
-                        self._serve(listener)
-            os._exit(0)
+    def _template(self, listener: socket.socket) -> Iterator[Connection]:
+        earlier, (reports, sender) = EarlierThreads.find(), Pipe(duplex=False)
+        with sender:
+            pid = _runs.fork(lambda: _runs.serve(self.plan, earlier, listener, sender))
         try:
-            yield
+            yield reports
         finally:
+            reports.close()
             os.kill(pid, signal.SIGKILL)
             os.waitpid(pid, 0)
-
-
-@contextmanager
-def _without_collector() -> Iterator[None]:
-    """Finalizers close sockets, so the collector may run only between two runs."""
-    was_enabled = gc.isenabled()
-    gc.disable()
-    gc.freeze()
-    try:
-        yield
-    finally:
-        gc.unfreeze()
-        if was_enabled:
-            gc.enable()

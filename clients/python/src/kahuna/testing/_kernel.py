@@ -3,30 +3,42 @@
 1. One simulated thread runs at a time. A thread that waits reads the simulator's events itself,
    until one of them makes a thread ready.
 2. A thread runs only in a turn of its own machine. The threads of a crashed machine stay frozen,
-   so they run no clean-up. They are unwound after the run, when nothing has an effect.
+   so they run no clean-up.
+3. The process ends with its run. Only the test's own function is unwound.
 """
 
+import asyncio
 import heapq
-import itertools
 import math
 import random
-import socket
 import sys
 import threading
-import traceback
-from _thread import allocate_lock
+from _thread import LockType, allocate_lock
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from types import FrameType
+from typing import Any
 
-from ._failures import SimulationError, Unwind, describe, is_outage
+from ._failures import (
+    SimulationError,
+    Unwind,
+    describe,
+    is_library,
+    is_outage,
+    place_of,
+    place_of_error,
+)
+from ._hosts import Hosts
+from ._modules import OwnModules
 
 __tracebackhide__ = True
 PROTOCOL = 1
-PORTS = {2073: "native", 6379: "Redis", 8081: "HTTP", 2379: "etcd"}
-_UNWINDS_MAX = 1000  # a thread that catches more is left behind
 _SECONDS_MAX = 1e6
-_start_thread = threading.Thread.start
+_SPINS_MAX = 100  # polls without a wait, after which a millisecond passes
+# These stay real when the substitutes are installed.
+_start_thread, _join_thread = threading.Thread.start, threading.Thread.join
+_acquire, _release = LockType.acquire, LockType.release
 
 
 class _Local(threading.local):
@@ -52,24 +64,46 @@ def outside() -> Iterator[None]:
         local.thread = thread
 
 
-class Stalled(SimulationError):
-    """A simulated thread has kept all others waiting."""
+def _raise(error: BaseException) -> None:
+    raise error
 
 
 class Machine:
     """One life of a process."""
 
-    def __init__(self, number: int, name: str, seed: str) -> None:
-        self.number, self.name = number, name
+    def __init__(self, number: int, name: str, seed: str, serial: int) -> None:
+        self.number, self.name, self.serial = number, name, serial
         self.monotonic_ns = self.wall_ns = 0
-        self.is_alive, self.is_notified = True, False
+        self.is_alive, self.is_notified, self.has_seen_outage = True, False, False
         self.hidden_calls: list[str] | None = None  # of an invariant, which shows them if it fails
-        self.entropy = random.Random(seed)
-        self.random_state = random.Random(seed + "/random").getstate()
+        self.entropy, self.random = random.Random(seed), random.Random(seed + "/random")
+        self.threads: list[Thread] = []
         self.ready: deque[Thread] = deque()
         self.timers: list[tuple[int, int, Thread]] = []
-        self.sockets: dict[int, Socket] = {}
+        self.sockets: dict[int, Callable[[str, bytes], None]] = {}  # the handlers of their events
+        self.on_death: dict[int, Callable[[], None]] = {}
+        self.exit: Callable[[BaseException], None] = _raise  # it does not return
+        self.modules = OwnModules()
         self.commands = bytearray()
+        self._copies: dict[int, tuple[object, Any]] = {}
+
+    def copy_of(self, shared: object, make: Callable[[Any], Any]) -> Any:
+        """This process's own form of an object that real processes cannot share."""
+        if id(shared) not in self._copies:
+            self._copies[id(shared)] = shared, make(shared)
+        return self._copies[id(shared)][1]
+
+    def place(self) -> str | None:
+        """A line of the application at which a task or a thread of this process waits."""
+        places = []
+        for thread in self.threads:
+            for task in asyncio.all_tasks(thread.loop) if thread.loop else ():
+                work: Any = task.get_coro()
+                while frame := getattr(work, "cr_frame", None):
+                    places.append(place_of(frame))
+                    work = work.cr_await
+        places = [*reversed(places), *(thread.place() for thread in self.threads)]
+        return next((each for each in places if not is_library(each)), None)
 
     def command(self, verb: str, id: int = 0, number: int = 0, payload: str | bytes = b"") -> None:
         data = payload.encode(errors="backslashreplace") if isinstance(payload, str) else payload
@@ -77,31 +111,52 @@ class Machine:
 
 
 class Thread:
-    def __init__(self, kernel: "Kernel", machine: Machine) -> None:
-        self.kernel, self.machine = kernel, machine
+    def __init__(self, kernel: "Kernel", machine: Machine, number: int) -> None:
+        self.kernel, self.machine, self.number = kernel, machine, number  # 0 runs the test
         self.turn = allocate_lock()  # released when the thread may run
-        self.turn.acquire()
+        _acquire(self.turn)
         self.real = threading.current_thread()
         self.wait_id = 0  # 0 unless it waits
-        self.unwinds = 0
-        self.has_ended = False
+        self.spins = self.imports = 0
+        self.has_ended = self.is_interrupted = False
+        self.loop: asyncio.AbstractEventLoop | None = None  # that it runs
+        self.alarm: tuple[int, Callable[[], None]] | None = None  # its deadline and its handler
         self.joiners: list[Thread] = []
+        self.holds: dict[object, Callable[[Any], None]] = {}  # locks, and how to release each
 
     def wait(
         self, holds: Callable[[], object], waiters: "list[Thread]", timeout: float | None = None
     ) -> bool:
         """The code that changes the condition must pass `waiters` to notify()."""
+        return self.wait_for_any(holds, [waiters], timeout)
+
+    def wait_for_any(
+        self, holds: Callable[[], object], lists: "list[list[Thread]]", timeout: float | None
+    ) -> bool:
         deadline = None if timeout is None else self.machine.monotonic_ns + nanoseconds(timeout)
-        while not holds():
-            if deadline is not None and self.machine.monotonic_ns >= deadline:
-                return False
+        for waiters in lists:
             waiters.append(self)
-            try:
+        try:
+            while not holds():
+                if deadline is not None and self.machine.monotonic_ns >= deadline:
+                    return False
                 self.kernel.park(self, deadline)
-            finally:
-                if self in waiters:
-                    waiters.remove(self)
-        return True
+            return True
+        finally:
+            for waiters in lists:
+                waiters.remove(self)
+
+    def spin(self) -> None:
+        """Lets time pass in a loop that only polls."""
+        self.spins += 1
+        if self.spins >= _SPINS_MAX:
+            self.sleep(0.001)
+
+    def frame(self) -> FrameType:
+        return sys._current_frames()[vars(self.real)["_ident"]]
+
+    def place(self) -> str:
+        return place_of(self.frame())
 
     def sleep(self, seconds: float) -> None:
         self.wait(lambda: False, [], max(seconds, 1e-6))
@@ -114,127 +169,98 @@ def nanoseconds(seconds: float) -> int:
 def notify(waiters: list[Thread]) -> None:
     for thread in waiters:
         thread.kernel.wake(thread)
-    waiters.clear()
-
-
-class Socket:
-    def __init__(self, thread: Thread, host: str, port: int, has_tls: bool) -> None:
-        kernel = self._kernel = thread.kernel
-        if kernel.is_over:
-            kernel.unwind(thread)
-        if host not in kernel.nodes or port not in PORTS or has_tls:
-            ports = ", ".join(f"{number} ({name})" for number, name in PORTS.items())
-            raise kernel.refuse(
-                f"the application opens a real socket to {host}:{port}. The simulation has only "
-                f"the hosts {', '.join(kernel.nodes)}, without TLS, at the ports {ports}; "
-                "use sim.endpoints or sim.redis_url"
-            )
-        self.machine, self.id = thread.machine, next(kernel.ids)
-        self.is_connected, self.received = False, bytearray()
-        self.error: OSError | None = None
-        self.on_event: Callable[[], None] = lambda: None
-        self.machine.sockets[self.id] = self
-        self.machine.command("connect", self.id, 0, f"{host}:{port}")
-
-    def send(self, data: bytes) -> None:
-        if self._kernel.machine is not self.machine and not self._kernel.is_over:
-            raise self._kernel.refuse(
-                f"a connection of {self.machine.name} is used by {self._kernel.machine.name}; "
-                "create the client inside the process that uses it"
-            )
-        if not self.error:
-            self.machine.command("send", self.id, 0, data)
-
-    def take(self) -> bytes:
-        data, self.received = bytes(self.received), bytearray()
-        return data
-
-    def close(self) -> None:
-        self.error = self.error or ConnectionAbortedError("the connection is closed")
-        if self.machine.sockets.pop(self.id, None):
-            self.machine.command("close", self.id)
-
-    def deliver(self, verb: str, payload: bytes) -> None:
-        if verb == "connected":
-            self.is_connected = True
-        elif verb == "data":
-            self.received += payload
-        else:
-            kind = ConnectionRefusedError if verb == "refused" else ConnectionResetError
-            self.error = kind(payload.decode(errors="replace"))
-        self.on_event()
 
 
 class Kernel:
     """The creating thread becomes the first thread of machine 0."""
 
-    def __init__(
-        self,
-        link: socket.socket,
-        stall_seconds: float | None,
-        tolerated: tuple[type[BaseException], ...],
-    ) -> None:
-        self._tolerated = tolerated
-        self._link, self._events, self._stall_seconds = link, link.makefile("rb"), stall_seconds
-        self.ids = itertools.count(1)
-        self.now_ns = self._turns = self.seed = 0
+    def __init__(self, link: int, tolerated: tuple[type[BaseException], ...], hosts: Hosts) -> None:
+        self._tolerated, self.hosts = tolerated, hosts
+        self._events = open(link, "rb")  # noqa: SIM115
+        self._commands = open(link, "wb", closefd=False)  # noqa: SIM115
+        self.now_ns = self.turns = self.seed = self.last_id = self._lives = 0
         self.nodes: list[str] = []
         self.is_over = False
         self.failure: BaseException | None = None
+        self.warnings: list[str] = []
         self.on_event: Callable[[str, int], None] = lambda verb, machine: None
-        self._threads: list[Thread] = []
         self.machines: dict[int, Machine] = {}
-        self.machine = Machine(0, "", "")  # it has the turn
-        self._main = self._running = Thread(self, self.machine)
+        self.machine = Machine(0, "", "", 0)  # it has the turn
+        self._main = Thread(self, self.machine, 0)
+        self.running: Thread | None = self._main  # None while the simulator runs
+        self._ending: threading.Thread | None = None
         self._receive()
 
     def begin(self) -> Thread:
         self._main.machine = self.add_machine(0, "test", 0)
+        self._main.machine.threads.append(self._main)
         self._receive()
         return self._main
 
-    def add_machine(self, number: int, name: str, life: int) -> Machine:
-        machine = self.machines[number] = Machine(number, name, f"{self.seed}/{number}/{life}")
-        return machine
+    def new_id(self) -> int:
+        """For a socket, a call, a thread or a wait."""
+        self.last_id += 1
+        return self.last_id
 
-    def start(self, machine: Machine, real: threading.Thread, body: Callable[[], None]) -> Thread:
+    def add_machine(self, number: int, name: str, life: int) -> Machine:
+        self.machines[number] = Machine(number, name, f"{self.seed}/{number}/{life}", self._lives)
+        self._lives += 1
+        return self.machines[number]
+
+    def kill(self, machine: Machine) -> None:
+        """Releases all that other processes could wait for."""
+        machine.is_alive = False
+        own, local.thread = local.thread, self._main
+        for thread in machine.threads:
+            thread.has_ended = True
+            notify(thread.joiners)
+            while thread.holds:
+                lock, release = thread.holds.popitem()
+                release(lock)
+        while machine.on_death:
+            machine.on_death.popitem()[1]()
+        local.thread = own
+
+    def start(self, machine: Machine, real: threading.Thread, body: Callable[[], None]) -> None:
         """Starts `real`, which runs `body` in a turn of the machine."""
-        thread = Thread(self, machine)
-        thread.real = real
+        thread, started = Thread(self, machine, self.new_id()), allocate_lock()
 
         def run() -> None:
-            thread.turn.acquire()
+            _release(started)
+            self._await_turn(thread)
             local.thread = thread
             try:
-                if not self.is_over:
-                    body()
-            except Unwind:
-                pass
+                body()
             finally:
                 local.thread, thread.has_ended = None, True
-                if not self.is_over:
-                    notify(thread.joiners)
-                    self._threads.remove(thread)
-                    self._pick().turn.release()
+                notify(thread.joiners)
+                machine.threads.remove(thread)
+                following, self._ending = self._pick(), real
+                _release(following.turn)
 
-        vars(real)["run"], real.daemon = run, True
+        thread.real, thread.wait_id = real, thread.number
+        vars(real).update(run=run, _simulated=thread)
+        _acquire(started)
         with outside():
             _start_thread(real)
-        self._threads.append(thread)
-        machine.ready.append(thread)
-        return thread
+        _acquire(started)
+        machine.threads.append(thread)
+        self.wake(thread)
 
     def park(self, thread: Thread, deadline_ns: int | None) -> None:
-        if not self.is_over:
-            thread.wait_id = next(self.ids)
-            if deadline_ns is not None:
-                heapq.heappush(thread.machine.timers, (deadline_ns, thread.wait_id, thread))
-            following = self._pick()
-            if following is not thread:
-                following.turn.release()
-                self._await_turn(thread)
-        if self.is_over:
-            self.unwind(thread)
+        self.check_running()
+        thread.wait_id, thread.spins = self.new_id(), 0
+        if thread.alarm:
+            deadline_ns = min(thread.alarm[0], deadline_ns or thread.alarm[0])
+        if deadline_ns is not None:
+            heapq.heappush(thread.machine.timers, (deadline_ns, thread.wait_id, thread))
+        following = self._pick()
+        if following is not thread:
+            _release(following.turn)
+            self._await_turn(thread)
+        self.check_running()
+        if thread.alarm and thread.alarm[0] <= thread.machine.monotonic_ns:
+            thread.alarm[1]()
 
     def wake(self, thread: Thread) -> None:
         machine = thread.machine
@@ -246,69 +272,67 @@ class Kernel:
             machine.is_notified = True
             self.machine.command("wake", machine.number)
 
+    def check_running(self) -> None:
+        if self.is_over:
+            raise Unwind
+
     def fail(self, error: BaseException) -> None:
         """The run ends with this turn."""
-        if not self.failure and not self.is_over:
-            self.failure = error
-            self.machine.command("fail", 0, 0, describe(error))
+        if self.failure or self.is_over:
+            return
+        if isinstance(error, SystemExit):  # it would end the test's process without a report
+            text = f"{self.machine.name} exits with {error.code!r} at {place_of_error(error)}"
+            cause, error = error, AssertionError(text).with_traceback(error.__traceback__)
+            error.__context__ = cause.__context__
+        self.failure = error
+        self.machine.command("fail", 0, 0, describe(error))
 
     def on_uncaught(self, error: BaseException) -> None:
         """An outage only ends its thread or task."""
-        if not is_outage(error) and not isinstance(error, self._tolerated):
+        if not is_outage(error, self.machine.has_seen_outage) and not isinstance(
+            error, self._tolerated
+        ):
             self.fail(error)
 
-    def refuse(self, text: str) -> SimulationError:
+    def refuse(self, action: str, advice: str) -> SimulationError:
         """The run fails even if the application catches the error."""
-        error = SimulationError(text)
+        place = place_of(sys._getframe())
+        if is_library(place):  # a library connects in a thread or task of its own
+            place = self.machine.place() or place
+        error = SimulationError(f"the application {action} at {place}. {advice}")
         self.fail(error)
         return error
 
-    def unwind(self, thread: Thread) -> None:
-        thread.unwinds += 1
-        if thread.unwinds > _UNWINDS_MAX and thread is not self._main:
-            thread.turn.acquire()
-        raise Unwind
-
-    def close(self) -> None:
-        self.is_over = True
-        for thread in list(self._threads):
-            if thread.turn.locked():
-                thread.turn.release()
-            thread.real.join(0.5)
-        self._events.close()
+    def warn(self, text: str) -> None:
+        if text not in self.warnings:
+            self.warnings.append(text)
 
     def _await_turn(self, thread: Thread) -> None:
-        if thread is not self._main or self._stall_seconds is None:
-            thread.turn.acquire()
-            return
-        turns = -1
-        while not thread.turn.acquire(timeout=self._stall_seconds / 2):
-            if turns == self._turns:
-                frame = sys._current_frames().get(self._running.real.ident or 0)
-                raise Stalled(
-                    f"seed {self.seed}: {self.machine.name} has not waited for the simulation in "
-                    f"{self._stall_seconds:g} s. A loop needs a sleep, and a lock that processes "
-                    "share must be created inside the test. It is here:\n"
-                    + "".join(traceback.format_stack(frame, limit=4))
-                )
-            turns = self._turns
+        _acquire(thread.turn)
+        if ending := self._ending:  # it still runs the finalizers of its thread-local objects
+            self._ending = None
+            with outside():
+                _join_thread(ending)
 
     def _pick(self) -> Thread:
+        self.running = None
         while not self.is_over:
             machine = self.machine
             if machine.is_alive and machine.ready and not self.failure:
-                self._running = machine.ready.popleft()
-                return self._running
+                self.running = machine.ready.popleft()
+                return self.running
             timers = machine.timers
             while timers and timers[0][1] != timers[0][2].wait_id:
                 heapq.heappop(timers)
             machine.command("idle", 0, timers[0][0] if timers else 0)
             try:
-                self._link.sendall(machine.commands)
+                self._commands.write(machine.commands)
+                self._commands.flush()
                 machine.commands.clear()
                 self._receive()
             except OSError:
                 self.is_over = True
+        self.running = self._main
         return self._main
 
     def _receive(self) -> None:
@@ -327,23 +351,17 @@ class Kernel:
             seed, *self.nodes = payload.decode().split()
             self.seed = int(seed)
             return
-        machine = self._enter(self.machines[number])
+        machine = self.machine = self.machines[number]
+        machine.is_notified = False
+        self.turns += 1
         machine.monotonic_ns, machine.wall_ns = monotonic_ns, wall_ns
         if verb == "crashed":
             machine.is_alive = False
             machine.commands.clear()
         if id in machine.sockets:
-            machine.sockets[id].deliver(verb, payload)
+            machine.sockets[id](verb, payload)
         self.on_event(verb, number)
         while machine.timers and machine.timers[0][0] <= monotonic_ns:
             _, wait_id, thread = heapq.heappop(machine.timers)
             if wait_id == thread.wait_id:
                 self.wake(thread)
-
-    def _enter(self, machine: Machine) -> Machine:
-        if machine is not self.machine:
-            self.machine.random_state = random.getstate()
-            random.setstate(machine.random_state)
-        self.machine, machine.is_notified = machine, False
-        self._turns += 1
-        return machine

@@ -1,10 +1,12 @@
 """The object that a test gets: its processes, its phases, and the faults that it asks for."""
 
+import asyncio
 import inspect
 import re
 import threading
 from collections.abc import Callable, Generator
-from contextlib import ExitStack, suppress
+from contextlib import suppress
+from types import ModuleType
 from typing import Any
 
 from .. import aio
@@ -13,7 +15,6 @@ from .._errors import Conflict, Unavailable
 from .._values import seconds as checked_seconds
 from ._failures import SimulationError, Unwind
 from ._kernel import Kernel, Machine, Thread, current, nanoseconds, notify
-from ._loop import Loop
 
 __tracebackhide__ = True
 FAULTS_S_MAX, HEALED_S_MAX = 120, 600
@@ -84,7 +85,8 @@ class Simulation:
     ) -> Process:
         """Runs `function(client, *args)` on a machine of its own, from the next run() on.
 
-        A coroutine function gets an event loop and a client for asyncio.
+        A coroutine function gets an event loop and a client for asyncio. A function that has no
+        parameter left for the client gets none.
 
         Args:
             crash: whether the simulator may crash the process.
@@ -99,8 +101,22 @@ class Simulation:
         if name is None:
             words = re.sub(r"[^A-Za-z0-9_]", "", getattr(function, "__name__", ""))[:50]
             name = f"{words or 'process'}-{len(self._processes) + 1}"
-        process = Process(name, lambda: function(connect(), *args), restart, daemon)
+        wants_client = _accepts(function, len(args) + 1) or not _accepts(function, len(args))
+
+        def body() -> Any:
+            return function(connect(), *args) if wants_client else function(*args)
+
+        process = Process(name, body, restart, daemon)
         return self._add(process, 0 if crash else _NO_CRASH)
+
+    def load(self, name: str, *others: str) -> ModuleType:
+        """Imports a module afresh for the calling process, with globals that no other shares.
+
+        The same holds for the modules that it imports from its own package, and from `others`.
+        """
+        modules = current().machine.modules
+        modules.packages.update(each.partition(".")[0] for each in (name, *others))
+        return modules.load(name)
 
     def invariant(self, check: Callable[[Transaction], object]) -> Callable[[Transaction], object]:
         """Calls `check(txn)` on one snapshot, again and again during run() and once at its end.
@@ -151,6 +167,11 @@ class Simulation:
             raise SimulationError(
                 f"{', '.join(self._unfinished())} did not end within {HEALED_S_MAX} s after the "
                 "last fault. If that is intended, pass daemon=True or call sim.run(seconds)"
+                + "".join(
+                    f"\n  {machine.name} waits at {place}"
+                    for machine in self._kernel.machines.values()
+                    if machine.name in self._unfinished() and (place := machine.place())
+                )
             )
         self._is_running = False
         for check in self._invariants:
@@ -249,7 +270,7 @@ class Simulation:
             self._end(machine, process)
 
     def _end(self, machine: Machine, process: Process) -> None:
-        machine.is_alive = False
+        self._kernel.kill(machine)
         process.done = process.ok or not process._restart
         notify(self._waiters)
         if not process.done:
@@ -261,25 +282,29 @@ class Simulation:
         process.error = None
         if process._lives > 1:
             self.note("starts again")
-        with ExitStack() as after_run:
-            try:
-                with suppress(SystemExit):
-                    process.result = _call(process._body, after_run)
-                process.ok = True
-            except Unwind:
-                return
-            except BaseException as error:  # noqa: BLE001
-                self._kernel.on_uncaught(error)
-                self.note(f"ends with {type(error).__name__}")
-                process.error = error
-            machine.command("exit", 0, int(not process.ok))
-            self._end(machine, process)
-            current().wait(lambda: False, [])
+        machine.exit = lambda error: self._exit(machine, process, error)
+        try:
+            process.result = to_completion(process._body())
+        except BaseException as error:  # noqa: BLE001
+            self._exit(machine, process, error)
+        current().holds.clear()  # a lock that it leaves locked is a signal to another process
+        self._exit(machine, process, None)
 
-    def _test(self, test: Callable[["Simulation"], Any]) -> None:
-        with suppress(Unwind), ExitStack() as after_run:
+    def _exit(self, machine: Machine, process: Process, error: BaseException | None) -> None:
+        if error is None or (isinstance(error, SystemExit) and error.code in (None, 0)):
+            process.ok = True
+        else:
+            self._kernel.on_uncaught(error)
+            self.note(f"ends with {type(error).__name__}")
+            process.error = error
+        machine.command("exit", 0, int(not process.ok))
+        self._end(machine, process)
+        current().wait(lambda: False, [])
+
+    def _test(self, test: Callable[["Simulation"], None]) -> None:
+        with suppress(Unwind):
             try:
-                _call(lambda: test(self), after_run)
+                test(self)
                 if any(not each._has_started for each in self._processes):
                     raise SimulationError("the test spawns a process, and never calls sim.run()")
                 self._kernel.machine.command("done")
@@ -290,10 +315,17 @@ class Simulation:
             current().wait(lambda: False, [])
 
 
-def _call(function: Callable[[], Any], after_run: ExitStack) -> Any:
-    result = function()
+def _accepts(function: Callable[..., Any], count: int) -> bool:
+    try:
+        inspect.signature(function).bind(*range(count))
+    except (TypeError, ValueError):
+        return False
+    return True
+
+
+def to_completion(result: Any) -> Any:
+    """Runs a coroutine. Its remaining tasks are kept, so that they run no clean-up."""
     if not inspect.iscoroutine(result):
         return result
-    loop = Loop()
-    after_run.callback(loop.discard)
+    asyncio.set_event_loop(loop := asyncio.SelectorEventLoop())
     return loop.run_until_complete(result)

@@ -1,10 +1,12 @@
 """The plugin for pytest: the options, the progress line, and a summary of each passing test."""
 
 import argparse
+import importlib
 import os
+import traceback
 from typing import Any
 
-from ._decorator import settings
+from ._settings import settings
 
 _SUMMARY = "kahuna summary"
 
@@ -32,6 +34,18 @@ def pytest_configure(config: Any) -> None:
     settings.faults, settings.twin = option.kahuna_faults, option.kahuna_twin
     settings.minimize, settings.jobs = not option.kahuna_no_minimize, option.kahuna_jobs
     settings.reports = os.path.abspath(option.kahuna_reports)
+    if getattr(option, "usepdb", False):
+        settings.debug = lambda error: _debug(config, error)
+
+
+def _debug(config: Any, error: BaseException) -> None:
+    """Only the run's own process has the variables of the failure."""
+    if capture := config.pluginmanager.get_plugin("capturemanager"):
+        capture.suspend_global_capture(in_=True)
+    traceback.print_exception(error, limit=-1)
+    pdb = importlib.import_module("pdb")
+    if error.__traceback__:
+        pdb.post_mortem(error.__traceback__)
 
 
 class _Progress:
@@ -63,7 +77,8 @@ class _Progress:
 
 
 def pytest_runtest_setup(item: Any) -> None:
-    settings.test_id = item.config.cwd_relative_nodeid(item.nodeid)
+    path = os.path.relpath(item.path, item.config.invocation_params.dir)
+    settings.test_id = f"{path}::{item.nodeid.partition('::')[2]}"
     settings.show_progress = _Progress(item.config).show
     properties: list[tuple[str, str]] = item.user_properties
     settings.show_summary = lambda text: properties.append((_SUMMARY, text))

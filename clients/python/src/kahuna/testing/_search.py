@@ -1,0 +1,73 @@
+"""A search for a failing seed, and then the replay of its fewest faults."""
+
+import os
+import re
+import shlex
+from dataclasses import replace
+
+from ._driver import Driver, Outcome
+from ._failures import SimulationError
+from ._settings import settings
+
+__tracebackhide__ = True
+_FAILED = 1
+
+
+def run(driver: Driver, options: list[str], seeds: range, name: str) -> Outcome:
+    """Raises the error of a failing run."""
+    if token := settings.replay or os.environ.get("KAHUNA_REPLAY", "").strip():
+        return _replay(driver, options, token, name)
+    outcome = _search(driver, options, f"{seeds.start}..{seeds.stop - 1}")
+    if outcome.status == _FAILED and (found := re.fullmatch(r"replay: (\S+)", outcome.text)):
+        conclude(_replay(driver, options, found[1], name))
+        raise SimulationError(f"the test is not deterministic: {found[1]} failed only once")
+    return outcome
+
+
+def _search(driver: Driver, options: list[str], seeds: str) -> Outcome:
+    if requested := (settings.seeds or os.environ.get("KAHUNA_SEEDS") or "").strip():
+        if not re.fullmatch(r"0*[1-9]\d*|\d+\.\.\d+", requested):
+            raise SimulationError(
+                f"the seeds are {requested!r}; pass a count, or a range such as 1..10"
+            )
+        seeds = f"1..{requested}" if requested.isdigit() else requested
+    options = [*options, f"--seeds={seeds}"]
+    options += ["--twin"] * settings.twin + ["--minimize-limit=0"] * (not settings.minimize)
+    return replace(driver, jobs=settings.jobs).run(options)
+
+
+def _replay(driver: Driver, options: list[str], token: str, name: str) -> Outcome:
+    line = f"KAHUNA_REPLAY={token}"
+    if settings.test_id:
+        faults = [f"--kahuna-faults={settings.faults}"] if settings.faults else []
+        line = shlex.join(["pytest", settings.test_id, f"--kahuna-replay={token}", *faults])
+    if os.environ.get("PYTHONHASHSEED", "").isdigit():
+        line = f"PYTHONHASHSEED={os.environ['PYTHONHASHSEED']} {line}"
+    page = re.sub(r"[^\w.-]+", "-", settings.test_id or name).strip("-.")[-200:] + ".html"
+    options = [*options, f"--replay={token}", f"--replay-line={line}"]
+    path = os.path.abspath(os.path.join(settings.reports, page))
+    try:
+        os.makedirs(settings.reports, exist_ok=True)
+        open(path, "w").close()
+        options.append(f"--report={path}")
+    except OSError as error:  # the failure matters more
+        print(f"the report cannot be written: {error}")
+    outcome = replace(driver, plan=replace(driver.plan, is_replay=True)).run(options)
+    if outcome.status != _FAILED or not outcome.failure:
+        return outcome
+    report = "\n" + outcome.text.partition("\n")[2].strip()
+    if add_note := getattr(outcome.failure, "add_note", None):
+        add_note(report)
+        raise outcome.failure
+    raise AssertionError(outcome.text) from outcome.failure  # Python 3.10
+
+
+def conclude(outcome: Outcome) -> None:
+    if outcome.status != 0:
+        raise SimulationError(outcome.text or f"kahuna sim has exited with {outcome.status}")
+    warnings = [f"Warning: {text}." for text in sorted(outcome.warnings)]
+    errors = {text: name for name, text in outcome.endings.items() if text}
+    warnings += [
+        f"Warning: {name} has returned in no seed: {text}" for text, name in errors.items()
+    ]
+    settings.show_summary("\n".join([outcome.text, *warnings]))

@@ -1,0 +1,119 @@
+"""Locks and SimpleQueue, whenever they were created. Events, conditions and queues build on them.
+
+A process that dies releases its locks, since no other real process would wait for them.
+"""
+
+import _thread
+import queue
+import sys
+import threading
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from .._failures import is_library, place_of
+from .._kernel import Thread, local, notify
+from .patching import prepares, replaces
+
+__tracebackhide__ = True
+_Lock, _RLock = _thread.LockType, vars(_thread)["RLock"]
+_ACQUIRE = {_Lock: _Lock.acquire, _RLock: _RLock.acquire}
+_release_lock, _release_rlock = _Lock.release, _RLock.release
+_waiters: dict[object, list[Thread]] = {}  # of a lock or a queue
+_holders: dict[object, Thread] = {}
+
+
+def _wait(thread: Thread, on: object, holds: Callable[[], object], timeout: float | None) -> bool:
+    waiters = _waiters.setdefault(on, [])
+    try:
+        return thread.wait(holds, waiters, timeout)
+    finally:
+        if not waiters:
+            _waiters.pop(on, None)
+
+
+def _free(lock: Any) -> None:
+    lock._at_fork_reinit()
+    _on_release(lock)
+
+
+def _on_release(lock: Any) -> None:
+    if holder := _holders.pop(lock, None):
+        holder.holds.pop(lock, None)
+    if lock in _waiters:
+        notify(_waiters[lock])
+
+
+@replaces(_Lock, "acquire", "acquire_lock", "__enter__", always=True)
+@replaces(_RLock, "acquire", "__enter__", always=True)
+def _acquire(lock: Any, blocking: bool = True, timeout: float = -1) -> Any:
+    acquire = _ACQUIRE.get(type(lock)) or _ACQUIRE[_RLock]
+    if not (thread := local.thread):
+        return acquire(lock, blocking, timeout)
+    if not acquire(lock, False):
+        holder, frame = _holders.get(lock, thread), sys._getframe(1)
+        if holder.machine is not thread.machine and not is_library(frame.f_code.co_filename):
+            thread.kernel.warn(
+                f"processes exclude each other by the threading lock at {place_of(frame)}, "
+                "which real processes would not share; sim.load() gives each its own"
+            )
+        seconds = None if timeout < 0 else timeout
+        if not blocking or not _wait(thread, lock, partial(acquire, lock, False), seconds):
+            return False
+    _holders[lock], thread.holds[lock] = thread, _free
+    return True
+
+
+@replaces(_Lock, "release", "release_lock", "__exit__", always=True)
+def _release(lock: Any, *_: object) -> None:
+    _release_lock(lock)
+    _on_release(lock)
+
+
+@replaces(_RLock, "release", "__exit__", "_release_save")
+def _release_reentrant(_: Thread, original: Any, lock: Any, *args: Any) -> Any:
+    result = original(lock, *args)
+    if not lock._is_owned():
+        _on_release(lock)
+    return result
+
+
+@replaces(_RLock, "_acquire_restore")
+def _restore(_: Thread, original: Any, lock: Any, state: Any) -> None:
+    _acquire(lock)
+    _release_rlock(lock)
+    original(lock, state)
+
+
+@replaces(threading.Semaphore, "__enter__")
+def _enter_semaphore(thread: Thread, original: Any, semaphore: threading.Semaphore) -> Any:
+    result = original(semaphore)
+    thread.holds[semaphore] = type(semaphore).release
+    return result
+
+
+@replaces(threading.Semaphore, "__exit__")
+def _leave_semaphore(thread: Thread, original: Any, semaphore: Any, *args: Any) -> None:
+    thread.holds.pop(semaphore, None)
+    original(semaphore, *args)
+
+
+@replaces(queue.SimpleQueue, "get")
+def _get(thread: Thread, _: Any, self: Any, block: bool = True, timeout: Any = None) -> Any:
+    if block:
+        _wait(thread, self, self.qsize, timeout)
+    return self.get_nowait()
+
+
+@replaces(queue.SimpleQueue, "put", "put_nowait")
+def _put(_: Thread, original: Any, self: Any, *args: Any, **kwargs: Any) -> None:
+    original(self, *args, **kwargs)
+    notify(_waiters.get(self, []))
+
+
+@prepares
+def _forget_waiters(objects: list[Any]) -> None:
+    """Their threads have not survived the fork."""
+    for each in objects:
+        if type(each) is threading.Condition:
+            vars(each).get("_waiters", []).clear()
