@@ -128,10 +128,12 @@ foreach(language python typescript go)
   kahuna_script_test(clients_${language} clients/run.py ${server} ${language} TIMEOUT 1800 PACKAGES openssl curl ${packages_of_${language}}
                      COVERS clients/${language} clients/${language}/README.md README.md examples schemas package.json)
 endforeach()
+set(driver_tests_of_python application/run.py)
+set(driver_tests_of_typescript application/node/run.py)
 foreach(language python typescript)
-  kahuna_command_test(application_${language} COMMAND application/run.py ${server} ${scratch}/application-packages ${language}
-                      LABELS application WAITS SLOW TIMEOUT 1800 SECONDS 40 PACKAGES ${packages_of_${language}}
-                      COVERS clients/${language} examples/bugs sim/application docs/testing-transactions.md)
+  kahuna_command_test(application_${language} COMMAND ${driver_tests_of_${language}} ${server} ${scratch}/application-packages
+                      LABELS application WAITS SLOW TIMEOUT 1800 SECONDS 120 PACKAGES ${packages_of_${language}}
+                      COVERS clients/${language} examples/bugs sim/application tests/application docs/testing-transactions.md docs/testing-node.md)
 endforeach()
 add_executable(behaviours_driver clients/drivers/driver.cc)
 target_link_libraries(behaviours_driver PRIVATE kahuna::client)
