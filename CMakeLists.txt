@@ -1,5 +1,6 @@
 cmake_minimum_required(VERSION 3.25)
-project(kahuna VERSION 0.1.0 LANGUAGES CXX C)
+# After a change of the version, run clients/generate.py.
+project(kahuna VERSION 0.4.0 LANGUAGES CXX C)
 
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)

@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""Writes the message types of both clients from schemas/*.fbs. With --check, only compares."""
+"""Writes the clients' message types from schemas/*.fbs, and each copy of the version from CMakeLists.txt.
+
+With --check, only compares.
+"""
 
 import re
 import sys
@@ -9,6 +12,21 @@ from typing import NamedTuple
 
 HERE = Path(__file__).resolve().parent
 NOTICE = "Generated from schemas/*.fbs by clients/generate.py. Do not edit."
+# The files that hold a copy of the version, and a pattern for the text before each copy.
+VERSION_COPIES = {
+    "clients/go/version.go": 'Version = "',
+    "clients/python/pyproject.toml": '\nversion = "',
+    "clients/python/src/kahuna/__init__.py": '__version__ = "',
+    "clients/typescript/package-lock.json": r'"kahuna-client",\s+"version": "',
+    "clients/typescript/package.json": '"version": "',
+    "clients/typescript/src/index.ts": "VERSION = '",
+    "deploy/container/Dockerfile": "kahuna[:-]",
+    "deploy/container/compose.yaml": "image: kahuna:",
+    "deploy/kubernetes/kahuna.yaml": "image: kahuna:",
+    "docs/install.md": "-t kahuna:",
+    "kahuna/client/version.h": 'kVersion = "',
+    "package.json": '"version": "',
+}
 # A table comes after the tables that it contains. Fields with other tables are left out. A=B renames A to B.
 TABLES = {
     "wire": "Member Hello Request Route Item Response",
@@ -118,16 +136,26 @@ def typescript() -> Iterator[str]:
         yield f"}}\nexport const {table} = new Table<{table}>([\n{layout}]);"
 
 
+def outputs() -> Iterator[tuple[str, str]]:
+    """Yields each path, relative to the repository, with its correct text."""
+    yield "clients/python/src/kahuna/_schema.py", "\n".join(python()) + "\n"
+    yield "clients/typescript/src/schema.ts", "\n".join(typescript()) + "\n"
+    [version] = re.findall(r"project\(kahuna VERSION (\S+)", (HERE.parent / "CMakeLists.txt").read_text())
+    for path, before in VERSION_COPIES.items():
+        text, copies = re.subn(rf"({before})\d+\.\d+\.\d+", rf"\g<1>{version}", (HERE.parent / path).read_text())
+        if not copies:
+            sys.exit(f"{path} holds no version")
+        yield path, text
+
+
 def main() -> None:
     if sys.argv[1:] not in ([], ["--check"]):
         sys.exit("usage: clients/generate.py [--check]")
-    outputs = {"python/src/kahuna/_schema.py": python, "typescript/src/schema.ts": typescript}
-    for path, lines in outputs.items():
-        text = "\n".join(lines()) + "\n"
+    for path, text in outputs():
         if not sys.argv[1:]:
-            (HERE / path).write_text(text)
-        elif (HERE / path).read_text() != text:
-            sys.exit(f"clients/{path} does not match schemas/; run clients/generate.py")
+            (HERE.parent / path).write_text(text)
+        elif (HERE.parent / path).read_text() != text:
+            sys.exit(f"{path} is out of date; run clients/generate.py")
 
 
 if __name__ == "__main__":

@@ -3,7 +3,7 @@ include(CMakePackageConfigHelpers)
 
 install(TARGETS kahuna COMPONENT program)
 install(FILES README.md TYPE DOC COMPONENT program)
-install(DIRECTORY docs TYPE DOC COMPONENT program FILES_MATCHING PATTERN *.md)
+install(DIRECTORY docs TYPE DOC COMPONENT program FILES_MATCHING PATTERN *.md PATTERN *.svg)
 install(DIRECTORY deploy TYPE DOC COMPONENT program PATTERN debian EXCLUDE PATTERN archive EXCLUDE PATTERN optimize EXCLUDE)
 install(CODE "
   execute_process(COMMAND python3 [[${PROJECT_SOURCE_DIR}/cmake/manuals.py]] [[$<TARGET_FILE:kahuna>]]
@@ -32,7 +32,8 @@ install(DIRECTORY runtime net kahuna sim ${PROJECT_BINARY_DIR}/schemas/include/s
 install(DIRECTORY examples DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/libkahuna-dev COMPONENT library)
 
 set(config_dir ${CMAKE_INSTALL_LIBDIR}/cmake/kahuna)
-write_basic_package_version_file(kahuna-config-version.cmake COMPATIBILITY SameMinorVersion)
+# Released programs ask for 0.1.
+write_basic_package_version_file(kahuna-config-version.cmake COMPATIBILITY SameMajorVersion)
 install(EXPORT kahuna-targets NAMESPACE kahuna:: DESTINATION ${config_dir} COMPONENT library)
 install(FILES cmake/kahuna-config.cmake ${PROJECT_BINARY_DIR}/kahuna-config-version.cmake DESTINATION ${config_dir}
         COMPONENT library)

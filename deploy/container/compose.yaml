@@ -2,7 +2,7 @@
 name: kahuna
 
 x-node: &node
-  image: kahuna:local
+  image: kahuna:0.4.0
   pull_policy: never
   restart: unless-stopped
   stop_grace_period: 90s

@@ -68,7 +68,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: kahuna}
       containers:
         - name: kahuna
-          image: kahuna:local
+          image: kahuna:0.4.0
           args: [server, --memory-mib=1024]  # as requested below
           env:
             - name: KAHUNA_NAME

@@ -22,3 +22,6 @@ export type { Fence, Isolation, Transaction } from './transactions';
 export type { Entry, Integer, Value } from './values';
 export type { Watch, WatchEvent, WatchOptions } from './watches';
 export type { Conditions, PutOptions } from './writes';
+
+/** The release of this client. Written by clients/generate.py. */
+export const VERSION = '0.4.0';

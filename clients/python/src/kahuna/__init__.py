@@ -25,6 +25,8 @@ from ._scripts import ScriptResult
 from ._values import Entry
 from ._watches import Event
 
+__version__ = "0.4.0"  # written by clients/generate.py
+
 __all__ = [
     "AccessDenied",
     "Change",

@@ -1,0 +1,10 @@
+// The release of this client. clients/generate.py writes the number.
+#pragma once
+
+#include <string_view>
+
+namespace kahuna::client {
+
+inline constexpr std::string_view kVersion = "0.4.0";
+
+}  // namespace kahuna::client
