@@ -62,7 +62,7 @@ def main(program: Path, folder: Path) -> None:
         (pages / f"{name}.1.gz").write_bytes(gzip.compress("\n".join(lines).encode(), mtime=0))
 
     overview = ask(program, "--help")
-    verbs = re.findall(r"^  ([a-z][a-z-]*) +(.*)", overview.split("\nSubcommands:\n")[1], re.MULTILINE)
+    verbs = re.findall(r"^  ([a-z][a-z-]*) +(.*)", overview, re.MULTILINE)
     write("kahuna", "distributed key/value store", overview, [f"kahuna-{verb}" for verb, _ in verbs])
     for verb, summary in verbs:
         write(f"kahuna-{verb}", summary.split(";")[0], ask(program, verb, "--help"), ["kahuna"])

@@ -3,9 +3,11 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <map>
+#include <ranges>
 #include <sstream>
 
 #include "kahuna/cli/arguments/defaults.h"
+#include "kahuna/cli/arguments/verb_groups.h"
 #include "kahuna/cli/output/exit_status.h"
 #include "kahuna/cli/output/text.h"
 #include "kahuna/cli/output/version.h"
@@ -107,12 +109,25 @@ std::string suggestion(std::span<const Syntax> verbs, const Words& words) {
   return guess.empty() || guess == words[1] ? "" : "Did you mean 'kahuna " + guess + "'?\n";
 }
 
+// A verb without a group comes last, under CLI11's own heading.
+void add_in_groups(CLI::App& app, std::span<const Syntax> verbs) {
+  std::map<std::string_view, const Syntax*> left;
+  for (const Syntax& verb : verbs) left[verb.name] = &verb;
+  for (const VerbGroup& group : kVerbGroups)
+    for (const auto name : std::views::split(group.verbs, ' '))
+      if (const auto verb = left.extract(std::string_view(name.begin(), name.end())))
+        app.add_subcommand(verb.mapped()->name)->group(std::string(group.heading));
+  for (const auto& [name, verb] : left) app.add_subcommand(verb->name);
+}
+
 // Returns the words that `app` is to parse.
 Result<Words> add_verbs(CLI::App& app, std::span<Syntax> verbs, const Words& words) {
   const auto named = std::ranges::find(verbs, words.size() > 1 ? words[1] : "", &Syntax::name);
   if (named != verbs.end()) RETURN_IF_ERROR(load_defaults(*named, words));
+  add_in_groups(app, verbs);
   for (const Syntax& syntax : verbs) {
-    CLI::App* verb = app.add_subcommand(syntax.name, syntax.summary)->footer(syntax.footer);
+    CLI::App* verb = app.get_subcommand(syntax.name);
+    verb->description(syntax.summary)->footer(syntax.footer);
     if (named != verbs.end() && named->name != syntax.name) continue;
     for (const Parameter& each : syntax.parameters)
       std::visit([&](auto* target) { add_parameter(*verb, each, *target); }, each.target);

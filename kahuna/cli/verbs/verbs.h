@@ -5,7 +5,7 @@
 
 namespace kahuna::cli {
 
-// In the order of --help.
+// arguments/verb_groups.h orders them for --help.
 std::vector<VerbInfo> list_verbs();
 
 std::shared_ptr<Verb> add_verb();
