@@ -9,11 +9,14 @@ namespace kahuna::sim {
 namespace {
 
 constexpr Duration kServiceTimeout = Duration::seconds(120);
+constexpr uint64_t kHoursMax = 10'000;
 
 ClusterOptions production_cluster(Spec& spec) {
   ClusterOptions options;
   options.nodes = spec.pick("nodes", {{3, 1}});
   options.groups = spec.pick("groups", {{3, 1}});
+  if (spec.choice("engine", {{"memory", 1}, {"rocks", 0}}) == "rocks")
+    options.engine = EngineKind::kRocks;
   options.segment_bytes = size_t{8} << 20;
   options.http_idle_max = Duration::seconds(180);
   options.relays = true;
@@ -75,6 +78,9 @@ Result<> Simulation::build() {
       cluster.groups > 64)
     return kahuna::fail(ErrorCode::kInvalid,
                         fmt::format("choose 1 to {} nodes and 1 to 64 groups", raft::kVotersMax));
+  hours_ = spec_.pick("hours", {{1, 1}});
+  if (hours_ < 1 || hours_ > kHoursMax)
+    return kahuna::fail(ErrorCode::kInvalid, fmt::format("choose 1 to {} hours", kHoursMax));
   ASSIGN_OR_RETURN(ApplicationFaults faults, draw_application_faults(spec_, options_.faults));
   start_spread_ = Duration::micros(static_cast<int64_t>(
       spec_.pick("app.start-spread-us", {{0, 40}, {3'000, 35}, {50'000, 25}})));
@@ -104,7 +110,7 @@ Result<> Simulation::play() {
   ASSIGN_OR_RETURN(Machine * test, add_machine("test", {.is_spared = true}));
   RETURN_IF_ERROR(application_.begin(*this));
   start(*test);
-  const TrueTime end = world_->now() + kLengthMax;
+  const TrueTime end = world_->now() + kLengthMax * static_cast<int64_t>(hours_);
   while (world_->run_until([&] { return cluster_->run.stuck() || is_healing_; }, end) &&
          !world_->stopped()) {
     is_healing_ = false;
@@ -112,7 +118,9 @@ Result<> Simulation::play() {
     if (await_service()) world_->in_turn(test->handle(), [&] { application_.on_healed(); });
   }
   if (!world_->stopped())
-    fail("timeout: the test has not ended after an hour of simulated time; does it wait for ever?");
+    fail(fmt::format(
+        "timeout: the test has not ended after {} of simulated time; does it wait for ever?",
+        hours_ == 1 ? "an hour" : fmt::format("{} hours", hours_)));
   return {};
 }
 

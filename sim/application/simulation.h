@@ -87,7 +87,7 @@ class Simulation {
   std::deque<Machine> machines_;
   std::optional<std::string> failure_;
   Duration start_spread_;
-  uint64_t starts_ = 0;
+  uint64_t starts_ = 0, hours_ = 1;
   Work processes_{"processes"};  // those that have ended; a success has returned
   TrueTime faults_from_, healed_from_;
   bool has_faults_ = false, is_healing_ = false;

@@ -125,9 +125,8 @@ class Search {
       if (!run->reason.empty())
         console::print("The {} run failed: {}\n", run == &first ? "first" : "second", run->reason);
     console::print(
-        "The usual causes: state that outlives the test function, such as a global variable, a\n"
-        "fixture or a cache; the order of a set of objects; an address in a text; a file; a clock\n"
-        "or random numbers in native code.\n");
+        "The usual causes: state that outlives a run, such as a file or a database; an address\n"
+        "in a text; a clock or random numbers in native code.\n");
   }
 
   int print_summary() const {

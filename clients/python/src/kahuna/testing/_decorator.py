@@ -27,6 +27,7 @@ def simulate(
     tolerate: Iterable[type[BaseException]] = ...,
     hosts: HostsOption = ...,
     results: list[Any] | None = ...,
+    spec: str = ...,
 ) -> Callable[[Test], Callable[..., None]]: ...
 
 
@@ -40,6 +41,7 @@ def simulate(
     tolerate: Iterable[type[BaseException]] = (),
     hosts: HostsOption = (),
     results: list[Any] | None = None,
+    spec: str = "",
 ) -> Any:
     """Calls the test in a fork for each seed, with a Simulation as its parameter `sim`.
 
@@ -50,6 +52,7 @@ def simulate(
         tolerate: further errors that only end a process, as Unavailable does.
         hosts: further names of the cluster, or a map such as {"cache:6380": "localhost:6379"}.
         results: if all seeds pass, it receives what the test has returned in each.
+        spec: further choices of the simulator, such as "hours=48,engine=rocks".
     """
     span = range(1, seeds + 1) if isinstance(seeds, int) else seeds
     if not isinstance(span, range) or not span or span.step != 1 or span.start < 0:
@@ -87,6 +90,7 @@ def simulate(
                 call, tolerated, names, _driver.STALL_S, results is not None, settings.debug
             )
             options = [f"--nodes={nodes}", f"--faults={settings.faults or kinds}"]
+            options += [f"--spec={spec}"] if spec else []
             driver = _driver.Driver(plan, settings.show_progress)
             outcome = _search.run(driver, options, span, test.__name__)
             _search.conclude(outcome)
