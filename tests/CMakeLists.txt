@@ -62,6 +62,9 @@ kahuna_command_test(keyspace_model COMMAND txn/keyspace_model.py LABELS txn SECO
 # The README's commands. They are quick, so `./dev check` tries a real cluster after every change of the server.
 kahuna_command_test(readme COMMAND readme/run ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR} LABELS readme release-only WAITS
                     TARGETS kahuna COVERS README.md)
+file(GLOB pages CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/docs/*.md)
+kahuna_script_test(manual readme/manual.py ${server} PACKAGES curl jq
+                   COVERS README.md ${pages} clients deploy package.json kahuna/cli)
 kahuna_script_test(install_package install/package.py ${PROJECT_BINARY_DIR} PACKAGES ${packaging} mandoc
                    COVERS deploy cmake/manuals.py cmake/install.cmake tests/readme)
 kahuna_script_test(install_archive install/archive.py ${PROJECT_BINARY_DIR} PACKAGES ${packaging} ${pip}
