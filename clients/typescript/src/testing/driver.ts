@@ -1,16 +1,18 @@
-// Starts `kahuna sim --drive`, and calls the test once for each run that connects.
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
-import { createServer } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
-import { createInterface } from 'node:readline';
+// simulate(): searches the seeds for a failure, replays it, and throws it with its explanation.
+import { mkdirSync } from 'node:fs';
+import type { Socket } from 'node:net';
+import { resolve } from 'node:path';
 import { checkOptions } from '../values';
-import { placeOf, SimulationError, toError } from './failures';
+import { extendMessage, placeOf, SimulationError } from './failures';
 import { Kernel } from './kernel';
+import { context } from './machine';
+import { statefulPackages } from './modules/packages';
+import { onReloadedCall, TestFile } from './modules/test-file';
+import { redisAliases } from './network/early';
+import { Hosts } from './network/hosts';
 import { Simulation } from './simulation';
-import { withSubstitutes } from './substitutes';
+import { drive, Outcome } from './simulator';
+import { watchExitCode } from './substitutes/process';
 
 const FAILED = 1;
 
@@ -29,16 +31,29 @@ export interface SimulateOptions {
   twin?: boolean;
   /** The folder of the HTML reports. Default: 'kahuna-reports'. */
   reports?: string;
+  /** Further names of the cluster, as ['redis'] or { 'cache:6380': 'localhost:6379' }. */
+  hosts?: readonly string[] | Readonly<Record<string, string>>;
+  /**
+   * Whether each run loads the test's file and the application again. A list names packages to
+   * load again too. Default: true if the file imports an application or a library.
+   */
+  reload?: boolean | readonly string[];
 }
 
-interface Outcome {
-  status: number | null;
-  text: string;
-  /** Of the last run. */
-  failure?: Error;
-}
+const OPTIONS = [
+  'seeds',
+  'nodes',
+  'faults',
+  'tolerate',
+  'replay',
+  'twin',
+  'reports',
+  'hosts',
+  'reload',
+] as const;
 
-type Serve = (kernel: Kernel) => Simulation;
+/** Tests share the process's globals, so they run one after another. */
+let lastTest: Promise<unknown> = Promise.resolve();
 
 /**
  * Calls `test` afresh for each seed. Prints and returns a summary. Throws the test's own error,
@@ -50,84 +65,72 @@ export async function simulate(
 ): Promise<string> {
   if (typeof test !== 'function')
     throw new SimulationError('write simulate(async (sim) => { ... }, { seeds: 200 })');
-  checkOptions(options, 'seeds', 'nodes', 'faults', 'tolerate', 'replay', 'twin', 'reports');
-  const { nodes = 3, faults = true, tolerate = () => false, reports = 'kahuna-reports' } = options;
+  checkOptions(options, ...OPTIONS);
+  const hosts = new Hosts(options.hosts);
+  const given = { body: test, tolerate: options.tolerate };
+  if (context.getStore()) return onReloadedCall(given);
+  for (const alias of hosts.redisAliases) redisAliases.add(alias);
+  const caller = placeOf(new Error());
+  const file = new TestFile(given, options.reload);
+  let advice = '';
+  const serve = async (link: Socket) => {
+    const kernel = new Kernel(hosts);
+    const sim = new Simulation(kernel, () => file.load());
+    watchExitCode(kernel);
+    await kernel.serve(link, (verb, machine) => sim.onEvent(verb, machine));
+    ({ advice } = sim);
+    return kernel.failure;
+  };
+  const run = async (args: string[]): Promise<Outcome> => {
+    const known = statefulPackages.size;
+    const outcome = await drive(args, serve);
+    // The runs before the discovery of a stateful package do not repeat.
+    const isReplay = args.some((each) => each.startsWith('--replay='));
+    const mustRepeat = outcome.status !== 0 || isReplay;
+    if (mustRepeat && statefulPackages.size > known) return run(args);
+    if (outcome.text.includes('is not deterministic')) outcome.text += `\n${file.advice}`;
+    if (isReplay && outcome.status === FAILED) outcome.text += advice;
+    return outcome;
+  };
+  const summary = lastTest.then(() => file.prepare()).then(() => search(run, options, caller));
+  lastTest = summary.catch(() => {});
+  return file.remember(summary);
+}
+
+async function search(
+  run: (args: string[]) => Promise<Outcome>,
+  options: SimulateOptions,
+  caller: string,
+): Promise<string> {
+  const { nodes = 3, faults = true, reports = 'kahuna-reports' } = options;
   const seeds = String(process.env.KAHUNA_SEEDS?.trim() || (options.seeds ?? 200));
   const kinds = faults === true ? 'on' : String(faults || '') || 'off';
   const common = [`--nodes=${nodes}`, `--faults=${kinds}`];
-  const caller = placeOf(new Error());
-  const serve: Serve = (kernel) => new Simulation(kernel, test, tolerate);
-  return withSubstitutes(async () => {
-    const requested = options.replay ?? process.env.KAHUNA_REPLAY?.trim();
-    let token = requested;
-    if (!token) {
-      const isOff = /^(|0|false|no|off)$/i.test(process.env.KAHUNA_TWIN?.trim() ?? '');
-      const twin = (options.twin ?? !isOff) ? ['--twin'] : [];
-      const range = seeds.includes('..') ? seeds : `1..${seeds}`;
-      const search = await drive(serve, [...common, `--seeds=${range}`, ...twin]);
-      token = /^replay: (\S+)$/.exec(search.text)?.[1];
-      if (!token) return conclude(search);
-    }
-    mkdirSync(reports, { recursive: true });
-    const page = resolve(reports, `${caller.replace(/[^\w.]+/g, '-') || 'report'}.html`);
-    const args = [`--replay=${token}`, `--replay-line=KAHUNA_REPLAY=${token}`, `--report=${page}`];
-    const replay = await drive(serve, [...common, ...args]);
-    if (replay.status === FAILED && replay.failure) throw explained(replay.failure, replay.text);
-    if (requested || replay.status !== 0) return conclude(replay);
-    throw new SimulationError(`the test is not deterministic: ${token} failed only once`);
-  });
+  const requested = options.replay ?? process.env.KAHUNA_REPLAY?.trim();
+  let token = requested;
+  if (!token) {
+    const isOff = /^(|0|false|no|off)$/i.test(process.env.KAHUNA_TWIN?.trim() ?? '');
+    const twin = (options.twin ?? !isOff) ? ['--twin'] : [];
+    const range = seeds.includes('..') ? seeds : `1..${seeds}`;
+    const found = await run([...common, `--seeds=${range}`, ...twin]);
+    token = /^replay: (\S+)$/.exec(found.text)?.[1];
+    if (!token) return conclude(found);
+  }
+  mkdirSync(reports, { recursive: true });
+  const page = resolve(reports, `${caller.replace(/[^\w.]+/g, '-') || 'report'}.html`);
+  const args = [`--replay=${token}`, `--replay-line=KAHUNA_REPLAY=${token}`, `--report=${page}`];
+  const replay = await run([...common, ...args]);
+  if (replay.status === FAILED && replay.failure) throw explained(replay.failure, replay.text);
+  if (requested || replay.status !== 0) return conclude(replay);
+  throw new SimulationError(`the test is not deterministic: ${token} failed only once`);
 }
 
 function explained(failure: Error, text: string): Error {
-  const { message, stack = '' } = failure;
-  const whole = `${message}\n\n${text.slice(text.indexOf('\n')).trim()}\n`;
-  Object.defineProperty(failure, 'message', { value: whole });
-  Object.defineProperty(failure, 'stack', { value: stack.replace(message, () => whole) });
-  return failure;
+  return extendMessage(failure, `\n\n${text.slice(text.indexOf('\n')).trim()}\n`);
 }
 
 function conclude({ status, text }: Outcome): string {
   if (status !== 0) throw new SimulationError(text || `kahuna sim has exited with ${status}`);
   console.log(text);
   return text;
-}
-
-async function drive(serve: Serve, args: string[]): Promise<Outcome> {
-  // The path of a socket is short.
-  const folder = mkdtempSync(join(tmpdir().length < 70 ? tmpdir() : '/tmp', 'kahuna-'));
-  const path = join(folder, 'driver');
-  let run = Promise.resolve<Error | undefined>(undefined);
-  const server = createServer((link) => {
-    const kernel = new Kernel();
-    const sim = serve(kernel);
-    const served = kernel.serve(link, (verb, machine) => sim.onEvent(verb, machine));
-    run = served.then(() => kernel.failure, toError);
-  }).listen(path);
-  const program = process.env.KAHUNA_PROGRAM?.trim() || 'kahuna';
-  try {
-    await once(server, 'listening');
-    const simulator = spawn(program, ['sim', '--drive', path, ...args]);
-    const lines: string[] = [];
-    for (const input of [simulator.stdout, simulator.stderr])
-      createInterface({ input }).on('line', progressFilter(lines));
-    const [status] = await once(simulator, 'close');
-    return { status, text: lines.join('\n').trim(), failure: await run };
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
-    throw new SimulationError(
-      `the program ${program} is missing; install it or set KAHUNA_PROGRAM`,
-    );
-  } finally {
-    server.close();
-    rmSync(folder, { recursive: true, force: true });
-  }
-}
-
-/** Progress comes once a second. Test runners own the terminal, so every tenth line is printed. */
-function progressFilter(others: string[]): (line: string) => void {
-  let updates = 0;
-  return (line) => {
-    if (!line.startsWith('progress: ')) others.push(line);
-    else if (++updates % 10 === 0) console.error(line);
-  };
 }

@@ -3,11 +3,16 @@ import { Client } from '../client';
 import type { ClientOptions } from '../options';
 import type { Transaction } from '../transactions';
 import { checkOptions, millis } from '../values';
-import { isOutage, SimulationError, toError } from './failures';
-import { current, Kernel, Machine } from './kernel';
+import { framesOf, isOutage, SimulationError, summarize, toError } from './failures';
+import type { Kernel } from './kernel';
+import { current, Machine } from './machine';
+import { loadOwnCopy } from './modules/load';
+import { awaitHandshakes } from './network/net';
+import { Exit } from './substitutes/process';
 
 const FAULTS_MS_MAX = 120_000;
 const HEALED_MS_MAX = 600_000;
+const EXIT_MS_MAX = 1000;
 const [SPARED, NO_CRASH] = [1, 2];
 
 export interface SpawnOptions {
@@ -41,29 +46,33 @@ interface Program {
   lives: number;
 }
 
+/** @internal */
+export interface Test {
+  body: (sim: Simulation) => unknown;
+  tolerate?: (error: unknown) => boolean;
+}
+
 type Check = (txn: Transaction) => unknown;
 
 /** One run of a test. The test's own machine suffers no faults. */
 export class Simulation {
   readonly #kernel: Kernel;
-  readonly #test: (sim: Simulation) => unknown;
-  readonly #tolerate: (error: unknown) => boolean;
+  readonly #loadTest: () => Promise<Test>;
   readonly #programs: Program[] = []; // that of machine 1 comes first
   readonly #invariants: Check[] = [];
   readonly #predicates = new Set<Check>(); // of these, by their results
   readonly #waiters = new Set<() => void>();
+  /** Their functions have ended, well or not, but their servers and shared clients go on. */
+  readonly #lingering = new Map<Machine, boolean>();
+  #test?: Test;
   #beganNs = 0;
   #replies = 0;
   #isRunning = false;
   #isHealed = false;
 
   /** @internal */
-  constructor(
-    kernel: Kernel,
-    test: (sim: Simulation) => unknown,
-    tolerate: (error: unknown) => boolean,
-  ) {
-    [this.#kernel, this.#test, this.#tolerate] = [kernel, test, tolerate];
+  constructor(kernel: Kernel, loadTest: () => Promise<Test>) {
+    [this.#kernel, this.#loadTest] = [kernel, loadTest];
   }
 
   get seed(): bigint {
@@ -87,6 +96,13 @@ export class Simulation {
   client(options: ClientOptions = {}): Client {
     const timeoutMs = current().number === 0 ? 60_000 : undefined;
     return new Client({ endpoints: this.endpoints, timeoutMs, ...options });
+  }
+
+  /** Imports a module. The calling process gets its own copy of the application's modules. */
+  // eslint-disable-next-line @typescript-eslint/no-explicit-any -- as import() of a variable
+  load<T = any>(name: string): Promise<T> {
+    if (typeof name !== 'string') throw new SimulationError("write await sim.load('./app.js')");
+    return loadOwnCopy(name, framesOf(new Error())[0]?.file) as Promise<T>;
   }
 
   /** Runs `body` with a client on a machine of its own, from the next run() on. */
@@ -130,6 +146,7 @@ export class Simulation {
     const limit = ms === undefined ? FAULTS_MS_MAX : millis('ms', ms, 0, 3_000_000);
     const haveEnded = () => this.#unfinished().length === 0;
     [this.#isRunning, this.#isHealed] = [true, false];
+    await awaitHandshakes(machine);
     machine.command('faults');
     this.#startPrograms();
     await this.#wait(() => ms === undefined && haveEnded(), limit);
@@ -156,7 +173,7 @@ export class Simulation {
 
   /** Puts a line on the timeline. */
   note(text: string): void {
-    current().command('note', 0, 0, String(text));
+    current().note(String(text));
   }
 
   /** Pauses a process, or a node such as 'n1'. */
@@ -174,6 +191,19 @@ export class Simulation {
     return this.#inject('crash', target, ms);
   }
 
+  /** @internal For a failed run that may have waited for a dead process. */
+  get advice(): string {
+    const { failure, machines } = this.#kernel;
+    const isStuck = !failure || isOutage(failure) || failure.message.includes('did not end');
+    const hasDied = (each: Machine) => each.usesNet && (each.state === 'killed' || each.life > 0);
+    if (!isStuck || ![...machines.values()].some(hasDied)) return '';
+    return (
+      '\nA shared client that connects at its first use, or a shared promise, dies with the ' +
+      'process that has begun it.\nUse such a client once before sim.spawn(), or give each ' +
+      'process its own modules with sim.load().'
+    );
+  }
+
   /** @internal */
   onEvent(verb: string, machine: Machine): void {
     const program = this.#programs[machine.number - 1];
@@ -182,17 +212,26 @@ export class Simulation {
     if (verb === 'start') void (program ? this.#live(machine, program) : this.#runTest(machine));
     if (verb === 'crashed' && program && !program.process.done) {
       program.process.crashes++;
+      this.#kernel.pendingRefusals.clear(); // the process may have been about to listen
       this.#end(machine, program);
     }
     this.#notify();
   }
 
   async #runTest(machine: Machine): Promise<void> {
-    this.#beganNs = this.#kernel.nowNs;
     try {
-      await this.#test(this);
+      this.#test = await this.#loadTest();
+      await awaitHandshakes(machine);
+      this.#beganNs = this.#kernel.nowNs;
+      await this.#test.body(this);
       if (this.#isRunning || this.#programs.some((program) => !program.hasStarted))
         throw new SimulationError('the test spawns a process, and never awaits sim.run()');
+      for (const error of this.#kernel.pendingRefusals.values()) throw error;
+      for (const [each, isOk] of this.#lingering) each.post(() => this.#exit(each, 'exited', isOk));
+      await this.#wait(
+        () => ![...this.#lingering.keys()].some((each) => each.isAlive),
+        EXIT_MS_MAX,
+      );
       machine.command('done');
     } catch (error) {
       this.#kernel.fail(error);
@@ -201,7 +240,6 @@ export class Simulation {
 
   #end(machine: Machine, program: Program): void {
     const { process, options } = program;
-    machine.isAlive = false;
     process.done = process.ok || !options.restart;
     if (process.done) return;
     this.#kernel.addMachine(machine.number, process.name, program.lives++);
@@ -220,15 +258,44 @@ export class Simulation {
     const { process, body } = program;
     process.error = undefined;
     if (program.lives > 1) this.note('starts again');
+    machine.terminate = (error) => this.#terminate(machine, program, error);
     try {
       [process.result, process.ok] = [await body(), true];
     } catch (error) {
-      if (!isOutage(error) && !this.#tolerate(error)) this.#kernel.fail(error);
+      if (!machine.sharesSocket || program.options.restart || !this.#isTolerated(error))
+        return this.#terminate(machine, program, error ?? toError(error));
       process.error = toError(error);
-      this.note(`ends with ${process.error.name}`);
+      machine.note(`ends with ${summarize(process.error)}`);
     }
-    machine.command('exit', 0, Number(!process.ok));
     this.#end(machine, program);
+    if (machine.usesNet) this.#lingering.set(machine, process.ok);
+    else this.#exit(machine, 'exited', true);
+    this.#notify();
+  }
+
+  #terminate(machine: Machine, program: Program, thrown: unknown): void {
+    if (machine.state === 'killed' || thrown instanceof Exit) return;
+    const { process } = program;
+    const error = thrown === undefined ? undefined : toError(thrown);
+    if (error && !this.#isTolerated(thrown)) this.#kernel.fail(error);
+    if (!machine.isAlive) return;
+    if (this.#kernel.turn !== machine)
+      return machine.post(() => this.#terminate(machine, program, thrown));
+    if (error) machine.note(`ends with ${summarize(error)}`);
+    this.#exit(machine, 'killed', !error);
+    if (process.done) return;
+    [process.error, process.ok] = [error, !error];
+    this.#end(machine, program);
+    this.#notify();
+  }
+
+  #isTolerated(error: unknown): boolean {
+    return isOutage(error) || Boolean(this.#test?.tolerate?.(error));
+  }
+
+  #exit(machine: Machine, state: 'exited' | 'killed', isOk: boolean): void {
+    machine.command('exit', 0, Number(!isOk));
+    machine.stop(state);
     this.#notify();
   }
 

@@ -1,22 +1,23 @@
 // Puts the calls of the client on the simulator's timeline.
-import { Client } from '../client';
-import { Election } from '../elections';
-import { UnknownOutcome } from '../errors';
-import { Hold } from '../holds';
-import { Lock } from '../locks';
-import { Sequence } from '../sequences';
-import { Transaction } from '../transactions';
-import { Entry } from '../values';
-import { Watch } from '../watches';
-import { toError } from './failures';
-import { context } from './kernel';
-import type { Change } from './substitutes';
+import { Client } from '../../client';
+import { Dispatcher, PartialRequest } from '../../dispatcher';
+import { Election } from '../../elections';
+import { UnknownOutcome } from '../../errors';
+import { Hold } from '../../holds';
+import { Lock, lockKey } from '../../locks';
+import { Kind, Outcome } from '../../protocol';
+import type { Response } from '../../schema';
+import { Sequence } from '../../sequences';
+import { Transaction } from '../../transactions';
+import { Entry } from '../../values';
+import { Watch } from '../../watches';
+import { toError } from '../failures';
+import { context } from '../machine';
+import { intercept } from './intercept';
 
 const [OK, FAILED, UNKNOWN] = [1, 2, 3];
 const ITEMS_MAX = 5;
 const TEXT_MAX = 60;
-
-type Method = (this: unknown, ...args: unknown[]) => unknown;
 
 function show(value: unknown, depth = 0): string {
   if (value instanceof Uint8Array) return show(Buffer.from(value.subarray(0, 99)).toString());
@@ -37,7 +38,7 @@ function show(value: unknown, depth = 0): string {
   return isList ? `[${items.join(', ')}]` : `{${items.join(', ')}}`;
 }
 
-function record(text: string, work: () => unknown): unknown {
+function record(text: string, work: () => unknown, showResult = show): unknown {
   const machine = context.getStore();
   if (!machine) return work();
   const { hiddenCalls } = machine;
@@ -49,16 +50,15 @@ function record(text: string, work: () => unknown): unknown {
   const id = machine.kernel.nextId();
   const succeed = (value: unknown) => {
     const isShown = value !== undefined || /\bget\(/.test(text);
-    machine.command('return', id, OK, isShown ? show(value) : '');
+    machine.command('return', id, OK, isShown ? showResult(value) : '');
     return value;
   };
   const fail = (error: unknown) => {
-    machine.command(
-      'return',
-      id,
-      error instanceof UnknownOutcome ? UNKNOWN : FAILED,
-      toError(error).name,
-    );
+    const { name, message } = toError(error);
+    const result = message.startsWith('no node served the request in time')
+      ? `${name} (timeout)`
+      : name;
+    machine.command('return', id, error instanceof UnknownOutcome ? UNKNOWN : FAILED, result);
     throw error;
   };
   machine.command('call', id, 0, text);
@@ -77,7 +77,15 @@ function textOf(name: string, args: unknown[]): string {
   return `${name}(${shown.join(', ')})`;
 }
 
-export function* recorders(): Generator<Change> {
+function recordRenewal({ kind, key }: PartialRequest, send: () => unknown): unknown {
+  if (kind !== Kind.Renew && kind !== Kind.LeaseRenew) return send();
+  const hold = kind === Kind.Renew ? `lock '${key?.subarray(lockKey('').length)}'` : `lease ${key}`;
+  const showResult = (reply: unknown) =>
+    (reply as Response).outcome === Outcome.Done ? '' : 'lost';
+  return record(`${hold}.renew()`, send, showResult);
+}
+
+export function recordCalls(): void {
   const requests = `now get put delete add extend getMany putMany deleteMany lease leaseInfo revoke
     lock lockInfo transaction run watch`;
   const recorded: [object, string, string][] = [
@@ -89,20 +97,13 @@ export function* recorders(): Generator<Change> {
     [Watch.prototype, 'watch.', 'next'],
   ];
   for (const [owner, prefix, names] of recorded)
-    for (const name of names.split(/\s+/)) {
-      const wrap = (method: Method): Method =>
-        function (...args) {
-          return record(textOf(prefix + name, args), () => method.apply(this, args));
-        };
-      yield [owner, name, wrap];
-    }
-  for (const name of ['keys', 'scan', 'history', 'locks']) {
-    const wrap = (method: Method): Method =>
-      function (...args) {
-        const items = method.apply(this, args) as { next(): unknown };
-        const next = items.next.bind(items);
-        return Object.assign(items, { next: () => record(`${textOf(name, args)}.next()`, next) });
-      };
-    yield [Client.prototype, name, wrap];
-  }
+    for (const name of names.split(/\s+/))
+      intercept(owner, name, ({ args, original }) => record(textOf(prefix + name, args), original));
+  for (const name of ['keys', 'scan', 'history', 'locks'])
+    intercept(Client.prototype, name, ({ args, original }) => {
+      const items: { next(): unknown } = original();
+      const next = items.next.bind(items);
+      return Object.assign(items, { next: () => record(`${textOf(name, args)}.next()`, next) });
+    });
+  intercept(Dispatcher.prototype, 'call', ({ args, original }) => recordRenewal(args[0], original));
 }

@@ -1,0 +1,38 @@
+// Installs all substitutes when the package loads, so that later imports bind them.
+import { syncBuiltinESMExports } from 'node:module';
+import { watchCopies } from './modules/copies';
+import { trackIntervals } from './modules/globals';
+import { trackTests } from './modules/runners';
+import { substituteDns } from './network/dns';
+import { substituteHttp } from './network/http';
+import { substituteServers } from './network/loopback';
+import { substituteNet } from './network/net';
+import { recordCalls } from './substitutes/calls';
+import { substituteClient } from './substitutes/client';
+import { substituteClocks } from './substitutes/clocks';
+import { substituteOutput } from './substitutes/output';
+import { substituteProcess } from './substitutes/process';
+import { substitutePromises } from './substitutes/promises';
+import { substituteRandom } from './substitutes/random';
+import { trackRealWork } from './substitutes/real-work';
+import { installRefusals } from './substitutes/refusals';
+import { substituteTimers } from './substitutes/timers';
+
+substituteClocks();
+substituteTimers();
+substituteRandom();
+substitutePromises();
+substituteProcess();
+substituteOutput();
+trackRealWork();
+installRefusals();
+substituteNet();
+substituteServers();
+substituteDns();
+substituteHttp();
+substituteClient();
+recordCalls();
+watchCopies();
+trackTests();
+trackIntervals();
+syncBuiltinESMExports();

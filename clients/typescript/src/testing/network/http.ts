@@ -1,0 +1,63 @@
+// Keeps the connection pools of node:http and fetch() apart by machine and by run.
+import http from 'node:http';
+import { Readable } from 'node:stream';
+import type { Kernel } from '../kernel';
+import { current, local } from '../machine';
+import { intercept, Untyped } from '../substitutes/intercept';
+import { TLS } from '../substitutes/refusals';
+import { Address, unknownHost } from './hosts';
+
+const POOL_MARK = ':simulated:';
+
+const agentsOf = local((kernel: Kernel) => {
+  const agents = new Set<Untyped>();
+  kernel.cleanups.push(() => {
+    for (const agent of agents)
+      for (const pool of [agent.sockets, agent.freeSockets, agent.requests])
+        for (const name of Object.keys(pool)) if (name.includes(POOL_MARK)) delete pool[name];
+  });
+  return agents;
+});
+
+/** A dispatcher of undici, on node:http. The built-in one keeps timers and a clock between runs. */
+function dispatch({ origin, path, method, headers, body }: Untyped, handler: Untyped): boolean {
+  const request = http.request(origin, { path, method, headers }, (response) => {
+    const raw = response.rawHeaders.map((each) => Buffer.from(each, 'latin1'));
+    handler.onResponseStarted?.();
+    handler.onHeaders(response.statusCode, raw, () => {}, response.statusMessage);
+    response.on('data', (chunk) => handler.onData(chunk));
+    response.on('end', () => handler.onComplete([]));
+    response.on('error', (error) => handler.onError(error));
+  });
+  request.on('error', (error) => handler.onError(error));
+  handler.onConnect((reason?: Error) => request.destroy(reason));
+  if (body)
+    Readable.from(body)
+      .on('error', (error) => request.destroy(error))
+      .pipe(request);
+  else request.end();
+  return true;
+}
+
+/** Refuses a URL while the caller of fetch() is still on the stack. */
+function checkUrl(text: string): void {
+  if (!/^https?:/i.test(text)) return;
+  const [machine, url] = [current(), new URL(text)];
+  const { kernel } = machine;
+  if (url.protocol === 'https:') throw kernel.refuse(...TLS);
+  const address: Address = { host: url.hostname, port: Number(url.port || 80) };
+  if (!kernel.hosts.ipOf(machine, kernel.hosts.translate(machine, address).host))
+    throw kernel.refuse(...unknownHost(address));
+}
+
+export function substituteHttp(): void {
+  intercept(http.Agent.prototype, 'getName', ({ machine, self, original }) => {
+    agentsOf(machine.kernel).add(self);
+    return `${original()}${POOL_MARK}${machine.number}/${machine.life}`;
+  });
+  intercept(globalThis, 'fetch', async ({ args, original }) => {
+    checkUrl(String(args[0]?.url ?? args[0]));
+    args[1] = { ...args[1], dispatcher: args[1]?.dispatcher ?? { dispatch } };
+    return original();
+  });
+}
