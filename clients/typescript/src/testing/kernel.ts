@@ -3,36 +3,16 @@
 // An event begins a turn of one machine. The turn ends when no promise can go on and all real work,
 // such as the reading of a file, is done. A crashed machine gets no more events.
 import type { Socket as Link } from 'node:net';
+import { Event, EventReader } from './events';
 import { describe, refusal, SimulationError, toError } from './failures';
 import { context, Machine } from './machine';
 import type { Hosts } from './network/hosts';
 
 const PROTOCOL = 1;
 const TASKS_MAX = 100; // of one turn, so that a loop of them lets time pass
-const SPINS_MAX = 200; // a longer wait for real work sleeps between its checks
+const SPINS_MAX = 200; // a longer wait for real work sleeps 1 ms between its checks
 const REAL_WORK_MS_MAX = 60_000;
 const [realImmediate, realTimeout] = [setImmediate, setTimeout];
-
-interface Event {
-  verb: string;
-  numbers: number[];
-  payload: Buffer;
-}
-
-async function* readEvents(link: Link): AsyncGenerator<Event> {
-  let bytes = Buffer.alloc(0);
-  for await (const chunk of link) {
-    bytes = Buffer.concat([bytes, chunk]);
-    for (let end; (end = bytes.indexOf('\n') + 1);) {
-      const [verb = '', ...words] = bytes.toString('latin1', 0, end - 1).split(' ');
-      const numbers = words.map(Number);
-      const next = end + (numbers[5] ?? 0);
-      if (bytes.length < next) break;
-      yield { verb, numbers, payload: bytes.subarray(end, next) };
-      bytes = bytes.subarray(next);
-    }
-  }
-}
 
 export class Kernel {
   seed = '';
@@ -95,12 +75,13 @@ export class Kernel {
   /** `onEvent` runs in the context of the event's machine. */
   async serve(link: Link, onEvent: (verb: string, machine: Machine) => void): Promise<void> {
     try {
-      for await (const event of readEvents(link)) {
-        if (event.verb === 'end') break;
+      const events = new EventReader(link);
+      for (let event; (event = await events.next()) && event.verb !== 'end';) {
         if (event.verb === 'begin') this.begin(event);
         else link.write(await this.runTurn(event, onEvent));
       }
     } finally {
+      link.destroy();
       this.turn = undefined;
       for (const cleanup of this.cleanups.splice(0).reverse()) cleanup();
     }
@@ -126,13 +107,16 @@ export class Kernel {
       machine.commands = [];
       machine.stop('killed');
     }
-    await this.settle(machine, () => {
+    const dispatch = () => {
       const socket = machine.sockets.get(id);
       if (verb === 'connected') socket?.onConnect();
       else if (verb === 'data') socket?.onData(payload);
       else socket?.onClose(new Error(payload.toString()));
       onEvent(verb, machine);
-    });
+    };
+    // This event runs no code of the application, so it needs no round of the event loop.
+    if (verb === 'timer') context.run(machine, dispatch);
+    else await this.settle(machine, dispatch);
     const due = [...machine.timers].filter((timer) => timer.deadlineNs <= monotonicNs);
     for (const timer of due.sort((a, b) => a.deadlineNs - b.deadlineNs))
       if (machine.isAlive && machine.timers.delete(timer)) await this.settle(machine, timer.task);
@@ -140,7 +124,8 @@ export class Kernel {
     for (; machine.isAlive && machine.posted.length > 0 && tasks < TASKS_MAX; tasks++)
       await this.settle(machine, machine.posted.shift() as () => void);
     if (tasks === TASKS_MAX) machine.setTimer(1, () => {});
-    await this.afterTurn?.(machine);
+    const delay = this.afterTurn?.(machine);
+    if (delay) await delay;
     let deadline = 0;
     for (const timer of machine.timers) deadline = Math.min(deadline || Infinity, timer.deadlineNs);
     const isBackground =
@@ -155,12 +140,11 @@ export class Kernel {
     } catch (error) {
       machine.terminate(toError(error));
     }
-    const deadline = performance.now() + REAL_WORK_MS_MAX;
     let spins = 0;
     do {
       await new Promise((resolve) => (spins++ < SPINS_MAX ? realImmediate : realTimeout)(resolve));
       for (const isDone of this.realWork) if (isDone()) this.realWork.delete(isDone);
-      if (performance.now() > deadline && this.realWork.size > 0)
+      if (spins > SPINS_MAX + REAL_WORK_MS_MAX && this.realWork.size > 0)
         return this.fail(new SimulationError(`${machine.name} waits a minute for real work`));
     } while (this.realWork.size > 0);
   }
