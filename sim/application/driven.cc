@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <cctype>
 #include <map>
 
 #include "kahuna/text/encoding.h"
@@ -12,6 +13,21 @@ namespace kahuna::sim {
 namespace {
 
 constexpr uint64_t kDriverProtocol = 1;
+
+// The data command of Redis that the replies refuse as unknown, or "". An application that catches
+// the error would skip the code under test. Libraries only probe for the other unknown commands.
+std::string missing_redis_command(std::string_view replies) {
+  constexpr std::string_view kRefusal = "-ERR unknown command '";
+  const size_t at = replies.find(kRefusal);
+  if (at == std::string_view::npos) return {};
+  replies.remove_prefix(at + kRefusal.size());
+  std::string name(replies.substr(0, replies.find_first_of("'\r")));
+  for (char& letter : name)
+    letter = static_cast<char>(std::toupper(static_cast<unsigned char>(letter)));
+  for (const std::string_view family : {"PF", "GEO", "FUNCTION", "FCALL", "SWAPDB"})
+    if (name.starts_with(family)) return name;
+  return name.contains('.') ? name : "";  // of a module
+}
 
 class Driven final : public Application {
  public:
@@ -46,6 +62,11 @@ class Driven final : public Application {
     // The driver may close the socket, so the exchange comes last.
     void on_data(ByteView bytes) override {
       calls.on_data(as_text(bytes));
+      if (const std::string name = missing_redis_command(as_text(bytes)); !name.empty())
+        driven.simulation_->fail(
+            fmt::format("unsupported: {} sends the Redis command {}, which Kahuna lacks; replace "
+                        "it in the test",
+                        machine.name(), name));
       driven.exchange(machine, "data", id, as_text(bytes));
     }
     void on_writable() override {}

@@ -15,8 +15,11 @@ ClusterOptions production_cluster(Spec& spec) {
   ClusterOptions options;
   options.nodes = spec.pick("nodes", {{3, 1}});
   options.groups = spec.pick("groups", {{3, 1}});
-  if (spec.choice("engine", {{"memory", 1}, {"rocks", 0}}) == "rocks")
+  if (spec.choice("engine", {{"memory", 1}, {"rocks", 0}}) == "rocks") {
     options.engine = EngineKind::kRocks;
+    options.flush_bytes = size_t{64} << 20;
+    options.flush_interval = Duration::seconds(60);
+  }
   options.segment_bytes = size_t{8} << 20;
   options.http_idle_max = Duration::seconds(180);
   options.relays = true;
