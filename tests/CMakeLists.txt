@@ -136,7 +136,7 @@ set(driver_tests_of_typescript application/node/run.py)
 foreach(language python typescript)
   kahuna_command_test(application_${language} COMMAND ${driver_tests_of_${language}} ${server} ${scratch}/application-packages
                       LABELS application WAITS SLOW TIMEOUT 1800 SECONDS 120 PACKAGES ${packages_of_${language}}
-                      COVERS clients/${language} examples/bugs sim/application tests/application docs/testing-transactions.md)
+                      COVERS clients/${language} examples/bugs sim/application tests/application docs/testing-transactions.md docs/testing-node.md)
 endforeach()
 add_executable(behaviours_driver clients/drivers/driver.cc)
 target_link_libraries(behaviours_driver PRIVATE kahuna::client)

@@ -77,8 +77,9 @@ def test_a_crash_releases_a_lock(sim, lock):
     assert waiter.ok
 
 
-def test_a_lock_between_processes_is_reported(monkeypatch):
-    lock, summaries = threading.Lock(), []
+@pytest.mark.parametrize("kind", [threading.Lock, threading.Condition, threading.Semaphore])
+def test_a_lock_between_processes_is_reported(monkeypatch, kind):
+    lock, summaries = kind(), []
     monkeypatch.setattr(_decorator.settings, "show_summary", summaries.append)
 
     def work():

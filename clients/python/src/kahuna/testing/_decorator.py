@@ -7,8 +7,10 @@ from collections.abc import Callable, Iterable
 from typing import Any, overload
 
 from ._failures import SimulationError
+from ._fixtures import checks_inside
 from ._hosts import Hosts, HostsOption
 from ._settings import settings
+from ._simulation import to_completion
 
 __tracebackhide__ = True
 Test = Callable[..., Any]
@@ -82,9 +84,10 @@ def simulate(
                 raise SimulationError("the simulator needs Linux; run this test in a container")
 
             def call(sim: object) -> Any:
-                if kind == inspect.Parameter.KEYWORD_ONLY or len(args) <= position:
-                    return test(*args, sim=sim, **kwargs)
-                return test(*args[:position], sim, *args[position:], **kwargs)
+                with checks_inside(test, args, kwargs):
+                    if kind == inspect.Parameter.KEYWORD_ONLY or len(args) <= position:
+                        return to_completion(test(*args, sim=sim, **kwargs))
+                    return to_completion(test(*args[:position], sim, *args[position:], **kwargs))
 
             plan = _runs.Plan(
                 call, tolerated, names, _driver.STALL_S, results is not None, settings.debug
@@ -97,7 +100,7 @@ def simulate(
             if results is not None:
                 results.extend(outcome.results[seed] for seed in sorted(outcome.results))
 
-        vars(run)["__signature__"] = others
+        vars(run).update(__signature__=others, kahuna_hosts=names)
         return run
 
     return decorate if test is None else decorate(test)

@@ -55,7 +55,8 @@ def is_outage(error: BaseException, has_seen_outage: bool) -> bool:
         return all(is_outage(each, has_seen_outage) for each in group)
     names = {each.__name__ for each in type(error).__mro__}
     is_unknown = "ResponseError" in names and "outcome unknown" in str(error)
-    if isinstance(error, _OUTAGES) or is_unknown or names & _OUTAGE_NAMES:
+    is_busy = "OperationalError" in names and "is locked" in str(error)  # a timeout of SQLite
+    if isinstance(error, _OUTAGES) or is_unknown or is_busy or names & _OUTAGE_NAMES:
         return True
     # Libraries wrap an outage in classes of their own.
     path = getattr(sys.modules.get(type(error).__module__), "__file__", None)

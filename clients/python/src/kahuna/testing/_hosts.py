@@ -68,6 +68,12 @@ class Hosts:
     def is_cluster(self, target: str, port: int) -> bool:
         return port in PORTS and (target == LOCALHOST or target in self._nodes)
 
+    def has_port(self, port: int) -> bool:
+        """Whether the port means the cluster, at any name."""
+        return port in PORTS or any(
+            port == its and self.is_cluster(*target) for (_, its), target in self._routes.items()
+        )
+
     def node_for(self, target: str, machine: int) -> str:
         """`localhost` spreads the processes over the nodes."""
         return (

@@ -27,7 +27,7 @@ from ._exceptions import PackedError
 from ._failures import describe, is_library, place_of_error
 from ._hosts import Hosts
 from ._kernel import Kernel, local
-from ._simulation import Simulation, to_completion
+from ._simulation import Simulation
 from ._substitutes import entropy, guard, imports, threads
 
 __tracebackhide__ = True
@@ -152,7 +152,7 @@ class _Run:
         self._finish()
 
     def _call_test(self, simulation: Simulation) -> None:
-        result = to_completion(self._plan.test(simulation))
+        result = self._plan.test(simulation)
         if self._plan.wants_result:
             self._report.result = pickle.dumps(result)
 

@@ -40,7 +40,15 @@ def _replay(driver: Driver, options: list[str], token: str, name: str) -> Outcom
     line = f"KAHUNA_REPLAY={token}"
     if settings.test_id:
         faults = [f"--kahuna-faults={settings.faults}"] if settings.faults else []
-        line = shlex.join(["pytest", settings.test_id, f"--kahuna-replay={token}", *faults])
+        line = shlex.join(
+            [
+                "pytest",
+                settings.test_id,
+                f"--kahuna-replay={token}",
+                *faults,
+                *settings.pytest_options,
+            ]
+        )
     if os.environ.get("PYTHONHASHSEED", "").isdigit():
         line = f"PYTHONHASHSEED={os.environ['PYTHONHASHSEED']} {line}"
     page = re.sub(r"[^\w.-]+", "-", settings.test_id or name).strip("-.")[-200:] + ".html"
@@ -56,6 +64,7 @@ def _replay(driver: Driver, options: list[str], token: str, name: str) -> Outcom
     if outcome.status != _FAILED or not outcome.failure:
         return outcome
     report = "\n" + outcome.text.partition("\n")[2].strip()
+    report += "".join(f"\nWarning: {text}." for text in sorted(outcome.warnings))
     if add_note := getattr(outcome.failure, "add_note", None):
         add_note(report)
         raise outcome.failure

@@ -85,8 +85,8 @@ class Simulation:
     ) -> Process:
         """Runs `function(client, *args)` on a machine of its own, from the next run() on.
 
-        A coroutine function gets an event loop and a client for asyncio. A function that has no
-        parameter left for the client gets none.
+        A coroutine function gets an event loop and a client for asyncio. A function that needs no
+        client gets none.
 
         Args:
             crash: whether the simulator may crash the process.
@@ -101,7 +101,7 @@ class Simulation:
         if name is None:
             words = re.sub(r"[^A-Za-z0-9_]", "", getattr(function, "__name__", ""))[:50]
             name = f"{words or 'process'}-{len(self._processes) + 1}"
-        wants_client = _accepts(function, len(args) + 1) or not _accepts(function, len(args))
+        wants_client = _wants_client(function, len(args))
 
         def body() -> Any:
             return function(connect(), *args) if wants_client else function(*args)
@@ -125,6 +125,8 @@ class Simulation:
         """
         if inspect.iscoroutinefunction(check):
             raise SimulationError("an invariant is a function without async")
+        if _accepts(check, 0) and not _accepts(check, 1):
+            raise SimulationError("an invariant takes a transaction: lambda txn: txn.get('key')")
 
         def watch() -> None:
             db = self.client()
@@ -313,6 +315,24 @@ class Simulation:
             except BaseException as error:  # noqa: BLE001
                 self._kernel.fail(error)
             current().wait(lambda: False, [])
+
+
+def _wants_client(function: Callable[..., Any], count: int) -> bool:
+    """If the function accepts `count` arguments with and without a client, its first name decides."""
+    if not _accepts(function, count) or not _accepts(function, count + 1):
+        return not _accepts(function, count)
+    first = next(iter(inspect.signature(function).parameters.values()))
+    if re.search(r"(?i)db|client|kahuna|^_|^args$", first.name) or "Client" in str(
+        first.annotation
+    ):
+        return True
+    if first.default is not first.empty:
+        return False
+    current().kernel.warn(
+        f"spawn passes Kahuna's client as the parameter {first.name}; "
+        "name that db, or spawn a lambda without parameters"
+    )
+    return True
 
 
 def _accepts(function: Callable[..., Any], count: int) -> bool:

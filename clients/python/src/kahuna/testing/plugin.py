@@ -3,12 +3,18 @@
 import argparse
 import importlib
 import os
+import sys
 import traceback
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, nullcontext
 from typing import Any
 
+from ._fixtures import refusing_real_data
+from ._hosts import Hosts
 from ._settings import settings
 
 _SUMMARY = "kahuna summary"
+_WRAPPER = importlib.import_module("pytest").hookimpl(hookwrapper=True)
 
 
 def _jobs(text: str) -> int:
@@ -34,8 +40,46 @@ def pytest_configure(config: Any) -> None:
     settings.faults, settings.twin = option.kahuna_faults, option.kahuna_twin
     settings.minimize, settings.jobs = not option.kahuna_no_minimize, option.kahuna_jobs
     settings.reports = os.path.abspath(option.kahuna_reports)
+    settings.pytest_options = _options_to_repeat(config)
     if getattr(option, "usepdb", False):
         settings.debug = lambda error: _debug(config, error)
+
+
+def _options_to_repeat(config: Any) -> list[str]:
+    """Those without which the test may not load."""
+    names = {"ds": "--ds", "dc": "--dc", "inifilename": "-c", "rootdir": "--rootdir"}
+    given = [(flag, vars(config.option).get(name)) for name, flag in names.items()]
+    given += [("-o", each) for each in vars(config.option).get("override_ini") or ()]
+    given += [("-p", each) for each in config.option.plugins]
+    if sys.argv[0].endswith("__main__.py") and not config.getini(
+        "pythonpath"
+    ):  # by `python -m pytest`
+        given.append(("-o", f"pythonpath={os.path.relpath('.', config.rootpath)}"))
+    return [word for flag, value in given if value for word in (flag, str(value))]
+
+
+def _guard(node: Any) -> AbstractContextManager[None]:
+    hosts = getattr(getattr(node, "function", None), "kahuna_hosts", None)
+    return (
+        refusing_real_data(hosts)
+        if isinstance(hosts, Hosts) and sys.platform == "linux"
+        else nullcontext()
+    )
+
+
+def _set_up_fixture(request: Any) -> Iterator[None]:
+    """A fixture of a wider scope has another node, and may serve other tests."""
+    with _guard(request.node):
+        yield
+
+
+def _call_test(item: Any) -> Iterator[None]:
+    """This includes setUp() of unittest."""
+    with _guard(item) if hasattr(getattr(item, "cls", None), "setUp") else nullcontext():
+        yield
+
+
+pytest_fixture_setup, pytest_runtest_call = _WRAPPER(_set_up_fixture), _WRAPPER(_call_test)
 
 
 def _debug(config: Any, error: BaseException) -> None:

@@ -6,6 +6,7 @@ and its other tests see an unchanged Python.
 
 from . import (
     clocks,
+    databases,
     entropy,
     event_loops,
     guard,
@@ -23,6 +24,7 @@ from .patching import install
 
 __all__ = [
     "clocks",
+    "databases",
     "entropy",
     "event_loops",
     "guard",

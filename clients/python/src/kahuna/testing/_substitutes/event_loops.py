@@ -39,13 +39,18 @@ def _get_event_loop(_: Thread, original: Any, policy: Any) -> Any:
     return original(policy)
 
 
-@replaces(_Loop, "_call_soon")
-def _call_soon(thread: Thread, original: Any, loop: Any, *args: Any) -> Any:
+@replaces(_Loop, "_call_soon", "call_soon_threadsafe")
+def _call_soon(thread: Thread, original: Any, loop: Any, *args: Any, **kwargs: Any) -> Any:
+    if loop.is_running() and "_simulated" not in vars(loop):
+        raise thread.kernel.refuse(
+            "uses an event loop whose thread began before the test",
+            "Start it inside the test or the process, such as by `with TestClient(app)`",
+        )
     runner: Thread = vars(loop).get("_simulated", thread)
     if runner is not thread:
         runner.is_interrupted = True
         thread.kernel.wake(runner)
-    return original(loop, *args)
+    return original(loop, *args, **kwargs)
 
 
 @replaces(_Loop, "getaddrinfo")

@@ -13,7 +13,7 @@ from typing import Any
 
 from .._failures import is_library, place_of
 from .._kernel import Thread, local, notify
-from .patching import prepares, replaces
+from .patching import caller, prepares, replaces
 
 __tracebackhide__ = True
 _Lock, _RLock = _thread.LockType, vars(_thread)["RLock"]
@@ -30,6 +30,16 @@ def _wait(thread: Thread, on: object, holds: Callable[[], object], timeout: floa
     finally:
         if not waiters:
             _waiters.pop(on, None)
+
+
+def _warn_of_sharing(thread: Thread, frame: Any) -> None:
+    if frame.f_code is threading.Condition.__enter__.__code__:
+        frame = frame.f_back
+    if not is_library(frame.f_code.co_filename):
+        thread.kernel.warn(
+            f"processes exclude each other by the threading lock at {place_of(frame)}, "
+            "which real processes would not share; sim.load() gives each its own"
+        )
 
 
 def _free(lock: Any) -> None:
@@ -51,12 +61,8 @@ def _acquire(lock: Any, blocking: bool = True, timeout: float = -1) -> Any:
     if not (thread := local.thread):
         return acquire(lock, blocking, timeout)
     if not acquire(lock, False):
-        holder, frame = _holders.get(lock, thread), sys._getframe(1)
-        if holder.machine is not thread.machine and not is_library(frame.f_code.co_filename):
-            thread.kernel.warn(
-                f"processes exclude each other by the threading lock at {place_of(frame)}, "
-                "which real processes would not share; sim.load() gives each its own"
-            )
+        if _holders.get(lock, thread).machine is not thread.machine:
+            _warn_of_sharing(thread, sys._getframe(1))
         seconds = None if timeout < 0 else timeout
         if not blocking or not _wait(thread, lock, partial(acquire, lock, False), seconds):
             return False
@@ -86,8 +92,11 @@ def _restore(_: Thread, original: Any, lock: Any, state: Any) -> None:
 
 
 @replaces(threading.Semaphore, "__enter__")
-def _enter_semaphore(thread: Thread, original: Any, semaphore: threading.Semaphore) -> Any:
+def _enter_semaphore(thread: Thread, original: Any, semaphore: Any) -> Any:
+    if not semaphore._value and _holders.get(semaphore, thread).machine is not thread.machine:
+        _warn_of_sharing(thread, caller())
     result = original(semaphore)
+    _holders[semaphore] = thread
     thread.holds[semaphore] = type(semaphore).release
     return result
 
