@@ -70,6 +70,10 @@ def try_libraries(seeds: str) -> None:
     for file in LIBRARY_TESTS:
         find_and_replay("node", "--test-name-pattern=misuse", file)
         check_passes(seeds, "node", "--test-name-pattern=right", file)
+    for runner, *options in ("mocha", "--timeout=0", "-g"), ("jest", "--testTimeout=600000", "-t"):
+        command = f"node_modules/.bin/{runner}", "globals.test.cjs", *options
+        find_and_replay(*command, "misuse")
+        check_passes("2", *command, "right")
     print("vitest")
     output = run("node_modules/.bin/vitest", "run", "vitest.test.ts", status=1, KAHUNA_SEEDS="5", NO_COLOR="1")
     assert "1 failed | 1 passed" in output and "to be less than or equal to 1" in output, output
@@ -88,8 +92,8 @@ def main() -> None:
         sys.exit(77)
     with tempfile.TemporaryDirectory(prefix="kahuna-application-") as place, contextlib.chdir(place):
         install(libraries, client)
-        for file in "driver.test.mjs", "builtins.test.mjs", "state.test.mjs":
-            run("node", file)
+        for name in "driver", "builtins", "state", "collecting", "ports", "early":
+            run("node", f"{name}.test.mjs")
         try_tutorial()
         try_examples(client, seeds)
         try_libraries(seeds)

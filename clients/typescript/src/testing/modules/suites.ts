@@ -1,11 +1,11 @@
-// Stands in for node:test and Vitest in a run's copy of the test's file.
+// Stands in for the test runner in a run's copy of the test's file.
 // It runs one test with its `before` hooks, and skips all others.
 import assert from 'node:assert';
 import { createRequire } from 'node:module';
 import type { Kernel } from '../kernel';
 import { current, local, outside } from '../machine';
 import type { Untyped } from '../substitutes/intercept';
-import { Step, vitestWorker } from './runners';
+import { Step, usesGlobals, vitestWorker } from './runners';
 
 type Body = (...args: Untyped[]) => unknown;
 
@@ -63,11 +63,19 @@ export function isInWantedTest(): boolean {
   return level()?.path.length === 0;
 }
 
-/** In node:test, a second parameter is a callback. */
+/** Mocha's `this`, which hooks and tests share. */
+const receiverOf = local<Kernel, object>(() => ({
+  timeout: ignore,
+  slow: ignore,
+  retries: ignore,
+}));
+
+/** A further parameter is a callback, except in Vitest. */
 function call(body: Body, argument: unknown): unknown {
-  if (body.length < 2 || vitestWorker()) return body(argument);
+  const [self, args] = usesGlobals() ? [receiverOf(current().kernel), []] : [argument, [argument]];
+  if (body.length <= args.length || vitestWorker()) return body.call(self, ...args);
   return new Promise<void>((resolve, reject) =>
-    body(argument, (error?: Error) => (error ? reject(error) : resolve())),
+    body.call(self, ...args, (error?: Error) => (error ? reject(error) : resolve())),
   );
 }
 
@@ -77,7 +85,9 @@ function declarer(isSuite: boolean): Untyped {
     args.filter((each) => typeof each === 'function').at(-1) ?? ignore;
   const declare = (...args: Untyped[]) => {
     const name = (typeof args[0] === 'string' && args[0]) || bodyIn(args).name || '<anonymous>';
-    return level()?.add(name, bodyIn(args), isSuite);
+    const added = level()?.add(name, bodyIn(args), isSuite);
+    const chain: object = { timeout: () => chain, slow: () => chain, retries: () => chain };
+    return usesGlobals() ? chain : added;
   };
   const table =
     (spreads: boolean) =>
@@ -85,12 +95,21 @@ function declarer(isSuite: boolean): Untyped {
     (...args: unknown[]) => {
       if ('raw' in rows) throw current().kernel.refuse('has a table as a template', 'pass a list');
       for (const row of rows)
-        declare((test: unknown) => bodyIn(args)(...(spreads ? [row].flat() : [row, test])));
+        declare((...test: unknown[]) => bodyIn(args)(...(spreads ? [row].flat() : [row, ...test])));
     };
   const extend = () => {
     throw current().kernel.refuse('uses test.extend()', 'use beforeEach()');
   };
-  for (const key of ['only', 'skip', 'todo', 'fails', 'concurrent', 'sequential', 'shuffle'])
+  for (const key of [
+    'only',
+    'skip',
+    'todo',
+    'fails',
+    'failing',
+    'concurrent',
+    'sequential',
+    'shuffle',
+  ])
     Object.assign(declare, { [key]: declare });
   return Object.assign(declare, {
     each: table(true),
@@ -102,8 +121,9 @@ function declarer(isSuite: boolean): Untyped {
 }
 
 const [test, describe] = [declarer(false), declarer(true)];
-const before = (hook: Body) => void level()?.before.push(hook);
-const beforeEach = (hook: Body) => void level()?.beforeEach.push(hook);
+const hooksIn = (args: Untyped[]): Body[] => args.filter((each) => typeof each === 'function');
+const before = (...args: unknown[]) => void level()?.before.push(...hooksIn(args));
+const beforeEach = (...args: unknown[]) => void level()?.beforeEach.push(...hooksIn(args));
 const functions = { test, it: test, describe, suite: describe, beforeEach, afterEach: ignore };
 const vitestEvents = { onTestFinished: ignore, onTestFailed: ignore };
 
@@ -113,6 +133,24 @@ export const vitestFunctions = {
   beforeAll: before,
   afterAll: ignore,
 };
+
+/** Replaces the globals of Jest or Mocha until the run ends. */
+export function substituteRunnerGlobals(kernel: Kernel): void {
+  const tests = { specify: test, xspecify: test, fit: test, xit: test, xtest: test };
+  const suites = {
+    context: describe,
+    xcontext: describe,
+    fdescribe: describe,
+    xdescribe: describe,
+  };
+  const all = { ...vitestFunctions, ...tests, ...suites, before, after: ignore };
+  for (const [key, value] of Object.entries(all)) {
+    const real = Reflect.get(globalThis, key);
+    if (!real) continue;
+    Reflect.set(globalThis, key, value);
+    kernel.cleanups.push(() => Reflect.set(globalThis, key, real));
+  }
+}
 
 const mockTrackerOf = local((kernel: Kernel) => {
   const tracker = new (outside(() => createRequire(__filename)('node:test')).mock.constructor)();

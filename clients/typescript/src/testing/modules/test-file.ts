@@ -9,14 +9,16 @@ import { current } from '../machine';
 import { earlyConnection } from '../network/early';
 import type { Test } from '../simulation';
 import { isolateGlobals, unrefFirstImport } from './globals';
+import { jestState, loadWithJest } from './jest';
 import { loadOwnCopy } from './load';
 import { statefulPackages } from './packages';
-import { currentPosition } from './runners';
+import { currentPosition, Position, usesGlobals } from './runners';
 import { boundEarly, collectedVariable, importsState, readSource } from './source';
-import { isInWantedTest, runOnly } from './suites';
+import { isInWantedTest, runOnly, substituteRunnerGlobals } from './suites';
 
 const LOAD_MS_MAX = 600_000;
-const NO_RUNNER = 'only scripts, node:test and sequential tests of Vitest can be loaded again';
+const NO_RUNNER =
+  'only scripts and sequential tests of node:test, Vitest, Jest and Mocha can be loaded again';
 
 /** Of the calls of simulate() so far, by the key of their test. A copy gets the same results. */
 const results = new Map<string, Promise<string>[]>();
@@ -34,9 +36,16 @@ export function onReloadedCall(test: Test): Promise<string> {
   return handler(test);
 }
 
+async function loadFiles(kernel: Kernel, { file, setupFiles = [] }: Position): Promise<void> {
+  if (usesGlobals()) substituteRunnerGlobals(kernel);
+  if (jestState()) return loadWithJest(kernel, [...setupFiles, file]);
+  for (const each of [...setupFiles, file]) await loadOwnCopy(each, file);
+}
+
 export class TestFile {
   private readonly position = currentPosition();
   private readonly earlier = results.get(this.position?.key ?? '') ?? [];
+  private readonly file: string;
   private readonly text: string;
   /** Why the runs must call the function in place. */
   private readonly inPlaceReason?: string;
@@ -52,12 +61,13 @@ export class TestFile {
     if (option && !this.position) throw new SimulationError(NO_RUNNER);
     if (isList) for (const name of option) statefulPackages.add(name);
     const frames = framesOf(new Error());
-    const file = this.position?.file ?? frames[0]?.file ?? '';
-    this.text = readSource(file);
-    const call = frames.find((each) => each.file === file);
-    const variable = !option && call && collectedVariable(this.text, Number(call.line));
+    this.file = this.position?.file ?? frames[0]?.file ?? '';
+    this.text = readSource(this.file);
+    const lines = frames.filter(({ file }) => file === this.file).map(({ line }) => Number(line));
+    const variable = !option && collectedVariable(this.text, lines);
     if (!this.position) this.inPlaceReason = NO_RUNNER;
     else if (option === false) this.inPlaceReason = 'reload is false';
+    else if (this.position.limitation) this.inPlaceReason = this.position.limitation;
     else if (variable) this.inPlaceReason = `the test reads '${variable}' after simulate()`;
     this.reloads = Boolean(option);
   }
@@ -78,7 +88,7 @@ export class TestFile {
   /** Throws if the runs could reach a real clock or a real server. */
   async prepare(): Promise<void> {
     await new Promise((resolve) => setImmediate(resolve)); // a client connects in a later tick
-    const [bound, connection] = [boundEarly(this.text), earlyConnection()];
+    const [bound, connection] = [boundEarly(this.file), earlyConnection()];
     this.reloads ||= !this.inPlaceReason && Boolean(bound || connection || importsState(this.text));
     if (this.reloads) return unrefFirstImport();
     if (connection)
@@ -94,7 +104,7 @@ export class TestFile {
   /** Runs on the test's machine. */
   async load(): Promise<Test> {
     if (!this.reloads || !this.position) return this.given;
-    const [machine, { file, path }] = [current(), this.position];
+    const [machine, position] = [current(), this.position];
     const { kernel } = machine;
     isolateGlobals(kernel);
     loading.add(kernel);
@@ -108,7 +118,7 @@ export class TestFile {
         if (!isInWantedTest()) return '';
         return earlier.shift() ?? new Promise(() => resolve(test));
       });
-      runOnly(path, () => loadOwnCopy(file, file)).catch(reject);
+      runOnly(position.path, () => loadFiles(kernel, position)).catch(reject);
     });
     if (String(test.body) !== String(this.given.body))
       throw new SimulationError('the file reaches another call of simulate()');
@@ -118,9 +128,10 @@ export class TestFile {
   }
 
   private get sharingAdvice(): string {
-    const remedy = this.position
-      ? 'Assert inside the function and pass { reload: true }'
-      : 'Make clients and other state inside the function';
+    const remedy =
+      this.position && !this.position.limitation
+        ? 'Assert inside the function and pass { reload: true }'
+        : 'Make clients and other state inside the function';
     return `The runs share the file's modules, since ${this.inPlaceReason}. ${remedy}.`;
   }
 

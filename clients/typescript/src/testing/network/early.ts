@@ -2,8 +2,11 @@
 // A run must never write to one, nor leave commands in the queue of its client.
 import net from 'node:net';
 import { context, Machine } from '../machine';
+import { hasJestFileEnded } from '../modules/jest';
+import { testFiles } from '../modules/runners';
+import { readSource, redisAliasesIn, testsRealRedis } from '../modules/source';
 import type { Untyped } from '../substitutes/intercept';
-import { Address, REDIS_PORT } from './hosts';
+import { Address, isRedisPort } from './hosts';
 import { connectToScratchNode } from './scratch';
 import { attach, readAddress } from './sockets';
 
@@ -15,9 +18,35 @@ const early = new Map<net.Socket, string>();
 /** From the option `hosts` of the tests so far. A client of the first import reconnects there. */
 export const redisAliases = new Set<string>();
 
-/** Returns the address of a connection that was opened outside of a run and may still be used. */
+/** The last address that has led to the scratch node. No run sees the data there. */
+let diverted: string | undefined;
+
+function keepsRealRedis(): boolean {
+  const choice = process.env.KAHUNA_REAL_REDIS?.trim();
+  if (choice) return choice === '1';
+  const texts = testFiles().map(readSource);
+  return texts.length > 0 && texts.every(testsRealRedis);
+}
+
+/** The first import precedes the option `hosts`, so the file's text and REDIS_URL stand in for it. */
+function mustDivert(port: number): boolean {
+  if (hasJestFileEnded()) return false;
+  const { REDIS_URL, REDIS_PORT } = process.env;
+  const names = [
+    ...redisAliases,
+    ...testFiles().map(readSource).flatMap(redisAliasesIn),
+    `${REDIS_URL}`,
+    `:${REDIS_PORT}`,
+  ];
+  const isRedis = isRedisPort(port) || names.some((name) => RegExp(`:${port}($|[/?])`).test(name));
+  return isRedis && !keepsRealRedis();
+}
+
+/** Returns the address of a connection from outside of the runs on which they may depend. */
 export function earlyConnection(): string | undefined {
-  return [...early].find(([socket]) => !socket.destroyed || socket.errored)?.[1];
+  // A live connection of the ordinary tests is harmless, because a run's write to it is refused.
+  const isRisky = (socket: net.Socket) => socket.errored || !(socket.destroyed || keepsRealRedis());
+  return [...early].find(([socket]) => isRisky(socket))?.[1] ?? diverted;
 }
 
 export function refuseEarlySocket(machine: Machine, socket: net.Socket): void {
@@ -34,6 +63,7 @@ function track(socket: net.Socket, name: string): void {
 }
 
 function divert(socket: net.Socket, address: Address): void {
+  diverted = `${address.host}:${address.port}`;
   attach(socket, address, (events) => {
     const transport = connectToScratchNode(events);
     const write = (data: Uint8Array) => {
@@ -50,7 +80,7 @@ function divertLater(socket: Untyped): void {
   for (const key of ['connect', 'connect6']) {
     const connect = handle[key];
     handle[key] = (request: unknown, host: string, port: number) => {
-      if (port !== REDIS_PORT) return connect.call(handle, request, host, port);
+      if (!mustDivert(port)) return connect.call(handle, request, host, port);
       process.nextTick(() => {
         socket._handle = null;
         handle.close();
@@ -61,11 +91,23 @@ function divertLater(socket: Untyped): void {
   }
 }
 
+/** The real connection stays open for the replies that are under way, but gets no more requests. */
+function divertEstablished(socket: Untyped): void {
+  const { _handle: handle, remoteAddress: host, remotePort: port } = socket;
+  if (!handle || !port || socket.encrypted || !mustDivert(port)) return;
+  socket.unref().read(0);
+  socket.once('close', () => handle.close());
+  divert(socket, { host, port });
+  socket.connecting = false;
+}
+
 export function watchEarlySockets(): void {
   for (const socket of (process as Untyped)._getActiveHandles()) {
     if (!(socket instanceof net.Socket) || (socket as Untyped).server) continue;
     if (socket.remotePort) track(socket, `${socket.remoteAddress}:${socket.remotePort}`);
+    divertEstablished(socket);
     if (!socket.connecting) continue;
+    socket.prependOnceListener('connect', () => divertEstablished(socket));
     track(socket, (socket as Untyped)._host ?? 'a server');
     if (!('encrypted' in socket)) divertLater(socket);
   }
@@ -75,9 +117,8 @@ export function watchEarlySockets(): void {
     // Kahuna's own client has other connections in each run.
     if (!new Error().stack?.includes(require.resolve('../../runtime')))
       track(this, path ?? `${address.host}:${address.port}`);
-    const isRedis =
-      address.port === REDIS_PORT || redisAliases.has(`${address.host}:${address.port}`);
-    if (path || !isRedis || 'encrypted' in this) return Reflect.apply(connect, this, args);
+    if (path || !mustDivert(address.port) || 'encrypted' in this)
+      return Reflect.apply(connect, this, args);
     divert(this, address);
     return callback ? this.once('connect', callback) : this;
   };

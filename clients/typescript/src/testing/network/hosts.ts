@@ -5,6 +5,14 @@ import type { Machine } from '../machine';
 
 export const REDIS_PORT = 6379;
 const CLUSTER_PORTS = [REDIS_PORT, 2379, 2073, 8081];
+/** From a port of `kahuna local` to its node's index and simulated port. Each node adds 10. */
+const LOCAL_PORTS = new Map(
+  [0, 1, 2].flatMap((index) =>
+    CLUSTER_PORTS.map(
+      (port) => [(port === REDIS_PORT ? 2074 : port) + 10 * index, { index, port }] as const,
+    ),
+  ),
+).set(REDIS_PORT, { index: 0, port: REDIS_PORT });
 const LOCAL_NAMES = ['localhost', '127.0.0.1', '::1', '0.0.0.0', '::', '::ffff:127.0.0.1'];
 const NAME = /^([\w.-]+|\[[\da-f:]+\])(:\d{1,5})?$/i;
 
@@ -15,7 +23,7 @@ export interface Address {
 
 /** The arguments of a refusal. */
 export function unknownHost({ host, port }: Address): [what: string, advice: string] {
-  const isUsual = CLUSTER_PORTS.includes(port);
+  const isUsual = LOCAL_PORTS.has(port);
   const option = isUsual ? `['${host}']` : `{ '${host}:${port}': 'localhost:${REDIS_PORT}' }`;
   return [
     `opens a real socket to ${host}:${port}`,
@@ -24,6 +32,8 @@ export function unknownHost({ host, port }: Address): [what: string, advice: str
 }
 
 const normalize = (name: string) => name.toLowerCase().replace(/[[\]]/g, '');
+
+export const isRedisPort = (port: number) => LOCAL_PORTS.get(port)?.port === REDIS_PORT;
 
 export class Hosts {
   /** From HOST or HOST:PORT to either. */
@@ -69,8 +79,11 @@ export class Hosts {
   nodeAt(machine: Machine, address: Address): string | undefined {
     const [{ host, port }, { nodes }] = [this.translate(machine, address), machine.kernel];
     if (nodes.includes(host)) return `${host}:${port}`;
-    if (host !== 'localhost' || !CLUSTER_PORTS.includes(port)) return undefined;
-    return `${nodes[Math.max(machine.number - 1, 0) % nodes.length]}:${port}`;
+    const target = LOCAL_PORTS.get(port);
+    if (host !== 'localhost' || !target) return undefined;
+    // The first node's ports are the defaults, so they spread the processes over all nodes.
+    const index = target.index || Math.max(machine.number - 1, 0);
+    return `${nodes[index % nodes.length]}:${target.port}`;
   }
 
   /** Known names get addresses of 198.18.0.0/15, which is reserved for tests. */

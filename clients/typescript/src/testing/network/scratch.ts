@@ -37,15 +37,20 @@ class ScratchNode {
 
   connect(events: SocketEvents): Transport {
     let socket: ReturnType<Machine['connect']>;
+    let unsent: Uint8Array[] | undefined = []; // until the node accepts
     const reply = (work: () => void) => outside(() => (this.stayFor(REPLY_MS), setImmediate(work)));
     const relay: SocketEvents = {
-      onConnect: () => reply(events.onConnect),
+      onConnect: () => {
+        for (const data of unsent ?? []) socket.write(data);
+        unsent = undefined;
+        reply(events.onConnect);
+      },
       onData: (chunk) => reply(() => events.onData(chunk)),
       onClose: () => reply(events.onClose),
     };
     this.post((machine) => (socket = machine.connect(`n1:${REDIS_PORT}`, relay)));
     return {
-      write: (data) => this.post(() => socket.write(data)),
+      write: (data) => this.post(() => (unsent ? unsent.push(data) : socket.write(data))),
       end: () => this.post((machine) => machine.setTimer(STEP_MS_MAX, relay.onClose)),
       destroy: () => void this.tasks.push(() => socket.destroy()),
     };

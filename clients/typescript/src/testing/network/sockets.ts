@@ -39,7 +39,7 @@ function describe(socket: net.Socket, port: number): void {
 function eventsOf(socket: Untyped, peer: Address): SocketEvents {
   return {
     onConnect() {
-      if (socket.destroyed) return;
+      if (socket.destroyed || !socket.connecting) return;
       socket.connecting = false;
       socket._unrefTimer(); // restarts the idle timeout
       socket.emit('connect');

@@ -1,6 +1,7 @@
 // The identity of a process, and the ways in which it ends early.
 import { EventEmitter } from 'node:events';
 import os from 'node:os';
+import { runInThisContext } from 'node:vm';
 import { isOutage, placeOf, summarize, toError } from '../failures';
 import type { Kernel } from '../kernel';
 import { context } from '../machine';
@@ -24,7 +25,8 @@ export function watchExitCode(kernel: Kernel): void {
 }
 
 function catchUncaught(): void {
-  intercept(process, 'emit', ({ machine, args: [event, error], original }) => {
+  // Under Jest, `process` is a copy that gets no events.
+  intercept(runInThisContext('process'), 'emit', ({ machine, args: [event, error], original }) => {
     if (event !== 'uncaughtException' && event !== 'unhandledRejection') return original();
     if (error instanceof Exit) return true;
     if (event === 'unhandledRejection' && !isOutage(error)) machine.kernel.fail(error);
