@@ -416,10 +416,12 @@ node::OpenEngine Cluster::engine_on(SimSyncFileSystem* files, engine::Pace pace)
     engine::RocksOptions rocks;
     rocks.pace = pace;
     rocks.simulated = files;
-    rocks.block_cache_bytes = size_t{1} << 20;
-    rocks.garbage_bytes_min = 256;
-    rocks.write_buffer_bytes = std::max<size_t>(options_.flush_bytes * 4, 256 * 1024);
-    rocks.table_bytes = size_t{8} << 10;  // a level of several files, although a run writes little
+    if (options_.flush_bytes < node::Options().flush_bytes) {  // else all is as in production
+      rocks.block_cache_bytes = size_t{1} << 20;
+      rocks.garbage_bytes_min = 256;
+      rocks.write_buffer_bytes = std::max<size_t>(options_.flush_bytes * 4, 256 * 1024);
+      rocks.table_bytes = size_t{8} << 10;  // a level of several files, although a run writes little
+    }
     return [rocks](Suspend s, Host& host, Fibers& fibers, const std::string& dir) mutable {
       rocks.dir = dir;
       return engine::open_rocks_engine(s, host, fibers, rocks);

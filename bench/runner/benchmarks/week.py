@@ -22,7 +22,7 @@ Hour = tuple[float, float]  # MiB of the largest store, and of the fullest disk
 def declare(parser: ArgumentParser) -> None:
     options.add_program(parser)
     parser.add_argument("--days", type=options.count, default=7, help="(%(default)s)")
-    parser.add_argument("--load-seconds", type=options.count, default=4, help="in each hour (%(default)s)")
+    parser.add_argument("--load-seconds", type=options.count, default=2, help="in each hour (%(default)s)")
     parser.add_argument("--seed", type=options.count, default=1, help="(%(default)s)")
 
 
