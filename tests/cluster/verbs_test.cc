@@ -31,7 +31,7 @@ TEST(Shell, CompletesVerbsAndFlags) {
                         << " \"$@\"); COMP_CWORD=$#; _kahuna; echo \"${COMPREPLY[@]}\"; }\n"
                         << "ask m; ask sc; ask ru; ask sh; ask put --if-v; ask run --ch\n";
   ASSERT_EQ(std::system(("bash " + script + " > " + answers).c_str()), 0);
-  EXPECT_EQ(read_file(answers), "members move-leader merge\nscan scrub\nrun\nshell\n--if-value\n--check\n");
+  EXPECT_EQ(read_file(answers), "members merge move-leader\nscan scrub\nrun\nshell\n--if-value\n--check\n");
 }
 
 TEST(Shell, VersionIsAVerbAndAFlag) {
