@@ -1,4 +1,4 @@
-// What the timeline knows about a call: its texts, and the facts that folding needs.
+// A call on the timeline has its texts, and the facts that folding needs.
 #pragma once
 
 #include <cstdint>

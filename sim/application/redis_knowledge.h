@@ -1,4 +1,4 @@
-// What the Redis connections of one run have seen: the scripts behind hashes, and the keys that
+// The Redis connections of one run share a record of the scripts behind hashes, and the keys that
 // expire. It only serves the labels of the timeline, and never asks the cluster.
 #pragma once
 

@@ -1,4 +1,4 @@
-"""What the tests of the Python driver share."""
+"""The tests of the Python driver share these functions."""
 
 from collections.abc import Callable
 from typing import Any

@@ -1,4 +1,4 @@
-"""What stands behind the descriptor of a socket: the cluster, another socket, or nothing."""
+"""The descriptor of a socket leads to the cluster, another socket, or nothing."""
 
 import errno
 import os

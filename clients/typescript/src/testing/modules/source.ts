@@ -1,4 +1,4 @@
-// What the text of a test's file says about its state. These are patterns and no parser, so the
+// Infers the state of a test from the text of its file. These are patterns and no parser, so the
 // option `reload` overrides them.
 import { existsSync, readFileSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
