@@ -40,16 +40,30 @@ Result<VolumeSpace> measure_blocking(const std::string& root, const std::string&
                      .dir_bytes = dir.empty() ? 0 : bytes_of_files(root + "/" + dir)};
 }
 
+// File systems free the blocks beyond the end of a file only when its size falls.
+void shrink(int fd, uint64_t from_bytes, uint64_t to_bytes) {
+  for (const uint64_t size : {from_bytes, to_bytes})
+    if (ftruncate(fd, static_cast<off_t>(size)) != 0) return;
+}
+
 Result<> reserve_blocking(const std::string& path, uint64_t bytes) {
-  if (bytes < allocated_bytes(path)) unlink(path.c_str());
-  if (bytes == 0) return {};
+  if (bytes == 0) {
+    unlink(path.c_str());
+    return {};
+  }
+  const uint64_t before = allocated_bytes(path);
   const int fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0640);
-  const bool is_done =
-      fd >= 0 && fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, static_cast<off_t>(bytes)) == 0;
-  const int number = is_done ? 0 : errno;
-  if (fd >= 0) close(fd);
+  int number = fd < 0 ? errno : 0;
+  if (fd >= 0) {
+    if (bytes < before) {
+      shrink(fd, before, bytes);
+    } else if (fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, static_cast<off_t>(bytes)) != 0) {
+      number = errno;
+      shrink(fd, bytes, before);
+    }
+    close(fd);
+  }
   if (number != ENOSPC && number != EDQUOT) return {};
-  unlink(path.c_str());
   return fail(error_from_errno(number, "allocate " + path));
 }
 

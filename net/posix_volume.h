@@ -1,6 +1,7 @@
 // The Volume of a production host.
 //
-// The reserve is a file of length 0 with allocated blocks, so a copy of the directory leaves it out.
+// The reserve is a file with blocks allocated beyond its end, so a copy of the directory leaves them
+// out. It shrinks in place: a crash or another program must not take the part that remains.
 #pragma once
 
 #include <string>

@@ -199,9 +199,9 @@ VolumeSpace SimDisk::space() const {
 }
 
 Result<> SimDisk::set_reserve(uint64_t bytes) {
-  const bool fits = bytes <= reserved_bytes_ + space().free_bytes;
-  reserved_bytes_ = fits ? bytes : 0;
-  if (!fits) return fail(ErrorCode::kNoSpace, "no space left for the reserve");
+  if (bytes > reserved_bytes_ + space().free_bytes)
+    return fail(ErrorCode::kNoSpace, "no space left for the reserve");
+  reserved_bytes_ = bytes;
   return {};
 }
 

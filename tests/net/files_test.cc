@@ -1,7 +1,9 @@
 // What files do on kernels that differ from this one.
+#include <fcntl.h>
 #include <gtest/gtest.h>
 #include <stdlib.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -14,6 +16,7 @@
 #include "net/loop.h"
 #include "net/process.h"
 #include "runtime/check.h"
+#include "runtime/volume.h"
 
 namespace {
 
@@ -23,12 +26,20 @@ std::atomic<bool> ends_early{false};
 // The system lacks pwritev2, as qemu-user does.
 std::atomic<bool> lacks_pwritev2{false};
 std::atomic<int> data_syncs{0};
+// Another program takes all room that becomes free.
+std::atomic<bool> is_full{false};
 
 }  // namespace
 
 extern "C" ssize_t pwritev2(int fd, const iovec* places, int count, off_t offset, int flags) {
   if (!lacks_pwritev2.load()) return syscall(SYS_pwritev2, fd, places, count, offset, 0, flags);
   errno = EOPNOTSUPP;
+  return -1;
+}
+
+extern "C" int fallocate(int fd, int mode, off_t offset, off_t length) {
+  if (!is_full.load()) return static_cast<int>(syscall(SYS_fallocate, fd, mode, offset, length));
+  errno = ENOSPC;
   return -1;
 }
 
@@ -58,6 +69,7 @@ class FilesTest : public testing::TestWithParam<IoBackend> {
   ~FilesTest() override {
     ends_early.store(false);
     lacks_pwritev2.store(false);
+    is_full.store(false);
     loop_.reset();
     std::filesystem::remove_all(dir_);
   }
@@ -140,6 +152,22 @@ TEST_P(FilesTest, ALimitOnTheSizeOfFilesIsAFullDisk) {
     }
   }
   free(bytes);
+}
+
+TEST_P(FilesTest, TheReserveSurvivesChangesOnAFullDisk) {
+  auto reserve_mib = [&](uint64_t mib) {
+    std::optional<Result<>> result;
+    loop_->host().disk->volume()->reserve(mib << 20, [&](Result<> done) { result = done; });
+    while (!result) loop_->turn(Duration::millis(10));
+    struct stat facts = {};
+    stat((dir_ + "/reserve").c_str(), &facts);
+    return std::pair(result->has_value(), static_cast<int>(facts.st_blocks / 2048));
+  };
+  ASSERT_EQ(reserve_mib(8), std::pair(true, 8));
+  is_full.store(true);
+  EXPECT_EQ(reserve_mib(16), std::pair(false, 8));
+  EXPECT_EQ(reserve_mib(2), std::pair(true, 2));
+  EXPECT_EQ(reserve_mib(0), std::pair(true, 0));
 }
 
 }  // namespace
