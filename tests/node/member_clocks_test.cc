@@ -54,6 +54,15 @@ TEST_F(MemberClocksTest, IgnoresStrangersAndLateMessages) {
   EXPECT_EQ(error_after(1, {0, 0, 0}), 0);
 }
 
+TEST_F(MemberClocksTest, UsesALeavingNodeUntilItMeetsAnotherMember) {
+  const WallTime today = WallTime() + Duration::seconds(kTodayS);
+  MemberClocks clocks(Duration::seconds(2));
+  clocks.observe(NodeId(1), today + Duration::seconds(kDecadeS), Time());
+  clocks.observe(NodeId(3), today, Time());
+  EXPECT_EQ(clocks.estimate(std::vector{NodeId(1), NodeId(2)}, today, Time()), today);
+  EXPECT_FALSE(clocks.estimate(std::vector{NodeId(1)}, today, Time()));
+}
+
 TEST_F(MemberClocksTest, CountsACorrectionBeforeTheNextError) {
   EXPECT_EQ(error_after(1, {kDecadeS, 0, 0}), 0);
   EXPECT_EQ(error_after(1, {kDecadeS, kDecadeS, 0}), 0);

@@ -33,10 +33,13 @@ void MemberClocks::observe(NodeId node, WallTime wall, Time now) {
 std::optional<WallTime> MemberClocks::estimate(std::span<const NodeId> members, WallTime passed,
                                                Time now) {
   std::vector<Duration> offsets;
-  for (const NodeId member : members) {
-    const auto found = readings_.find(member);
-    if (found == readings_.end()) continue;
-    Reading& reading = found->second;
+  // Meta's voters can differ from the members for a while, so a leader may have met only a node
+  // that is leaving.
+  const bool needs_others =
+      members.size() > 1 &&
+      std::ranges::count_if(members, [this](NodeId node) { return readings_.contains(node); }) < 2;
+  for (auto& [node, reading] : readings_) {
+    if (!needs_others && std::ranges::find(members, node) == members.end()) continue;
     if (reading.counts_at <= now) {
       SOMETIMES(clock_of_a_member_has_stepped);
       reading = {reading.latest, reading.latest};
