@@ -20,7 +20,7 @@ class Volume {
   // An empty `dir` names no directory.
   virtual void measure(std::string dir, Callback<void(Result<VolumeSpace>)> done) = 0;
   // Keeps so many bytes from all writers, also after this process ends. Does nothing on a file
-  // system that cannot allocate in advance. After kNoSpace nothing is reserved.
+  // system that cannot allocate in advance. After kNoSpace the reserve is unchanged.
   virtual void reserve(uint64_t bytes, Done done) = 0;
 };
 

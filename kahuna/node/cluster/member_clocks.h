@@ -25,7 +25,7 @@ class MemberClocks {
 
   // The wall clock of `node`, which may be this one, has shown `wall` at `now` or shortly before.
   void observe(NodeId node, WallTime wall, Time now);
-  // `passed`: a time that the cluster has reached. None: fewer than two members have a reading.
+  // `passed`: a time that the cluster has reached. None: fewer than two nodes have a reading.
   std::optional<WallTime> estimate(std::span<const NodeId> members, WallTime passed, Time now);
 
  private:
