@@ -84,12 +84,13 @@ class Driver {
       console::flush();
     }
     std::sort(killed.begin(), killed.end());
+    const bool passed = killed.size() == asked && !fails_unplanted_;
     console::print("{} mutants={} killed={} survived={} max-seeds={} median={} most={}\n",
-                   killed.size() == asked ? "PASS" : "FAIL", asked, killed.size(),
+                   passed ? "PASS" : "FAIL", asked, killed.size(),
                    asked - killed.size(), options_.max_seeds,
                    killed.empty() ? 0 : killed[killed.size() / 2],
                    killed.empty() ? 0 : killed.back());
-    return killed.size() == asked ? kExitPass : kExitFail;
+    return passed ? kExitPass : kExitFail;
   }
 
  private:
@@ -110,6 +111,7 @@ class Driver {
       if (!kill) return std::nullopt;
       if (passes_without(mutant, kill->seed)) return kill;
       console::print("  seed {} fails without {} too: {}\n", kill->seed, mutant.name, kill->reason);
+      fails_unplanted_ = true;
       from = kill->seed + 1;
     }
     return std::nullopt;
@@ -177,7 +179,7 @@ class Driver {
   }
 
   const CommandOptions& options_;
-  bool usage_ = false;
+  bool usage_ = false, fails_unplanted_ = false;
   size_t number_ = 0, all_ = 0;  // of mutants
   console::Pace pace_;
 };
