@@ -1,7 +1,8 @@
 """The disk of three simulated nodes on RocksDB, while names churn for a week.
 
 Each hour has some seconds of the load of `bench/run soak`, and every sixth a crash. The nodes keep history and deleted keys
-as long as in production. The run fails if the last two days need a fifth more store than days 2 and 3.
+as long as in production. This load would need months to fill the two stored buffers, of watch events and of results for retries,
+so both have a 128th of their size. The run fails if the last two days need a fifth more store than days 2 and 3.
 """
 import contextlib
 import io
@@ -15,6 +16,7 @@ from ..churn import STEPS_PER_S, Session
 from ..results import note, print_rows
 
 PORTS = {"redis": 6379, "http": 8081, "etcd": 2379}
+BUFFERS = "event-bytes=524288,operation-records-max=512"
 HOUR_S, GROWTH_MAX = 3600, 1.2
 Hour = tuple[float, float]  # MiB of the largest store, and of the fullest disk
 
@@ -40,7 +42,7 @@ def simulate_hours(count: int, load_seconds: int) -> list[Hour]:
 
     results: list[list[Hour]] = []
 
-    @simulate(faults=False, spec=f"engine=rocks,hours={count + 1}", results=results)
+    @simulate(faults=False, spec=f"engine=rocks,hours={count + 1},{BUFFERS}", results=results)
     def week(sim: Simulation) -> list[Hour]:
         hours = []
         for hour in range(count):
