@@ -6,10 +6,11 @@ goes on after an interruption, and after a change it repeats the steps that the 
 import functools
 import itertools
 import os
-import tempfile
 from collections.abc import Callable, Iterable
+from multiprocessing.pool import ThreadPool
 from pathlib import Path
 
+import mutants
 import project
 from ctest import Test, run_tests
 from reach import Reach, is_below
@@ -101,16 +102,22 @@ def tests(run: Run, preset: str, *excluded_labels: str) -> None:
     run.tests(preset, Selection(excluded_labels=excluded_labels))
 
 
-def mutants(run: Run) -> None:
+def planted_bugs(run: Run) -> None:
     run.tests("mutants", Selection(name="Mutant|PlantedBugs"))
+    run.require_unchanged(run.server_and())
     project.build("mutants", ["kahuna"])
-    for catalogue, limits in ("scenarios", ["--max-seeds", "60", "--wall-limit", "30"]), ("mutants", []):
-        for row in (project.ROOT / f"tests/{catalogue}.txt").read_text().splitlines():
-            if row and not row.startswith("#"):
-                with tempfile.NamedTemporaryFile("w", prefix="kahuna-mutant-") as file:
-                    print(row, file=file, flush=True)
-                    name = " ".join([f"{catalogue}.txt", *" ".join(row.split("|")[:2]).split()])
-                    run.step(name, run.server_and(), "build/mutants/bin/kahuna", "sim", "--mutants", "--catalogue", file.name, *limits)
+    fingerprint = project.fingerprint(run.contents, run.server_and())
+    rows, seeds = mutants.read_rows(), mutants.read_seeds()
+    due = [row for row in rows if run.is_due(f"{fingerprint} {row.name}")]
+    with ThreadPool(len(os.sched_getaffinity(0))) as pool:
+        for row, (seed, report) in pool.imap_unordered(lambda row: (row, mutants.catch(row, seeds.get(row.name))), due):
+            print(report)
+            if seed:
+                seeds[row.name] = seed
+                mutants.write_seeds(rows, seeds)
+                run.remember(f"{fingerprint} {row.name}")
+            else:
+                run.failed.append(row.name)
 
 
 def fuzzers(run: Run) -> None:
@@ -143,7 +150,7 @@ PARTS: dict[str, Callable[[Run], None]] = {
     "scenarios": lambda run: run.step("balance-large", run.server_and(), "./dev", "sim", "--scenario", "balance-large", "--seed", "1", "--wall-limit", "7200"),
     "asan": lambda run: tests(run, "asan", "release-only"),
     "tsan": lambda run: tests(run, "tsan", "release-only"),
-    "mutants": mutants,
+    "mutants": planted_bugs,
     "fuzz": fuzzers,
     "clients": clients,
     "packages": packages,
