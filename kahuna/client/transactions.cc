@@ -48,7 +48,9 @@ class Attempts : public std::enable_shared_from_this<Attempts> {
     if (retries_.left() <= Duration()) return time_out(std::move(ready));
     // Locks do not help against a condition that never holds.
     constexpr int kImmediateRetriesMax = 8;
-    if (++retries_made_ <= kImmediateRetriesMax && !attempt_->restart().claims.empty())
+    // A pause would give up the reservation.
+    const txn::Restart& restart = attempt_->restart();
+    if (++retries_made_ <= kImmediateRetriesMax && (restart.is_reserved || !restart.claims.empty()))
       return claim(std::move(ready));
     pause(std::move(ready), /*claims=*/true);
   }

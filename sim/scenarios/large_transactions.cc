@@ -90,10 +90,12 @@ void write_beside_pieces(Stage& s) {
   };
   size_t attempts = 0;
   const auto large = clients.start(0, [&](Suspend fiber, Host& host, client::Client& client) {
-    const auto body = [&](Suspend its, client::Transaction& attempt) {
-      ++attempts;
+    const auto body = [&](Suspend its, client::Transaction& attempt) -> Result<> {
+      RETURN_IF_ERROR(add_one(its, attempt, 0));
+      // A retry locks the keys that it has read before. Only the reservation protects this one.
+      RETURN_IF_ERROR(attempt.get(its, large_key(++attempts)));
       for (size_t i = 1; i < kLargeKeys; ++i) attempt.put(large_key(i), "v");
-      return add_one(its, attempt, 0);
+      return {};
     };
     const auto committed = client::run(fiber, host, client, {}, body);
     return committed ? Result<std::string>() : fail(committed.error());
@@ -109,8 +111,16 @@ void write_beside_pieces(Stage& s) {
                          client::Transaction(client, {}).get(fiber, large_key(0)));
         return found && found->value == std::to_string(count) ? "exact" : "wrong";
       });
-  s.must("the large transaction commits", clients.succeeds(large));
-  s.must("it needs few attempts", attempts <= 4);
+  clients.start(1, [&](Suspend fiber, Host&, client::Client& client) -> Result<std::string> {
+    while (!*large)
+      RETURN_IF_ERROR(await<Result<client::WriteReply>>(fiber, [&](auto done) {
+        client.set(large_key(std::max<size_t>(attempts, 1)), "w", {}, std::move(done));
+      }));
+    return "";
+  });
+  s.happens([&] { return large->has_value() || attempts > 3; }, Duration::seconds(30));
+  s.must("it needs few attempts", attempts <= 3);
+  s.must("the large transaction commits", large->has_value() && clients.succeeds(large));
   s.must("all small ones commit, and none is lost", clients.succeeds(small) && ***small == "exact");
   s.prove("a writer has waited", s.probe("write_waits_for_a_reservation") > 0);
 }
