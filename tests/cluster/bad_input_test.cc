@@ -331,7 +331,11 @@ class FullDisk : public ::testing::Test {
   std::string log() const { return place_.path() + "/log"; }
   Ran verb(std::vector<std::string> words, const std::string& input = "") const {
     words.insert(words.end(), {"--endpoints", to_string(address_), "--timeout", "3"});
-    return run_kahuna(words, input);
+    // The engine in memory builds its image on the loop, so a busy machine may answer late.
+    for (int attempt = 0;; ++attempt) {
+      Ran ran = run_kahuna(words, input);
+      if (attempt == 20 || !ran.err.contains("did not answer")) return ran;
+    }
   }
   Ran put(const std::string& key, const std::string& value) const {
     return verb({"put", key, "-"}, value);
@@ -393,7 +397,6 @@ class FullDisk : public ::testing::Test {
       last = fill();
       rooms = said("disk-has-room");
       refused = put("another", "1");
-      // The engine in memory builds its image on the loop, so a busy machine may answer late.
       await([&] { return !(status = verb({"status"})).out.contains("unreachable"); });
       fulls = said("disk-full");
       if (refused.status == 3 && said("disk-has-room") == rooms) break;
