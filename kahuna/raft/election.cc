@@ -182,6 +182,7 @@ void Replica::handle_vote(Time now, const Message& message) {
   bool bound = is_bound_against(message.from, now) && !message.transfer;
   if (bound) SOMETIMES(raft_promise_refuses_a_vote);
   if (MUTANT(promise_binds_no_vote)) bound = false;
+  if (stateless_ && MUTANT(stateless_does_not_vote)) return;
   if (!complete || !free || !leaderless || bound || role_ == Role::kLeader) {
     send(MessageKind::kVoteReply, message.from).rejected = true;
     return;

@@ -21,9 +21,9 @@ ClusterOptions production_cluster(Spec& spec) {
     options.flush_interval = Duration::seconds(60);
   }
   options.event_bytes = spec.pick("event-bytes", {{options.event_bytes, 1}});
-  options.operation_records_max = std::clamp<size_t>(
-      spec.pick("operation-records-max", {{options.operation_records_max, 1}}), 1,
-      options.operation_records_max);
+  options.operation_records_max =
+      std::clamp<size_t>(spec.pick("operation-records-max", {{options.operation_records_max, 1}}),
+                         1, options.operation_records_max);
   options.segment_bytes = size_t{8} << 20;
   options.http_idle_max = Duration::seconds(180);
   options.relays = true;

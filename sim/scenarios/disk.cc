@@ -113,8 +113,10 @@ void engine_ahead(Stage& s) {
 void idle_groups_pin(Stage& s) {
   s.must_hit("entries of idle partitions are copied forward", "journal_copies_forward", {},
              Duration::seconds(240));
+  // The copies come to lie in the oldest segment too.
+  const uint64_t recycled = s.probe("journal_recycles") + 6 * s.nodes();
   s.must(
-      "and segments are used again", [&] { return s.probe("journal_recycles") > 2; },
+      "and segments are used again", [&] { return s.probe("journal_recycles") > recycled; },
       Duration::seconds(120));
   all_lose_power(s);
   for (uint64_t group = 0; group <= 8; ++group) s.settle(group);

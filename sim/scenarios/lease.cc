@@ -2,6 +2,7 @@
 #include <vector>
 
 #include "sim/scenarios/scenario.h"
+#include "sim/scenarios/stale_reader.h"
 
 namespace kahuna::sim {
 namespace {
@@ -180,6 +181,7 @@ void hand_over_ends_a_lease(Stage& s) {
   for (int round = 0; round < 40 && met < 8 && s.going(); ++round) {
     size_t lead = s.settle();
     size_t to = s.others(lead)[s.random().below(2)];
+    StaleReader reader(s, lead);
     uint64_t reads = s.probe("read_needs_no_round");
     s.until("the leader answers by its lease",
             [&] { return s.probe("read_needs_no_round") > reads + 3; });
@@ -194,9 +196,10 @@ void hand_over_ends_a_lease(Stage& s) {
     });
     s.hand_over(1, to);
     uint64_t before = s.writes_done();
-    if (s.happens([&] { return told; }, Duration::seconds(1)) &&
-        s.happens([&] { return s.leads(to) && s.writes_done() > before + 5; },
-                  Duration::seconds(5)))
+    const bool is_deposed = s.happens([&] { return told; }, Duration::seconds(1)) &&
+                            s.happens([&] { return s.leads(to); }, Duration::seconds(5));
+    if (is_deposed && reader.write()) reader.check();
+    if (is_deposed && s.happens([&] { return s.writes_done() > before + 5; }, Duration::seconds(5)))
       met += s.term(lead) < s.term(to);
     s.on_message({});
     s.heal();

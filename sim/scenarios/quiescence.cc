@@ -106,13 +106,16 @@ void forgotten_founder(Stage& s) {
 
 // The leader's node vanishes without a word, and nobody wants anything: its silence is noticed.
 void vanished(Stage& s) {
+  fall_silent(s);
+  s.run(Duration::seconds(10));  // until no node requests timestamps
   size_t old = fall_silent(s);
   s.isolate(old);
   s.must(
       "another leads", [&] { return s.leader_but(old).has_value(); }, Duration::seconds(20));
   s.prove("the old leader knows nothing", s.status(old).quiet);
+  const uint64_t term = s.term(old);
   s.heal();
-  s.must("all are silent under the new one", [&] { return silent(s) && !s.leads(old); });
+  s.must("all are silent in a later term", [&] { return silent(s) && s.term(old) > term; });
 }
 
 // The leader's node lives, and answers for its life; its replica hears nothing, though.

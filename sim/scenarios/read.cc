@@ -1,5 +1,6 @@
 // Reads, and what clients do when they hear nothing.
 #include "sim/scenarios/scenario.h"
+#include "sim/scenarios/stale_reader.h"
 
 namespace kahuna::sim {
 namespace {
@@ -22,24 +23,26 @@ void cut_off_leader_is_read(Stage& s) {
 
 // A deposed leader reaches only a follower that has moved on to the new term: what that follower
 // answers must not confirm the old one's leadership.
+// No write is under way, since the refusal of an entry would depose it.
 void bridge_to_a_deposed_leader(Stage& s) {
-  bool stale = false;
-  for (int round = 0; round < 60 && !stale && s.going(); ++round) {
-    size_t old = s.settle();
-    uint64_t term = s.term(old);
+  constexpr int64_t kTenTimesSlower = -900'000'000;  // so it does not resign in time
+  int met = 0;
+  for (int round = 0; round < 20 && met < 3 && s.going(); ++round) {
+    const size_t old = s.settle();
+    StaleReader reader(s, old);
+    s.set_rate(old, kTenTimesSlower);
     s.isolate(old);
-    bool led = s.happens([&] { return s.leader_but(old).has_value(); }, Duration::seconds(20));
-    size_t next = s.leader_but(old).value_or(old);
-    if (led && s.leads(old) && s.term(old) == term) {
-      uint64_t before = s.writes_done(), asked = s.asked();
-      s.mend(old, 3 - old - next);
-      stale = s.happens([&] { return s.writes_done() > before && s.asked() > asked + 5; },
-                        Duration::seconds(2));
-      s.run(Duration::seconds(1));
+    s.until("another leads", [&] { return s.leader_but(old).has_value(); });
+    const auto next = s.leader_but(old);
+    if (next && reader.write() && s.leads(old)) {
+      ++met;
+      s.mend(old, 3 - old - *next);
+      reader.check();
     }
     s.heal();
+    s.set_rate(old, 0);
   }
-  s.prove("a leader that did not know of its successor reached the successor's follower", stale);
+  s.prove("a leader that did not know of its successor reached the successor's follower", met > 0);
   s.settle();
 }
 
@@ -237,7 +240,7 @@ constexpr Scenario kReadScenarios[] = {
      "rate=300,mix.get=60", "delay,drift", cut_off_leader_is_read},
     {"read-bridged-leader", "H-K20-bridge",
      "a deposed leader reaches only a follower that has moved on",
-     "rate=1000,mix.get=60,processes=40,clients=5", "delay", bridge_to_a_deposed_leader},
+     "rate=0,reads=quorum,quiesce=off,expiry=0,leases=0", "delay", bridge_to_a_deposed_leader},
     {"forward-resets", "H-K22", "connections between nodes break under forwarded requests",
      "rate=1000,clients=5,processes=40", "half-open,random-reset", broken_connections},
     {"client-restarts", "H-K24",

@@ -420,7 +420,7 @@ void notification_of_an_expiry(Stage& s) {
 void setting_of_notifications_is_lost(Stage& s) {
   s.lead_all(0);
   RedisConnection client(s, 0), subscriber(s, 2);
-  must_answer(s, subscriber, {"SUBSCRIBE __keyevent@1__:del"}, "subscribe __keyevent@1__:del 1");
+  must_answer(s, subscriber, {"SUBSCRIBE news"}, "subscribe news 1");
   s.hold("redis_messages_are_lost", 2);
   must_answer(s, client, {"SET a 1", "CONFIG SET notify-keyspace-events Eg"}, "OK | OK");
   must_answer(s, subscriber, {"SUBSCRIBE __keyevent@0__:del"}, "subscribe __keyevent@0__:del 2");
@@ -545,6 +545,7 @@ void script_outgrows_its_queue(Stage& s) {
 
 // The script's first key has an intent, and its last one only a reservation.
 void writers_wait_for_a_large_commit(Stage& s) {
+  constexpr Duration kUnitTimeout = Duration::millis(2250);  // at the leader
   s.settle();
   s.lead_all(0);
   s.set_latency(Duration::millis(2), 0);
@@ -559,10 +560,14 @@ void writers_wait_for_a_large_commit(Stage& s) {
                    R"(redis.call('zadd', 'big/a', 0, 0) redis.call('zadd', 'big/z', 0, 0) " 0)");
   s.until("it has intents", [&] { return s.probe("piece_is_prepared") > pieces + 10; });
   const auto replies = std::make_shared<Replies>();
+  const auto timeouts = std::make_shared<std::set<Duration>>();
   for (size_t i = 0; i < writers.size(); ++i) {
+    const auto on_reply = [&s, i, replies, timeouts, sent = s.now()](Replies all) {
+      replies->push_back(all.empty() ? "" : all[0]);
+      if (i % 2 == 0 && replies->back().starts_with('-')) timeouts->insert(s.now() - sent);
+    };
     s.as_client([&](Host&) {
-      writers[i].send({i % 2 == 0 ? "ZADD big/a 1 1" : "ZADD big/z 1 1"},
-                      [replies](Replies all) { replies->push_back(all.empty() ? "" : all[0]); });
+      writers[i].send({i % 2 == 0 ? "ZADD big/a 1 1" : "ZADD big/z 1 1"}, on_reply);
     });
     s.run(Duration::millis(73));
   }
@@ -571,8 +576,9 @@ void writers_wait_for_a_large_commit(Stage& s) {
   for (const std::string& reply : *replies)
     s.must("a writer succeeds or may try again: " + reply,
            !reply.starts_with('-') || reply.starts_with("-TRYAGAIN"));
-  s.prove("a writer has waited in vain",
-          std::ranges::any_of(*replies, [](const auto& each) { return each.starts_with('-'); }));
+  s.prove("a writer has waited in vain", !timeouts->empty());
+  s.must("no writer waits at an intent until the deadline of a later one",
+         timeouts->empty() || *timeouts->rbegin() < kUnitTimeout + Duration::millis(50));
   s.must("the script ends", [&] { return !ended->empty(); });
 }
 

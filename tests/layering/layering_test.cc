@@ -213,7 +213,7 @@ TEST(Layering, EveryPlantedBugIsInTheCatalogue) {
 TEST(Layering, EveryScenarioCatchesAPlantedBug) {
   const std::set<std::string> listed = catalogue();
   std::ifstream file(kRoot / "tests/scenarios.txt");
-  const std::regex pair("([a-z_]+) \\| --scenario ([-a-z]+)( .*)? \\| .+"),
+  const std::regex pair("([a-z_]+) \\| --scenario ([-a-z]+)( .*)? \\|.*"),
       none("# none for ([-a-z]+): .+");
   std::set<std::string> told;
   for (std::string line; std::getline(file, line);) {

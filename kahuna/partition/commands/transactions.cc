@@ -612,7 +612,7 @@ Result<Reply> apply_decide(const CommandView& command, Change& change) {
   // The client receives this outcome, so no later run may change it.
   if (records_outcome && !outcome) change.remember(operation_in(*(*body)->of()), reply);
   if (commit) reply.revision = kThisRun;
-  if (!run) change.remember(reply);
+  if (!run && (found || !MUTANT(abort_without_a_record_is_forgotten))) change.remember(reply);
   if (found && !run) {
     std::string position;
     for (const std::string& key : found->keys) {
