@@ -1,7 +1,7 @@
 """The disk of three simulated nodes on RocksDB, while names churn for a week.
 
 Each hour has some seconds of the load of `bench/run soak`, and every sixth a crash. The nodes keep history and deleted keys
-as long as in production. This load would need months to fill the two stored buffers, of watch events and of results for retries,
+as long as in production. This load would need more than a week to fill the two stored buffers, of watch events and of results for retries,
 so both have a 128th of their size. The run fails if the last two days need a fifth more store than days 2 and 3.
 """
 import contextlib
