@@ -332,9 +332,10 @@ class FullDisk : public ::testing::Test {
   Ran verb(std::vector<std::string> words, const std::string& input = "") const {
     words.insert(words.end(), {"--endpoints", to_string(address_), "--timeout", "3"});
     // The engine in memory builds its image on the loop, so a busy machine may answer late.
+    const int retries = std::ranges::count(words_, "memory") > 0 ? 20 : 0;
     for (int attempt = 0;; ++attempt) {
       Ran ran = run_kahuna(words, input);
-      if (attempt == 20 || !ran.err.contains("did not answer")) return ran;
+      if (attempt == retries || !ran.err.contains("did not answer")) return ran;
     }
   }
   Ran put(const std::string& key, const std::string& value) const {
