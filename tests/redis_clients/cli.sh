@@ -12,16 +12,16 @@ is() {
 }
 
 is PONG ping
-is OK set cli:a "one two" ex 100
+is OK set cli:a "one two" exat 4000000000
 is "one two" get cli:a
-is 100 ttl cli:a
+is 4000000000 expiretime cli:a
 is "" set cli:a x nx
 is 1 del cli:a
 is "" get cli:a
 is 1 incr cli:n
 is 2 -3 incr cli:n
 is 1 del cli:n
-is 1 eval "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end" 1 cli:lock "$(redis-cli -h "$host" -p "$port" set cli:lock me px 10000 >/dev/null; echo me)"
+is 1 eval "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end" 1 cli:lock "$(redis-cli -h "$host" -p "$port" set cli:lock me px 1000000 >/dev/null; echo me)"
 [[ $(redis-cli -h "$host" -p "$port" incr 2>&1) = "ERR wrong number of arguments for 'incr' command"* ]]
 [[ $(redis-cli -h "$host" -p "$port" nosuch a 2>&1) = "ERR unknown command 'nosuch', with args beginning with: 'a'"* ]]
 

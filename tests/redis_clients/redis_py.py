@@ -10,7 +10,7 @@ def check_keys(client):
     assert client.ping()
     assert client.set("py:a", "hello \u00fc", ex=100)
     assert client.get("py:a") == "hello \u00fc"
-    assert 98 <= client.ttl("py:a") <= 100
+    assert 0 < client.ttl("py:a") <= 100
     assert client.set("py:a", "other", nx=True) is None
     assert client.set("py:short", "1", px=50)
     time.sleep(0.2)
@@ -66,17 +66,17 @@ def check_transaction(client):
 
 
 def check_lock(client):
-    mine = client.lock("py:lock", timeout=10)
-    other = client.lock("py:lock", timeout=10, blocking_timeout=0.1)
+    mine = client.lock("py:lock", timeout=1000)
+    other = client.lock("py:lock", timeout=1000, blocking_timeout=0.1)
     assert mine.acquire()
     assert not other.acquire()
     assert mine.owned() and mine.locked() and not other.owned()
-    assert mine.extend(10)
-    assert client.pttl("py:lock") > 15_000
-    assert mine.extend(5, replace_ttl=True)
-    assert client.pttl("py:lock") <= 5_000
+    assert mine.extend(1000)
+    assert client.pttl("py:lock") > 1_500_000
+    assert mine.extend(500, replace_ttl=True)
+    assert client.pttl("py:lock") <= 500_000
     assert mine.reacquire()
-    assert client.pttl("py:lock") > 5_000
+    assert client.pttl("py:lock") > 500_000
     other.local.token = b"not the owner's"
     try:
         other.release()

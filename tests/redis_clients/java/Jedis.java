@@ -79,7 +79,7 @@ class Jedis {
   }
 
   static void checkLock(RedisClient client) {
-    SetParams taking = SetParams.setParams().nx().px(5_000);
+    SetParams taking = SetParams.setParams().nx().px(500_000);
     is("OK", client.set("jd:lock", "me", taking));
     is(null, client.set("jd:lock", "you", taking));
     is(0, client.eval(RELEASE, List.of("jd:lock"), List.of("you")));
@@ -96,7 +96,7 @@ class Jedis {
 
   public static void main(String[] words) throws InterruptedException {
     for (RedisProtocol protocol : new RedisProtocol[] {RedisProtocol.RESP2, RedisProtocol.RESP3}) {
-      var config = DefaultJedisClientConfig.builder().protocol(protocol).clientName("checks").build();
+      var config = DefaultJedisClientConfig.builder().protocol(protocol).clientName("checks").timeoutMillis(60_000).build();
       try (RedisClient client =
           RedisClient.builder().hostAndPort(words[0], Integer.parseInt(words[1])).clientConfig(config).build()) {
         checkKeys(client);

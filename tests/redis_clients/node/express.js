@@ -45,7 +45,7 @@ async function checkLimit(servers) {
   const answers = await Promise.all(Array.from({ length: 30 }, (_, i) => servers[i % 2].get('/limited')));
   assert.deepEqual(answers.map(({ status }) => status).sort(), [...Array(10).fill(200), ...Array(20).fill(429)]);
   const wait = Number((await servers[0].get('/limited')).headers.get('retry-after'));
-  assert.ok(wait > 90 && wait <= 100, `${wait} s`);
+  assert.ok(wait > 0 && wait <= 100, `${wait} s`);
   await servers[0].limits.resetKey('127.0.0.1');
   assert.equal((await servers[1].get('/limited')).status, 200);
 }

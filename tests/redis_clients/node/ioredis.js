@@ -57,13 +57,13 @@ async function checkErrors(client) {
 async function checkRedlock(client, other) {
   const mine = new Redlock([client], { retryCount: 0 });
   const others = new Redlock([other], { retryCount: 0 });
-  const taken = await mine.lock(['io:lock:1', 'io:lock:2'], 5_000);
-  await assert.rejects(others.lock('io:lock:2', 5_000), { name: 'LockError' });
-  const extended = await taken.extend(20_000);
-  assert.ok(await client.pttl('io:lock:2') > 10_000);
+  const taken = await mine.lock(['io:lock:1', 'io:lock:2'], 500_000);
+  await assert.rejects(others.lock('io:lock:2', 500_000), { name: 'LockError' });
+  const extended = await taken.extend(2_000_000);
+  assert.ok(await client.pttl('io:lock:2') > 1_000_000);
   await extended.unlock();
   await assert.rejects(extended.unlock(), { name: 'LockError' });
-  await (await others.lock('io:lock:2', 5_000)).unlock();
+  await (await others.lock('io:lock:2', 500_000)).unlock();
 }
 
 async function main() {

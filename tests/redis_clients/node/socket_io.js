@@ -13,14 +13,14 @@ const { createClient } = load('redis');
 const { Server } = load('socket.io');
 const { io: connect } = load('socket.io-client');
 
-const next = (emitter, event) => once(emitter, event, { signal: AbortSignal.timeout(10_000) });
+const next = (emitter, event) => once(emitter, event, { signal: AbortSignal.timeout(100_000) });
 
 async function serve(room) {
   const publisher = await createClient({ url: `redis://${host}:${port}` }).connect();
   const subscriber = await publisher.duplicate().connect();
   const http = createServer().listen(0, '127.0.0.1');
   await next(http, 'listening');
-  const io = new Server(http, { adapter: createAdapter(publisher, subscriber) });
+  const io = new Server(http, { adapter: createAdapter(publisher, subscriber, { requestsTimeout: 100_000 }) });
   io.on('connection', (socket) => socket.join(room));
   const user = connect(`http://127.0.0.1:${http.address().port}`, { transports: ['websocket'] });
   const received = [];
@@ -52,7 +52,7 @@ async function main() {
   assert.deepEqual(blue.received, [...numbers, bytes]);
   // These two wait for as many servers as PUBSUB NUMSUB counts.
   assert.deepEqual((await blue.io.fetchSockets()).map(({ id }) => id).sort(), [red.user.id, blue.user.id].sort());
-  assert.deepEqual((await blue.io.timeout(10_000).emitWithAck('question')).sort(), ['blue', 'red']);
+  assert.deepEqual((await blue.io.timeout(100_000).emitWithAck('question')).sort(), ['blue', 'red']);
   await red.close();
   await blue.close();
   process.exit(0);  // The adapter keeps the timers of its requests running.

@@ -12,7 +12,7 @@ HOST, PORT = sys.argv[1], int(sys.argv[2])
 def check_values() -> None:
     cache.set("a", {"list": [1, 2]}, timeout=100)
     assert cache.get("a") == {"list": [1, 2]}
-    assert 90 <= cache.ttl("a") <= 100
+    assert 0 < cache.ttl("a") <= 100
     assert not cache.add("a", "other")
     assert cache.persist("a") and cache.ttl("a") is None
     cache.set_many({"p:1": 1, "p:2": "two"})

@@ -25,11 +25,11 @@ def check() -> None:
     results = [divide.delay(2 * number, 2) for number in range(20)]
     assert [result.get(timeout=120) for result in results] == list(range(20))
     # The worker is idle now, and waits in BRPOP.
-    assert (divide.s(100, 5) | divide.s(4)).delay().get(timeout=10) == 5
-    assert chord(divide.s(number, 1) for number in range(5))(total.s()).get(timeout=10) == 10
+    assert (divide.s(100, 5) | divide.s(4)).delay().get(timeout=120) == 5
+    assert chord(divide.s(number, 1) for number in range(5))(total.s()).get(timeout=120) == 10
     failed = divide.delay(1, 0)
-    assert isinstance(failed.get(timeout=10, propagate=False), ZeroDivisionError) and failed.state == "FAILURE"
-    assert len(app.control.ping(timeout=10, limit=1)) == 1
+    assert isinstance(failed.get(timeout=120, propagate=False), ZeroDivisionError) and failed.state == "FAILURE"
+    assert len(app.control.ping(timeout=120, limit=1)) == 1
 
 
 def main() -> None:

@@ -8,7 +8,7 @@ from dramatiq.results import ResultFailure, Results
 from dramatiq.results.backends import RedisBackend
 
 HOST, PORT = sys.argv[1], int(sys.argv[2])
-WAIT_MS = 15_000
+WAIT_MS = 120_000
 
 broker = RedisBroker(host=HOST, port=PORT)
 broker.add_middleware(Results(backend=RedisBackend(host=HOST, port=PORT)))

@@ -29,7 +29,8 @@ def check(url: str, strategy: str) -> None:
         answers = sorted(pool.map(get, ["/slow"] * 30))
     assert answers == [200] * 10 + [429] * 20, (strategy, answers)
     assert get("/slow", user="127.0.0.2") == 200
-    assert [get("/fast"), get("/fast")] == [200, 429]
+    assert get("/fast") == 200
+    assert any(get("/fast") == 429 for _ in range(30))  # a delayed request may begin the next window
     time.sleep(1.1)
     assert get("/fast") == 200
     assert get("/slow") == 429

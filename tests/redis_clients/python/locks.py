@@ -28,17 +28,17 @@ def check_exclusion(new_lock: Callable[[], AbstractContextManager[object]]) -> N
 
 
 def check_redis_lock(client: redis.Redis) -> None:
-    mine, other = redis_lock.Lock(client, "prl", expire=60), redis_lock.Lock(client, "prl", expire=60)
+    mine, other = redis_lock.Lock(client, "prl", expire=600), redis_lock.Lock(client, "prl", expire=600)
     assert mine.acquire(blocking=False) and not other.acquire(blocking=False)
     assert other.get_owner_id() == mine.id
-    mine.extend(expire=100)
-    assert client.ttl("lock:prl") > 60
+    mine.extend(expire=1000)
+    assert client.ttl("lock:prl") > 600
     with ThreadPoolExecutor(1) as pool:
-        waiting = pool.submit(other.acquire, timeout=30)
+        waiting = pool.submit(other.acquire, timeout=300)
         time.sleep(0.2)
         assert not waiting.done()
         mine.release()
-        assert waiting.result(timeout=3)
+        assert waiting.result(timeout=100)
     redis_lock.reset_all(client)
     assert not other.locked()
     check_exclusion(lambda: redis_lock.Lock(client, "prl"))
@@ -46,11 +46,11 @@ def check_redis_lock(client: redis.Redis) -> None:
 
 def check_pottery(client: redis.Redis) -> None:
     def new_lock() -> pottery.Redlock:
-        return pottery.Redlock(key="printer", masters={client}, auto_release_time=10)
+        return pottery.Redlock(key="printer", masters={client}, auto_release_time=1000)
 
     mine, other = new_lock(), new_lock()
     assert mine.acquire() and not other.acquire(blocking=False)
-    assert mine.locked() > 5 and not other.locked()
+    assert mine.locked() > 500 and not other.locked()
     mine.extend()
     mine.release()
     check_exclusion(new_lock)

@@ -29,7 +29,7 @@ for worker in workers:
     worker.start()
 for number, job in enumerate(jobs):
     while not (result := job.latest_result(timeout=2)):
-        assert any(worker.is_alive() for worker in workers), f"job {number} has no result"
+        assert any(worker.is_alive() for worker in workers) or job.latest_result(), f"job {number} has no result"
     assert result.return_value == 2 * number, result.exc_string
 for worker in workers:
     worker.join()

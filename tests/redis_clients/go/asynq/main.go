@@ -35,7 +35,7 @@ func (logger) Error(words ...any) {
 
 func connection() asynq.RedisConnOpt {
 	if !losesNode {
-		return asynq.RedisClientOpt{Addr: net.JoinHostPort(os.Args[1], os.Args[2])}
+		return asynq.RedisClientOpt{Addr: net.JoinHostPort(os.Args[1], os.Args[2]), ReadTimeout: time.Minute}
 	}
 	options := asynq.RedisFailoverClientOpt{MasterName: "mymaster"}
 	for _, port := range os.Args[3:] {
@@ -72,7 +72,7 @@ func main() {
 		return nil
 	}
 	server := asynq.NewServer(connection(), asynq.Config{
-		Concurrency: workers, Queues: map[string]int{queue: 1}, Logger: logger{},
+		Concurrency: workers, Queues: map[string]int{queue: 1}, Logger: logger{}, ShutdownTimeout: time.Minute,
 		RetryDelayFunc: func(int, error, *asynq.Task) time.Duration { return 0 },
 	})
 	if err := server.Start(asynq.HandlerFunc(work)); err != nil {
