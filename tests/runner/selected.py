@@ -1,4 +1,5 @@
 """`./dev test`: installs, builds and runs a selection of tests."""
+import re
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -7,6 +8,8 @@ from ctest import Result, Test, last_failures, list_tests, run_tests
 from skips import passes, print_skips
 from suites import Selection, Suite, read_suites
 from timing import Phases, print_test_times
+
+FAILURES_SHOWN, LINES_SHOWN = 3, 40
 
 
 def find_tests(build: Path, suites: list[Suite], phases: Phases) -> list[Test]:
@@ -21,10 +24,19 @@ def install_for(tests: list[Test], phases: Phases) -> None:
         project.install(package for test in tests for package in test.suite.packages)
 
 
+def print_failures(results: list[Result]) -> None:
+    """Repeats the start of each failure: ctest has printed it thousands of lines earlier."""
+    for result in [result for result in results if result.status == "failed"][:FAILURES_SHOWN]:
+        lines = result.output.splitlines()
+        first = next((place for place, line in enumerate(lines) if re.search(r"^(FAIL|Traceback|not ok)|: Failure$", line)), -LINES_SHOWN)
+        print("\n  ".join([f"\nFrom the output of {result.test.name}:", *lines[first:][:LINES_SHOWN]]))
+
+
 def report(results: list[Result], is_strict: bool) -> list[str]:
     """Returns the names of the failed tests."""
     print_test_times(results)
     print_skips(results, is_strict)
+    print_failures(results)
     return [result.test.name for result in results if not passes(result, is_strict)]
 
 
