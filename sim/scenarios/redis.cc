@@ -126,35 +126,6 @@ void pipelined_reads(Stage& s) {
   s.prove("reads were repeated", s.probe("redis_reads_take_another_round") > 0);
 }
 
-// Each pipeline adds 1 to the same counters, so its replies are equal, and no other one has them.
-void conflicting_pipelines(Stage& s) {
-  constexpr size_t kRounds = 30, kCounters = 12, kNodes = 3;
-  s.settle();
-  std::deque<RedisConnection> clients;
-  for (size_t node = 0; node < kNodes; ++node) clients.emplace_back(s, node);
-  for (size_t round = 0; round < kRounds && s.going(); ++round) {
-    std::vector<std::string> commands;
-    for (size_t i = 0; i < kCounters; ++i)
-      commands.push_back("INCR shared" + std::to_string(round * kCounters + i));
-    const auto all = std::make_shared<std::vector<RedisConnection::Replies>>();
-    s.as_client([&](Host&) {
-      for (RedisConnection& client : clients)
-        client.send(commands,
-                    [all](RedisConnection::Replies its) { all->push_back(std::move(its)); });
-    });
-    s.must("the pipelines are answered", [&] { return all->size() == kNodes; });
-    s.prove("no pipeline has failed", std::ranges::none_of(*all, [](const auto& its) {
-              return its.empty() || its.back().starts_with('-');
-            }));
-    std::ranges::sort(*all);
-    for (size_t i = 0; i < all->size(); ++i)
-      s.must("each pipeline takes effect once",
-             (*all)[i] == RedisConnection::Replies(kCounters, std::to_string(i + 1)));
-  }
-  s.prove("pipelines have joined the common queue",
-          s.probe("redis_pipeline_joins_the_common_queue") > 0);
-}
-
 // Two founders wait for the third.
 void commands_before_the_founding(Stage& s) {
   s.crash(2);
@@ -226,17 +197,6 @@ void reads_beyond_the_memory_budget(Stage& s) {
 }
 
 using Replies = RedisConnection::Replies;
-
-// Sends a command without waiting for its reply.
-std::shared_ptr<Replies> send_command(Stage& s, RedisConnection& client,
-                                      const std::string& command) {
-  auto replies = std::make_shared<Replies>();
-  s.as_client([&](Host&) {
-    client.send({command}, [replies](Replies all) { *replies = std::move(all); });
-  });
-  s.run(Duration::millis(300));
-  return replies;
-}
 
 void blocked_clients(Stage& s) {
   s.settle();
@@ -322,16 +282,6 @@ void first_message_is_lost(Stage& s) {
   s.must("the subscriber is disconnected, or gets a message",
          [&] { return !subscriber.is_connected() || !subscriber.unasked().empty(); });
   s.must("it has skipped no message", subscriber.unasked().empty());
-}
-
-// `expected` has the replies with " | " between them.
-void must_answer(Stage& s, RedisConnection& client, const std::vector<std::string>& commands,
-                 const std::string& expected) {
-  std::string replies;
-  for (const std::string& reply : client.call(commands))
-    replies += (replies.empty() ? "" : " | ") + reply;
-  s.must("the pipeline of " + commands[0] + " answers " + expected + ", and not " + replies,
-         replies == expected);
 }
 
 // The workload is idle, since FLUSHDB would delete the keys of its Redis clients.
@@ -503,85 +453,6 @@ void pops_while_leaders_move(Stage& s) {
   }
 }
 
-// The replies of each pipeline are too long for a receipt.
-void leader_of_the_common_queue_dies(Stage& s) {
-  constexpr size_t kKeys = 8;
-  s.settle();
-  s.lead_all(0);
-  RedisConnection client(s, 1);
-  const std::string old(100, 'o');
-  std::vector<std::string> commands;
-  for (size_t i = 0; i < kKeys; ++i) {
-    must_answer(s, client, {"SET swapped" + std::to_string(i) + " " + old}, "OK");
-    commands.push_back("GETSET swapped" + std::to_string(i) + " new");
-  }
-  s.hold("redis_pipelines_seem_to_conflict", 1);
-  const uint64_t before = s.last(0);
-  const auto replies = std::make_shared<Replies>();
-  s.as_client(
-      [&](Host&) { client.send(commands, [replies](Replies all) { *replies = std::move(all); }); });
-  s.until("the followers have the commit", [&] { return std::min(s.last(1), s.last(2)) > before; });
-  s.crash(0, CrashKind::kProcess);
-  s.must("the pipeline is answered", [&] { return !replies->empty(); });
-  s.hold("redis_pipelines_seem_to_conflict", 1, false);
-  s.start(0);
-  s.must("it gets the replies of its first run", *replies == Replies(kKeys, old));
-}
-
-// The script begins in the queue of its key's leader.
-void script_outgrows_its_queue(Stage& s) {
-  s.settle();
-  RedisConnection writer(s, 0), reader(s, 1);
-  must_answer(s, writer,
-              {R"(EVAL "local s = ('x'):rep(1100000) redis.call('set', 'text', s) )"
-               R"(return redis.call('rpush', KEYS[1], s) " 1 jobs)"},
-              "1");
-  s.must("the leader has returned it", s.probe("redis_unit_returns_to_its_node") > 0);
-  must_answer(s, reader, {"SETRANGE text 16383 ab"}, "1100000");
-  must_answer(s, writer, {"GETRANGE text 16382 16385", "RPUSH jobs last"}, "xabx | 2");
-  s.must("the element is whole",
-         reader.call({"LPOP jobs"}) == Replies{std::string(1'100'000, 'x')});
-}
-
-// The script's first key has an intent, and its last one only a reservation.
-void writers_wait_for_a_large_commit(Stage& s) {
-  constexpr Duration kUnitTimeout = Duration::millis(2250);  // at the leader
-  s.settle();
-  s.lead_all(0);
-  s.set_latency(Duration::millis(2), 0);
-  RedisConnection large(s, 0);
-  std::deque<RedisConnection> writers;
-  while (writers.size() < 12) writers.emplace_back(s, 1);
-  s.hold("prepared_piece_is_short", 0);
-  const uint64_t pieces = s.probe("piece_is_prepared");
-  const auto ended =
-      send_command(s, large,
-                   R"(EVAL "for i = 1, 4200 do redis.call('set', 'big/k' .. i, 1) end )"
-                   R"(redis.call('zadd', 'big/a', 0, 0) redis.call('zadd', 'big/z', 0, 0) " 0)");
-  s.until("it has intents", [&] { return s.probe("piece_is_prepared") > pieces + 10; });
-  const auto replies = std::make_shared<Replies>();
-  const auto timeouts = std::make_shared<std::set<Duration>>();
-  for (size_t i = 0; i < writers.size(); ++i) {
-    const auto on_reply = [&s, i, replies, timeouts, sent = s.now()](Replies all) {
-      replies->push_back(all.empty() ? "" : all[0]);
-      if (i % 2 == 0 && replies->back().starts_with('-')) timeouts->insert(s.now() - sent);
-    };
-    s.as_client([&](Host&) {
-      writers[i].send({i % 2 == 0 ? "ZADD big/a 1 1" : "ZADD big/z 1 1"}, on_reply);
-    });
-    s.run(Duration::millis(73));
-  }
-  s.must("the writers are answered", [&] { return replies->size() == writers.size(); });
-  s.hold("prepared_piece_is_short", 0, false);
-  for (const std::string& reply : *replies)
-    s.must("a writer succeeds or may try again: " + reply,
-           !reply.starts_with('-') || reply.starts_with("-TRYAGAIN"));
-  s.prove("a writer has waited in vain", !timeouts->empty());
-  s.must("no writer waits at an intent until the deadline of a later one",
-         timeouts->empty() || *timeouts->rbegin() < kUnitTimeout + Duration::millis(50));
-  s.must("the script ends", [&] { return !ended->empty(); });
-}
-
 // The port has room for one connection.
 void clients_retry_at_a_full_port(Stage& s) {
   s.settle();
@@ -604,9 +475,6 @@ constexpr Scenario kRedisScenarios[] = {
     {"redis-read-order", "R-1", "pipelined reads of several leaders take effect in their order",
      "groups=4,protocol=redis,rate=20,sessions-spare=0,disk.kind=fast,slow-disk-after-ms=0", "",
      pipelined_reads},
-    {"redis-common-queue", "R-1-writes", "the pipelines of three nodes write the same keys",
-     "groups=4,protocol=redis,rate=20,sessions-spare=0,disk.kind=fast,slow-disk-after-ms=0", "",
-     conflicting_pipelines},
     {"redis-loading", "R-2", "a Redis client sends a transaction to a node that does not serve yet",
      "protocol=redis,rate=20,sessions-spare=0", "", commands_before_the_founding, true},
     {"redis-half-close", "R-3", "a Redis client closes its sending side behind a pipeline",
@@ -652,19 +520,6 @@ constexpr Scenario kRedisScenarios[] = {
      heavy_commands},
     {"redis-long-pops", "R-10", "leaders move while a Redis client pops long elements", kQuietRedis,
      "", pops_while_leaders_move},
-    {"redis-queue-failover", "R-10-queue",
-     "the leader of the pipelines' common queue dies during a commit",
-     "groups=1,protocol=redis,rate=0,sessions-spare=0,disk.kind=fast", "",
-     leader_of_the_common_queue_dies},
-    {"redis-large-values", "R-10-large", "a script writes a string and an element above 1 MiB",
-     "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,value-bytes-max=1048576", "",
-     script_outgrows_its_queue},
-    {"redis-large-waiters", "R-10-waiters", "writers of one key time out behind a large commit",
-     "groups=1,protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,disk.tail_per_million=0,"
-     "slow-disk-after-ms=0,timeouts-vary=off,value-bytes-max=200000,net.ns_per_kib=800,"
-     "net.window_bytes=4194304,append-bytes-max=262144,retention=100s,loop-frame-bytes=33554432,"
-     "operation-records-max=65536",
-     "", writers_wait_for_a_large_commit},
     {"redis-failed-state", "R-11",
      "commands that set the state of a Redis connection fail inside pipelines",
      "protocol=redis,rate=20,sessions-spare=0,disk.kind=fast,request-memory-bytes=1048576", "",

@@ -101,4 +101,23 @@ void RedisConnection::on_closed(Error) {
   if (done_) std::exchange(done_, {})({});
 }
 
+std::shared_ptr<RedisConnection::Replies> send_command(Stage& s, RedisConnection& client,
+                                                       const std::string& command) {
+  auto replies = std::make_shared<RedisConnection::Replies>();
+  s.as_client([&](Host&) {
+    client.send({command}, [replies](RedisConnection::Replies all) { *replies = std::move(all); });
+  });
+  s.run(Duration::millis(300));
+  return replies;
+}
+
+void must_answer(Stage& s, RedisConnection& client, const std::vector<std::string>& commands,
+                 const std::string& expected) {
+  std::string replies;
+  for (const std::string& reply : client.call(commands))
+    replies += (replies.empty() ? "" : " | ") + reply;
+  s.must("the pipeline of " + commands[0] + " answers " + expected + ", and not " + replies,
+         replies == expected);
+}
+
 }  // namespace kahuna::sim

@@ -49,4 +49,11 @@ class RedisConnection final : private StreamHandler {
   std::shared_ptr<char> alive_ = std::make_shared<char>();
 };
 
+// Sends a command without waiting for its reply.
+std::shared_ptr<RedisConnection::Replies> send_command(Stage& s, RedisConnection& client,
+                                                       const std::string& command);
+// The expected replies have " | " between them.
+void must_answer(Stage& s, RedisConnection& client, const std::vector<std::string>& commands,
+                 const std::string& expected);
+
 }  // namespace kahuna::sim

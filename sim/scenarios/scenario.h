@@ -375,6 +375,7 @@ std::span<const Scenario> copy_scenarios();
 std::span<const Scenario> link_scenarios();
 std::span<const Scenario> silence_scenarios();
 std::span<const Scenario> redis_scenarios();
+std::span<const Scenario> redis_queue_scenarios();
 std::span<const Scenario> sentinel_scenarios();
 std::span<const Scenario> operator_scenarios();
 std::span<const Scenario> learners_scenarios();

@@ -136,6 +136,8 @@ void Router::on_response(uint64_t number, Response&& response) {
       return;
     }
     if (pending.in_doubt && MUTANT(router_drops_a_request)) return;
+    if (pending.in_doubt && code == ErrorCode::kOverloaded)  // its text may deny any effect
+      response.error.text.insert(0, "an earlier attempt may have taken effect; the last one: ");
     if (pending.in_doubt) response.error.code = ErrorCode::kUnknown;
   }
   if (pending.charge) pending.charge->add(memory_of(response));

@@ -40,8 +40,8 @@ void Runner::enqueue(Type type, const std::string& anchor, std::shared_ptr<TxnUn
 void Runner::watch(const Name& name, Queue& queue) {
   if (queue.units.empty()) return;
   // A unit whose time is over gets its response from the next worker.
-  const Time until = std::min({host_.clock->now() + kStallMax, queue.units.front()->deadline,
-                               queue.units.back()->deadline});
+  const Time until = std::min({host_.clock->now() + queue.stall_timeout,
+                               queue.units.front()->deadline, queue.units.back()->deadline});
   if (until >= queue.stall.deadline()) return;
   queue.stall.start_at(until, [this, name] {
     SOMETIMES(queue_passes_a_stalled_batch);
@@ -62,9 +62,18 @@ void Runner::start_worker(const Name& name) {
       Batch batch(s, *this, name.second, take_batch(queue), /*is_queued=*/true);
       queue.stall.cancel();
       watch(name, queue);
+      const Time began = host_.clock->now();
       batch.run();
+      if (batch.has_committed()) on_commit(name, host_.clock->now() - began);
     }
   });
+}
+
+// A batch that passes a slow one only waits for its locks. Ever more and smaller batches would.
+void Runner::on_commit(const Name& name, Duration took) {
+  if (const auto found = queues_.find(name);
+      found != queues_.end() && !MUTANT(queue_passes_slow_batches))
+    found->second.stall_timeout = std::clamp(took * 2, kStallMin, kStallMax);
 }
 
 Batch::Units Runner::take_batch(Queue& queue) {
@@ -133,8 +142,11 @@ void Batch::run() {
   }
   SOMETIMES(batch_is_halved);
   const auto middle = units_.begin() + static_cast<ptrdiff_t>(units_.size() / 2);
-  Batch(s, runner_, anchor_, {units_.begin(), middle}, is_queued_).run();
-  Batch(s, runner_, anchor_, {middle, units_.end()}, is_queued_).run();
+  for (const Units& units : {Units(units_.begin(), middle), Units(middle, units_.end())}) {
+    Batch half(s, runner_, anchor_, units, is_queued_);
+    half.run();
+    has_committed_ |= half.has_committed_;
+  }
 }
 
 Result<> Batch::run_attempts() {
@@ -309,8 +321,9 @@ Result<std::optional<txn::Committed>> Batch::commit(txn::CommitAs how) {
   how.records_outcome = !how.receipts.empty();
   if (has_own_id_ && how.records_outcome) how.note = std::exchange(how.receipts, {}).front().note;
   auto committed = attempt_->commit(s, std::move(how));
-  if (committed && *committed && !has_own_id_) (*committed)->replayed = false;
-  if (committed && *committed) note_contended();
+  has_committed_ = committed && *committed;
+  if (has_committed_ && !has_own_id_) (*committed)->replayed = false;
+  if (has_committed_) note_contended();
   return committed;
 }
 

@@ -8,7 +8,7 @@
 //   RUN3 a unit with a receipt takes effect once, whichever node runs it and however often, as long
 //        as it keeps its anchor;
 //   RUN4 a unit does not fail because of another one's size, refusal or explicit lock. A batch
-//        delays its queue for kStallMax at most;
+//        delays its queue for kStallMin, or after a slow batch for kStallMax at most;
 //   RUN5 no commit is sent after the deadline, and a commit has time for its outcome.
 #pragma once
 
@@ -83,6 +83,11 @@ class Batch {
   // For a unit that runs alone, after begin().
   void extend_deadline(Time until);
   size_t conflicts() const { return conflicts_; }
+  // The key of the last conflict, unless it is the anchor.
+  std::string_view foreign_conflict() const {
+    return conflict_ == anchor_ ? std::string_view() : conflict_;
+  }
+  bool has_committed() const { return has_committed_; }
 
   // Begins an attempt, and waits for its locks. Units whose time is over leave meanwhile.
   Result<txn::Attempt*> begin(txn::TransactionOptions options);
@@ -118,6 +123,7 @@ class Batch {
   Time deadline_;
   const Timestamp began_;    // its age, unless an attempt has one
   bool has_own_id_ = false;  // the attempt commits under the id of its only unit
+  bool has_committed_ = false;
   size_t conflicts_ = 0;
   std::string conflict_;                    // the last key
   std::set<std::string, std::less<>> met_;  // keys of conflicts and waits
@@ -129,7 +135,7 @@ class Batch {
 class Runner {
  public:
   static constexpr size_t kBatchUnitsMax = 256, kBatchBytesMax = size_t{256} << 10;
-  static constexpr Duration kStallMax = Duration::millis(300);
+  static constexpr Duration kStallMin = Duration::millis(300), kStallMax = Duration::seconds(1);
   // Units of one type share commits.
   enum class Type : uint8_t { kPlan, kScript, kSpreadScript, kRedis };
 
@@ -153,10 +159,12 @@ class Runner {
     std::deque<std::shared_ptr<TxnUnit>> units;
     uint64_t worker = 0;  // only this fiber takes further batches
     Timer stall;
+    Duration stall_timeout = kStallMin;
   };
 
   void start_worker(const Name& name);
   void watch(const Name& name, Queue& queue);
+  void on_commit(const Name& name, Duration took);
   static Batch::Units take_batch(Queue& queue);
 
   Host& host_;

@@ -62,6 +62,7 @@ struct Outcome {
   Replies replies;
   std::vector<Message> messages;  // to be published after the commit
   std::string contended;          // a key where it has met others; pack() leaves it out
+  bool must_move = false;         // it had no effect, and belongs in the queue of that key
 };
 
 // The first key that it names, with the prefix of its database; empty: there is none.

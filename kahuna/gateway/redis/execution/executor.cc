@@ -61,35 +61,29 @@ Result<> fetch_parts(Suspend s, ServerContext& context, node::Response& response
   return {};
 }
 
-Result<Outcome> run_unit_at_leader(Suspend s, ServerContext& context, const Unit& unit,
-                                   std::string_view key) {
-  const UnitSize size = unit_size(unit);
-  if ((unit.is_pipeline && key.empty()) || size.args > kForwardedArgsMax ||
-      size.bytes > kSentBytesMax)
-    return execute(s, context, unit);
-  // A blocked client has its place among the waiters of the key that it names.
-  const std::vector<std::string> written = written_keys(unit);
-  if (key.empty() && unit.ticket.since_ns == 0)
-    key = context.cluster.service.runner().most_contended(written);
-  const bool is_for_leader = !key.empty() || std::ranges::any_of(unit.jobs, [](const Job& job) {
-    return job.command->runs_at_leader;
-  });
-  if (!is_for_leader || !context.cluster.is_upgraded()) return execute(s, context, unit);
+// The request's body has the node of a pipeline, and whether the unit may move. The response for a
+// unit that must move has no value.
+Result<Outcome> forward(Suspend s, ServerContext& context, const Unit& unit, std::string key,
+                        Time deadline, bool may_move) {
+  Cluster& cluster = context.cluster;
   const bool writes =
       std::ranges::any_of(unit.jobs, [](const Job& job) { return job.command->writes; });
   node::Request request{
       .command = {.kind = writes ? node::kRedisRunRequest : node::kRedisReadRequest,
-                  .key = key.empty() ? first_key(unit) : std::string(key),
+                  .key = std::move(key),
                   .value = pack(unit)}};
   if (request.command.key.empty() || request.command.value.size() > kSentBytesMax)
     return execute(s, context, unit);
-  if (const auto& view = context.cluster.service.view();
+  if (const auto& view = cluster.service.view();
       unit.is_pipeline && view.level() >= kLargeValuesLevel)
     request.command.body = Packer().number(view.self().value()).bytes;
-  node::Response response = context.cluster.call(s, std::move(request));
+  if (may_move) request.command.body = Packer().number(0).number(1).bytes;
+  node::Response response = cluster.call(s, std::move(request), deadline - cluster.deadline());
   // The leader has no Redis port, or the unit is large.
   if (response.error.code == ErrorCode::kVersion) return execute(s, context, unit);
   if (!response.ok()) return fail(std::move(response.error));
+  if (may_move && response.value.empty())
+    return Outcome{.contended = std::move(response.body), .must_move = true};
   if (!response.body.empty())
     if (Result<> fetched = fetch_parts(s, context, response); !fetched)
       return fail(writes ? ErrorCode::kUnknown : fetched.error().code, fetched.error().text);
@@ -97,6 +91,31 @@ Result<Outcome> run_unit_at_leader(Suspend s, ServerContext& context, const Unit
   if (!outcome || (outcome->replies && outcome->replies->size() != unit.jobs.size()))
     return fail(ErrorCode::kUnknown, "the leader's answer is malformed");
   return *std::move(outcome);
+}
+
+Result<Outcome> run_unit_at_leader(Suspend s, ServerContext& context, const Unit& unit,
+                                   std::string_view key) {
+  const UnitSize size = unit_size(unit);
+  if ((unit.is_pipeline && key.empty()) || size.args > kForwardedArgsMax ||
+      size.bytes > kSentBytesMax || !context.cluster.is_upgraded())
+    return execute(s, context, unit);
+  node::Runner& runner = context.cluster.service.runner();
+  const Time deadline = context.cluster.deadline();
+  const std::vector<std::string> written = written_keys(unit);
+  // A blocked client has its place among the waiters of the key that it names.
+  const bool may_move = unit.ticket.since_ns == 0;
+  if (key.empty() && may_move) key = runner.most_contended(written);
+  if (!key.empty())
+    return forward(s, context, unit, std::string(key), deadline, /*may_move=*/false);
+
+  Result<Outcome> outcome =
+      std::ranges::any_of(unit.jobs, [](const Job& job) { return job.command->runs_at_leader; })
+          ? forward(s, context, unit, first_key(unit), deadline,
+                    may_move && (written.size() > 1 || unit.jobs.size() > 1))
+          : execute(s, context, unit, may_move);
+  if (!outcome || !outcome->must_move) return outcome;
+  runner.note_contended(outcome->contended);
+  return forward(s, context, unit, std::move(outcome->contended), deadline, /*may_move=*/false);
 }
 
 }  // namespace
@@ -176,7 +195,9 @@ void Executor::enqueue(const Shared& pending) {
   execution->is_forwarded = true;
   if (const node::Request& request = pending->call.request;
       request.kind() == node::kRedisRunRequest) {
-    execution->origin = NodeId(Unpacker(request.command.body).number());
+    Unpacker body(request.command.body);
+    execution->origin = NodeId(body.number());
+    execution->may_move = body.number() != 0;
     execution->receipt = request.command.operation;
     execution->again = execution->may_have_run = request.again;
   }
@@ -189,6 +210,8 @@ void Executor::finish(Pending& pending, Result<Outcome> result) {
     context_.waiters.on_popped(pending.key(), pending.unit.ticket,
                                result && result->replies && !is_nil(result->replies->front()));
   if (!result) return pending.call.done({.error = std::move(result.error())});
+  if (result->must_move)
+    return pending.call.done({.answer = node::Answer::kDone, .body = std::move(result->contended)});
   node::Response response{.answer = node::Answer::kDone, .value = pack(*result)};
   if (const size_t sent = part_bytes(response.value.size()); sent < response.value.size()) {
     SOMETIMES(redis_reply_goes_in_parts);

@@ -3,7 +3,9 @@
 //
 //   EXE1 the place of a unit decides only its speed. Its transaction is valid on any node;
 //   EXE2 a unit that is sent again keeps its anchor, and so takes effect once;
-//   EXE3 the leader's response names the unit's most contended key, for the next units.
+//   EXE3 the leader's response names the unit's most contended key, for the next units;
+//   EXE4 a unit without a contended key moves to the queue of its first conflict, once and under a
+//        new id. Otherwise a sudden burst on one key would need a commit for each unit.
 //
 // Each loop has one.
 #pragma once

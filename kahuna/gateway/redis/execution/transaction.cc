@@ -290,18 +290,28 @@ Execution::Execution(ServerContext& its_context, const Unit& its_unit, Time unti
 }
 
 Result<node::AttemptEnd> Execution::attempt(node::Batch& batch) {
-  return SharedRun(*context, batch).run();
+  const std::string_view key = batch.foreign_conflict();
+  const bool moves = may_move && !key.empty() && !again && !batch.is_shared() &&
+                     deadline == usual_deadline &&
+                     deadline - context->cluster.host.clock->now() > kRequestTimeout / 3 &&
+                     std::ranges::find(written, key) != written.end();
+  if (!moves || MUTANT(redis_unit_stays_after_a_conflict)) return SharedRun(*context, batch).run();
+  SOMETIMES(redis_unit_moves_to_a_queue);
+  done(Outcome{.contended = std::string(key), .must_move = true});
+  batch.remove(*this);
+  return node::AttemptEnd::kAgain;
 }
 
 void Execution::replay(Suspend s, const txn::Committed& first) {
   done(outcome_of_note(s, *context, first.note, origin));
 }
 
-Result<Outcome> execute(Suspend s, ServerContext& context, const Unit& unit) {
+Result<Outcome> execute(Suspend s, ServerContext& context, const Unit& unit, bool may_move) {
   return await<Result<Outcome>>(s, [&](auto done) {
     node::Runner& runner = context.cluster.service.runner();
     auto execution =
         std::make_shared<Execution>(context, unit, context.cluster.deadline(), std::move(done));
+    execution->may_move = may_move;
     if (unit.is_pipeline)
       return runner.enqueue(node::Runner::Type::kRedis, {}, std::move(execution));
     runner.run_alone({}, std::move(execution));

@@ -38,13 +38,14 @@ class Execution final : public node::TxnUnit {
   Callback<void(Result<Outcome>)> done;
   const Time usual_deadline;
   bool is_forwarded = false;   // to the queue of a leader
+  bool may_move = false;       // EXE4
   NodeId origin;               // of a pipeline in the common queue
   bool again = false;          // it may have run before
   size_t ending_attempts = 0;  // that began again because a key of the snapshot may have ended
 };
 
 // Runs one unit on this node.
-Result<Outcome> execute(Suspend s, ServerContext& context, const Unit& unit);
+Result<Outcome> execute(Suspend s, ServerContext& context, const Unit& unit, bool may_move = false);
 
 Result<std::vector<Watched>> watch(Suspend s, Cluster& cluster, int database,
                                    std::span<const std::string_view> keys);
