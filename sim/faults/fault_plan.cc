@@ -215,6 +215,8 @@ WorldOptions draw_world(Spec& spec, const FaultSet& faults, const FaultLimits& l
         spec.pick("clock.drift_ppb_max",
                   {{limits.drift_ppb_max, 2}, {std::min(limits.drift_ppb_max, 20'000u), 1}}));
   options.scheduler.fifo = spec.flag("sched.fifo", 1, 3);
+  options.scheduler.post_tail = static_cast<PerMillion>(
+      spec.pick("sched.post_tail_per_million", {{options.scheduler.post_tail, 1}}));
   if (faults.has(FaultKind::kBatching)) {
     options.scheduler.batch = rate(spec, faults, FaultKind::kBatching, 1'000, 800'000);
     options.scheduler.batch_max =

@@ -453,6 +453,18 @@ void pops_while_leaders_move(Stage& s) {
   }
 }
 
+// A transaction drops the values that it has only checked for, once they take much memory.
+void script_reads_a_dropped_value(Stage& s) {
+  s.settle();
+  RedisConnection client(s, 0);
+  must_answer(s, client, {"SET checked value"}, "OK");
+  s.hold("redis_peeked_value_is_dropped", 0);
+  must_answer(s, client,
+              {R"(EVAL "redis.call('exists', 'checked') return redis.call('get', 'checked') " 0)"},
+              "value");
+  s.hold("redis_peeked_value_is_dropped", 0, false);
+}
+
 // The port has room for one connection.
 void clients_retry_at_a_full_port(Stage& s) {
   s.settle();
@@ -518,6 +530,8 @@ constexpr Scenario kRedisScenarios[] = {
     {"redis-heavy-script", "R-9-heavy", "heavy scripts and transactions share their loop",
      "protocol=redis,rate=20,sessions-spare=0,disk.kind=fast,value-bytes-max=20000", "",
      heavy_commands},
+    {"redis-dropped-value", "R-9-dropped", "a script reads a key after a check for its existence",
+     kQuietRedis, "", script_reads_a_dropped_value},
     {"redis-long-pops", "R-10", "leaders move while a Redis client pops long elements", kQuietRedis,
      "", pops_while_leaders_move},
     {"redis-failed-state", "R-11",

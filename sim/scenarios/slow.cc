@@ -140,7 +140,7 @@ void links_are_full(Stage& s) {
   const uint64_t last = lead ? s.last(*lead) : 0;
   s.must(
       "waiting requests finish soon", [&] { return s.status(*lead).applied.value() >= last; },
-      Duration::seconds(40));
+      Duration::seconds(12));
 }
 
 // Clients of those that follow ask for more than the links carry, and give up soon. What consensus

@@ -204,7 +204,7 @@ bool keeps_a_vote_without_the_last_batch() {
   return true;
 }
 
-TEST(JournalDamage, AGarbledLastBatchCostsNoVoteAndLeavesAMarkThatLasts) {
+TEST(JournalDamage, AGarbledLastBatchLeavesALastingMarkAndCostsOnlyAMutantItsVote) {
   EXPECT_TRUE(keeps_a_vote_without_the_last_batch());
 #ifdef KAHUNA_MUTANTS
   set_active_mutant("vote_in_the_last_batch");

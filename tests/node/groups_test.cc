@@ -162,7 +162,7 @@ TEST_F(GroupsTest, AnswersBeforeTheEngineHasTheBatch) {
   EXPECT_EQ(answered_, 1u);
 }
 
-TEST_F(GroupsTest, AChangeOfVotersIsReportedAsJointUntilItsEndIsCommitted) {
+TEST_F(GroupsTest, OnlyAMutantReportsTheEndOfAJointChangeBeforeItsCommit) {
   const ReplicaId self{NodeId(1), 1}, leader{NodeId(2), 1}, added{NodeId(3), 1};
   const raft::Configuration joint{{self, leader, added}, {self, leader}, {}};
   raft::Message append;

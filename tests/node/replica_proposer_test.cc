@@ -1,4 +1,6 @@
+#include "kahuna/node/replica/ephemeral_stores.h"
 #include "kahuna/node/replica/proposer.h"
+#include "runtime/probe.h"
 #include "tests/node/replica_fixture.h"
 
 namespace kahuna::node {
@@ -54,6 +56,46 @@ TEST_F(ProposerAlone, RefusedWriteGetsNoSecondReply) {
   EXPECT_EQ(proposer.propose(group, put(1), 1).error().code, ErrorCode::kNoSpace);
   step_down();
   EXPECT_TRUE(outcomes.empty());
+}
+
+TEST_F(ProposerAlone, OnlyAMutantWritesBelowASnapshotThatItHasServed) {
+  ASSERT_TRUE(proposer.propose(group, put(1), 1));
+  proposer.on_timestamp(timestamp_requests.at(0), kIssued);
+  step();
+  for (const raft::Entry& entry : committed) ASSERT_TRUE(group.state.apply(entry));
+  constexpr Timestamp kSnapshot{kIssued.value() + 1024};
+  const auto writes_above = [&](Token token) {
+    EXPECT_TRUE(proposer.prepare_snapshot(group, kSnapshot, nullptr));
+    EXPECT_TRUE(proposer.propose(group, put(token), token));
+    step();
+    return partition::read_command(committed.back().payload.view()).value().heard >= kSnapshot;
+  };
+#ifdef KAHUNA_MUTANTS
+  set_active_mutant("snapshot_not_observed");
+  EXPECT_FALSE(writes_above(2));
+  set_active_mutant("");
+#endif
+  EXPECT_TRUE(writes_above(3));
+}
+
+// The unapplied entries may hold the store of the last leader.
+TEST_F(ProposerAlone, OnlyAMutantBeginsAnEphemeralStoreBeforeItsLogIsApplied) {
+  ASSERT_FALSE(proposer.has_timestamp(group));
+  proposer.on_timestamp(timestamp_requests.at(0), kIssued);
+  EphemeralMemory memory(size_t{1} << 20);
+  EphemeralStores stores(turns.host(), table, options, memory, proposer);
+  const auto begins = [&] {
+    committed.clear();
+    stores.serve({.partition = group.id, .ephemeral = true}, [](const Result<ReadAnswer>&) {});
+    step();
+    return !committed.empty();
+  };
+  EXPECT_FALSE(begins());
+#ifdef KAHUNA_MUTANTS
+  set_active_mutant("ephemeral_store_begins_too_early");
+  EXPECT_TRUE(begins());
+  set_active_mutant("");
+#endif
 }
 
 }  // namespace

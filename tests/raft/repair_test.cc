@@ -99,7 +99,7 @@ bool awaits_the_end_of_its_leader() {
   return has_waited;
 }
 
-TEST(RaftRepair, AnUncertainReplicaCatchesUpWithoutAnElection) {
+TEST(RaftRepair, AnUncertainReplicaCatchesUpWithoutAnElectionUnlikeItsMutant) {
   EXPECT_TRUE(awaits_the_end_of_its_leader());
 #ifdef KAHUNA_MUTANTS
   set_active_mutant("certain_too_early");
