@@ -76,7 +76,7 @@ void Notices::send(NodeId node, const std::string& notice, Duration timeout, nod
 }
 
 std::vector<node::Response> Notices::ask(Suspend s, const std::vector<NodeId>& nodes,
-                                         const std::string& notice) {
+                                         const std::string& notice, Duration extra_time) {
   // It outlives a fiber that is cancelled.
   struct All {
     std::vector<node::Response> responses;
@@ -86,7 +86,7 @@ std::vector<node::Response> Notices::ask(Suspend s, const std::vector<NodeId>& n
   all->responses.resize(nodes.size());
   all->pending.add(nodes.size());
   for (size_t i = 0; i < nodes.size(); ++i)
-    send(nodes[i], notice, kNoticeTimeout, [all, i](node::Response&& response) {
+    send(nodes[i], notice, kNoticeTimeout + extra_time, [all, i](node::Response&& response) {
       all->responses[i] = std::move(response);
       all->pending.done();
     });

@@ -51,7 +51,7 @@ class Notices {
   // `node` may be this one. A node without a Redis port has an empty answer.
   void send(NodeId node, const std::string& notice, Duration timeout, node::Respond done);
   std::vector<node::Response> ask(Suspend s, const std::vector<NodeId>& nodes,
-                                  const std::string& notice);
+                                  const std::string& notice, Duration extra_time = {});
   // The joined answers of all members that give one in time.
   std::string ask_all(Suspend s, const std::string& notice);
 

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "kahuna/gateway/redis/pubsub/channels.h"
+#include "kahuna/txn/limits.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -73,7 +74,9 @@ void Publisher::send_in_parts(Suspend s, const Message& message, size_t part_byt
     notice.number(message.text.size()).number(at);
     if (at == 0) notice.text(message.channel);
     notice.text(std::string_view(message.text).substr(at, part_bytes));
-    sent = send(s, notice.bytes, receivers);
+    // A node copies the whole message to its subscribers before it acknowledges the last part.
+    const bool is_last = at + part_bytes >= message.text.size();
+    sent = send(s, notice.bytes, receivers, txn::time_for(0, is_last ? message.text.size() : 0));
   }
   finish_message(receivers[0], sent);
 }
@@ -105,7 +108,8 @@ Packer Publisher::begin_batch(Notice kind) {
   return notice;
 }
 
-Result<> Publisher::send(Suspend s, const std::string& notice, std::vector<int64_t>& receivers) {
+Result<> Publisher::send(Suspend s, const std::string& notice, std::vector<int64_t>& receivers,
+                         Duration extra_time) {
   std::vector<NodeId> awaited, missed;
   const uint64_t batch = last_.sequence;
   for (const NodeId node : cluster_.service.view().members()) {
@@ -121,7 +125,7 @@ Result<> Publisher::send(Suspend s, const std::string& notice, std::vector<int64
                     member.is_failing = false;
                     if (member.unacknowledged == batch) member.unacknowledged = 0;
                   }));
-  const std::vector<node::Response> responses = notices_.ask(s, awaited, notice);
+  const std::vector<node::Response> responses = notices_.ask(s, awaited, notice, extra_time);
   for (size_t i = 0; i < awaited.size(); ++i) {
     // Each loop with subscribers has given a number for each message.
     Unpacker in(responses[i].value);

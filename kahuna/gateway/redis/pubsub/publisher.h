@@ -51,7 +51,8 @@ class Publisher {
   // `kind` is kMessages or kMessagePart.
   Packer begin_batch(Notice kind);
   // Adds the receivers of each message.
-  Result<> send(Suspend s, const std::string& notice, std::vector<int64_t>& receivers);
+  Result<> send(Suspend s, const std::string& notice, std::vector<int64_t>& receivers,
+                Duration extra_time = {});
   Result<> write_gap(Suspend s, NodeId node);
 
   Cluster& cluster_;
