@@ -58,6 +58,22 @@ void writer_misses_the_setting(Stage& s) {
          subscriber.unasked() == RedisConnection::Replies{"message __keyspace@0__:count incrby"});
 }
 
+void removed_node_has_clients(Stage& s) {
+  s.lead_all(0);
+  RedisConnection admin(s, 0), listener(s, 1), subscriber(s, 2), writer(s, 2);
+  listener.call({"SUBSCRIBE __keyspace@0__:count"});
+  subscriber.call({"SUBSCRIBE news"});
+  s.must_hit("the node learns of its removal", "node_was_removed", [&] { s.remove(2); });
+  s.run(Duration::millis(20));
+  must_answer(s, admin, {"PUBLISH news 1", "CONFIG SET notify-keyspace-events KA"}, "1 | OK");
+  must_answer(s, writer, {"PUBLISH news 2", "INCR count"}, "1 | 1");
+  s.run(Duration::seconds(3));
+  s.must("its subscriber gets the messages",
+         subscriber.unasked() == RedisConnection::Replies{"message news 1", "message news 2"});
+  s.must("its write has the command's event",
+         listener.unasked() == RedisConnection::Replies{"message __keyspace@0__:count incrby"});
+}
+
 void scan_meets_a_split(Stage& s) {
   s.settle();
   RedisConnection client(s, s.random().below(3));
@@ -82,6 +98,9 @@ constexpr Scenario kSentinelScenarios[] = {
      "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast", "", master_is_cut_off},
     {"redis-event-lease", "R-8-lease", "a node misses the notice of a CONFIG SET, and then writes",
      "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast", "", writer_misses_the_setting},
+    {"redis-removed-node", "", "a removed node still has subscribers and writers",
+     "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,disk.tail_per_million=0,net.place=rack",
+     "", removed_node_has_clients},
     {"redis-scan-split", "R-scan", "a partition splits while a SCAN walks it",
      "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,repartitions=on", "",
      scan_meets_a_split},

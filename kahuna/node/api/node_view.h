@@ -37,7 +37,7 @@ class NodeView {
   size_t loop() const { return loop_; }
   NodeId self() const { return self_; }               // none until open()
   const partition::Map* map() const { return map_; }  // null until open()
-  // Includes this node, and no removed member.
+  // Includes this node. A removed member counts while it is connected, since it still has clients.
   std::vector<NodeId> members() const;
   SemanticLevel level() const;
   Watermark watermark() const { return sources_.high_water.watermark(); }

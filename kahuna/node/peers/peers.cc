@@ -120,6 +120,18 @@ std::vector<NodeId> Peers::present() const {
   return nodes;
 }
 
+std::vector<NodeId> Peers::serving() const {
+  const auto is_connected = [this](NodeId node) {
+    const Dialer* dialer = dialer_of(node);
+    return dialer && dialer->requests->up() && !MUTANT(removed_member_gets_no_notices);
+  };
+  std::vector<NodeId> nodes;
+  for (const RosterMember& m : roster().members)
+    if (m.state != MemberState::kRemoved || m.node == identity_->node() || is_connected(m.node))
+      nodes.push_back(m.node);
+  return nodes;
+}
+
 PeerTable Peers::table() const {
   PeerTable table{.hello = own_hello(), .level = level_};
   table.hello.wall = {};

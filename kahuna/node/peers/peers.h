@@ -92,6 +92,7 @@ class Peers final : public Forwarder,
   void describe(Health& health) const;
   std::vector<NodeId> connected() const;
   std::vector<NodeId> present() const;  // the members that are not removed, this node included
+  std::vector<NodeId> serving() const;  // see NodeView::members()
   // The address that this node announces.
   Address advertised() const;
   // The cluster's level, as passed to the replicas.

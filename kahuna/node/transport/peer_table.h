@@ -26,10 +26,12 @@ struct PeerTable {
     const auto found = std::ranges::find(members, node, &Member::node);
     return found == members.end() ? nullptr : &*found;
   }
-  std::vector<NodeId> present() const {
+  // See NodeView::members().
+  std::vector<NodeId> serving() const {
     std::vector<NodeId> nodes;
     for (const Member& member : members)
-      if (!member.is_removed) nodes.push_back(member.node);
+      if (!member.is_removed || member.is_connected || member.node == hello.node)
+        nodes.push_back(member.node);
     return nodes;
   }
 

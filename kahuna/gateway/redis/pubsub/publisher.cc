@@ -1,5 +1,6 @@
 #include "kahuna/gateway/redis/pubsub/publisher.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "kahuna/gateway/redis/pubsub/channels.h"
@@ -95,6 +96,10 @@ Packer Publisher::begin_batch(Notice kind) {
   std::vector<NodeId> lagging;  // PUB3
   for (const auto& [node, member] : members_)
     if (member.unacknowledged != 0 && !MUTANT(redis_message_passes_a_gap)) lagging.push_back(node);
+  if (!lagging.empty()) {
+    const std::vector<NodeId> members = view.members();
+    std::erase_if(lagging, [&](NodeId node) { return std::ranges::count(members, node) == 0; });
+  }
   if (kind == Notice::kMessages && !lagging.empty() && view.level() >= kGapNoticeLevel)
     kind = Notice::kMessagesAfterGap;
   Packer notice = make_notice(kind);
@@ -112,6 +117,8 @@ Result<> Publisher::send(Suspend s, const std::string& notice, std::vector<int64
                          Duration extra_time) {
   std::vector<NodeId> awaited, missed;
   const uint64_t batch = last_.sequence;
+  // A removed member misses this batch while it is disconnected, and may get the next one.
+  for (auto& [node, member] : members_) member.unacknowledged = batch;
   for (const NodeId node : cluster_.service.view().members()) {
     Member& member = members_[node];
     member.unacknowledged = batch;
