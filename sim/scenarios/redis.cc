@@ -300,11 +300,11 @@ void flush_of_one_database(Stage& s) {
   must_answer(s, client, {"SELECT 2", "GET a", "LLEN large", "DBSIZE"}, "OK | 2 | 8 | 2");
 }
 
-void leased_keys_in_transactions(Stage& s) {
-  constexpr uint64_t kLease = 77;
-  s.settle();
-  std::unique_ptr<client::Client> native;
-  const auto call = [&](auto start) {
+constexpr uint64_t kNativeLease = 77;
+
+// Returns a function that runs one request of `native`, which it creates at first.
+auto native_caller(Stage& s, std::unique_ptr<client::Client>& native) {
+  return [&](auto start) {
     const auto has_succeeded = std::make_shared<bool>(false);
     s.as_client([&](Host& host) {
       if (!native)
@@ -313,11 +313,45 @@ void leased_keys_in_transactions(Stage& s) {
     });
     s.must("the native request succeeds", [&] { return *has_succeeded; });
   };
+}
+
+void lease_ends_without_a_partition(Stage& s) {
+  s.settle();
+  const uint64_t child = s.split("b/m");
+  s.settle(child);
+  s.lead_all(0);
+  s.lead(1, child);
+  std::unique_ptr<client::Client> native;
+  const auto call = native_caller(s, native);
   call([&](Host&, auto done) {
-    client::grant_lease(*native, kLease, Duration::seconds(3600), {}, done);
+    client::grant_lease(*native, kNativeLease, Duration::seconds(10), {}, done);
+  });
+  for (const char* key : {"b/a", "b/z"})
+    call([&](Host&, auto done) {
+      client::put_under_lease(*native, key, "1", kNativeLease, {}, done);
+    });
+  s.as_client([&](Host&) { native.reset(); });
+  for (const bool is_refused : {true, false}) {
+    for (size_t node = 0; node < s.nodes(); ++node)
+      s.hold("forwarding_is_refused", node, is_refused);
+    s.run(Duration::seconds(30));
+  }
+  RedisConnection reader(s, s.random().below(3));
+  must_answer(s, reader, {"EXISTS b/a b/z"}, "0");
+  s.prove("a deletion has timed out", s.probe("keys_of_a_lease_are_listed_again") > 0);
+}
+
+void leased_keys_in_transactions(Stage& s) {
+  s.settle();
+  std::unique_ptr<client::Client> native;
+  const auto call = native_caller(s, native);
+  call([&](Host&, auto done) {
+    client::grant_lease(*native, kNativeLease, Duration::seconds(3600), {}, done);
   });
   for (const char* key : {"put", "expires", "persists", "scripted"})
-    call([&](Host&, auto done) { client::put_under_lease(*native, key, "1", kLease, {}, done); });
+    call([&](Host&, auto done) {
+      client::put_under_lease(*native, key, "1", kNativeLease, {}, done);
+    });
   RedisConnection redis(s, s.random().below(3));
   must_answer(s, redis, {"SET put 2 KEEPTTL GET"}, "1");
   redis.call({"MULTI", "INCR expires", "EXPIRE expires 3600", "EXPIRE persists 3600",
@@ -326,7 +360,7 @@ void leased_keys_in_transactions(Stage& s) {
     client::run_script(host, *native, {.text = "add scripted 1 extend scripted 3600000"}, done);
   });
   must_answer(s, redis, {"GET expires", "GET persists", "GET scripted"}, "2 | 2 | 2");
-  call([&](Host&, auto done) { client::revoke_lease(*native, kLease, {}, done); });
+  call([&](Host&, auto done) { client::revoke_lease(*native, kNativeLease, {}, done); });
   s.run(Duration::seconds(10));
   RedisConnection reader(s, s.random().below(3));
   must_answer(s, reader, {"GET put", "EXISTS expires persists scripted"}, "2 | 0");
@@ -513,6 +547,10 @@ constexpr Scenario kRedisScenarios[] = {
      first_message_is_lost},
     {"redis-flushdb", "R-7", "FLUSHDB keeps native keys and other databases",
      "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast", "", flush_of_one_database},
+    {"ttl-unreachable-key", "",
+     "a lease ends while the partition of one of its keys is unreachable",
+     "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,repartitions=on,loops=1", "",
+     lease_ends_without_a_partition},
     {"redis-leased-keys", "R-lease",
      "in a transaction a put frees a key from its lease, and an update does not",
      "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast", "", leased_keys_in_transactions},
