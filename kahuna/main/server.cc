@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdio>
 #include <fstream>
 #include <optional>
@@ -480,6 +481,9 @@ cli::ServerOptions fitted_to_machine(cli::ServerOptions options, uint64_t files_
 }  // namespace
 
 int run_server(const cli::ServerOptions& given) {
+  // Linux names a process "exe" that was started as /proc/self/exe. A name has at most 15 bytes.
+  pthread_setname_np(pthread_self(),
+                     std::string(program_invocation_short_name).substr(0, 15).c_str());
   net::ignore_write_signals();
   net::reset_signals_for_daemon();
   const uint64_t files_max = net::raise_descriptor_limit();

@@ -63,6 +63,9 @@ TEST_F(Local, ADeadNodeIsReportedAndTheOthersGoOn) {
   const std::string children = read_file("/proc/" + std::to_string(local.pid()) + "/task/" +
                                          std::to_string(local.pid()) + "/children");
   ASSERT_NE(children, "");
+  const std::string first = children.substr(0, children.find(' '));
+  EXPECT_TRUE(await("Process ids: n1=" + first + " "));
+  EXPECT_EQ(read_file("/proc/" + first + "/comm"), "kahuna\n");
   ::kill(std::atoi(children.c_str()), SIGKILL);
   EXPECT_TRUE(await("was killed by signal 9")) << read_file(log_);
   // The first child listens on the first port: ask the second node.

@@ -326,6 +326,10 @@ class LocalCluster {
       out.truth("ready", true).text("endpoints", endpoints).text("http", http).text("redis", redis);
       print_json(options_.etcd ? out.text("etcd", etcd) : out);
     } else {
+      std::string processes;
+      for (const Child& child : children_)
+        if (child.pid != 0) processes += fmt::format(" {}={}", child.name, child.pid);
+      console::print("Process ids:{}\n", processes);
       if (!http.empty()) console::print("HTTP: {}\n", http);
       if (!redis.empty()) console::print("Redis: {}\n", redis);
       if (!etcd.empty())
