@@ -52,6 +52,9 @@ class Members(WithNodes):
         self.assertEqual(self.kahuna("members", "promote", "n2", "--force").returncode, 2)
         self.assertIn("recorded", self.kahuna("members", "remove", "n2", "--force", "--timeout=60").stdout)
         self.assertIn("recorded", self.kahuna("members", "remove", "n4", "--timeout=60").stdout)
+        self.await_member("n4", "removed")
+        [n1] = [node["status"] for node in self.json("status") if node["address"] == self.nodes[0].address()]
+        self.assertNotIn("n4", [peer["name"] for peer in n1["peers"]])
 
     def test_each_founder_comes_back_on_a_new_volume_with_its_settings(self) -> None:
         self.start_cluster()

@@ -106,8 +106,11 @@ std::vector<NodeStatus::Peer> Peers::status() const {
   std::vector<NodeStatus::Peer> all;
   for (const auto& d : dialers_) {
     // A removed member is dialed for a while, and its successor may have its name.
-    if (!MUTANT(replaced_peer_is_listed_twice))
+    if (!MUTANT(replaced_peer_is_listed_twice)) {
+      const RosterMember* its = d->member ? member(d->member) : nullptr;
+      if (its && its->state == MemberState::kRemoved && !d->up()) continue;
       std::erase_if(all, [&](const NodeStatus::Peer& older) { return older.name == d->name(); });
+    }
     all.push_back({d->name(), d->address(), d->up(), d->round_trips(), d->up() ? d->relay() : ""});
   }
   return all;
