@@ -252,6 +252,8 @@ class SecuredStream final : public Stream, private StreamHandler {
             X509_verify_cert_error_string(verified);
     if (!serving_ && why.ends_with("certificate required"))
       why += "; the server has --client-cert-auth, so present a client certificate";
+    if (why.ends_with("alert unknown ca"))
+      why += "; the peer does not trust the CA of the certificate that was presented to it";
     refuse(why);
   }
 

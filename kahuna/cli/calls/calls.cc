@@ -25,6 +25,11 @@ Error with_advice(Error error, const ConnectOptions& connect) {
   const bool is_local = error.code == ErrorCode::kNotFound || error.code == ErrorCode::kIo;
   const bool is_up = error.code == ErrorCode::kNoSpace || error.code == ErrorCode::kOverloaded;
   if (status_of(error.code) != kUnavailable || is_up || is_local) return error;
+  if (error.text.contains("TLS: ")) {
+    error.text +=
+        "\n  a node answers, but TLS fails; check --tls-ca, --tls-cert and its certificate";
+    return error;
+  }
   std::string list;
   for (const Address& endpoint : connect.endpoints) {
     list += (list.empty() ? "" : ",") + to_string(endpoint);

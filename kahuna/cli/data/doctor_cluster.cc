@@ -17,6 +17,18 @@ namespace {
 
 using Statuses = std::map<std::string, Json>;  // by the node's number
 
+std::string advice_for_failed_node(const RollCall& call, const RollCall::Node& node,
+                                   const Error& error) {
+  const bool is_refused = status_of(error.code) == kRefused;
+  if (is_refused && call.members.empty()) return "give --user, --token-file or --tls-cert";
+  if (is_refused)
+    return "other nodes accept these credentials; give all the same --root-password-file";
+  if (error.text.contains("TLS: ")) return "check --tls-ca, --tls-cert and the node's certificate";
+  if (!call.members.empty() && !call.member_at(node) && call.voters_down().empty())
+    return "no member has this address; take it out of --endpoints";
+  return "start the node, or check --endpoints and the network";
+}
+
 // Reports the nodes that do not answer, and returns the others.
 Statuses examine_answers(const RollCall& call, Findings& findings) {
   Statuses nodes;
@@ -31,10 +43,22 @@ Statuses examine_answers(const RollCall& call, Findings& findings) {
     findings.fail_if(
         true, "node",
         (member ? member->name + " at " : "") + to_string(node.address) + ": " + error.text,
-        status_of(error.code) == kRefused ? "give --user, --token-file or --tls-cert"
-                                          : "start the node, or check --endpoints and the network");
+        advice_for_failed_node(call, node, error));
   }
   return nodes;
+}
+
+// Peers do not check the addresses in a node's certificate, so a relay hides a wrong one.
+void examine_relayed(World& world, ConnectOptions connect, const RollCall::Node& node,
+                     Findings& findings) {
+  if (!connect.security.tls || node.status["relayed_by"].text.empty()) return;
+  connect.endpoints = {node.address};
+  connect.timeout = std::min(connect.timeout, Duration::seconds(1));
+  const auto direct = ask<std::string>(world, *make_client(world, connect),
+                                       [&](auto& c, auto done) { c.status(node.address, done); });
+  if (!direct && direct.error().text.contains("TLS: "))
+    findings.warn_if(true, "certificate", node.status["name"].text + ": " + direct.error().text,
+                     "its certificate must name its advertised address, see docs/security.md");
 }
 
 void examine_expiry(const std::string& owner, const tls::Expiry& expiry, WallTime now,
@@ -180,6 +204,7 @@ void examine_cluster(World& world, const ConnectOptions& connect, Findings& find
     return findings.fail_if(true, "cluster", "the nodes belong to different clusters",
                             "correct --endpoints, or stop the nodes of an earlier cluster");
   for (const auto& [number, node] : nodes) examine_node(node, up, findings);
+  for (const RollCall::Node& node : call.nodes) examine_relayed(world, connect, node, findings);
   examine_versions(nodes, findings);
   for (const std::string& name : call.hung_nodes()) up.erase(name);
   const WallTime now = world.host().clock->wall();

@@ -21,13 +21,18 @@ std::string note_of(const Json& status) {
   return note;
 }
 
+bool has_refused(const RollCall::Node& node) {
+  return !node.text && status_of(node.text.error().code) == kRefused;
+}
+
 std::vector<std::string> row_of(const RollCall& call, const RollCall::Node& node) {
   const std::string address = to_string(node.address);
   const RollCall::Member* member = call.member_at(node);
   const std::string name = member ? member->name : "?";
   if (!node.text) {
     const std::string more = member && member->is_up ? "; other nodes reach it" : "";
-    return {name, address, "unreachable", "", "", "", "", "", node.text.error().text + more};
+    const char* state = has_refused(node) ? "refusing" : "unreachable";
+    return {name, address, state, "", "", "", "", "", node.text.error().text + more};
   }
   const Json& status = node.status;
   if (status.kind != Json::Kind::kObject)
@@ -81,9 +86,9 @@ class StatusVerb final : public Verb {
 
   int run(World& world, const ConnectOptions& connect) override {
     const RollCall call = call_roll(world, *make_client(world, connect), connect.endpoints);
-    for (const RollCall::Node& node : call.nodes)
-      if (!node.text && status_of(node.text.error().code) == kRefused)
-        return failed(node.text.error(), connect);
+    const auto refusing = std::ranges::find_if(call.nodes, has_refused);
+    if (refusing != call.nodes.end() && call.members.empty())
+      return failed(refusing->text.error(), connect);
     std::vector<std::vector<std::string>> rows = {
         {"NAME", "ADDRESS", "STATE", "LEADS", "PEERS", "LOOPS", "BOOT", "VERSION", "NOTE"}};
     std::vector<std::string> json;
@@ -95,6 +100,11 @@ class StatusVerb final : public Verb {
       console::print("{}\n", text::list_of(json));
     } else {
       console::print("{}", table(rows));
+    }
+    if (refusing != call.nodes.end()) {
+      console::print_error("kahuna: {} refuses credentials that other nodes accept\n",
+                           to_string(refusing->address));
+      return kRefused;
     }
     const std::string outage = outage_of(call);
     if (outage.empty()) return kSuccess;

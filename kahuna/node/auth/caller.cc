@@ -147,6 +147,9 @@ Result<std::string> Caller::find_user() const {
     if (!matches_) return fail(matches_.error());
     if (*matches_ && !stored_hash().empty() && checked_hash_ == stored_hash())
       return credentials_.user;
+    if (claims_root() && stored_hash().empty())
+      return fail(ErrorCode::kUnauthenticated,
+                  "this node has no password for 'root'; start it with --root-password-file");
     const std::string flaw = text::password_flaw(credentials_.secret);
     return fail(ErrorCode::kUnauthenticated,
                 "the password of user " + access::shown(credentials_.user) +
