@@ -53,6 +53,12 @@ class Manual(unittest.TestCase):
         self.assertTrue(cells)
         self.assertEqual([text for text in re.findall(r"`(.*?)`", "".join(cells)) if text not in code], [])
 
+    def test_the_invented_violation_is_minimised(self):
+        [words] = re.findall(r"`kahuna (sim .*canary.*)`", prose_of("docs/simulation.md"))
+        with tempfile.TemporaryDirectory() as place:
+            subprocess.run([PROGRAM, *words.split()], cwd=place, capture_output=True, check=False)
+            self.assertIn("fault crash#0", Path(place, "seed-2.plan").read_text())
+
     def test_versions_agree(self):
         subprocess.run([sys.executable, ROOT / "clients/generate.py", "--check"], check=True)
         version = output_of("version").split()[1]
