@@ -116,9 +116,16 @@ TEST_F(SharedKeys, AreReadAsTheyWere) {
   const Ran future = run({"get", "shop/price", "--as-of", "2200-01-01"});
   EXPECT_EQ(future.status, 2);
   EXPECT_NE(future.err.find("in the future"), std::string::npos) << future.err;
-  const Ran past = run({"get", "shop/price", "--as-of", "1d"});
-  EXPECT_EQ(past.status, 1) << past.err;  // the cluster is younger than its retention
   expect({"hold", "prices", "--release"}, "");
+}
+
+TEST(Keys, WereAbsentBeforeAClusterThatIsYoungerThanItsRetention) {
+  Cluster cluster(1);
+  cluster.start_all();
+  ASSERT_TRUE(cluster.await_ready()) << cluster.log(0);
+  ASSERT_EQ(cluster.run({"put", "price", "10"}).status, 0);
+  const Ran past = cluster.run({"get", "price", "--as-of", "1d"});
+  EXPECT_EQ(past.status, 1) << past.err;
 }
 
 TEST_F(SharedKeys, ManyAreEvaluatedIndependently) {

@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <chrono>
 #include <filesystem>
 
 #include "net/loop.h"
@@ -67,9 +68,10 @@ class LoopHarness final : public HostHarness {
     return address;
   }
   bool run_until(const std::function<bool()>& done, Duration limit) override {
-    const Time end = loops_[0]->host().clock->now() + limit;
+    // A loop's clock stands still between its turns, while a test prepares its data.
+    const auto end = std::chrono::steady_clock::now() + std::chrono::nanoseconds(limit.nanos());
     while (!done()) {
-      if (loops_[0]->host().clock->now() > end) return false;
+      if (std::chrono::steady_clock::now() > end) return false;
       for (const auto& loop : loops_) loop->turn(Duration::micros(200));
       if (peer_) peer_->turn(Duration::micros(200));
       if (rival_) rival_->turn(Duration::micros(200));
