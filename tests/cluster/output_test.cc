@@ -28,7 +28,8 @@ class SharedOutput : public SharedCluster {
                         << "export E='--endpoints " << cluster_->endpoints() << "'\n"
                         << "cd " << place.path() << "\n"
                         << script << "\n";
-    EXPECT_EQ(std::system(("timeout 600 bash " + file + " >" + out + " 2>&1 </dev/null").c_str()), 0)
+    EXPECT_EQ(std::system(("timeout 600 bash " + file + " >" + out + " 2>&1 </dev/null").c_str()),
+              0)
         << script;
     return read_file(out);
   }
