@@ -297,7 +297,7 @@ class Liveness {
     // partitions may always have such an entry under way, so each is compared between two of its own.
     for (const PartitionId id : partitions_) {
       if (!settled && !world_.run_until([&] { return cluster_.inspector.settled(core_, {id}); },
-                                        world_.now() + Duration::seconds(2))) {
+                                        world_.now() + patience_)) {
         if (world_.stopped()) return std::nullopt;
         return Violation{"liveness",
                          fmt::format("the replicas did not converge within {} of virtual time\n{}",
