@@ -39,6 +39,9 @@ void Oracle::on_read(const Result<ReadAnswer>& found, std::vector<Waiter>& waite
                       std::make_move_iterator(waiters.end()));
       return;
     }
+    // ORC3. A former leader may read a window that a later entry has closed.
+    if (revision > revision_ && !meta_.leads())
+      return fail_read(waiters, {ErrorCode::kUnavailable, "another node now issues timestamps"});
     if (revision > revision_ || !record) {
       SOMETIMES(timeline_has_another_leader);
       const Timestamp recorded = record ? read_timestamp(record->value) : Timestamp();
@@ -49,8 +52,12 @@ void Oracle::on_read(const Result<ReadAnswer>& found, std::vector<Waiter>& waite
     }
     return take_confirmed(waiters);
   }
+  fail_read(waiters, found.error());
+}
+
+void Oracle::fail_read(std::vector<Waiter>& waiters, const Error& error) {
   --reading_;
-  fail_all(waiters, found.error());
+  fail_all(waiters, error);
   if (!waiting_.empty() && reading_ < kReadsMax) read();
 }
 

@@ -61,6 +61,7 @@ class Oracle {
   void read() { read(std::exchange(waiting_, {}), {}); }
   void read(std::vector<Waiter> these, const raft::Confirmation& confirmation);
   void on_read(const Result<ReadAnswer>& found, std::vector<Waiter>& waiters);
+  void fail_read(std::vector<Waiter>& waiters, const Error& error);
   void take_confirmed(std::vector<Waiter>& waiters);
   void answer(WallTime wall);
   partition::Command window_command(Timestamp end);
