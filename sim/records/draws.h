@@ -21,6 +21,9 @@ std::span<const Protocol* const> protocols();
 Mix draw_mix(RandomStream& random);
 
 // Sends the call through the protocol with that name. A scan or listing gets its steps here.
+#if __has_cpp_attribute(gnu::no_dangling)
+[[gnu::no_dangling]]  // the round owns the result
+#endif
 const Call& perform(Actor& actor, std::string_view protocol, Call call = {});
 // A read may precede the call, so that its conditions can hold.
 void perform_random_call(Actor& actor, const Mix& mix);
