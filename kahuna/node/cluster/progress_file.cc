@@ -60,7 +60,9 @@ ProgressRecord ProgressFile::load(Suspend s) {
 }
 
 Result<bool> ProgressFile::store(Suspend s, const BootCounters& counters, bool is_copy) {
-  const std::string bytes = encode_progress({sequence_ + 1, is_copy, counters, holds_level_});
+  // A failed attempt may leave its record in a slot, so the next one takes a higher number.
+  const uint64_t sequence = sequence_ + 1 + (2 * attempts_++);
+  const std::string bytes = encode_progress({sequence, is_copy, counters, holds_level_});
   const auto file = open(s, disk_, kName, {.create = !has_stored_, .write = true});
   if (!file && file.error().code == ErrorCode::kNotFound) return fail(taken_away("removed"));
   if (!file) return false;
@@ -73,7 +75,8 @@ Result<bool> ProgressFile::store(Suspend s, const BootCounters& counters, bool i
   if (synced && !has_stored_) synced = sync_dir(s, disk_, "");
   if (!synced && synced.error().code == ErrorCode::kNoSpace) return false;
   RETURN_IF_ERROR(synced);
-  ++sequence_;
+  sequence_ = sequence;
+  attempts_ = 0;
   has_stored_ = true;
   return true;
 }

@@ -49,6 +49,7 @@ class ProgressFile {
   Disk& disk_;
   bool holds_level_ = false;
   uint64_t sequence_ = 0;           // of the last record
+  uint64_t attempts_ = 0;           // since that record
   bool has_stored_ = false;         // in this boot
   std::vector<std::string> parts_;  // of the directory, which must stay
 };
