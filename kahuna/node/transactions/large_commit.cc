@@ -183,13 +183,13 @@ Request LargeCommit::prepare_request(PieceSender::Keys keys) const {
     for (const PieceKey& key : keys)
       for (const txn::Write* write : std::span(writes_).subspan(key.first, key.count)) {
         const auto name = bytes_in(builder, key.key);
+        const auto events = bytes_in(builder, view_of(write->events()));
         // A blind write gets a time too, against a Prepare that arrives after its resolution.
         const bool is_blind = write->at() == 0 || write->at() == kLatest.value();
         list.push_back(txn::CreateWrite(
             builder, name, bytes_in(builder, view_of(write->value())), write->deletes(),
             write->ttl_ms(), is_blind ? began_.value() : write->at(), write->revision(),
-            write->keeps(), write->flushable(), write->identity(), write->follows(),
-            bytes_in(builder, view_of(write->events()))));
+            write->keeps(), write->flushable(), write->identity(), write->follows(), events));
       }
     flatbuffers::Offset<txn::Extent> extent;
     if (keys.empty()) {
