@@ -61,6 +61,7 @@ ProgressRecord ProgressFile::load(Suspend s) {
 
 Result<bool> ProgressFile::store(Suspend s, const BootCounters& counters, bool is_copy) {
   // A failed attempt may leave its record in a slot, so the next one takes a higher number.
+  // Steps of 2 keep the parity, which selects the slots.
   const uint64_t sequence = sequence_ + 1 + (2 * attempts_++);
   const std::string bytes = encode_progress({sequence, is_copy, counters, holds_level_});
   const auto file = open(s, disk_, kName, {.create = !has_stored_, .write = true});
