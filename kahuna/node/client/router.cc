@@ -135,6 +135,10 @@ void Router::on_response(uint64_t number, Response&& response) {
       host_.clock->call_at(again, lifetime_.guard([this, number] { attempt(number); }));
       return;
     }
+    // The caller did not choose this id, so its age is no error of the request.
+    if (is_reborn && pending.request.command.operation.client != 0)
+      response.error = {ErrorCode::kUnavailable,
+                        "the request timed out before it was executed; send it again"};
     if (pending.in_doubt && MUTANT(router_drops_a_request)) return;
     if (pending.in_doubt && code == ErrorCode::kOverloaded)  // its text may deny any effect
       response.error.text.insert(0, "an earlier attempt may have taken effect; the last one: ");

@@ -57,11 +57,8 @@ Timestamp ScriptStore::time_of(bool ephemeral, const Past& past) const {
 
 Result<txn::Reply> ScriptStore::call(bool ephemeral, txn::Request request) {
   RouterSender& sender = ephemeral ? world_.ephemeral : world_.durable;
-  const bool writes = request.writes;
   auto reply = await<Result<txn::Reply>>(
       s_, [&](auto done) { sender.ask(std::move(request), std::move(done)); });
-  // The router renews the id of such a write until the deadline.
-  if (writes && !reply && reply.error().code == ErrorCode::kTooOld) return too_late();
   // Only the script's own writes may have an unknown outcome.
   if (!reply && reply.error().code == ErrorCode::kTooOld) reply.error().code = ErrorCode::kInvalid;
   return reply;
