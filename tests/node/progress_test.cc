@@ -3,6 +3,10 @@
 
 #include <gtest/gtest.h>
 
+#include "kahuna/node/cluster/progress_file.h"
+#include "tests/engine/model_disk.h"
+#include "tests/node/manual_host.h"
+
 namespace kahuna::node {
 namespace {
 
@@ -62,6 +66,25 @@ TEST_F(BootCountersTest, ADelayedHandshakeOfTheRunningBootProvesNothing) {
 
 TEST_F(BootCountersTest, MalformedBytesProveNothing) {
   EXPECT_FALSE(is_refused(snapshot_, BootCounters::decode(peer_.encode() + "x")));
+}
+
+TEST_F(BootCountersTest, TheRecordOfAFailedAttemptNeverHidesItsRetry) {
+  constexpr size_t kSlotBytes = 4096;
+  node_test::ManualHost loop;
+  engine::ModelDisk disk(loop);
+  ProgressFile file(disk);
+  std::string bytes;
+  Fibers fibers(loop, loop);
+  fibers.spawn("test", [&](Suspend s) {
+    disk.pass_appends = disk.fail_appends = 1;
+    EXPECT_FALSE(file.store(s, snapshot_, false).value_or(true));
+    bytes = disk.contents().at(ProgressFile::kName).substr(0, kSlotBytes);
+    EXPECT_TRUE(file.store(s, directory_, false).value_or(false));
+  });
+  loop.settle();
+  // The disk has lost the retry's write of the first slot.
+  bytes += disk.contents().at(ProgressFile::kName).substr(kSlotBytes);
+  EXPECT_EQ(ProgressFile::parse(bytes).counters.encode(), directory_.encode());
 }
 
 }  // namespace
