@@ -71,6 +71,21 @@ uint64_t LockQueues::place_for(Queue& queue, const std::string& owner) {
   return number;
 }
 
+void LockQueues::keep_place(const std::string& lock, Queue& queue, const Waiter& waiter,
+                            Time returns_by) {
+  const Time until = host_.clock->now() + kPlaceKept;
+  queue.left.push_back({waiter.owner, waiter.number, until, returns_by});
+  host_.clock->call_at(until, lifetime_.guard([this, lock] { erase_if_unused(lock); }));
+}
+
+// LKQ3. The only waiter keeps its place too.
+void LockQueues::erase_if_unused(const std::string& lock) {
+  const auto found = queues_.find(lock);
+  if (found == queues_.end() || !found->second.waiters.empty()) return;
+  const auto& left = found->second.left;
+  if (left.empty() || left.back().until <= host_.clock->now()) queues_.erase(found);
+}
+
 std::vector<LockWait> LockQueues::first_waiters() const {
   std::vector<LockWait> all;
   for (const auto& [lock, queue] : queues_)
@@ -217,15 +232,14 @@ void LockQueues::answer(const std::string& lock, Queue& queue, size_t at, Respon
   const bool returns = response.error.code == ErrorCode::kTooOld && !waiter->is_gone();
   const Time next_offer = host_.clock->now() + (returns ? kReturn : Duration());
   if (!granted) {
-    queue.left.push_back(
-        {waiter->owner, waiter->number, host_.clock->now() + kPlaceKept, next_offer});
+    keep_place(lock, queue, *waiter, next_offer);
     ++queue.freed;  // the proposals for the others may have come too early
   }
   // A shared hold admits other shared holds, and a waiter that leaves may have been next. This needs a turn of
   // its own, because an offer may be in progress.
-  if ((waiter->shared || !granted) && !queue.waiters.empty())
+  if (returns || ((waiter->shared || !granted) && !queue.waiters.empty()))
     host_.clock->call_at(next_offer, lifetime_.guard([this, lock] { offer(lock); }));
-  if (queue.waiters.empty()) queues_.erase(lock);
+  erase_if_unused(lock);
   waiter->done(std::move(response));
 }
 
@@ -243,7 +257,7 @@ void LockQueues::offer(const std::string& lock) {
     host_.clock->cancel(waiter.timer);
     const std::unique_ptr<Waiter> gone = std::move(queue.waiters[at]);
     queue.waiters.erase(queue.waiters.begin() + static_cast<ptrdiff_t>(at));
-    queue.left.push_back({gone->owner, gone->number, host_.clock->now() + kPlaceKept});
+    keep_place(lock, queue, *gone, {});
     gone->done(connection_closed());
   }
   // A request may end at once, which changes the queue.
@@ -253,7 +267,7 @@ void LockQueues::offer(const std::string& lock) {
     next.push_back(waiter->number);
     if (!waiter->shared) break;
   }
-  if (queue.waiters.empty()) return void(queues_.erase(lock));
+  if (queue.waiters.empty()) return erase_if_unused(lock);
   for (const uint64_t number : next) {
     const auto again = queues_.find(lock);
     if (again == queues_.end()) return;

@@ -95,6 +95,8 @@ class LockQueues {
 
   void withdraw(const std::string& lock, const partition::Command& command);
   uint64_t place_for(Queue& queue, const std::string& owner);
+  void keep_place(const std::string& lock, Queue& queue, const Waiter& waiter, Time returns_by);
+  void erase_if_unused(const std::string& lock);
   void attempt(const std::string& lock, Queue& queue, Waiter& waiter);
   // Checks whether a waiter that is not next holds the lock already, so that queued requests cause no writes.
   void look(const std::string& lock, Queue& queue, Waiter& waiter);

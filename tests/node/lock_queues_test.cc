@@ -1,0 +1,61 @@
+// The place of a waiter between two of its requests.
+#include "kahuna/node/services/lock_queues.h"
+
+#include <gtest/gtest.h>
+
+#include "schemas/locks_generated.h"
+#include "schemas/tables.h"
+#include "tests/node/txn_node.h"
+
+namespace kahuna::node_test {
+namespace {
+
+class LockQueuesTest : public testing::Test {
+ protected:
+  // The only waiter times out, and repeats its request after the pause and behind another waiter.
+  std::string next_holder(Duration pause) {
+    acquire("holder", 0);
+    acquire("first", 100);
+    node_.advance(pause);
+    const auto second = acquire("second", 3'000), first = acquire("first", 3'000);
+    send(partition::kUnlock, make_body([](auto& builder) {
+           return locks::CreateOwner(builder, bytes_in(builder, "holder"));
+         }));
+    const auto holds = [](const auto& reply) {
+      return *reply && (*reply)->answer == Answer::kDone;
+    };
+    return std::string(holds(first) ? "first" : "") + (holds(second) ? "second" : "");
+  }
+
+ private:
+  TxnNode::Told acquire(std::string_view owner, uint64_t wait_ms) {
+    return send(partition::kLock, make_body([&](auto& builder) {
+                  return locks::CreateAcquire(builder, bytes_in(builder, owner), /*ttl_ms=*/60'000,
+                                              /*shared=*/false, /*about=*/0, wait_ms);
+                }));
+  }
+  TxnNode::Told send(CommandKind kind, std::string body) {
+    Request request{.command = {.kind = kind,
+                                .operation = TxnNode::next_id(),
+                                .key = std::string(partition::kLockPrefix) + "job"}};
+    request.command.body = std::move(body);
+    request.timeout = 5_s;
+    auto reply = node_.ask(std::move(request));
+    node_.settle();
+    return reply;
+  }
+
+  TxnNode node_;
+  node::LockQueues queues_{node_.host(), node_.service()};
+};
+
+TEST_F(LockQueuesTest, TheOnlyWaiterKeepsItsPlace) {
+  EXPECT_EQ(next_holder(1_s), "first");
+}
+
+TEST_F(LockQueuesTest, AKeptPlaceExpires) {
+  EXPECT_EQ(next_holder(node::LockQueues::kPlaceKept + 1_s), "second");
+}
+
+}  // namespace
+}  // namespace kahuna::node_test
