@@ -48,6 +48,22 @@ TEST_F(BootCountersTest, AcceptsEveryStartOfTheCurrentDirectory) {
   EXPECT_TRUE(is_refused(snapshot_, peer_));
 }
 
+TEST_F(BootCountersTest, ACrashLoopOfTheOriginalKeepsTheProof) {
+  for (size_t start = 1; start < BootCounters::kEntriesMax; ++start) {
+    EXPECT_FALSE(is_refused(directory_, peer_)) << start;
+    announce();
+  }
+  EXPECT_TRUE(is_refused(snapshot_, peer_));
+}
+
+TEST_F(BootCountersTest, ACrashLoopOfAnotherNodeKeepsTheProof) {
+  for (size_t start = 0; start < 3 * BootCounters::kEntriesMax; ++start) {
+    peer_.observe({kThird, ++boots_, 1}, kPeer);
+    peer_.begin(kPeer, ++boots_);
+  }
+  EXPECT_TRUE(is_refused(snapshot_, BootCounters::decode(peer_.encode())));
+}
+
 TEST_F(BootCountersTest, PassesTheProofOnAndNeverLowersIt) {
   BootCounters third;
   third.merge(peer_, kThird);

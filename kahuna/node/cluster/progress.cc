@@ -33,7 +33,7 @@ void BootCounters::begin(NodeId self, uint64_t boot) {
   // A refused copy makes no progress. So its restarts keep the boot in which it was taken.
   if (own.size() >= kOwnBootsMax)
     entries_.erase(own.back().count == 0 && own.end()[-2].count == 0 ? own.end() - 1 : own.begin());
-  if (entries_.size() == kEntriesMax) entries_.erase(entries_.begin());
+  make_room(self);
   entries_.push_back({self, boot, 0});
 }
 
@@ -44,22 +44,28 @@ void BootCounters::advance(NodeId self) {
   ++own.back().count;
 }
 
-void BootCounters::observe(const Entry& entry) {
+void BootCounters::observe(const Entry& entry, NodeId self) {
   const auto same = std::ranges::find_if(
       entries_, [&](const Entry& e) { return e.node == entry.node && e.boot == entry.boot; });
   if (same != entries_.end()) {
     if (same->count >= entry.count) return;
     entries_.erase(same);
-  } else if (std::ranges::count(entries_, entry.node, &Entry::node) >= ptrdiff_t{kPeerBootsMax}) {
-    entries_.erase(std::ranges::find(entries_, entry.node, &Entry::node));
   }
-  if (entries_.size() < kEntriesMax) entries_.push_back(entry);
+  make_room(self);
+  entries_.push_back(entry);
+}
+
+void BootCounters::make_room(NodeId self) {
+  if (entries_.size() < kEntriesMax) return;
+  entries_.erase(std::ranges::max_element(entries_, {}, [&](const Entry& entry) {
+    return entry.node == self ? 0 : std::ranges::count(entries_, entry.node, &Entry::node);
+  }));
 }
 
 void BootCounters::merge(const BootCounters& other, NodeId self) {
   const BootCounters latest = other.summary();
   for (const Entry& entry : latest.entries_)
-    if (entry.node != self && entry.count > 0) observe(entry);
+    if (entry.node != self && entry.count > 0) observe(entry, self);
 }
 
 void BootCounters::keep(const std::function<bool(NodeId)>& is_wanted) {

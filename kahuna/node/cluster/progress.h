@@ -6,7 +6,9 @@
 //   PRG1 a value is durable before any other node learns it. So a directory that left a boot below
 //        a known value is a copy;
 //   PRG2 an entry is true for ever, so nodes pass on the entries of others;
-//   PRG3 a missing entry proves nothing. Older programs keep none.
+//   PRG3 a missing entry proves nothing. Older programs keep none;
+//   PRG4 the entries of other nodes stay while the table has room. Meta records no boot while it
+//        has no leader, so an old entry may be the only proof.
 #pragma once
 
 #include <cstdint>
@@ -27,7 +29,7 @@ class BootCounters {
     uint64_t boot = 0;  // Boot::nonce
     uint64_t count = 0;
   };
-  static constexpr size_t kOwnBootsMax = 16, kPeerBootsMax = 4, kEntriesMax = 160;
+  static constexpr size_t kOwnBootsMax = 16, kEntriesMax = 160;
 
   // Bytes of a wrong length give an empty table.
   static BootCounters decode(std::string_view bytes);
@@ -36,8 +38,8 @@ class BootCounters {
   // The owner of the directory begins a boot, and raises its counter.
   void begin(NodeId self, uint64_t boot);
   void advance(NodeId self);
-  // Records the entry of another node. The entry that rose longest ago makes room.
-  void observe(const Entry& entry);
+  // Records the entry of another node than `self`.
+  void observe(const Entry& entry, NodeId self);
   // Observes the latest entry of each node but `self`.
   void merge(const BootCounters& other, NodeId self);
   void keep(const std::function<bool(NodeId)>& is_wanted);
@@ -50,6 +52,9 @@ class BootCounters {
   std::optional<Entry> disproves(const BootCounters& claimed, NodeId owner) const;
 
  private:
+  // PRG4. In a full table, the other node with the most entries loses its oldest.
+  void make_room(NodeId self);
+
   std::vector<Entry> entries_;  // in the order in which they last rose
 };
 

@@ -72,7 +72,7 @@ void Peers::revoke_copies(const BootCounters& evidence) {
     const NodeId node = each.first;
     const auto proof = evidence.disproves(each.second, node);
     if (!proof || registry_.has_recorded_met(node)) return false;
-    progress_.published().observe(*proof);
+    progress_.published().observe(*proof, identity_->node());
     revoke(node);
     return true;
   });
