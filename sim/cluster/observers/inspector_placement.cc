@@ -52,6 +52,11 @@ bool Inspector::is_as_wanted(PartitionId id, const std::vector<NodeId>& named) c
   size_t found = 0;
   for (const size_t node : nodes_.all()) {
     if (members_[node].vacant) continue;
+    // A founder that was lost before its first step has no known id, and still learns meta.
+    if (disks_[node].lost && !nodes_[node].id && id == node::kMetaPartition) {
+      found += std::ranges::any_of(members.learners, is_lost, &ReplicaId::node);
+      continue;
+    }
     const bool votes = members.votes({nodes_[node].id, 1}),
                is_in = members.contains({nodes_[node].id, 1});
     if (members_[node].learns ? votes : is_named(node) && !votes) return false;
