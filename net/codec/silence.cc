@@ -33,10 +33,11 @@ void Silence::on_pong() {
   ping_due_ = clock_.now() + kQuietAfterPong;
   const auto sent = std::exchange(pinged_at_, std::nullopt);
   if (!sent) return;
+  const Duration expected = std::ranges::min(round_trips_);
   round_trips_ = {round_trips_[1], clock_.now() - *sent};
   measured_at_ = clock_.now();
   const auto [before, last] = round_trips_;
-  const bool has_risen = last > before * 2 + kWait;
+  const bool has_risen = last > expected * 2 + kWait;
   const bool is_falling = last > kOldRoundTripMax && before > last * 2;
   if (!has_risen && !is_falling) return;
   // Another ping shows whether the link is slow, or one of the two nodes was paused.

@@ -66,15 +66,18 @@ TEST_F(SilenceTest, ALinkThatWasSlowLongAgoHardlyDelaysTheAlarm) {
 }
 
 TEST_F(SilenceTest, TwoPausesInARowAreNoSlowLink) {
-  await_ping();
-  for (const int millis : {10'000, 1200, 1}) {
-    pass(millis);
-    silence_.on_pong();
+  for (const int first : {10'000, 1200, 700}) {
+    silence_.reset();
+    await_ping();
+    for (const int millis : {first, 1200, 1}) {
+      pass(millis);
+      silence_.on_pong();
+    }
+    const int during_pauses = alarms_;
+    await_ping();
+    pass(200);
+    EXPECT_EQ(alarms_, during_pauses + 1) << first;
   }
-  const int during_pauses = alarms_;
-  await_ping();
-  pass(200);
-  EXPECT_EQ(alarms_, during_pauses + 1);
 }
 
 TEST_F(SilenceTest, ASlowLinkCausesOneAlarm) {
