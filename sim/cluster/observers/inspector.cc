@@ -303,10 +303,13 @@ bool Inspector::beyond_repair(PartitionId id, const std::vector<size_t>& nodes) 
       return true;
     }
     // An uncertain vote counts only together with that of the lost node.
-    if (status.hard_state.is_uncertain && disks_.has_lost_a_node()) return true;
+    const auto is_replaced = [&](ReplicaId voter) { return !machine_of(voter.node); };
+    const bool lacks_a_voter =
+        disks_.has_lost_a_node() ||
+        (options_.distrust_tears && std::ranges::any_of(status.configuration->voters, is_replaced));
+    if (status.hard_state.is_uncertain && lacks_a_voter) return true;
     // A tail that all replicas lack is taken as torn.
-    if (tail.empty() ||
-        (tail.may_be_torn() && replicas.size() == nodes_.size() && !disks_.has_lost_a_node()))
+    if (tail.empty() || (tail.may_be_torn() && replicas.size() == nodes_.size() && !lacks_a_voter))
       continue;
     for (Index i = tail.first().index; i <= tail.last().index; i = i.next()) {
       raft::LogPosition lost{i, *tail.term_at(i)};
