@@ -41,7 +41,7 @@ struct Authority::Keys {
     X509* own = certificate.get();
     X509_set_version(own, X509_VERSION_3);
     ASN1_INTEGER_set_uint64(X509_get_serialNumber(own), seeded.next());
-    ASN1_TIME_set_string_X509(X509_getm_notBefore(own), "19500101000000Z");
+    ASN1_TIME_set_string_X509(X509_getm_notBefore(own), "16000101000000Z");
     ASN1_TIME_set_string_X509(X509_getm_notAfter(own), "99991231235959Z");
     X509_set_pubkey(own, key.get());
     if (subject.is_node) add_to_subject("OU", tls::kNodeUnit);
