@@ -63,7 +63,8 @@ class SyncFileSystem {
   virtual Result<> remove_dir(std::string_view path) = 0;  // kNotFound; must be empty
   virtual Result<> sync_dir(std::string_view path) = 0;
 
-  // Virtual time in microseconds since an arbitrary origin; only for RocksDB's bookkeeping.
+  // Virtual time in microseconds since an origin that lies years back. In the first 30 days, RocksDB takes every
+  // table for expired and compacts it at once.
   virtual uint64_t now_micros() const = 0;
 };
 

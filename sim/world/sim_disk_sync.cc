@@ -141,7 +141,8 @@ Result<> SimSyncFileSystem::sync_dir(std::string_view path) {
 }
 
 uint64_t SimSyncFileSystem::now_micros() const {
-  return static_cast<uint64_t>(world_.now().nanos() / 1000);
+  constexpr uint64_t kStartMicros = 1'700'000'000'000'000;
+  return kStartMicros + static_cast<uint64_t>(world_.now().nanos() / 1000);
 }
 
 }  // namespace kahuna::sim

@@ -66,7 +66,7 @@ class ModelDisk final : public Disk, public SyncFileSystem {
   Result<> make_dir(std::string_view path) override;
   Result<> remove_dir(std::string_view path) override;
   Result<> sync_dir(std::string_view path) override;
-  uint64_t now_micros() const override { return 1'000'000 + ++ticks_; }
+  uint64_t now_micros() const override { return 1'700'000'000'000'000 + ++ticks_; }
 
   struct Inode {
     std::string bytes, durable;
