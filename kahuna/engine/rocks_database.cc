@@ -129,6 +129,8 @@ Result<> RocksDatabase::open() {
 void RocksDatabase::on_new_tables() {
   if (!is_open_) return;
   point_iterators_.invalidate();
+  needed_->name_bytes = approximate_bytes(std::string(1, char(RowKind::kLiveNames)),
+                                          std::string(1, char(RowKind::kDeadNames)));
   const size_t bytes = options_.block_cache_bytes;
   cache_->SetCapacity(bytes - std::min<size_t>(usage().index_bytes, bytes / 4 * 3));
 }

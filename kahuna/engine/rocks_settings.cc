@@ -9,6 +9,7 @@
 #include <rocksdb/table_properties.h>
 
 #include "kahuna/engine/ordered_rows.h"
+#include "kahuna/engine/rocks_tombstones.h"
 #include "runtime/probe.h"
 
 namespace kahuna::engine {
@@ -146,6 +147,7 @@ rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
 
   // Compactions: one thread's worth, spread over what levels need. Writes are refused, not slowed,
   // and only when compaction has fallen far behind.
+  compact_name_tombstones(o, needed, options.garbage_bytes_min / 8);
   o.compaction_filter_factory = std::make_shared<SupersededFilterFactory>(std::move(needed));
   o.table_properties_collector_factories.push_back(std::make_shared<RemovalSpotterFactory>());
   o.max_background_jobs = 2;

@@ -42,6 +42,7 @@ struct RowsNeeded {
   std::atomic<uint64_t> horizon{kTimelineBegins.value()};
   std::atomic<uint32_t> revisions{UINT32_MAX};
   std::atomic<uint64_t> reclaimed_bytes{0};  // of deleted keys, that jobs have dropped
+  std::atomic<uint64_t> name_bytes{0};       // of the live names, about
   // Superseded::IsNewest; set before the database opens.
   std::function<bool(std::string_view row)> is_newest;
 

@@ -78,6 +78,37 @@ TEST_P(LargeStore, FiltersAnswerForAbsentKeys) {
   for (int key = 0; key < kKeys; key += 2) ASSERT_EQ(versions_of(key).value(), 2U);
 }
 
+TEST(GrowingStore, AListingStepsOverTheTombstonesOfAFewFlushesOnly) {
+  constexpr size_t kNames = 100, kFlushes = 300;
+  Machine machine(Kind::kRocksSimulated);
+  machine.options().garbage_bytes_min = 1000;
+  machine.options().write_buffer_bytes = size_t{64} << 10;
+  machine.options().table_bytes = size_t{512} << 10;
+  machine.open();
+  RandomStream random(1, "names");
+  const std::string from(1, static_cast<char>(RowKind::kLiveNames)), to = from + '\xff';
+  std::vector<std::string> names(kNames, from);
+  size_t most = 0;
+  for (size_t flush = 0; flush < kFlushes; ++flush) {
+    WriteBatch batch;
+    for (std::string& name : names) {
+      const std::string key = std::to_string(random.next());
+      batch.remove(std::exchange(name, from + key));
+      batch.put(name, "");
+      std::string value;
+      while (value.size() < 300) value += static_cast<char>(random.next());
+      batch.put(static_cast<char>(RowKind::kIntent) + key, value);
+    }
+    ASSERT_TRUE(machine.engine().write(batch) && machine.flush());
+    size_t live = 0, tombstones = 0;
+    ASSERT_TRUE(machine.engine().visit_rows({.from = from, .to = to, .stepped_over = &tombstones},
+                                            [&](auto, auto) { return ++live > 0; }));
+    ASSERT_EQ(live, kNames);
+    most = std::max(most, tombstones);
+  }
+  EXPECT_LE(most, 10 * kNames);
+}
+
 TEST_P(LargeStore, APointReadSeesEveryWriteBeforeIt) {
   for (uint8_t version = 1; version < 5; ++version) {
     WriteBatch batch;
