@@ -421,6 +421,7 @@ void check_history(Kind kind, bool crashes) {
       case 'p':  // a flush that the crash will meet half way, or the next step completes
         machine.engine().flush([&, cut = states.size() - 1](Result<> result) {
           if (result) durable = cut;
+          full |= !result && result.error().code == ErrorCode::kNoSpace;
         });
         if (*rc::gen::arbitrary<bool>() || !crashes)
           machine.loop().advance(Duration::seconds(2));  // a rest included
