@@ -64,7 +64,9 @@ void BlockingIntents::on_resolved(const partition::TransactionName& name) {
 }
 
 bool BlockingIntents::remember(const partition::TransactionName& name, const TxnOutcome& outcome) {
-  if (!outcomes_.emplace(name, outcome).second) return true;
+  // Without the record's keys, which may take megabytes.
+  const TxnOutcome decision{.verdict = outcome.verdict, .commit = outcome.commit};
+  if (!outcomes_.emplace(name, decision).second) return true;
   outcome_order_.push_back(name);
   if (outcome_order_.size() > kOutcomesMax) {
     outcomes_.erase(outcome_order_.front());

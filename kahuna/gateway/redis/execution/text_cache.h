@@ -19,6 +19,7 @@ class TextCache {
   TextCache(size_t count_max, size_t bytes_max) : count_max_(count_max), bytes_max_(bytes_max) {}
 
   void add(const Key& key, std::string text) {
+    text.shrink_to_fit();  // the limit counts only its size
     const std::scoped_lock lock(mutex_);
     erase(key);
     while (!order_.empty() && (order_.size() >= count_max_ || bytes_ + text.size() > bytes_max_))
