@@ -234,10 +234,12 @@ TEST_F(SharedScripts, RunByHashAtALeaderThatLacksTheText) {
 using Scripts = SharedScripts;
 
 TEST_F(Scripts, LongComputationsDelayNoOtherRequest) {
+  // The limit of steps ends it before a timeout does, also on a slow machine.
+  const std::string endless =
+      "begin (timeout=300000) let i = 0 while true do let i = i + 1 end commit end";
   bool ended = false;
   for (int i = 0; i < 20; ++i)
-    client::run_script(loop_->host(), *client_,
-                       {.text = "let i = 0 while true do let i = i + 1 end"},
+    client::run_script(loop_->host(), *client_, {.text = endless, .timeout = 300_s},
                        [&](Result<ScriptOutcome> outcome) {
                          ended = true;
                          EXPECT_TRUE(outcome && !outcome->ok());
