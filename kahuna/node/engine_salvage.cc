@@ -106,15 +106,16 @@ class Copy {
   }
 
   Result<bool> copy_range(const engine::RowRange& range) {
-    std::string from = range.first;
+    std::string next = range.first;
     for (bool more = true; more;) {
+      const std::string from = next;  // the scan reads its bounds until it returns
       bool well_formed = true;
       more = false;
       auto read = from_.scan(from, range.second, [&](std::string_view row, std::string_view value) {
         well_formed = partition::is_well_formed(row, value);
         if (!well_formed) return false;
         if (batch_.size_bytes() >= batch_bytes_) {
-          from = row;
+          next = row;
           more = true;
           return false;
         }
