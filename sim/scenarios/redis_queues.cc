@@ -82,6 +82,25 @@ void script_outgrows_its_queue(Stage& s) {
          reader.call({"LPOP jobs"}) == Replies{std::string(1'100'000, 'x')});
 }
 
+// The client's node cannot know whether the first leader has run the script.
+void leader_of_a_large_script_dies(Stage& s) {
+  s.settle();
+  s.lead_all(0);
+  s.set_latency(Duration::millis(2), 0);
+  RedisConnection client(s, 1);
+  must_answer(s, client, {"RPUSH jobs first"}, "1");
+  const uint64_t returned = s.probe("redis_unit_returns_to_its_node");
+  s.crash(0, CrashKind::kPower);
+  must_answer(s, client,
+              {R"(EVAL "local s = ('x'):rep(1100000) redis.call('set', 'text', s) )"
+               R"(return redis.call('rpush', KEYS[1], s) " 1 jobs)"},
+              "2");
+  s.must("the next leader has returned it", s.probe("redis_unit_returns_to_its_node") > returned);
+  s.prove("it has run with its receipt", s.probe("redis_unit_returns_with_its_receipt") > 0);
+  s.start(0);
+  must_answer(s, client, {"LLEN jobs"}, "2");
+}
+
 // The script's first key has an intent, and its last one only a reservation.
 void writers_wait_for_a_large_commit(Stage& s) {
   constexpr Duration kUnitTimeout = Duration::millis(2250);  // at the leader
@@ -202,6 +221,12 @@ constexpr Scenario kScenarios[] = {
     {"redis-large-values", "R-10-large", "a script writes a string and an element above 1 MiB",
      "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,value-bytes-max=1048576", "",
      script_outgrows_its_queue},
+    {"redis-large-failover", "R-10-returned",
+     "the leader changes under a script that is too large for a queue",
+     "groups=1,protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,disk.tail_per_million=0,"
+     "slow-disk-after-ms=0,timeouts-vary=off,value-bytes-max=1048576,net.ns_per_kib=800,"
+     "net.window_bytes=4194304,retention=100s,operation-records-max=65536",
+     "", leader_of_a_large_script_dies},
     {"redis-large-waiters", "R-10-waiters", "writers of one key time out behind a large commit",
      "groups=1,protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,disk.tail_per_million=0,"
      "slow-disk-after-ms=0,timeouts-vary=off,value-bytes-max=200000,net.ns_per_kib=800,"

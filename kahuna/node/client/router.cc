@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/node/client/late_refusal.h"
+#include "kahuna/node/client/unknown_outcome.h"
 #include "runtime/probe.h"
 #include "runtime/retry_pause.h"
 
@@ -140,9 +141,7 @@ void Router::on_response(uint64_t number, Response&& response) {
       response.error = {ErrorCode::kUnavailable,
                         "the request timed out before it was executed; send it again"};
     if (pending.in_doubt && MUTANT(router_drops_a_request)) return;
-    if (pending.in_doubt && code == ErrorCode::kOverloaded)  // its text may deny any effect
-      response.error.text.insert(0, "an earlier attempt may have taken effect; the last one: ");
-    if (pending.in_doubt) response.error.code = ErrorCode::kUnknown;
+    if (pending.in_doubt) response.error = as_unknown_outcome(std::move(response.error));
   }
   if (pending.charge) pending.charge->add(memory_of(response));
   auto ended = pending_.extract(number);

@@ -7,6 +7,7 @@
 #include "kahuna/gateway/redis/execution/receipt_notes.h"
 #include "kahuna/gateway/redis/protocol/packing.h"
 #include "kahuna/node/api/meta.h"
+#include "kahuna/node/client/unknown_outcome.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
@@ -61,26 +62,49 @@ Result<> fetch_parts(Suspend s, ServerContext& context, node::Response& response
   return {};
 }
 
+// EXE2, for a unit that one leader may have run and the next one has returned.
+Result<Outcome> execute_with_receipt(Suspend s, ServerContext& context, const Unit& unit,
+                                     const std::string& anchor, const OperationId& receipt,
+                                     NodeId origin) {
+  SOMETIMES(redis_unit_returns_with_its_receipt);
+  auto outcome = await<Result<Outcome>>(s, [&](auto done) {
+    auto execution =
+        std::make_shared<Execution>(context, unit, context.cluster.deadline(), std::move(done));
+    execution->origin = origin;
+    execution->receipt = receipt;
+    execution->again = execution->may_have_run = true;
+    context.cluster.service.runner().run_alone(anchor, std::move(execution));
+  });
+  if (!outcome) return fail(node::as_unknown_outcome(std::move(outcome.error())));
+  return outcome;
+}
+
 // The request's body has the node of a pipeline, and whether the unit may move. The response for a
 // unit that must move has no value.
-Result<Outcome> forward(Suspend s, ServerContext& context, const Unit& unit, std::string key,
+Result<Outcome> forward(Suspend s, ServerContext& context, const Unit& unit, const std::string& key,
                         Time deadline, bool may_move) {
   Cluster& cluster = context.cluster;
   const bool writes =
       std::ranges::any_of(unit.jobs, [](const Job& job) { return job.command->writes; });
   node::Request request{
       .command = {.kind = writes ? node::kRedisRunRequest : node::kRedisReadRequest,
-                  .key = std::move(key),
+                  .key = key,
                   .value = pack(unit)}};
   if (request.command.key.empty() || request.command.value.size() > kSentBytesMax)
     return execute(s, context, unit);
-  if (const auto& view = cluster.service.view();
-      unit.is_pipeline && view.level() >= kLargeValuesLevel)
-    request.command.body = Packer().number(view.self().value()).bytes;
+  const auto& view = cluster.service.view();
+  const NodeId origin =
+      unit.is_pipeline && view.level() >= kLargeValuesLevel ? view.self() : NodeId();
+  if (origin) request.command.body = Packer().number(origin.value()).bytes;
+  const OperationId id = writes ? cluster.next_operation() : OperationId();
+  request.command.operation = id;
   if (may_move) request.command.body = Packer().number(0).number(1).bytes;
   node::Response response = cluster.call(s, std::move(request), deadline - cluster.deadline());
   // The leader has no Redis port, or the unit is large.
   if (response.error.code == ErrorCode::kVersion) return execute(s, context, unit);
+  if (node::was_last_attempt_unsupported(response.error) && !MUTANT(redis_returned_unit_is_unknown))
+    return writes ? execute_with_receipt(s, context, unit, key, id, origin)
+                  : execute(s, context, unit);
   if (!response.ok()) return fail(std::move(response.error));
   if (may_move && response.value.empty())
     return Outcome{.contended = std::move(response.body), .must_move = true};
@@ -115,7 +139,7 @@ Result<Outcome> run_unit_at_leader(Suspend s, ServerContext& context, const Unit
           : execute(s, context, unit, may_move);
   if (!outcome || !outcome->must_move) return outcome;
   runner.note_contended(outcome->contended);
-  return forward(s, context, unit, std::move(outcome->contended), deadline, /*may_move=*/false);
+  return forward(s, context, unit, outcome->contended, deadline, /*may_move=*/false);
 }
 
 }  // namespace

@@ -223,8 +223,8 @@ class SharedRun {
       Result<Outcome> outcome = run_unit(each->unit, scope);
       if (db.is_overtaken()) return End::kConflict;
       const bool is_large = db.needs_more_time() || db.reads() > txn::kEntryKeysMax;
-      if (each->is_forwarded && (is_large || (!each->again && each->unit.ticket.since_ns == 0 &&
-                                              FAULT_POINT(redis_unit_seems_large))))
+      if (each->is_forwarded &&
+          (is_large || (each->unit.ticket.since_ns == 0 && FAULT_POINT(redis_unit_seems_large))))
         return return_to_sender(*each);
       // The scripts of a pipeline each get their own time.
       if (scope.is_slow && !each->unit.is_pipeline) {
