@@ -102,6 +102,11 @@ def tests(run: Run, preset: str, *excluded_labels: str) -> None:
     run.tests(preset, Selection(excluded_labels=excluded_labels))
 
 
+def long_scenarios(run: Run) -> None:
+    for name in "balance-large", "repair-large":
+        run.step(name, run.server_and(), "./dev", "sim", "--scenario", name, "--seed", "1", "--wall-limit", "7200")
+
+
 def planted_bugs(run: Run) -> None:
     run.tests("mutants", Selection(name="Mutant|PlantedBugs"))
     run.require_unchanged(run.server_and())
@@ -147,7 +152,7 @@ def packages(run: Run) -> None:
 PARTS: dict[str, Callable[[Run], None]] = {
     "tests": lambda run: tests(run, "release"),
     "lint": lambda run: run.step("lint", run.files("."), "./dev", "lint"),
-    "scenarios": lambda run: run.step("balance-large", run.server_and(), "./dev", "sim", "--scenario", "balance-large", "--seed", "1", "--wall-limit", "7200"),
+    "scenarios": long_scenarios,
     "asan": lambda run: tests(run, "asan", "release-only"),
     "tsan": lambda run: tests(run, "tsan", "release-only"),
     "mutants": planted_bugs,
