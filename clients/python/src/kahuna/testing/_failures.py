@@ -44,6 +44,18 @@ class Unwind(BaseException):
     """Ends the test's function after its run."""
 
 
+def _is_write_after_reset(error: BaseException) -> bool:
+    """In Python 3.13.5, asyncio's writelines() reports a lost connection with a TypeError."""
+    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    return (
+        isinstance(error, TypeError)
+        and bool(frames)
+        and frames[-1].f_globals.get("__name__") == "asyncio.selector_events"
+        and frames[-1].f_code.co_name == "writelines"
+        and frames[-1].f_locals["self"].is_closing()
+    )
+
+
 def is_outage(error: BaseException, has_seen_outage: bool) -> bool:
     """Whether faults alone explain the error, so that it only ends its process.
 
@@ -57,6 +69,8 @@ def is_outage(error: BaseException, has_seen_outage: bool) -> bool:
     is_unknown = "ResponseError" in names and "outcome unknown" in str(error)
     is_busy = "OperationalError" in names and "is locked" in str(error)  # a timeout of SQLite
     if isinstance(error, _OUTAGES) or is_unknown or is_busy or names & _OUTAGE_NAMES:
+        return True
+    if _is_write_after_reset(error):
         return True
     # Libraries wrap an outage in classes of their own.
     path = getattr(sys.modules.get(type(error).__module__), "__file__", None)
