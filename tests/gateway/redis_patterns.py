@@ -128,6 +128,8 @@ class Draws:
         self.unspoiled = REFUSED_OTHERWISE_IN_7 if version < (8, 0) else set()
         # Redis 8.0 may count a negative offset from the end of a large sorted set. Of a small one it returns nothing.
         self.has_negative_offsets = version < (8, 0)
+        # Redis 7 and Kahuna accept a bound of scores that begins with a blank, and Redis 8 refuses it.
+        self.padded_number = " 1" if version < (8, 0) else "1 "
         self.range = 0  # of `many`
         self.ms = 10  # of the newest entries of streams
 
@@ -236,7 +238,7 @@ class Draws:
 
     def spoiled(self, command: Command) -> Command:
         """With one bad argument. A key stays: "lexical" must have equal scores, and none may be empty."""
-        junk = self.random.choice(["junk", "1.5", "-1", "99999999999999999999", "nan", " 1"])
+        junk = self.random.choice(["junk", "1.5", "-1", "99999999999999999999", "nan", self.padded_number])
         at = self.random.randrange(len(command) + 1)
         if at == 0 and len(command) > 1:
             return command[:-1]

@@ -31,7 +31,8 @@ class FullDisks(WithNodes):
         for node in self.founders:
             volume = self.place / f"{node.name}.volume"
             volume.mkdir()
-            if run("mount", "-t", "tmpfs", "-o", "size=128m", "tmpfs", volume, check=False).returncode != 0:
+            # The journals, the store and the reserve of a healthy node need up to 130 MiB.
+            if run("mount", "-t", "tmpfs", "-o", "size=192m", "tmpfs", volume, check=False).returncode != 0:
                 self.skipTest("only root can mount a small file system")
             self.addCleanup(run, "umount", "-l", volume)
             node.data = volume / "data"

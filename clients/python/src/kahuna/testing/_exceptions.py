@@ -94,7 +94,7 @@ def _traceback(
 ) -> TracebackType:
     """Python makes a frame only by running code, so this runs a statement at that line."""
     tree: Any = ast.parse("raise LookupError")
-    for node in ast.walk(tree):
+    for node in tree.body[0], tree.body[0].exc:
         node.lineno = node.end_lineno = max(line - first_line, 0) + 1
         node.col_offset = node.end_col_offset = -1
     code = compile(tree, path, "exec")
