@@ -82,7 +82,7 @@ TEST(ScriptLimits, BoundMemory) {
       {kLong + "return length(to_json([s, s, s, s, s]))",
        "The JSON of a value has at most 4 MiB at line 1"},
       // A short text that describes very much.
-      {kLong + "let held = [] for i in 1..220 do let held = append(held, substring(s, 1)) end "
+      {kLong + "let held = [] for i in 1..110 do let held = append(held, s + s) end "
                "let s = '[],' for i in 1..16 do let s = s + s end let a = '[' + s + '0]' let b = a "
                "+ ',' "
                "return from_json('[' + b + b + b + b + b + b + a + ']')",
