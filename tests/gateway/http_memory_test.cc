@@ -1,6 +1,7 @@
 // Requests and answers of both versions of HTTP under a small memory budget, in virtual time.
 #include <gtest/gtest.h>
 
+#include "net/codec/http/charged_exchange.h"
 #include "tests/gateway/http2_client.h"
 
 namespace kahuna::gateway::http {
@@ -140,6 +141,38 @@ TEST_F(HttpMemory, AnAnswerWithoutRoomEndsItsStreamAlone) {
   EXPECT_EQ(client.replies[id].code, NGHTTP2_ENHANCE_YOUR_CALM);
   EXPECT_FALSE(client.closed);
   EXPECT_EQ(budget->used(), 0u);
+}
+
+TEST_F(HttpMemory, AResponseThatFitsInTheChargeOfItsRequestLeavesAFullBudget) {
+  const std::string request(95'000, 'x'), body(240'000, 'y');
+  Http2Client client(world);
+  Caller caller(world.host, world.address);
+  const int32_t id = client.ask("POST", "/late", request);
+  caller.send("POST /late HTTP/1.1\r\nhost: a\r\ncontent-length: 95000\r\n\r\n" + request);
+  client.settle();
+  ASSERT_EQ(world.state.late.size(), 2u);
+  const MemoryCharge all = exhaust();
+  const size_t used = budget->used();
+  for (const std::shared_ptr<Response>& response : world.state.late)
+    response->respond(200, {}, body);
+  EXPECT_LE(budget->used(), used);
+  world.host.settle();
+  client.settle();
+  EXPECT_EQ(client.replies[id].body.size(), body.size());
+  EXPECT_TRUE(caller.received.ends_with(body));
+}
+
+TEST_F(HttpMemory, ARunningRequestMayAddAFewItemsWhereNewWorkIsRefused) {
+  MemoryCharge replies(open_account()), running(replies.account());
+  running.set(kFiberBytes);
+  replies.set(budget->capacity() / 8 * 7);
+  EXPECT_FALSE(running.admit(0));
+  EXPECT_TRUE(charge_items(running, kItemBytes));
+  EXPECT_FALSE(charge_items(running, 100 * kItemBytes));
+  const MemoryCharge all = exhaust();
+  EXPECT_TRUE(charge_items(running, 0));
+  EXPECT_FALSE(charge_items(running, kItemBytes));
+  EXPECT_EQ(running.bytes(), kFiberBytes + kItemBytes);
 }
 
 TEST_F(HttpMemory, TheClientSeesThatAnAbortedAnswerIsNotWhole) {

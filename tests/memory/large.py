@@ -32,6 +32,9 @@ class Large(unittest.TestCase):
         for i in range(KEYS):
             assert cls.node.ask("PUT", f"/v1/keys/big/{i:03}", VALUE)[0] == 200
 
+    def setUp(self) -> None:
+        until("earlier clients have left the budget", lambda: self.node.metric("kahuna_request_memory_bytes") < MIB)
+
     def http2(self, port: int) -> Http2:
         return Http2(self.enterContext(connect(port)), self.node.token)
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/gateway/etcd/methods.h"
+#include "net/codec/http/charged_exchange.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::etcd {
@@ -64,7 +65,8 @@ void upload_txn(Call& call, Request operation, Callback<void(Call&, Reply&)> the
   constexpr size_t kStepBytes = 1024;
   const size_t needed = count_steps(operation.step) * kStepBytes;
   MemoryCharge& charge = *call.charge();
-  if (const Result<> taken = charge.take(needed - std::min(needed, charge.bytes())); !taken)
+  const size_t more = needed - std::min(needed, charge.bytes());
+  if (const Result<> taken = http::charge_items(charge, more); !taken)
     return call.fail(failure_of(taken.error()));
   const auto upload = std::make_shared<TxnUpload>(
       Request{.what = Request::What::kStage, .revision = call.context.keyspaces.draw_id()},

@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "kahuna/gateway/grpc/handlers.h"
+#include "net/codec/http/charged_exchange.h"
 
 namespace kahuna::gateway::grpc {
 namespace {
@@ -57,7 +58,8 @@ class OneRequest final : public Handler {
       const Fields request(bytes);
       if (!request.is_valid())
         return responder->finish(Code::kInvalidArgument, "the request is not a protobuf message");
-      if (const Result<> taken = responder->charge->take(memory_of_items(request)); !taken)
+      if (const Result<> taken = http::charge_items(*responder->charge, memory_of_items(request));
+          !taken)
         return responder->finish(taken.error().code == ErrorCode::kOverloaded
                                      ? Code::kUnavailable
                                      : Code::kResourceExhausted,

@@ -7,6 +7,7 @@
 #include "kahuna/gateway/rest/keys_api.h"
 #include "kahuna/gateway/rest/parameters.h"
 #include "kahuna/gateway/server/admission.h"
+#include "net/codec/http/charged_exchange.h"
 #include "net/codec/http/limits.h"
 
 namespace kahuna::gateway::rest {
@@ -68,8 +69,8 @@ class Rest final : public http::Site {
       if (!fields) return refuse(*response, 400, kBadAddress);
       body = *std::move(fields);
     }
-    if (const Result<> taken = head.charge->take(text::Reader::memory_for(body, http::kItemBytes));
-        !taken)
+    const size_t items = text::Reader::memory_for(body, http::kItemBytes);
+    if (const Result<> taken = http::charge_items(*head.charge, items); !taken)
       return refuse(*response, taken.error());
     auto reader = text::Reader::parse(body);
     if (!reader) return refuse(*response, 400, reader.error().text);

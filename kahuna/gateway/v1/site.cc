@@ -12,6 +12,7 @@
 #include "kahuna/text/reader.h"
 #include "kahuna/txn/limits.h"
 #include "net/codec/grpc/call.h"
+#include "net/codec/http/charged_exchange.h"
 #include "net/codec/http/limits.h"
 #include "runtime/check.h"
 
@@ -89,13 +90,13 @@ Result<> decode(Pacer& pacer, Arrival& arrival) {
   if (arrival.is_gzip) {
     ASSIGN_OR_RETURN(grpc::Message message, grpc::gunzip({.bytes = std::move(body)}));
     if (message.is_cut) return fail(ErrorCode::kInvalid, kTooLong);
-    RETURN_IF_ERROR(charge.take(http::kRequestCopies * message.bytes.size()));
+    RETURN_IF_ERROR(http::charge_items(charge, http::kRequestCopies * message.bytes.size()));
     body = std::move(message.bytes);
   }
   if (arrival.is_json && may_be_long && body.size() > kJsonPieceBytes) {
     RETURN_IF_ERROR(translate_in_pieces(pacer, arrival));
   } else if (arrival.is_json && !body.empty()) {
-    RETURN_IF_ERROR(charge.take(text::Reader::memory_for(body, http::kItemBytes)));
+    RETURN_IF_ERROR(http::charge_items(charge, text::Reader::memory_for(body, http::kItemBytes)));
     ASSIGN_OR_RETURN(body, json_to_protobuf(Schema::get().dialect(), body, shape));
   }
   RETURN_IF_ERROR(validate(shape, body, &pacer));
@@ -108,7 +109,7 @@ Result<> decode(Pacer& pacer, Arrival& arrival) {
   constexpr size_t kStepBytes = 256;
   const size_t item_bytes = items <= shape.size() ? 0 : may_be_long ? kStepBytes : http::kItemBytes;
   const size_t more = (items * item_bytes) + arrival.long_body.bytes();
-  return more > 0 ? charge.take(more) : Result<>();
+  return http::charge_items(charge, more);
 }
 
 Outcome run(Suspend s, Backend& backend, Arrival& arrival) {

@@ -12,6 +12,7 @@
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/txn/fence.h"
 #include "kahuna/txn/limits.h"
+#include "net/codec/http/charged_exchange.h"
 
 namespace kahuna::gateway::v1 {
 namespace {
@@ -126,7 +127,7 @@ Result<TransactionState> states_in(Call& call, std::span<const std::string_view>
   return decode_states(states, [&](size_t ranges) {
     constexpr size_t kRangeBytes = 320;  // in the state, and in the attempt
     pacer.spend(Duration::micros(static_cast<int64_t>(ranges)));
-    return call.client.settings.charge->take(ranges * kRangeBytes);
+    return http::charge_items(*call.client.settings.charge, ranges * kRangeBytes);
   });
 }
 

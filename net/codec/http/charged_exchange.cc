@@ -110,4 +110,9 @@ std::unique_ptr<Exchange> open_charged(const ServerContext& context, Head head,
   return std::make_unique<ChargedExchange>(context, std::move(head), std::move(response));
 }
 
+Result<> charge_items(MemoryCharge& running, size_t more) {
+  const bool is_small = more <= kSmallRequestBytes && running.hold(running.bytes() + more);
+  return is_small ? Result<>() : running.take(more);
+}
+
 }  // namespace kahuna::gateway::http

@@ -3,7 +3,9 @@
 //   CE1 the head and each part of the body are charged before the site sees them. A request that
 //       does not fit is refused at once, because half-read requests could block each other;
 //   CE2 a complete request waits for memory to run in, for Limits::memory_timeout at most;
-//   CE3 the site never sees the end of a refused request, so the client may send it again.
+//   CE3 the site never sees the end of a refused request, so the client may send it again;
+//   CE4 a request that runs keeps its place: it may add a little for its items, and a response that
+//       fits in its charge is never refused.
 #pragma once
 
 #include <memory>
@@ -15,5 +17,9 @@ namespace kahuna::gateway::http {
 // Site::open() with these rules. `head.charge` is set.
 std::unique_ptr<Exchange> open_charged(const ServerContext& context, Head head,
                                        std::shared_ptr<Response> response);
+
+// For a site that has counted the items of a request that runs. A large `more` is refused like new
+// work, and does not wait, because running requests could block each other.
+Result<> charge_items(MemoryCharge& running, size_t more);
 
 }  // namespace kahuna::gateway::http

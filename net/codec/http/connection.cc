@@ -75,7 +75,12 @@ void Connection::write(std::string_view bytes) {
   if (!gone_) return;
   const size_t memory = output_memory(unsent_.size() + bytes.size());
   if (memory > kRefusalsBytes && !output_.hold(memory)) return abort();
-  output_.set(memory);
+  write_admitted(bytes);
+}
+
+void Connection::write_admitted(std::string_view bytes) {
+  if (!gone_) return;
+  output_.set(output_memory(unsent_.size() + bytes.size()));
   if (!holds_output()) moved_ = now();
   unsent_.add(bytes);
   if (!is_flushing_) request_flush();

@@ -41,6 +41,7 @@ class Connection final : private StreamHandler, private Transport {
   const Stream& stream() const override { return *stream_; }
   const CountedPtr<MemoryAccount>& account() const override { return output_.account(); }
   void write(std::string_view bytes) override;
+  void write_admitted(std::string_view bytes) override;
   size_t unsent_bytes() const override { return unsent_.size(); }
   void request_flush() override;
   void finish(bool drops_input) override;

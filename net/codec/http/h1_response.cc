@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
+#include "net/codec/http/outbox.h"
+
 namespace kahuna::gateway::http {
 namespace {
 
@@ -84,23 +86,27 @@ void H1Response::begin(int status, Headers headers) {
 
 void H1Response::send(std::string_view bytes) {
   if (!protocol_ || is_head_request_ || bytes.empty()) return;
+  const bool is_admitted = Outbox::memory_for(bytes.size()) <= charge.bytes();  // CE4
   charge.set(0);
   Transport& transport = protocol_->transport_;
   protocol_->is_sending_ = true;
-  if (!is_chunked_) return transport.write(bytes);
+  const auto write = [&] {
+    is_admitted ? transport.write_admitted(bytes) : transport.write(bytes);
+  };
+  if (!is_chunked_) return write();
   char size[20];
   char* end = std::to_chars(size, size + sizeof size - 2, bytes.size(), 16).ptr;
   *end++ = '\r';
   *end++ = '\n';
-  transport.write({size, end});
-  transport.write(bytes);
-  transport.write("\r\n");
+  transport.write_admitted({size, end});
+  write();
+  transport.write_admitted("\r\n");
 }
 
 void H1Response::end(Headers) {
   if (!protocol_) return;
   has_ended_ = true;
-  if (is_chunked_) protocol_->transport_.write("0\r\n\r\n");
+  if (is_chunked_) protocol_->transport_.write_admitted("0\r\n\r\n");
   protocol_->transport_.request_flush();
   protocol_ = nullptr;
 }

@@ -112,7 +112,7 @@ void H2Protocol::flush() {
     const ssize_t size = nghttp2_session_mem_send(session_, &frame);
     if (size < 0) return end(true);
     if (size == 0) break;
-    transport_.write({reinterpret_cast<const char*>(frame), static_cast<size_t>(size)});
+    transport_.write_admitted({reinterpret_cast<const char*>(frame), static_cast<size_t>(size)});
   }
   notify_drained();
   if (input_ended_ && !has_pending_response()) return end(false);

@@ -32,11 +32,15 @@ void H2Response::keep_alive() {
 
 void H2Response::send(std::string_view bytes) {
   if (!stream_ || stream_->has_ended || stream_->is_head_request || bytes.empty()) return;
+  const size_t admitted = charge.bytes();
   charge.set(0);
   Outbox& body = stream_->body;
   const size_t more =
       Outbox::memory_for(body.size() + bytes.size()) - Outbox::memory_for(body.size());
-  if (!protocol_->hold(more)) return protocol_->reset(*stream_, NGHTTP2_ENHANCE_YOUR_CALM);
+  if (more <= admitted)
+    protocol_->memory_.add(more);  // CE4
+  else if (!protocol_->hold(more))
+    return protocol_->reset(*stream_, NGHTTP2_ENHANCE_YOUR_CALM);
   if (body.empty()) stream_->body_moved = protocol_->transport_.now();
   body.add(bytes);
   protocol_->touch(*stream_);

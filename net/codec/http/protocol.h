@@ -36,6 +36,8 @@ class Transport {
   // Takes all bytes. Those of one turn are sent together at its end. Aborts the connection if the
   // memory budget has no room for them.
   virtual void write(std::string_view bytes) = 0;
+  // Never aborts: for bytes whose memory the budget has admitted before.
+  virtual void write_admitted(std::string_view bytes) = 0;
   virtual size_t unsent_bytes() const = 0;
   // Protocol::flush() is called at the end of this turn.
   virtual void request_flush() = 0;
