@@ -335,7 +335,9 @@ class FullDisk : public ::testing::Test {
     const int retries = std::ranges::count(words_, "memory") > 0 ? 20 : 0;
     for (int attempt = 0;; ++attempt) {
       Ran ran = run_kahuna(words, input);
-      if (attempt == retries || !ran.err.contains("did not answer")) return ran;
+      const bool is_late = ran.err.contains("did not answer") ||
+                           (ran.status == 3 && ran.err.contains("no answer within"));
+      if (attempt == retries || !is_late) return ran;
     }
   }
   Ran put(const std::string& key, const std::string& value) const {
