@@ -1,6 +1,7 @@
 #include "tests/cluster/recorded_load.h"
 
 #include <charconv>
+#include <cstdio>
 
 #include "runtime/check.h"
 
@@ -10,6 +11,7 @@ namespace {
 constexpr Duration kTurnMax = Duration::millis(20);
 constexpr Duration kAwaitTimeout = Duration::seconds(60);
 constexpr uint64_t kBurstPerWorker = 8;
+constexpr uint64_t kErrorsPrinted = 5;
 
 sim::ValueId number_of(const std::string& text) {
   if (text.empty()) return sim::kBlank;
@@ -194,6 +196,10 @@ void RecordedLoad::ended(size_t worker, sim::OperationNumber number, const Error
     ++successes_;
   } else {
     history_.complete_error(number, error->code, now());
+    if (failures_ + unknown_ < kErrorsPrinted) {
+      std::printf("  after %lu successes, %s: %s\n", successes_, std::string(name_of(error->code)).c_str(),
+                  error->text.c_str());
+    }
     if (did_it_happen(error->code) == Happened::kUnknown) {
       ++unknown_;
       workers_[worker].process = history_.next_process();

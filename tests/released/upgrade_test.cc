@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <csignal>
+#include <iostream>
 
 #include "kahuna/cli/output/json.h"
 #include "runtime/levels.h"
@@ -30,6 +31,13 @@ class Upgrade : public ::testing::TestWithParam<std::string> {
     caller_ = std::make_unique<Caller>(cluster_.addresses());
     load_ =
         std::make_unique<RecordedLoad>(RecordedLoad::Options{.endpoints = cluster_.addresses()});
+  }
+  void TearDown() override {
+    if (!HasFailure() || !caller_) return;
+    for (size_t node = 0; node < cluster_.size(); ++node) {
+      std::cout << cluster_.log(node)
+                << caller_->status(cluster_.addresses()[node]).value_or("no status") << '\n';
+    }
   }
   bool await(const std::function<bool()>& holds) { return load_->await(holds); }
   bool stop(size_t node) {
