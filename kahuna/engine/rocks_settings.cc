@@ -4,11 +4,11 @@
 #include <rocksdb/env.h>
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/perf_level.h>
-#include <rocksdb/rate_limiter.h>
 #include <rocksdb/table.h>
 #include <rocksdb/table_properties.h>
 
 #include "kahuna/engine/ordered_rows.h"
+#include "kahuna/engine/rocks_rate_limiter.h"
 #include "kahuna/engine/rocks_tombstones.h"
 #include "runtime/probe.h"
 
@@ -106,7 +106,6 @@ class PositionPrefix final : public rocksdb::SliceTransform {
 };
 
 constexpr uint64_t kBytesPerSync = uint64_t{512} << 10;
-constexpr int64_t kRefillMicros = 10'000;
 
 class NoLog final : public rocksdb::Logger {
  public:
@@ -175,7 +174,7 @@ rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
   // for all that is on its way there.
   o.bytes_per_sync = kBytesPerSync;
   if (!env) {
-    o.rate_limiter.reset(rocksdb::NewGenericRateLimiter(kHurriedBytesPerSecond, kRefillMicros));
+    o.rate_limiter = make_rate_limiter(kHurriedBytesPerSecond);
     o.avoid_unnecessary_blocking_io = true;  // an iterator that ends on a loop deletes no file
     o.compaction_readahead_size = size_t{1} << 20;
   }
