@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <functional>
+#include <thread>
 
 #include "kahuna/node/client/router.h"
 #include "kahuna/node/transport/wire_requests.h"
@@ -207,6 +208,17 @@ TEST_F(ServiceTest, AClientMayKnowMoreThanThisNode) {
   EXPECT_EQ(service_.view().watermark(), Watermark(6000));
   set(6000 + Service::kLeadMax, 0);
   EXPECT_EQ(proposed_.size(), 2u);
+}
+
+TEST_F(ServiceTest, AWatermarkStaysCredibleWhileAnotherLoopPassesIt) {
+  const std::jthread other_loop([this](const std::stop_token& stop) {
+    while (!stop.stop_requested())
+      high_water_.observe({.stamp = Watermark(high_water_.watermark().value() + 2)});
+  });
+  size_t refused = 0;
+  while (high_water_.watermark() < Watermark(10'000'000))
+    refused += !service_.credible(high_water_.watermark().next());
+  EXPECT_EQ(refused, 0u);
 }
 
 // Front doors do not know what their clients have seen.

@@ -24,6 +24,7 @@ struct ElectionFreeSpan {
 };
 
 // The marks of a node. All its loops share the object, so a response of one loop orders the later writes of all.
+// Another loop may raise a mark between two calls, so a decision reads each mark once.
 class HighWater {
  public:
   // No correct node comes near this bound. A value beyond it is damage, and would stop all writes.

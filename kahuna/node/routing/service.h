@@ -125,8 +125,9 @@ class Service final : public FrontendApi {
   static constexpr uint64_t kNamedMax = uint64_t{1} << 60;
   static constexpr uint64_t kLeadMaxThere = uint64_t{1} << 20;
   bool credible(Watermark watermark) const {
-    if (watermark <= high_water_.watermark()) return true;
-    const uint64_t lead = watermark.value() - high_water_.watermark().value();
+    const Watermark known = high_water_.watermark();
+    if (watermark <= known) return true;
+    const uint64_t lead = watermark.value() - known.value();
     return lead <= (watermark.value() <= kNamedMax ? kLeadMax : kLeadMaxThere);
   }
   void hear(Watermark watermark) { high_water_.observe({.stamp = watermark}); }
