@@ -52,6 +52,8 @@ class Members(WithNodes):
         self.assertEqual(self.kahuna("members", "promote", "n2", "--force").returncode, 2)
         self.assertIn("recorded", self.kahuna("members", "remove", "n2", "--force", "--timeout=60").stdout)
         self.assertIn("recorded", self.kahuna("members", "remove", "n4", "--timeout=60").stdout)
+        self.assertEqual(self.nodes[1].wait(), 1)
+        self.assertIn("node 'n2' was removed from the cluster", self.nodes[1].log())
         self.await_member("n4", "removed")
         [n1] = [node["status"] for node in self.json("status") if node["address"] == self.nodes[0].address()]
         self.assertNotIn("n4", [peer["name"] for peer in n1["peers"]])
