@@ -230,9 +230,11 @@ TEST_P(UpgradeWithFeatures, KeepsTimesToLiveLocksAndEphemeralKeys) {
   for (const size_t node : {0, 1, 2}) {
     ASSERT_TRUE(replace(node, (node + 1) % 3)) << cluster_.log(node);
     for (const char* leader : {"n1", "n2", "n3"}) {
-      for (const char* partition : {"1", "2"})
+      for (const char* partition : {"1", "2"}) {
         ASSERT_TRUE(
             await([&] { return cluster_.run({"move-leader", partition, leader}).status == 0; }));
+        load_->drain();  // its client stands still during each verb, while its deadlines run
+      }
       EXPECT_EQ(json({"put", "page", "p", "--ephemeral"})["revision"].text,
                 std::to_string(++revision));
     }
