@@ -9,7 +9,7 @@ namespace kahuna {
 
 // Every member of any cluster knows it. Commands carry a log time; those of level 1 do not.
 inline constexpr SemanticLevel kFirstSemanticLevel{2};
-inline constexpr SemanticLevel kCurrentSemanticLevel{11};  // the highest that this program knows
+inline constexpr SemanticLevel kCurrentSemanticLevel{12};  // the highest that this program knows
 
 // Commands and replies have bodies, versions are timestamps, and records have further fields.
 inline constexpr SemanticLevel kBodiesLevel{3};
@@ -51,5 +51,8 @@ inline constexpr SemanticLevel kLargeTransactionsLevel{11};  // they are prepare
 inline constexpr SemanticLevel kLargeValuesLevel{11};        // Redis strings and elements in pages
 inline constexpr SemanticLevel kNotificationsLevel{11};      // shard channels, events of commands
 inline constexpr SemanticLevel kStreamsLevel{11};            // Redis streams
+
+inline constexpr SemanticLevel kUniqueVersionsLevel{12};  // a version names one write of its key
+inline constexpr SemanticLevel kKeptRepliesLevel{12};     // replies stay by time, long ones too
 
 }  // namespace kahuna

@@ -126,6 +126,8 @@ func (o *operation) attempt(call context.Context, reply response, timeout time.D
 	case outcome == "id-too-old" && !o.inDoubt && o.idField != nil:
 		o.renewID()
 		return false, err
+	case outcome == "result-lost":
+		return true, ErrResultLost
 	case outcome == "id-too-old":
 		return true, fmt.Errorf("%w: %v", ErrUnknownOutcome, err)
 	case status.Code(err) == codes.Internal && strings.Contains(err.Error(), "while marshaling"):

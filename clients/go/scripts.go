@@ -2,11 +2,16 @@ package kahuna
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"time"
 
 	pb "kahuna/api/v1"
 )
+
+// ErrResultLost is an ErrUnknownOutcome: a script or a Txn has taken effect, but its reply was lost
+// and the cluster has not stored its result.
+var ErrResultLost = fmt.Errorf("%w: the request has taken effect, but its result was lost", ErrUnknownOutcome)
 
 // RunScript runs a script as one transaction. ErrConditionFailed: it threw, failed or rolled back.
 func (c *Client) RunScript(ctx context.Context, script string, parameters map[string]string) (*pb.ScriptResponse, error) {
@@ -26,5 +31,9 @@ func (c *Client) RunScript(ctx context.Context, script string, parameters map[st
 	if extraTime(request) == 0 {
 		ctx = usual
 	}
-	return callAndWait[pb.ScriptResponse](ctx, c, pb.Scripts_Run_FullMethodName, request, timeout)
+	response, err := callAndWait[pb.ScriptResponse](ctx, c, pb.Scripts_Run_FullMethodName, request, timeout)
+	if response.GetValuesLost() { // from an older server
+		return nil, ErrResultLost
+	}
+	return response, err
 }

@@ -160,6 +160,9 @@ func (t *Transaction) end() error {
 			return nil
 		}
 		_, err := t.client.Txn().Then(t.commit.Writes...).Commit(ctx)
+		if errors.Is(err, ErrResultLost) {
+			return nil // the writes are committed, and their results are not needed
+		}
 		return err
 	}
 	_, err := call[pb.CommitResponse](ctx, t.client, pb.Transactions_Commit_FullMethodName, &t.commit)

@@ -73,5 +73,18 @@ func (t *Txn) Else(steps ...*Step) *Txn {
 
 // Commit runs the transaction. The response's Succeeded says which steps ran.
 func (t *Txn) Commit(ctx context.Context) (*pb.RunResponse, error) {
-	return call[pb.RunResponse](ctx, t.client, pb.Transactions_Run_FullMethodName, &t.request)
+	response, err := call[pb.RunResponse](ctx, t.client, pb.Transactions_Run_FullMethodName, &t.request)
+	if !response.GetResultsLost() {
+		return response, err
+	}
+	steps := t.request.Otherwise
+	if response.Succeeded {
+		steps = t.request.Then
+	}
+	for _, step := range steps {
+		if step.GetPut() == nil {
+			return nil, ErrResultLost
+		}
+	}
+	return response, nil
 }

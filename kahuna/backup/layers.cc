@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kahuna/partition/format/versions.h"
 #include "runtime/probe.h"
 
 namespace kahuna::backup {
@@ -18,7 +19,10 @@ Result<partition::DumpPage::Records> Layers::select(const partition::DumpPage& p
     if (record.version > moment || position == previous_ || is_closed(position)) continue;
     previous_ = position;
     ASSIGN_OR_RETURN(const bool is_outdated, is_newest_ ? Result<bool>(false) : has_(position));
-    if (!is_outdated) kept.emplace_back(position, record);
+    if (is_outdated) continue;
+    if (partition::is_history_gap(record.fields))
+      return partition::refuse_history_gap(record.version);
+    kept.emplace_back(position, record);
   }
   return kept;
 }

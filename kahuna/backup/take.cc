@@ -55,7 +55,8 @@ class Taking {
   Result<Summary> run(Suspend s, bool aborts_uploads) {
     RETURN_IF_ERROR(prepare(s, aborts_uploads));
     began_ = host_.clock->now();
-    ASSIGN_OR_RETURN(const txn::Reply now, call_(s, {.kind = uint8_t(node::kTimestampRequest)}));
+    ASSIGN_OR_RETURN(const txn::Reply now, call_(s, {.kind = uint8_t(node::kTimestampRequest),
+                                                     .limit = txn::kClosedTimestamp}));
     summary_.at = now.version;
     RETURN_IF_ERROR(hold(s, summary_, kHoldTime));
     Result<Summary> written = write(s);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/client/request.h"
+#include "kahuna/txn/timeline.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "schemas/kinds_generated.h"
@@ -59,6 +60,14 @@ Result<std::optional<Found>> found(Result<Reply> reply) {
   found.created = Timestamp(about.created_version());
   found.created_revision = Revision(about.created_revision());
   return found;
+}
+
+Callback<void(Result<Reply>)> as_timestamp(Callback<void(Result<Timestamp>)> done) {
+  return [done = std::move(done)](Result<Reply> reply) mutable {
+    if (!reply) return done(fail(std::move(reply.error())));
+    if (!reply->version) return done(strange());
+    done(reply->version);
+  };
 }
 
 }  // namespace
@@ -203,12 +212,13 @@ void list(Client& client, std::string_view prefix, ListOptions options,
 }
 
 void now(Client& client, std::optional<Duration> timeout, Callback<void(Result<Timestamp>)> done) {
-  client.ask({.kind = kTimestamp, .timeout = timeout},
-             [done = std::move(done)](Result<Reply> reply) mutable {
-               if (!reply) return done(fail(std::move(reply.error())));
-               if (!reply->version) return done(strange());
-               done(reply->version);
-             });
+  client.ask({.kind = kTimestamp, .timeout = timeout, .limit = txn::kClosedTimestamp},
+             as_timestamp(std::move(done)));
+}
+
+void timestamp(Client& client, std::optional<Duration> timeout,
+               Callback<void(Result<Timestamp>)> done) {
+  client.ask({.kind = kTimestamp, .timeout = timeout}, as_timestamp(std::move(done)));
 }
 
 void hold(Client& client, std::string_view name, Timestamp at, Duration ttl, bool renew,

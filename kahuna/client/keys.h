@@ -101,9 +101,12 @@ struct Listing {
 void list(Client& client, std::string_view prefix, ListOptions options,
           Callback<void(Result<Listing>)> done);
 
-// The cluster's time: its snapshot has all writes before this call, and no later one of this
-// client.
+// The cluster's time: its snapshot has all writes before this call, and none that begins after it.
+// It reads in every partition.
 void now(Client& client, std::optional<Duration> timeout, Callback<void(Result<Timestamp>)> done);
+// As now(), but needs only the leader of meta. A later write of another client may enter its snapshot.
+void timestamp(Client& client, std::optional<Duration> timeout,
+               Callback<void(Result<Timestamp>)> done);
 
 // Keeps versions since `at` readable for so long, under a name; zero releases the hold. `renew`:
 // only if it is still held.

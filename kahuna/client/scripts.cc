@@ -4,6 +4,7 @@
 
 #include "kahuna/client/conflict_retries.h"
 #include "kahuna/script/text.h"
+#include "kahuna/txn/lost_result.h"
 #include "schemas/body.h"
 #include "schemas/kinds_generated.h"
 #include "schemas/scripts_generated.h"
@@ -25,7 +26,8 @@ std::string body_of(const Script& script, bool with_text, bool only_compiles,
     const auto text = with_text ? bytes_in(builder, script.text) : 0;
     const auto hash = bytes_in(builder, script.hash);
     return scripts::CreateRun(builder, text, hash, builder.CreateVector(parameters), only_compiles,
-                              /*no_wait=*/false, /*may_extend=*/true, extra_ms);
+                              /*no_wait=*/false, /*may_extend=*/true, extra_ms,
+                              /*reports_loss=*/true);
   });
 }
 
@@ -99,6 +101,8 @@ struct Running : std::enable_shared_from_this<Running> {
       retries.extend(Duration::millis(extra_ms));
       return begin();
     }
+    if ((*ran)->forgotten() && !script.accepts_lost_result && outcome_of(**ran, *reply).ok())
+      return done(fail(txn::lost_result()));
     if (!(*ran)->conflict() || !script.again) return done(outcome_of(**ran, *reply));
     const auto next = retries.next();
     if (!next) return done(outcome_of(**ran, *reply));

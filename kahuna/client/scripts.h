@@ -26,6 +26,8 @@ struct Script {
   Duration timeout = Duration::seconds(10);
   // False: a conflict ends the script with kAborted.
   bool again = true;
+  // A retry whose first result is not stored succeeds as `forgotten`, in place of kUnknown.
+  bool accepts_lost_result = false;
 };
 
 struct ScriptOutcome {
@@ -54,7 +56,7 @@ struct ScriptOutcome {
   std::string reason;        // if it is not ok()
   bool can_succeed = false;  // kAborted by a conflict or a timeout: try again
   bool replayed = false;     // a reply was lost on the way
-  bool forgotten = false;    // the lost reply was too long to record: there are no items
+  bool forgotten = false;    // the items are lost; see Script::accepts_lost_result
   std::string warning;       // about the script's text, for its author
 
   // False: nothing was changed.

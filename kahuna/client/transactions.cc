@@ -6,6 +6,7 @@
 #include "kahuna/client/conflict_retries.h"
 #include "kahuna/client/internal/plan_requests.h"
 #include "kahuna/client/request.h"
+#include "kahuna/txn/lost_result.h"
 #include "schemas/body.h"
 #include "schemas/kinds_generated.h"
 #include "schemas/tables.h"
@@ -210,6 +211,23 @@ struct Planned : std::enable_shared_from_this<Planned> {
         done(std::move(d)),
         retries(h, c, timeout) {}
 
+  static bool has_only(const std::vector<Step>& steps, Step::What what) {
+    return std::ranges::all_of(steps, [what](const Step& step) { return step.what == what; });
+  }
+
+  // The cluster stores no results of puts, and none of a plan that only reads.
+  void finish(Result<PlanReply> reply) {
+    if (!reply || !reply->results.empty()) return done(std::move(reply));
+    const std::vector<Step>& steps = reply->held ? plan->then : plan->otherwise;
+    if (has_only(steps, Step::What::kPut))
+      reply->results.assign(steps.size(), {.done = true});
+    else if (has_only(plan->then, Step::What::kGet) && has_only(plan->otherwise, Step::What::kGet))
+      return retries.left() > Duration() ? begin() : done(fail(ConflictRetries::over()));
+    else if (!plan->accepts_lost_results)
+      reply = fail(txn::lost_result());
+    done(std::move(reply));
+  }
+
   void begin() {
     Request request{.kind = kCommit,
                     .writes = true,
@@ -218,7 +236,7 @@ struct Planned : std::enable_shared_from_this<Planned> {
     send_plan(client, std::move(request), plan, size,
               [self = shared_from_this()](Result<Reply> reply) {
                 if (!reply) return self->done(fail(std::move(reply.error())));
-                if (reply->done) return self->done(plan_reply(*reply));
+                if (reply->done) return self->finish(plan_reply(*reply));
                 if (self->size.is_large())
                   self->retries.extend(txn::time_for(self->size.items, self->size.bytes));
                 const auto again = self->retries.next();

@@ -76,6 +76,8 @@ struct Step {
 struct Plan {
   std::vector<Condition> conditions;
   std::vector<Step> then, otherwise;
+  // A retry whose first results are not stored succeeds without any, in place of kUnknown.
+  bool accepts_lost_results = false;
 };
 
 struct PlanReply {
@@ -87,8 +89,7 @@ struct PlanReply {
   };
   bool held = false;  // `then` ran
   Timestamp version;  // of the writes
-  // The results of the steps that ran, in order. Empty after a lost reply (`replayed`): the branch
-  // is recorded, but its reads are not.
+  // The results of the steps that ran, in order.
   std::vector<Found> results;
   bool replayed = false;
 };

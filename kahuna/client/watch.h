@@ -27,7 +27,7 @@ struct Event {
 struct WatchOptions {
   bool prefix = false;  // all keys with that prefix
   // Empty: from now on, which is at the latest the first call of `seen`. Otherwise a token, or the
-  // version of a listing or a write. Later writes of other clients may lie below a time of now().
+  // version of a listing, of now() or of a write.
   std::string from;
   bool tokens = true;                     // each event has one
   Duration idle = Duration::seconds(15);  // `seen` runs so often even if nothing happens

@@ -45,6 +45,7 @@ enum class RowKind : uint8_t {
   kIntent = 0x11,       // of a transaction under way; 0x11 · position
   kTransaction = 0x12,  // ... whose anchor lies there; 0x12 · position · its id
   kMortal = 0x13,      // keys that expire; 0x13 · position
+  kReply = 0x14,       // a long reply for retries; 0x14 · position · its id
   kOperations = 0x20,  // exactly-once records, many to a row; 0x20 · partition id · highest stamp
   kSpaces = 0x28,   // of older programs: names of spaces with keys; 0x28 · partition id · name
   kDerived = 0x29,  // of older programs: mortal and spaces rows are complete; 0x29 · partition id

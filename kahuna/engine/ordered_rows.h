@@ -36,7 +36,9 @@ class Superseded {
       return false;
     }
     if (gone_ && newer_ == 1 && is_newest_) gone_ = is_newest_(first_);
-    const bool is_old = newer_++ >= kept_.revisions || gone_;
+    const bool is_old = newer_ >= kept_.revisions || gone_;
+    constexpr char kGapFlags = 9;  // a tombstone with a type marks a gap, and is no revision
+    if (value.size() < 2 || value[1] != kGapFlags) ++newer_;
     return is_old && (version == next || next <= kept_.horizon);
   }
   // Whether the key of the last row has been gone since the horizon.

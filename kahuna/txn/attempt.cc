@@ -16,6 +16,9 @@ Timestamp Attempt::age() const {
 Duration Attempt::extra_time() const {
   return time_for(state_->reads.size() + state_->writes.size(), state_->bytes);
 }
+CommitSize Attempt::commit_size() const {
+  return state_->commit_size();
+}
 const Restart& Attempt::restart() const {
   if (state_->takes_automatic_locks() && state_->next.failures == 0 && !state_->next.is_reserved)
     state_->next.claims = state_->next_claims();

@@ -53,6 +53,8 @@ struct Committed {
   std::string note;       // CommitAs
 };
 
+struct CommitSize;  // upload.h
+
 // For a transaction that another node may rerun with different writes (node/scripting/scripts.h).
 struct CommitAs {
   std::string anchor;  // the same each time; empty: the first key written
@@ -189,6 +191,7 @@ class Attempt {
   Timestamp age() const;
   // The time that its size adds to the transaction's timeout.
   Duration extra_time() const;
+  CommitSize commit_size() const;  // without its notes
   // For the next attempt. With it, other transactions cannot starve this one.
   const Restart& restart() const;
   // A read has shown that it cannot be committed any more.

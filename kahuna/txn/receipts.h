@@ -14,9 +14,9 @@ inline flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<StoredReceipt
     flatbuffers::FlatBufferBuilder& builder, std::span<const Receipt> receipts) {
   if (receipts.empty()) return {};
   std::vector<flatbuffers::Offset<StoredReceipt>> list;
-  for (const auto& [operation, note] : receipts) {
+  for (const auto& [operation, note, is_overwritten] : receipts) {
     const Id id{operation.client, operation.sequence, operation.birth.value()};
-    list.push_back(CreateStoredReceipt(builder, &id, bytes_in(builder, note)));
+    list.push_back(CreateStoredReceipt(builder, &id, bytes_in(builder, note), is_overwritten));
   }
   return builder.CreateVector(list);
 }
@@ -25,8 +25,9 @@ inline std::vector<Receipt> receipts_of(const Transaction& transaction) {
   std::vector<Receipt> receipts;
   for (const StoredReceipt* receipt : all(transaction.receipts()))
     if (const Id* id = receipt->id())
-      receipts.push_back(
-          {{id->client(), id->sequence(), Watermark(id->birth())}, text_of(receipt->note())});
+      receipts.push_back({{id->client(), id->sequence(), Watermark(id->birth())},
+                          text_of(receipt->note()),
+                          receipt->is_overwritten()});
   return receipts;
 }
 

@@ -71,6 +71,7 @@ struct Request {
 struct Receipt {
   OperationId id;
   std::string note;
+  bool is_overwritten = false;
 };
 
 struct Reply {

@@ -6,8 +6,8 @@
 //      its pace when it is behind. A wrong clock only changes the time that a timestamp stands for;
 //   T3 a window ends at most kWindowMillis ahead of the wall clock, or as far ahead as its leader
 //      began. So the leads of successive leaders do not add up;
-//   T4 each timestamp is a multiple of kSpacing. So a partition's leader can draw the versions up to
-//      the next multiple without a request, and every later timestamp still lies above them.
+//   T4 a *room* of unissued numbers follows each timestamp. So a partition's leader can draw the
+//      versions in it without a request, and every later timestamp still lies above them.
 //
 // A value. Its caller has confirmed that it leads.
 #pragma once
@@ -16,6 +16,7 @@
 #include <optional>
 
 #include "runtime/ids.h"
+#include "runtime/levels.h"
 #include "runtime/time.h"
 
 namespace kahuna::txn {
@@ -28,12 +29,23 @@ constexpr Timestamp timestamp_of(uint64_t millis) {
   return Timestamp(millis << 16);
 }
 
-// T4. A millisecond has 512 timestamps, and each is followed by 64 versions.
-inline constexpr uint64_t kSpacing = 128;
-// The highest version below all future timestamps, given an issued timestamp or a drawn version.
-constexpr Timestamp last_version_after(Timestamp known) {
-  return Timestamp(known.value() | (kSpacing - 1));
+// T4. The first 16 timestamps of a millisecond have wide rooms, and the other 256 narrow ones. So
+// a hot key finds many versions while timestamps are rare. Older programs leave narrow rooms only.
+inline constexpr uint64_t kSpacing = 128, kWideSpacing = 2048;
+constexpr uint64_t room_size(Timestamp known, SemanticLevel level = kCurrentSemanticLevel) {
+  constexpr uint64_t kSecondHalf = 0x8000;
+  const bool is_wide = level >= kUniqueVersionsLevel && (known.value() & kSecondHalf) == 0;
+  return is_wide ? kWideSpacing : kSpacing;
 }
+// The highest version below all future timestamps, given an issued timestamp or a drawn version.
+constexpr Timestamp last_version_after(Timestamp known,
+                                       SemanticLevel level = kCurrentSemanticLevel) {
+  return Timestamp(known.value() | (room_size(known, level) - 1));
+}
+
+// The `limit` of a request for a *closed* timestamp: every later write, in any partition, gets a
+// higher version. An older node ignores it.
+inline constexpr uint32_t kClosedTimestamp = 2;
 
 class Timeline {
  public:

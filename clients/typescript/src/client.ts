@@ -8,7 +8,7 @@ import { grantLease, Lease, LeaseInfo, LeaseOptions, revokeLease, showLease } fr
 import { Bounds, boundsOf, Change, listHistory, listKeys, scanBucket } from './listings';
 import { acquireLock, listLocks, Lock, LockInfo, LockOptions, showLock } from './locks';
 import { ClientOptions, dispatcherFor, TIMEOUT_MS_MAX } from './options';
-import { FRESH, Kind, Outcome } from './protocol';
+import { CLOSED_TIMESTAMP, FRESH, Kind, Outcome } from './protocol';
 import * as schema from './schema';
 import { runScript, ScriptParameters, ScriptResult } from './scripts';
 import { Sequence } from './sequences';
@@ -83,9 +83,9 @@ export class Client {
     return this.#dispatcher.endpoint;
   }
 
-  /** Returns a version for `at` and `after` that follows all completed writes. */
+  /** Returns a version for `at` and `after` between all completed writes and all later ones. */
   async now(): Promise<bigint> {
-    return (await this.#dispatcher.call({ kind: Kind.Timestamp })).version;
+    return (await this.#dispatcher.call({ kind: Kind.Timestamp, limit: CLOSED_TIMESTAMP })).version;
   }
 
   /** Returns undefined if there is no such key. */
@@ -153,7 +153,8 @@ export class Client {
   /** Yields all keys that begin with `prefix`, in order, as of one moment. */
   async *keys(prefix = '', options: ReadOptions = {}): AsyncGenerator<string, void> {
     checkOptions(options, 'at');
-    const at = versionOf(options) ?? (this.#dispatcher.ephemeral ? 0n : await this.now());
+    const timestamp = async () => (await this.#dispatcher.call({ kind: Kind.Timestamp })).version;
+    const at = versionOf(options) ?? (this.#dispatcher.ephemeral ? 0n : await timestamp());
     yield* listKeys(this.#dispatcher, toBytes(prefix), at);
   }
 

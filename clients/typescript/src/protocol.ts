@@ -151,3 +151,6 @@ export class FrameReader {
     this.chunks = [data];
   }
 }
+
+/** As a request's limit: no later write gets a version below the timestamp. */
+export const CLOSED_TIMESTAMP = 2;

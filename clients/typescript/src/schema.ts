@@ -844,6 +844,7 @@ export interface Run {
   noWait: boolean;
   mayExtend: boolean;
   extraMs: number;
+  reportsLoss: boolean;
 }
 export const Run = new Table<Run>([
   ['text', 0, 'bytes', EMPTY],
@@ -853,6 +854,7 @@ export const Run = new Table<Run>([
   ['noWait', 4, '?', false],
   ['mayExtend', 5, '?', false],
   ['extraMs', 6, 'I', 0],
+  ['reportsLoss', 7, '?', false],
 ]);
 
 export interface Value {

@@ -1,6 +1,6 @@
 // Scripts, which a node runs as one transaction.
 import { Backoff, Dispatcher } from './dispatcher';
-import { Conflict, InvalidRequest, ScriptError } from './errors';
+import { Conflict, InvalidRequest, ScriptError, UnknownOutcome } from './errors';
 import { Kind } from './protocol';
 import { Ran, Run } from './schema';
 import { Entry, isRecord, toBytes, toText, Value } from './values';
@@ -27,7 +27,7 @@ export interface ScriptResult {
   entries: (Entry | undefined)[];
   /** The first value, decoded as UTF-8. */
   text: string | undefined;
-  /** The script ran, but its first answer was lost and was too large to be kept. */
+  /** Always false: a lost result throws UnknownOutcome. */
   forgotten: boolean;
   /** About the script's text, for its author. */
   warning?: string;
@@ -52,7 +52,7 @@ export async function runScript(
     value: parameterBytes(name, value),
   }));
   const source = typeof text === 'string' ? text.replace(/^\ufeff/, '') : text;
-  const run = { text: toBytes(source), parameters, mayExtend: true, extraMs: 0 };
+  const run = { text: toBytes(source), parameters, mayExtend: true, reportsLoss: true, extraMs: 0 };
   const backoff = new Backoff(dispatcher.runtime, timeoutMs);
   let ran: Ran | undefined;
   let warning = '';
@@ -68,6 +68,11 @@ export async function runScript(
   if (!ran || ran.conflict || ran.timedOut || ran.needsMs)
     throw new Conflict(ran?.reason.toString());
   if (FAILURES.includes(ran.kind)) throw new ScriptError(ran.reason.toString());
+  if (ran.forgotten)
+    throw new UnknownOutcome(
+      'the script has taken effect, but its reply was lost, and its result was too large or ' +
+        'too old to be stored; do not run it again',
+    );
   const entries = ran.values.map((each) =>
     each.hasValue ? new Entry(toText(each.key), each.value, each.revision) : undefined,
   );

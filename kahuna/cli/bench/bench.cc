@@ -73,7 +73,7 @@ class Bench {
     if (interrupted_) return {};
     if (options_.workload == Workload::kAsOf) {
       ASSIGN_OR_RETURN(at_, ask<Timestamp>(world_, *clients_[0], [](Client& client, auto done) {
-                         client::now(client, std::nullopt, done);
+                         client::timestamp(client, std::nullopt, done);
                        }));
     }
     const Time now = clock_.now();

@@ -104,7 +104,9 @@ Result<Timestamp> resolve(World& world, client::Client& client, const std::strin
   if (moment.empty()) return kLatest;
   ASSIGN_OR_RETURN(const Moment read, read_moment("--as-of", moment));
   if (!read.ago) return read.at;
-  ASSIGN_OR_RETURN(const Timestamp now, ask<Timestamp>(world, client, client::now, std::nullopt));
+  // Versions lag behind the clock, so a later write could still enter a recent moment.
+  const auto request = *read.ago < Duration::seconds(1) ? client::now : client::timestamp;
+  ASSIGN_OR_RETURN(const Timestamp now, ask<Timestamp>(world, client, request, std::nullopt));
   const uint64_t millis = client::millis_of(now);
   const auto ago = static_cast<uint64_t>(read.ago->nanos() / 1'000'000);
   if (ago == 0) return now;

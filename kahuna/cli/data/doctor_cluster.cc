@@ -175,7 +175,7 @@ bool examine_partitions(const Statuses& nodes, const std::set<std::string>& up,
 }
 
 void examine_time(World& world, client::Client& client, Findings& findings) {
-  const auto now = ask<Timestamp>(world, client, client::now, std::nullopt);
+  const auto now = ask<Timestamp>(world, client, client::timestamp, std::nullopt);
   if (!now)
     return findings.fail_if(true, "time", "the cluster issues no timestamp: " + now.error().text,
                             "read the log of the leader of partition 0");

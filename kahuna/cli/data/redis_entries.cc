@@ -94,7 +94,7 @@ Result<> read_collection(collections::Storage& storage, KeyEntry& entry) {
 
 Result<SemanticLevel> cluster_level(World& world, client::Client& client) {
   // Unlike a request for a status, it waits until the cluster serves.
-  RETURN_IF_ERROR(ask<Timestamp>(world, client, client::now, std::nullopt));
+  RETURN_IF_ERROR(ask<Timestamp>(world, client, client::timestamp, std::nullopt));
   Error error(ErrorCode::kUnavailable, "no node of a cluster serves; see 'kahuna status'");
   for (const Address& node : client.known_nodes()) {
     const auto text = ask<std::string>(world, client, &client::Client::status, node);

@@ -82,11 +82,6 @@ void print_warning(const std::string& warning) {
 }
 
 void print_outcome(const client::ScriptOutcome& outcome, Form form) {
-  if (outcome.forgotten)
-    console::print_error(
-        "kahuna: an answer was lost on the way: the script was run, and its values are not known "
-        "any "
-        "more\n");
   print_warning(outcome.warning);
   if (form == Form::kJson) return print_json(to_json(outcome));
   const bool is_list = outcome.items.size() > 1;

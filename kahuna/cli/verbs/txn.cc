@@ -63,9 +63,6 @@ class Txn final : public Verb {
   // As etcdctl prints it.
   static void print(const client::PlanReply& reply, const std::vector<Step>& steps) {
     console::print("{}\n", reply.held ? "SUCCESS" : "FAILURE");
-    if (reply.replayed && reply.results.empty() && !steps.empty())
-      console::print_error(
-          "kahuna: a reply was lost: the steps ran, but their results are unknown\n");
     for (size_t i = 0; i < reply.results.size() && i < steps.size(); ++i) {
       const Found& found = reply.results[i];
       console::write("\n");

@@ -68,6 +68,7 @@ backup::Call call_by(Requests& requests) {
     request.command.key = std::move(wanted.key);
     request.command.body = std::move(wanted.body);
     request.at = wanted.at;
+    request.limit = wanted.limit;
     node::Response response = requests.call(its, std::move(request));
     if (!response.ok()) return fail(ErrorCode::kUnavailable, std::move(response.error.text));
     return txn::Reply{.body = std::move(response.body), .version = response.version};

@@ -1,6 +1,7 @@
 #include <utility>
 
 #include "kahuna/gateway/compat/parts.h"
+#include "kahuna/txn/lost_result.h"
 #include "schemas/body.h"
 #include "schemas/scripts_generated.h"
 #include "schemas/tables.h"
@@ -14,6 +15,8 @@ constexpr Duration kAgainFor = Duration::millis(150), kPause = Duration::millis(
 
 ScriptReply reply_of(const Cluster& cluster, const scripts::Ran& ran) {
   ScriptReply reply{.type = Type(ran.kind()), .reason = std::string(view_of(ran.reason()))};
+  if (ran.forgotten() && reply.reason.empty())
+    return {.type = Type::kErrored, .reason = txn::lost_result().text};
   for (const scripts::Value* value : all(ran.values())) {
     Entry entry{.key = std::string(view_of(value->key())),
                 .type = reply.type,
@@ -45,7 +48,7 @@ ScriptReply run_script(Cluster& cluster, Suspend s, const Script& script) {
                                            script.text->size());
     return scripts::CreateRun(builder, text, 0, builder.CreateVector(parameters),
                               /*only_compiles=*/false, /*no_wait=*/true, /*may_extend=*/true,
-                              extra_ms);
+                              extra_ms, /*reports_loss=*/true);
   };
   Clock& clock = *cluster.host.clock;
   const Time last = clock.now() + kAgainFor;

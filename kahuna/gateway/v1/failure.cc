@@ -1,5 +1,7 @@
 #include "kahuna/gateway/v1/failure.h"
 
+#include "kahuna/txn/lost_result.h"
+
 namespace kahuna::gateway::v1 {
 namespace {
 
@@ -30,8 +32,15 @@ Failure::Failure(Error error)
     text = "outcome unknown: " + text;
 }
 
+std::unexpected<Failure> report_lost_result() {
+  Failure failure(Code::kUnknown, txn::lost_result().text);
+  failure.is_result_lost = true;
+  return std::unexpected(std::move(failure));
+}
+
 std::string_view Failure::outcome() const {
   if (code != Code::kUnknown) return "not-applied";
+  if (is_result_lost) return "result-lost";
   return is_id_too_old ? "id-too-old" : "unknown";
 }
 

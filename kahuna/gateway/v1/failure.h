@@ -25,7 +25,7 @@ struct Failure {
 
   Code code;
   std::string text;
-  bool is_id_too_old = false;
+  bool is_id_too_old = false, is_result_lost = false;
 };
 
 using Outcome = std::expected<void, Failure>;
@@ -33,5 +33,8 @@ using Outcome = std::expected<void, Failure>;
 inline std::unexpected<Failure> refuse(Code code, std::string text) {
   return std::unexpected(Failure(code, std::move(text)));
 }
+
+// The call has taken effect, and no retry can get its result.
+std::unexpected<Failure> report_lost_result();
 
 }  // namespace kahuna::gateway::v1

@@ -13,7 +13,8 @@ Outcome run_script(Call& call) {
   constexpr int64_t kTimeoutMsMax = 300'000;
   ASSIGN_OR_RETURN(const auto timeout, call.in.millis("timeout_ms", 1, kTimeoutMsMax));
   client::Script script{.text = call.in.text("script"),
-                        .timeout = timeout.value_or(NodeClient::kTimeout)};
+                        .timeout = timeout.value_or(NodeClient::kTimeout),
+                        .accepts_lost_result = true};
   for (const Input& each : call.in.messages("parameters"))
     script.parameters.emplace_back(
         (each.bytes("name").starts_with('@') ? "" : "@") + each.text("name"), each.text("value"));
@@ -27,14 +28,14 @@ Outcome run_script(Call& call) {
   if (!outcome.ok())
     return refuse(outcome.can_succeed ? Code::kAborted : Code::kFailedPrecondition,
                   outcome.reason + (outcome.warning.empty() ? "" : ". ") + outcome.warning);
+  if (outcome.forgotten) return report_lost_result();
   for (const client::ScriptOutcome::Item& item : outcome.items) {
     Output value = call.out.inner("values");
     if (item.key) value.text("key", *item.key);
     if (item.value) value.text("value", *item.value);
     call.out.add("values", value.number("revision", item.revision));
   }
-  call.out.flag("succeeded", outcome.kind != kNotSet && outcome.kind != kDoesNotExist)
-      .flag("values_lost", outcome.forgotten);
+  call.out.flag("succeeded", outcome.kind != kNotSet && outcome.kind != kDoesNotExist);
   if (!outcome.warning.empty()) call.out.text("warning", outcome.warning);
   return {};
 }

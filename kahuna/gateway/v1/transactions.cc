@@ -95,20 +95,18 @@ Outcome run_plan(Call& call) {
   ASSIGN_OR_RETURN(*plan, plan_in(call));
   call.drop_request();
   // A replay would lose the results, and reads are safe to repeat.
-  const bool is_read_only = only_reads(plan->then) && only_reads(plan->otherwise);
-  if (is_read_only) call.client.settings.operation.reset();
-  client::PlanReply reply;
-  do {
-    ASSIGN_OR_RETURN(reply, await<Result<client::PlanReply>>(call.s, [&](auto done) {
-                       client::carry_out_shared(call.backend.host, call.client, plan,
-                                                NodeClient::kTimeout, std::move(done));
-                     }));
-  } while (is_read_only && reply.replayed);
+  if (only_reads(plan->then) && only_reads(plan->otherwise)) call.client.settings.operation.reset();
+  plan->accepts_lost_results = true;
+  ASSIGN_OR_RETURN(const client::PlanReply reply,
+                   await<Result<client::PlanReply>>(call.s, [&](auto done) {
+                     client::carry_out_shared(call.backend.host, call.client, plan,
+                                              NodeClient::kTimeout, std::move(done));
+                   }));
   const std::vector<Step>& steps = reply.held ? plan->then : plan->otherwise;
-  const bool are_lost = reply.results.size() != steps.size();
+  if (reply.results.size() != steps.size()) return report_lost_result();
   call.out.flag("succeeded", reply.held);
   Pacer pacer(call.s);
-  for (size_t i = 0; i < steps.size() && !are_lost; ++i) {
+  for (size_t i = 0; i < steps.size(); ++i) {
     pacer.spend(work_for(reply.results[i].value.value));
     Output result = call.out.inner("results"), entry = result.inner("entry");
     result.flag("found", reply.results[i].done && steps[i].what != Step::What::kPut);
@@ -116,7 +114,7 @@ Outcome run_plan(Call& call) {
       result.add("entry", describe(entry, steps[i].key, reply.results[i].value));
     call.out.add("results", result);
   }
-  call.out.number("version", int64_t(reply.version.value())).flag("results_lost", are_lost);
+  call.out.number("version", int64_t(reply.version.value()));
   return {};
 }
 

@@ -22,7 +22,7 @@ Result<std::string> watch_start(Call& call) {
   // A client that resumes may repeat its first request with the token added.
   if (!token.empty() || !version) return token;
   if (Timestamp(*version) > call.backend.service.view().marks().version) {
-    ASSIGN_OR_RETURN(const Timestamp now, call.ask<Timestamp>(client::now, std::nullopt));
+    ASSIGN_OR_RETURN(const Timestamp now, call.ask<Timestamp>(client::timestamp, std::nullopt));
     if (Timestamp(*version - 1) > now)
       return fail(ErrorCode::kInvalid,
                   "after_version lies in the future; give the version of a list or a write");

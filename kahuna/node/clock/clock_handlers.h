@@ -7,8 +7,32 @@
 #include "kahuna/node/clock/horizon.h"
 #include "kahuna/node/clock/oracle.h"
 #include "kahuna/node/routing/service.h"
+#include "kahuna/txn/timeline.h"
+#include "schemas/body.h"
+#include "schemas/keys_generated.h"
+#include "schemas/tables.h"
 
 namespace kahuna::node {
+
+// Responds once every partition has been read at the timestamp, which puts its writes above it.
+inline Respond closing_first(Service& service, Duration timeout, Respond done) {
+  return [&service, timeout, done = std::move(done)](Response&& issued) mutable {
+    if (!issued.ok()) return done(std::move(issued));
+    Request listing{
+        .command = {.kind = kListRequest}, .limit = 1, .at = issued.version, .timeout = timeout};
+    // No intent delays a listing of this prefix, since no key has it.
+    listing.command.body = make_body([](auto& builder) {
+      return keys::CreateList(builder, bytes_in(builder, "\xff\xff closed timestamp"));
+    });
+    service.ask(std::move(listing),
+                [issued = std::move(issued), done = std::move(done)](Response&& listed) mutable {
+                  if (listed.ok()) return done(std::move(issued));
+                  done({.error = {ErrorCode::kUnavailable,
+                                  "the present version needs the leaders of all partitions: " +
+                                      listed.error.text}});
+                });
+  };
+}
 
 // All outlive the service's last request.
 inline void add_clock_handlers(Service& service, Oracle& oracle, Horizon& horizon,
@@ -18,6 +42,8 @@ inline void add_clock_handlers(Service& service, Oracle& oracle, Horizon& horizo
       return call.done({.error = {ErrorCode::kUnavailable,
                                   "this cluster has no timeline yet: it will once all of its "
                                   "members run a version that knows of it"}});
+    if (call.request.limit == txn::kClosedTimestamp)
+      call.done = closing_first(service, call.request.timeout * 9 / 10, std::move(call.done));
     // An older member does not mark its requests.
     const bool after_election =
         call.request.limit == kAfterElection || service.view().level() < kQueueLevel;

@@ -148,6 +148,9 @@ void Shard::on_read(Token token, Result<> granted) {
   partition::StateMachine& state = *groups_->state(request.partition);
   // J3 of partition/format/lease.h. The reply to the lease's last attachment may not have passed here yet.
   if (kind.reports_stamp) high_water_.observe({.stamp = state.last_stamp()});
+  if (request.query.shows_versions && partition::is_shared_version(state.last_version()))
+    request.query.open_version =
+        groups_->proposer().open_version(request.partition, state.last_version());
   Result<ReadAnswer> answer;
   std::vector<partition::Mortal> overdue;
   const auto read = [&] {
@@ -166,7 +169,7 @@ void Shard::on_read(Token token, Result<> granted) {
   for (partition::Mortal& each : overdue)
     groups_->maintenance().hasten_expiry(request.partition, std::move(each));
   if (answer && expires_first(token, request, *answer)) return;
-  if (answer && request.query.shows_versions) {
+  if (answer && request.query.shows_versions && state.level() < kUniqueVersionsLevel) {
     const Result<Index> entry = groups_->proposer().mark_shown(request, *answer);
     if (!entry) return finish_read(token, fail(entry.error()));
     if (*entry) {

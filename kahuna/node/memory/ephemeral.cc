@@ -37,6 +37,9 @@ const std::string* only_key_of(const ReadRequest& request) {
 partition::Limits limits_of(uint64_t losses) {
   partition::Limits limits;
   limits.operation_records_max = 16'384;
+  // A hand-over writes all replies to the log.
+  limits.recent_records_max = size_t{512} << 10;
+  limits.long_reply_bytes_max = size_t{8} << 20;
   limits.revisions = Ephemeral::kRevisions;
   limits.forget_after_ms = kForgetAfterMs;
   limits.first_revision = partition::first_ephemeral_revision(losses);
@@ -173,7 +176,7 @@ Result<ReadAnswer> Ephemeral::serve(const ReadRequest& request) {
     memory_.use(used->second);
   partition::Query query = request.query;
   query.now = log_time_();
-  return partition::find_kind(query.kind)->read(state_, query);
+  return partition::read(state_, query);
 }
 
 void Ephemeral::observe(Timestamp version) {
@@ -307,6 +310,7 @@ void Ephemeral::take_over(const std::vector<std::string>& parts, uint64_t losses
     const std::string_view position =
         kind == engine::RowKind::kRecord   ? partition::position_in_record_row(each.row)
         : kind == engine::RowKind::kMortal ? partition::read_mortal_row(each.row).second
+        : kind == engine::RowKind::kReply  ? partition::position_in_reply_row(each.row)
                                            : std::string_view();
     if (position.empty() || descriptor_.contains(position)) batch.put(each.row, each.value);
   };
@@ -356,13 +360,18 @@ void Ephemeral::expire_for(const ReadRequest& request) {
 void Ephemeral::arm() {
   timer_.cancel();
   while (expiry_.loads()) CHECK(expiry_.load(state_).has_value());
-  const LogTime next = expiry_.next(), now = log_time_();
+  const LogTime keys = expiry_.next(), replies = state_.replies_due(), now = log_time_();
+  const LogTime next = keys && replies ? std::min(keys, replies) : std::max(keys, replies);
   if (!next) return;
   const uint64_t left = next >= now ? next.value() - now.value() + 1 : 0;
   constexpr uint64_t kFar = uint64_t{1} << 40;
   const Duration wait = Duration::millis(static_cast<int64_t>(std::min(left, kFar)));
   timer_.start_after(std::max(wait, kExpiryPause), [this] {
     if (has_due_keys()) expire(expiry_.name(log_time_(), kLatest, kExpiredAtOnce));
+    if (const LogTime due = state_.replies_due(); due && due < log_time_()) {
+      observe({});
+      save();
+    }
     arm();
   });
 }

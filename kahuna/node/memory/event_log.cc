@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "kahuna/partition/format/position.h"
+#include "kahuna/partition/format/versions.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/watch_generated.h"
@@ -20,6 +21,14 @@ struct EventLog::Found {
   size_t events_max = kEventsAtOnce;
 
   bool is_full() const { return events.size() >= events_max || bytes >= kBytesAtOnce; }
+  // Whether a later write of the key may have this event's version. An entry's writes of one key
+  // are adjacent.
+  bool is_shared(size_t place) const {
+    const Event& event = *events[place].second;
+    const Event* next = place + 1 < events.size() ? events[place + 1].second : nullptr;
+    return partition::is_shared_version(event.version) ||
+           (next != nullptr && next->version == event.version && next->key == event.key);
+  }
 };
 
 EventLog::~EventLog() {
@@ -311,9 +320,13 @@ std::string EventLog::encode(const WatchQuery& query, const Found& found) {
         value = bytes(event->value.substr(0, partition::kCollectionBegin.size()));
       else if (event->what == What::kPut || event->what == What::kNoted)
         value = bytes(event->value);
+      const bool is_unusable =
+          query.marks_shared && !query.spans_databases() && found.is_shared(all.size());
+      const Timestamp version =
+          is_unusable ? partition::unusable_version(event->version) : event->version;
       all.push_back(watch::CreateEvent(builder, watch::What(event->what), key, value,
-                                       event->revision.value(), event->version.value(),
-                                       partition.value(), event->index.value()));
+                                       event->revision.value(), version.value(), partition.value(),
+                                       event->index.value()));
     }
     std::vector<watch::Position> positions;
     for (const auto& [partition, part] : query.parts)

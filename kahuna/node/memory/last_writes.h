@@ -12,6 +12,7 @@ namespace kahuna::node {
 
 class LastWrites {
  public:
+  static constexpr size_t kSlots = 1024;
   static size_t slot_of(std::string_view key);
 
   // A new leader's log ends at `last`. Its entries may write any key.
@@ -27,7 +28,6 @@ class LastWrites {
   Index before(const partition::Query& query, Index last) const;
 
  private:
-  static constexpr size_t kSlots = 1024;
   using Slots = std::array<Index, kSlots>;
 
   std::unique_ptr<Slots> slots_;  // none until the first write

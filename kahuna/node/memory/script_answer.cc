@@ -1,5 +1,6 @@
 #include "kahuna/node/memory/script_answer.h"
 
+#include "kahuna/partition/format/notes.h"
 #include "schemas/body.h"
 #include "schemas/scripts_generated.h"
 #include "schemas/tables.h"
@@ -50,7 +51,13 @@ std::string note_of(const ScriptEnd& end) {
   ScriptEnd shorter{.conflict = end.conflict, .age = end.age};
   shorter.outcome.kind = end.outcome.kind;
   shorter.outcome.reason = end.outcome.reason.substr(0, kReasonMax);
-  return write(shorter, /*forgotten=*/true);
+  return partition::note_for(note, write(shorter, /*forgotten=*/true));
+}
+
+bool has_lost_result(const Response& response) {
+  if (!response.ok() || partition::is_long_note(response.body)) return false;
+  const auto ran = Body<scripts::Ran>::read(response.body);
+  return ran && (*ran)->forgotten() && !script::is_failure(script::Kind{(*ran)->kind()});
 }
 
 }  // namespace kahuna::node

@@ -20,8 +20,10 @@ struct ScriptEnd {
 ScriptEnd conflict_end(Timestamp age = {});
 
 std::string ran_of(const ScriptEnd& end);
-// At most partition::kReplyBodyBytesMax: without the items if need be.
+// As partition/format/notes.h describes it. The summary lacks the items.
 std::string note_of(const ScriptEnd& end);
+// Whether the response is the summary of a script that has succeeded.
+bool has_lost_result(const Response& response);
 
 inline Response script_answer(std::string ran, Timestamp version = {}, bool replayed = false) {
   return {

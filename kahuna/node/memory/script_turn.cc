@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kahuna/node/memory/script_answer.h"
+#include "kahuna/partition/format/notes.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/partition/state/kinds.h"
@@ -191,6 +192,12 @@ std::string commit_of(const std::vector<TurnStore::Reading>& readings,
   });
 }
 
+std::string commit_with_note(const ScriptTurn& turn, const std::string& note, const auto& make) {
+  std::string body = make(note);
+  if (!partition::is_long_note(note) || body.size() <= turn.noted_commit_bytes_max) return body;
+  return make(std::string(partition::summary_in(note)));
+}
+
 struct Ended {
   Outcome outcome;
   std::vector<Write> writes;
@@ -229,7 +236,7 @@ Result<partition::Reply> run_in_turn(
   const script::Program& program = *turn.program;
   const bool may_write = program.may_write_ephemeral;
   if (may_write && !MUTANT(turn_forgets_its_first_run))
-    if (const auto first = state.executed(turn.operation)) {
+    if (const auto first = state.executed(turn.operation, turn.anchor)) {
       SOMETIMES(script_finds_its_first_run);
       partition::Reply reply = *first;
       reply.replayed = true;
@@ -254,7 +261,9 @@ Result<partition::Reply> run_in_turn(
       .operation = turn.operation,
       .heard = turn.observed,
       .key = turn.anchor,
-      .body = commit_of({}, ended->writes, note_of({.outcome = ended->outcome}), true)};
+      .body = commit_with_note(turn, note_of({.outcome = ended->outcome}), [&](const auto& note) {
+        return commit_of({}, ended->writes, note, true);
+      })};
   ASSIGN_OR_RETURN(partition::Reply reply, apply(commit));
   if (reply.outcome == partition::Outcome::kDone && !reply.replayed) reply.body = std::move(ran);
   return reply;
@@ -280,10 +289,11 @@ Result<partition::Answer> plan_in_turn(const ScriptTurn& turn, partition::StateM
   const bool records_outcome =
       writes || (turn.again && !MUTANT(script_outcome_not_final)) || store.has_ranges();
   if (records_outcome) answer.reply->outcome = partition::Outcome::kDone;
-  answer.body = commit_of(store.readings(), ended->writes,
-                          records_outcome ? note_of({.outcome = ended->outcome}) : std::string(),
-                          records_outcome, state.level(),
-                          records_outcome && turn.has_receipt ? &turn.operation : nullptr);
+  const std::string note = records_outcome ? note_of({.outcome = ended->outcome}) : std::string();
+  answer.body = commit_with_note(turn, note, [&](const auto& its_note) {
+    return commit_of(store.readings(), ended->writes, its_note, records_outcome, state.level(),
+                     records_outcome && turn.has_receipt ? &turn.operation : nullptr);
+  });
   return answer;
 }
 

@@ -28,7 +28,8 @@ struct ScriptTurn {
   WallTime wall;
   bool again = false;
   bool has_receipt = false;  // its commit has another id, so that the node can run it again
-  WorkBudget& budget;        // of the leader's loop
+  size_t noted_commit_bytes_max = 0;  // a larger commit stores only the summary of a long note
+  WorkBudget& budget;                 // of the leader's loop
 };
 
 // Of ephemeral keys. The reply's body is scripts::Ran. Its outcome is kNotSet if that is provisional, and kWaits if

@@ -35,7 +35,7 @@ std::vector<std::string> keys_shown(const ReadRequest& request, const ReadAnswer
 
 std::vector<std::string> keys_shown(const partition::Command& command) {
   std::vector<std::string> keys;
-  if (command.kind != partition::kCommit || MUTANT(plan_marks_no_version)) return keys;
+  if (command.kind != partition::kCommit) return keys;
   const auto plan = Body<txn::Transaction>::read(command.body);
   if (!plan) return keys;
   using Of = partition::Condition::Of;
@@ -69,7 +69,7 @@ Index ShownVersions::mark_all(Index last) {
 bool ShownVersions::has_marks(Timestamp last, Index applied) {
   if (all_since_ && *all_since_ <= applied) all_since_.reset();
   if (!marks_.empty() && !newest_.lasts(last, applied)) marks_.clear();
-  return (!marks_.empty() || all_since_) && !MUTANT(shown_version_is_given_again);
+  return !marks_.empty() || all_since_;
 }
 
 bool ShownVersions::is_marked(std::string_view key, Timestamp last, Index applied) {

@@ -1,6 +1,7 @@
 // Marks the keys whose newest version a client has read. Writes share versions, so without a mark
 // a condition on that version would pass after a later write. A leader has one for its durable
-// keys, and one for its ephemeral keys.
+// keys, and one for its ephemeral keys. Only a cluster below kUniqueVersionsLevel uses the marks:
+// its members cannot thin out the history that unique_versions.h leaves.
 //
 //   SV1 while a key has a mark, each of its writes draws a version above all earlier ones;
 //   SV2 a read shows a version only after the writes from before the mark are applied;

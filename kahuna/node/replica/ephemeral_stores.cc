@@ -61,11 +61,38 @@ void EphemeralStores::serve_waiting(Group& group) {
     serve(std::move(request), std::move(done));
 }
 
-std::optional<Result<ReadAnswer>> EphemeralStores::execute(Group& group,
-                                                           const ReadRequest& request) {
+bool EphemeralStores::draw_version(Group& group, ReadRequest& request) {
+  Ephemeral& store = *own(group).store;
+  const Timestamp last = store.last_version();
+  if (!request.command && !(request.script && request.script->program->may_write_ephemeral)) {
+    if (request.query.shows_versions)
+      request.query.open_version = proposer_.open_version(group.id, last);
+    return true;
+  }
+  if (!own(group).requests.empty()) return false;  // a write does not pass those that wait
+  proposer_.observe(
+      {.version = request.command ? request.command->heard : request.script->observed});
+  const UniqueVersions::Keys keys =
+      request.command ? UniqueVersions::keys_of(*request.command) : ~UniqueVersions::Keys();
+  const std::optional<Timestamp> version =
+      proposer_.unique_version(group, own(group).versions, keys, last);
+  if (!version) return false;
+  own(group).versions.add(keys, last, *version);
+  if (request.command)
+    request.command->heard = *version;
+  else
+    store.observe(*version);
+  return true;
+}
+
+std::optional<Result<ReadAnswer>> EphemeralStores::execute(Group& group, ReadRequest& request) {
   Ephemeral& store = *own(group).store;
   if (groups_.level_of(group) < kSpacingLevel) return store.serve(request);
   store.set_level(groups_.level_of(group));
+  if (groups_.level_of(group) >= kUniqueVersionsLevel) {
+    if (!draw_version(group, request)) return std::nullopt;
+    return store.serve(request);
+  }
   ShownVersions& shown = own(group).shown;
   const auto mark = [&](const auto& keys) {
     for (const auto& key : keys) shown.mark(key, store.last_version());

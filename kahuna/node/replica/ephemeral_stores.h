@@ -37,8 +37,10 @@ class EphemeralStores {
 
  private:
   static EphemeralState& own(Group& group) { return group.leadership->ephemeral.own_; }
-  // None: the request waits for a new version (memory/shown_versions.h).
-  std::optional<Result<ReadAnswer>> execute(Group& group, const ReadRequest& request);
+  // None: the request waits for a new version.
+  std::optional<Result<ReadAnswer>> execute(Group& group, ReadRequest& request);
+  // Gives a write its version (memory/unique_versions.h). False: it waits for one.
+  bool draw_version(Group& group, ReadRequest& request);
   void begin(Group& group, partition::EphemeralBegin how);
   void write_next_part(Group& group);
   bool propose_part(Group& group, size_t number, bool is_last, std::string_view bytes);

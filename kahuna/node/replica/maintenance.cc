@@ -144,6 +144,15 @@ void Maintenance::propose_expiry(Group& group, size_t keys_max) {
 }
 
 Time Maintenance::next_stamp_at(Group& group) {
+  const Time next = next_stamp_for_deadlines(group);
+  const LogTime due = group.state.replies_due();
+  if (!due) return next;
+  constexpr uint64_t kPauseMs = 50;  // a busy partition's own entries free its replies
+  const LogTime earliest(group.leadership->proposals->last_stamp.value() + kPauseMs);
+  return std::min(next, time_after(group, std::max(due, earliest)));
+}
+
+Time Maintenance::next_stamp_for_deadlines(Group& group) {
   const auto deadline = own(group).expiry.first_live_deadline();
   if (!deadline || group.state.level() <= kFirstSemanticLevel || MUTANT(idle_leader_never_stamps))
     return Time::max();

@@ -57,6 +57,7 @@ class Maintenance {
   // When the deadline has passed; never, if it is 0.
   Time time_after(Group& group, LogTime deadline);
   Time next_stamp_at(Group& group);
+  Time next_stamp_for_deadlines(Group& group);
   bool stamp_if_due(Group& group);
   void work();
   // False: the group has more of that work.

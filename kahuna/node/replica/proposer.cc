@@ -80,13 +80,13 @@ Result<> Proposer::propose(Group& group, partition::Command&& command, Token tok
   return propose_versioned(group, std::move(command), token);
 }
 
-Result<Index> Proposer::propose_now(Group& group, partition::Command& command, Token token) {
+Result<Index> Proposer::append(Group& group, partition::Command& command, Token token) {
   if (!group.leads()) return fail(ErrorCode::kNotLeader, "this node does not lead the partition");
   Proposals& its = own(group);
   const SemanticLevel level = groups_.level_of(group);
   if (level > kFirstSemanticLevel && !MUTANT(new_leader_asks_for_no_timestamp))
     CHECK(its.has_timestamp);  // G7
-  command.heard = high_water_.version = std::max(observed(), command.heard);
+  observe({.version = command.heard});
   const LogTime stamp = groups_.log_time(group);
   ASSIGN_OR_RETURN(
       raft::LogPosition at,
@@ -198,7 +198,11 @@ void Proposer::on_timestamp(uint64_t request, Timestamp timestamp) {
   // The reply may come in the turn of its request. A later request of that turn needs a new timestamp.
   if (request == request_of_turn_) request_of_turn_ = 0;
   high_water_.version = std::max(high_water_.version, timestamp);
-  if (request == versions_request_) return on_new_versions();
+  if (request == versions_request_) {
+    versions_request_ = 0;
+    versions_timer_.cancel();
+    return retry_unversioned();
+  }
   if (request == certify_request_) return certify(timestamp);
   for (auto& group : groups_) {
     if (!group->leads() || own(*group).has_timestamp || own(*group).timestamp_request == 0 ||

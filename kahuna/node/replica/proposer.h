@@ -9,6 +9,7 @@
 #include "kahuna/node/memory/expiry_pace.h"
 #include "kahuna/node/replica/disk/disk_watch.h"
 #include "kahuna/node/replica/state/group_table.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -21,7 +22,7 @@ class Proposer {
     virtual Result<> admit(Group& group, const partition::Command& command) = 0;
     // The log has refused a command that had waited for the timestamp of the term.
     virtual void on_held_refused(Group& group, partition::CommandKind kind, const Error& error) = 0;
-    // version_after() has failed for the group, and may succeed now.
+    // version_after() or unique_version() has failed for the group, and may succeed now.
     virtual void on_new_versions(Group& group) = 0;
   };
 
@@ -79,8 +80,20 @@ class Proposer {
   Timestamp observed() const;
   // A version above `last`. None: the group's waiting writes are tried again after a new timestamp.
   std::optional<Timestamp> version_after(Group& group, Timestamp last);
+  // As version_after(), from kUniqueVersionsLevel on. After a short wait the version is a shared one.
+  std::optional<Timestamp> unique_version(Group& group, const UniqueVersions& versions,
+                                          const UniqueVersions::Keys& keys, Timestamp last);
+  // Query::open_version of a store whose newest version is `last`.
+  Timestamp open_version(PartitionId id, Timestamp last);
 
  private:
+  Result<Index> append(Group& group, partition::Command& command, Token token);
+  Result<Index> append_at(Timestamp version, const UniqueVersions::Keys& keys, Group& group,
+                          partition::Command& command, Token token);
+  bool has_unique_versions(const Group& group) const;
+  Result<> propose_unique(Group& group, partition::Command& command, Token token);
+  void request_versions();
+  void await_versions(Group& group);
   static Proposals& own(Group& group) { return group.leadership->proposals.own_; }
   Result<> check_conditions_early(Group& group, partition::Command command, Token token);
   Result<> serve_barrier(Group& group, const partition::Query& query);
@@ -95,7 +108,7 @@ class Proposer {
   bool waits_at_barrier(Group& group, const partition::Command& command, Token token);
   void propose_again(Group& group, std::vector<Held>& queue);
   Result<> propose_versioned(Group& group, partition::Command&& command, Token token);
-  void on_new_versions();
+  void retry_unversioned();
 
   Host& host_;
   GroupTable& groups_;
@@ -112,6 +125,7 @@ class Proposer {
   uint64_t certify_request_ = 0;
   std::vector<Group*> out_of_versions_;  // groups that wait for the reply to versions_request_
   uint64_t versions_request_ = 0;
+  Timer versions_timer_{*host_.clock};  // runs while writes may wait for that reply
 };
 
 }  // namespace kahuna::node

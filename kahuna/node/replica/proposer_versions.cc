@@ -1,15 +1,98 @@
-// The leader's part in conditions on a version: memory/shown_versions.h.
+// The leader's part in conditions on a version: memory/unique_versions.h and shown_versions.h.
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/node/api/meta.h"
 #include "kahuna/node/replica/proposer.h"
 #include "kahuna/txn/timeline.h"
+#include "runtime/check.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
 
 Timestamp Proposer::observed() const {
   return std::max(high_water_.version, hooks_.high_water().version);
+}
+
+// Meta's writes record the timeline, so they cannot wait for it.
+bool Proposer::has_unique_versions(const Group& group) const {
+  return group.leads() && group.id != kMetaPartition &&
+         groups_.level_of(group) >= kUniqueVersionsLevel;
+}
+
+void Proposer::request_versions() {
+  if (versions_request_ != 0) return;
+  constexpr Duration kWaitMax = Duration::millis(100);
+  versions_timer_.start_after(kWaitMax, [this] { retry_unversioned(); });
+  hooks_.request_timestamp(versions_request_ = ++requests_, /*after_election=*/false);
+}
+
+void Proposer::await_versions(Group& group) {
+  SOMETIMES(write_waits_for_a_new_version);
+  if (std::ranges::count(out_of_versions_, &group) == 0) out_of_versions_.push_back(&group);
+}
+
+std::optional<Timestamp> Proposer::unique_version(Group& group, const UniqueVersions& versions,
+                                                  const UniqueVersions::Keys& keys,
+                                                  Timestamp last) {
+  if (FAULT_POINT(no_version_is_left)) {
+    const Timestamp end = partition::block_start(txn::last_version_after(observed()));
+    observe({.version = Timestamp(end.value() + partition::kLastUniqueOffset)});
+  }
+  const Timestamp next = versions.next(keys, last, observed());
+  const uint64_t room = txn::room_size(next);
+  if (next.value() % room > room / 4) request_versions();
+  if (!partition::is_shared_version(next) || keys.none()) return next;
+  if (!versions_timer_.is_pending() || FAULT_POINT(new_version_is_not_awaited)) {
+    SOMETIMES(write_gets_a_shared_version);
+    return next;
+  }
+  await_versions(group);
+  return std::nullopt;
+}
+
+Timestamp Proposer::open_version(PartitionId id, Timestamp last) {
+  Group& group = *groups_.find(id);
+  if (!partition::is_shared_version(last) || groups_.level_of(group) < kUniqueVersionsLevel)
+    return {};
+  if (observed() < partition::next_block(last))
+    request_versions();
+  else if (group.leads() && group.applied() >= own(group).last_shared)
+    return {};
+  SOMETIMES(read_meets_an_open_version);
+  return last;
+}
+
+Result<Index> Proposer::append_at(Timestamp version, const UniqueVersions::Keys& keys, Group& group,
+                                  partition::Command& command, Token token) {
+  Proposals& its = own(group);
+  const Timestamp last = its.drawn;
+  command.heard = version;
+  ASSIGN_OR_RETURN(const Index entry, append(group, command, token));
+  CHECK_EQ(its.drawn, version);
+  its.versions.add(keys, last, version);
+  if (partition::is_shared_version(version)) its.last_shared = entry;
+  return entry;
+}
+
+Result<Index> Proposer::propose_now(Group& group, partition::Command& command, Token token) {
+  command.heard = std::max(observed(), command.heard);
+  if (!has_unique_versions(group)) return append(group, command, token);
+  const UniqueVersions::Keys keys = UniqueVersions::keys_of(command);
+  const Timestamp version = own(group).versions.next(keys, own(group).drawn, command.heard);
+  return append_at(version, keys, group, command, token);
+}
+
+Result<> Proposer::propose_unique(Group& group, partition::Command& command, Token token) {
+  Proposals& its = own(group);
+  observe({.version = command.heard});
+  const UniqueVersions::Keys keys = UniqueVersions::keys_of(command);
+  // A write does not pass those that wait.
+  const std::optional<Timestamp> version =
+      its.unversioned.empty() ? unique_version(group, its.versions, keys, its.drawn) : std::nullopt;
+  if (!version) return hold(its.unversioned, command, token);
+  RETURN_IF_ERROR(append_at(*version, keys, group, command, token));
+  return {};
 }
 
 Result<Index> Proposer::mark_shown(const ReadRequest& request, const ReadAnswer& answer) {
@@ -26,7 +109,7 @@ Result<Index> Proposer::mark_shown(const ReadRequest& request, const ReadAnswer&
   Index needed;
   for (const std::string& key : keys)
     needed = std::max(needed, own(group).shown.mark(key, last, own(group).last_writes.of(key)));
-  if (needed <= group.applied() || MUTANT(version_shown_before_its_last_write)) return Index();
+  if (needed <= group.applied()) return Index();
   SOMETIMES(read_waits_for_the_writes_of_its_version);
   if (answer.record) return needed;
   return std::max(needed, own(group).shown.mark_all(group.replica.status().last.index));
@@ -35,23 +118,24 @@ Result<Index> Proposer::mark_shown(const ReadRequest& request, const ReadAnswer&
 std::optional<Timestamp> Proposer::version_after(Group& group, Timestamp last) {
   const Timestamp known = std::max(observed(), last);
   const Timestamp next(std::max(known.value(), last.value() + 1) | 1U);
-  const Timestamp limit = txn::last_version_after(known);
+  const Timestamp limit = txn::last_version_after(known, groups_.level_of(group));
   const bool is_left = next <= limit && (known > last || !FAULT_POINT(no_version_is_left));
   const bool few_are_left = !is_left || limit.value() - next.value() < txn::kSpacing / 2;
-  if (few_are_left && versions_request_ == 0)
-    hooks_.request_timestamp(versions_request_ = ++requests_, /*after_election=*/false);
+  if (few_are_left) request_versions();
   if (is_left) return next;
-  SOMETIMES(write_waits_for_a_new_version);
-  if (std::ranges::count(out_of_versions_, &group) == 0) out_of_versions_.push_back(&group);
+  await_versions(group);
   return std::nullopt;
 }
 
 Result<> Proposer::propose_versioned(Group& group, partition::Command&& command, Token token) {
-  if (!group.leads() || groups_.level_of(group) < kSpacingLevel) {
+  // A hand-over or a split relies on the leader's own commands being in the log.
+  if (!group.leads() || groups_.level_of(group) < kSpacingLevel ||
+      partition::properties_of(command.kind).is_inner) {
     RETURN_IF_ERROR(propose_now(group, command, token));
     return {};
   }
   own(group).drawn = std::max(own(group).drawn, group.state.last_version());
+  if (has_unique_versions(group)) return propose_unique(group, command, token);
   // A plan may read a key and then write it, and its reply has the version of that write.
   const std::vector<std::string> shown = keys_shown(command);
   const auto mark = [&] {
@@ -69,8 +153,7 @@ Result<> Proposer::propose_versioned(Group& group, partition::Command&& command,
   return {};
 }
 
-void Proposer::on_new_versions() {
-  versions_request_ = 0;
+void Proposer::retry_unversioned() {
   for (Group* group : std::exchange(out_of_versions_, {})) {
     if (groups_.stopped()) return;
     if (group->leadership) propose_again(*group, own(*group).unversioned);

@@ -85,7 +85,11 @@ void Service::ask(Request& request, Origin&& origin) {
   const partition::Command& command = request.command;
   // Snapshots are at even numbers, between the versions of writes. Rounding up lets a read at a
   // write's odd version see that write.
-  if (request.at != kLatest) request.at = Timestamp(request.at.value() + request.at.value() % 2);
+  if (request.at != kLatest) {
+    if (partition::is_unusable_version(request.at) && view_.level() >= kUniqueVersionsLevel)
+      return refuse(origin, partition::refuse_unusable(request.at).error());
+    request.at = Timestamp(request.at.value() + request.at.value() % 2);
+  }
   const Handler* handler = handlers_.find(request.kind());
   // S8. Everything below may rely on the map, the replicas and the members.
   if (!view_.is_open() && !(handler && handler->serves_while_starting)) return refuse(origin, starting());
@@ -240,7 +244,7 @@ bool Service::has_unseen_timestamp(const Request& request) const {
   const Timestamp heard = request.command.heard;
   const bool writes_above =
       heard > known && handlers_.writes(request.kind()) &&
-      (heard > txn::last_version_after(known) || view_.level() < kSpacingLevel);
+      (heard > txn::last_version_after(known, view_.level()) || view_.level() < kSpacingLevel);
   return writes_above || (request.at < kFresh && request.at > known);
 }
 

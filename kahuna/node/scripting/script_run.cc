@@ -7,6 +7,7 @@
 #include "kahuna/node/auth/rights.h"
 #include "kahuna/node/memory/script_answer.h"
 #include "kahuna/node/scripting/script_direct.h"
+#include "kahuna/node/transactions/note_room.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/txn/limits.h"
@@ -96,6 +97,10 @@ class Run {
     return time_->now.has_value();
   }
 
+  Result<std::optional<txn::Committed>> commit(txn::Attempt& attempt, txn::CommitAs how) {
+    return attempt.commit(s_, fit_notes(std::move(how), attempt, runner_.noted_commit_bytes_max));
+  }
+
   Response run_directly(ScriptStore& store) {
     ScriptDirect direct(s_, runner_.durable, runner_.ephemeral, store);
     script::Machine machine(call_.program, call_.parameters, direct, memory_);
@@ -135,8 +140,8 @@ class Run {
     // An earlier run may have been committed, or may be yet.
     txn::Attempt final_attempt(call_.program.may_write ? runner_.durable : runner_.ephemeral,
                                {.one_partition = true});
-    const auto result = final_attempt.commit(
-        s_, {.anchor = call_.anchor, .note = note_of(end), .records_outcome = true});
+    const auto result = commit(
+        final_attempt, {.anchor = call_.anchor, .note = note_of(end), .records_outcome = true});
     if (!result) return {.error = result.error()};
     if (*result && (*result)->replayed) return replayed_response(**result);
     return script_answer(ran_of(end));
@@ -165,12 +170,12 @@ class Run {
     const bool records_outcome = may_write_ && (call_.again || !behind.empty());
     if (written > 0 && !await_timestamp())
       return failed({ErrorCode::kTimeout, "the cluster's clock did not answer in time"});
-    const auto committed = attempt_.commit(
-        s_, {.anchor = may_write_ && !anchor_is_behind ? call_.anchor : std::string(),
-             .note = note,
-             .records_outcome =
-                 records_outcome && !anchor_is_behind && !MUTANT(script_outcome_not_final),
-             .takes_place = !call_.is_ephemeral && !MUTANT(script_reads_have_no_place)});
+    const auto committed = commit(
+        attempt_, {.anchor = may_write_ && !anchor_is_behind ? call_.anchor : std::string(),
+                   .note = note,
+                   .records_outcome =
+                       records_outcome && !anchor_is_behind && !MUTANT(script_outcome_not_final),
+                   .takes_place = !call_.is_ephemeral && !MUTANT(script_reads_have_no_place)});
     if (!committed) {
       if (attempt_.is_overtaken()) return conflicted();
       return {.error = committed.error()};
@@ -185,7 +190,7 @@ class Run {
         return is_there;
       });
       const auto result =
-          first.commit(s_, {.anchor = call_.anchor, .note = note, .records_outcome = true});
+          commit(first, {.anchor = call_.anchor, .note = note, .records_outcome = true});
       if (!result) return {.error = result.error()};
       if (*result && (*result)->replayed) return replayed_response(**result);
     }

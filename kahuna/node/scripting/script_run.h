@@ -31,7 +31,8 @@ struct ScriptRunner {
   // A timestamp that is issued after this call.
   std::function<void(Callback<void(Timestamp)>)> request_time;
   Time deadline;
-  SemanticLevel level;  // the cluster's
+  SemanticLevel level;                // the cluster's
+  size_t noted_commit_bytes_max = 0;  // transactions/note_room.h
 };
 
 // --- the steps of a run ---

@@ -4,11 +4,14 @@
 #include <utility>
 
 #include "kahuna/node/auth/rights.h"
+#include "kahuna/node/memory/script_answer.h"
 #include "kahuna/node/memory/script_turn.h"
+#include "kahuna/node/transactions/note_room.h"
 #include "kahuna/node/transactions/runner.h"
 #include "kahuna/node/transactions/write_locks.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/indexes/transactions.h"
+#include "kahuna/txn/lost_result.h"
 #include "runtime/await_until.h"
 #include "runtime/digest.h"
 #include "runtime/probe.h"
@@ -157,6 +160,11 @@ void Scripts::begin(Request&& request, const std::string& hash, Program program,
       done(std::move(response));
     };
   if ((*body)->only_compiles()) return done(script_answer(text_reply(*program, hash)));
+  // A client from before kKeptRepliesLevel would take a lost result for an empty one.
+  if (!(*body)->reports_loss())
+    done = [done = std::move(done)](Response&& response) mutable {
+      done(has_lost_result(response) ? refused(txn::lost_result()) : std::move(response));
+    };
   auto job = std::make_shared<Job>(Job{.request = std::move(request),
                                        .done = std::move(done),
                                        .program = std::move(program),
@@ -270,16 +278,18 @@ bool Scripts::fits_one_turn(const Job& job) {
 // --- running ---
 
 std::shared_ptr<const ScriptTurn> Scripts::turn_of(const Job& job) const {
-  return std::make_shared<ScriptTurn>(ScriptTurn{.program = job.program,
-                                                 .parameters = job.parameters,
-                                                 .settings = job.settings,
-                                                 .anchor = job.anchor,
-                                                 .operation = job.request.command.operation,
-                                                 .observed = job.request.command.heard,
-                                                 .wall = world_.service.agreed_clock().wall(),
-                                                 .again = job.request.again,
-                                                 .has_receipt = job.is_unit,
-                                                 .budget = world_.host.scheduler->budget});
+  return std::make_shared<ScriptTurn>(
+      ScriptTurn{.program = job.program,
+                 .parameters = job.parameters,
+                 .settings = job.settings,
+                 .anchor = job.anchor,
+                 .operation = job.request.command.operation,
+                 .observed = job.request.command.heard,
+                 .wall = world_.service.agreed_clock().wall(),
+                 .again = job.request.again,
+                 .has_receipt = job.is_unit,
+                 .noted_commit_bytes_max = noted_commit_bytes_max(world_.service),
+                 .budget = world_.host.scheduler->budget});
 }
 
 // The reads need no timestamp, but the order among transactions of other partitions does. So request one meanwhile.
@@ -444,7 +454,8 @@ Scripts::Context::Context(Scripts& scripts, const Job& job)
                    scripts.world_.timestamps.request(std::move(done), job.deadline);
                  },
              .deadline = job.deadline,
-             .level = scripts.world_.service.view().level()},
+             .level = scripts.world_.service.view().level(),
+             .noted_commit_bytes_max = noted_commit_bytes_max(scripts.world_.service)},
       call{.program = *job.program,
            .parameters = job.parameters,
            .settings = job.settings,

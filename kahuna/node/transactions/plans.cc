@@ -1,5 +1,6 @@
 #include "kahuna/node/transactions/plans.h"
 
+#include <ranges>
 #include <set>
 #include <span>
 
@@ -126,15 +127,21 @@ class PlanUnit final : public TxnUnit {
     RETURN_IF_ERROR(keys.read(needed));
     txn::CommitAs how{.in_pieces = uploaded_ != nullptr};
     for (PlanUnit* unit : units) {
-      ASSIGN_OR_RETURN(const bool held, unit->evaluate(batch.s, keys));
+      unit->has_unique_versions_ = batch.level() >= kUniqueVersionsLevel;
+      ASSIGN_OR_RETURN(unit->held_, unit->evaluate(batch.s, keys, batch.is_shared()));
       attempt->keep_writes();
-      if (unit->receipt.client != 0)
-        how.receipts.push_back({unit->receipt, partition::results_of(held, {})});
     }
+    if (batch.is_shared() && has_unique_versions_) find_overwritten(units);
+    for (const PlanUnit* unit : units)
+      if (unit->receipt.client != 0)
+        how.receipts.push_back({unit->receipt, unit->note(), unit->is_overwritten_});
     ASSIGN_OR_RETURN(const auto committed, batch.commit(std::move(how)));
     if (!committed) return AttemptEnd::kConflict;
     for (PlanUnit* unit : units)
-      unit->respond(*committed, committed->replayed ? committed->note : unit->results_);
+      unit->respond({unit->is_overwritten_ ? partition::unusable_version(committed->version)
+                                           : committed->version,
+                     committed->replayed},
+                    committed->replayed ? committed->note : unit->results_);
     return AttemptEnd::kDone;
   }
 
@@ -146,6 +153,20 @@ class PlanUnit final : public TxnUnit {
   }
 
  private:
+  std::string note() const {
+    const auto has_results = [this](const auto& part) {
+      return partition::has_results(held_ ? part->then() : part->otherwise());
+    };
+    return partition::note_of_plan(held_, results_, std::ranges::any_of(parts_, has_results));
+  }
+
+  static void find_overwritten(const std::vector<PlanUnit*>& units) {
+    std::set<std::string_view> later;
+    for (PlanUnit* unit : units | std::views::reverse)
+      for (const std::string_view key : unit->own_)
+        unit->is_overwritten_ |= !later.insert(key).second;
+  }
+
   void respond(const txn::Committed& committed, const std::string& body) {
     call_.done({.answer = Answer::kDone,
                 .version = committed.version,
@@ -168,21 +189,25 @@ class PlanUnit final : public TxnUnit {
   }
 
   // Returns whether the conditions held.
-  Result<bool> evaluate(Suspend s, PlanKeys& keys) {
+  Result<bool> evaluate(Suspend s, PlanKeys& keys, bool is_shared) {
     constexpr size_t kResponseBytesMax = size_t{7} << 20;
     const auto too_large = [] {
       return kahuna::fail(ErrorCode::kTooLarge, "the transaction's results would exceed 7 MiB");
     };
     bool held = true;
     for (const auto& part : parts_)
-      for (const txn::Condition* each : all(part->conditions()))
-        held = held && partition::holds(*each, keys.head(view_of(each->key())));
+      for (const txn::Condition* each : all(part->conditions())) {
+        const partition::Head& found = keys.head(view_of(each->key()));
+        if (has_unique_versions_) RETURN_IF_ERROR(partition::check_usable(*each, found));
+        held = held && partition::holds(*each, found);
+      }
     std::vector<partition::StepResult> results;
-    std::set<std::string_view> own;
+    own_.clear();
+    is_overwritten_ = false;
     size_t values = 0;
     for (const auto& part : parts_) {
       for (const txn::Step* step : all(held ? part->then() : part->otherwise())) {
-        ASSIGN_OR_RETURN(partition::StepResult result, run_step(*step, keys, own));
+        ASSIGN_OR_RETURN(partition::StepResult result, run_step(*step, keys, own_));
         values += results.emplace_back(std::move(result)).value.size();
         if (values > kResponseBytesMax) return too_large();
         if (uploaded_) let_others_run(s, results.size());
@@ -190,7 +215,7 @@ class PlanUnit final : public TxnUnit {
     }
     // With the other branch's keys the commit spans partitions, so no later write shares its version.
     PlanKeys::Needed others;
-    if (shows_versions_ && !own.empty())
+    if ((shows_versions_ || is_shared) && !own_.empty())
       for (const txn::Step* step : all(held ? parts_[0]->otherwise() : parts_[0]->then()))
         others.emplace(view_of(step->key()), false);
     RETURN_IF_ERROR(keys.read(others));
@@ -216,6 +241,10 @@ class PlanUnit final : public TxnUnit {
   const std::shared_ptr<const Uploaded> uploaded_;  // null: the request has the whole plan
   std::vector<Body<txn::Transaction>> parts_;
   bool shows_versions_ = false;
+  // The last attempt sets the following.
+  bool has_unique_versions_ = false, held_ = false;
+  bool is_overwritten_ = false;     // a later plan of the same commit writes one of its keys
+  std::set<std::string_view> own_;  // the keys that it has written
   std::string results_;
 };
 

@@ -4,6 +4,7 @@
 
 #include "kahuna/access/users.h"
 #include "kahuna/node/routing/service.h"
+#include "kahuna/node/transactions/note_room.h"
 #include "kahuna/node/transactions/txn_locks.h"
 #include "kahuna/node/transactions/txn_messages.h"
 #include "runtime/probe.h"
@@ -121,6 +122,10 @@ Batch::Batch(Suspend fiber, Runner& runner, std::string anchor, Units units, boo
 
 Time Batch::now() const {
   return runner_.host_.clock->now();
+}
+
+SemanticLevel Batch::level() const {
+  return runner_.service_.view().level();
 }
 
 // Before that level a unit commits under its own id, and so only once.
@@ -320,7 +325,8 @@ Result<std::optional<txn::Committed>> Batch::commit(txn::CommitAs how) {
       how.anchor = key;
   how.records_outcome = !how.receipts.empty();
   if (has_own_id_ && how.records_outcome) how.note = std::exchange(how.receipts, {}).front().note;
-  auto committed = attempt_->commit(s, std::move(how));
+  auto committed =
+      attempt_->commit(s, fit_notes(std::move(how), *attempt_, noted_commit_bytes_max(service)));
   has_committed_ = committed && *committed;
   if (has_committed_ && !has_own_id_) (*committed)->replayed = false;
   if (has_committed_) note_contended();

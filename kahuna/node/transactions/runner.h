@@ -82,6 +82,7 @@ class Batch {
   Time deadline() const { return deadline_; }
   // For a unit that runs alone, after begin().
   void extend_deadline(Time until);
+  SemanticLevel level() const;  // the cluster's
   size_t conflicts() const { return conflicts_; }
   // The key of the last conflict, unless it is the anchor.
   std::string_view foreign_conflict() const {

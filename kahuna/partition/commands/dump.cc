@@ -175,7 +175,7 @@ Result<DumpPage> dump_page(StateMachine& machine, const DumpRequest& request, Ti
   page.rows = rows.bytes();
   if (!request.history || page.is_whole) return page;
   RETURN_IF_ERROR(add_history(page, request, [&](const std::string& position, Timestamp then) {
-    return state.head_at(position, then);
+    return state.head_or_gap_at(position, then);
   }));
   // After the rows, since another loop may have dropped versions meanwhile.
   page.has_history = std::max(state.horizon, state.engine.kept().horizon) <= request.since;

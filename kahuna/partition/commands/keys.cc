@@ -78,7 +78,7 @@ std::string details_of(const Record& record, const StateMachine& state, const Qu
   TableWriter::Table table = writer.table(writer.begin());
   table.add(Field::VT_TTL_MS, time_left(fields.deadline, query.now));
   table.add(Field::VT_LEASE, fields.lease);
-  table.add(Field::VT_CREATED_VERSION, record.created.version.value());
+  table.add(Field::VT_CREATED_VERSION, query.shown(record.created.version).value());
   table.add(Field::VT_CREATED_REVISION, record.created.revision.value());
   if (fields.deadline) table.add(Field::VT_IDENTITY, state.identity(query.key, record));
   table.add(Field::VT_TYPE, fields.type);

@@ -14,6 +14,11 @@ bool is_sound_content(const split_merge::Content& content, const Descriptor& rig
       read_state_value(view_of(content.state())) && decode_merges(view_of(content.merges()));
   const bool whole = engine::WriteBatch::for_each_in(
       view_of(content.records()), [&](const engine::WriteBatch::Operation& each) {
+        if (each.row.starts_with(static_cast<char>(engine::RowKind::kReply))) {
+          sound = sound && is_well_formed(each.row, each.value) &&
+                  right.contains(position_in_reply_row(each.row));
+          return;
+        }
         const std::string_view position = position_in_record_row(each.row);
         sound = sound && read_record_row(each.row, each.value) && right.contains(position) &&
                 position.ends_with('\x01');

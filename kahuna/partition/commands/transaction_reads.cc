@@ -49,7 +49,7 @@ Result<Answer> read_transaction(StateMachine& state, const Query& query) {
   const OperationId id = operation_in(*(*body)->id());
   Verdict verdict = Verdict::kUndecided;
   Timestamp commit;
-  const auto reply = state.executed(id);
+  const auto reply = state.executed(id, query.key);
   if (reply) {
     verdict = reply->outcome == Outcome::kDone ? Verdict::kCommitted : Verdict::kAborted;
     commit = reply->version;

@@ -10,6 +10,7 @@
 #include "kahuna/partition/commands/transaction_reads.h"
 #include "kahuna/partition/format/fence.h"
 #include "kahuna/partition/format/hidden_keys.h"
+#include "kahuna/partition/format/notes.h"
 #include "kahuna/partition/state/change.h"
 #include "kahuna/partition/state/pages.h"
 #include "kahuna/partition/state/steps.h"
@@ -111,7 +112,7 @@ Result<> validate_receipts(const List<txn::StoredReceipt>* receipts, const Comma
   for (const txn::StoredReceipt* receipt : receipts_in(receipts, command.level))
     if (!receipt->id() || receipt->id()->client() == 0 ||
         !names.insert(name_of(operation_in(*receipt->id()))).second ||
-        size_of(receipt->note()) > kReplyBodyBytesMax)
+        !is_valid_note(view_of(receipt->note()), command.level))
       return malformed();
   return {};
 }
@@ -139,6 +140,12 @@ Reply blocked(std::string_view position, const Intent& by) {
 // It needs more than one entry, or is being executed that way already.
 Reply blocked_by_itself() {
   return {.outcome = Outcome::kBlocked};
+}
+
+Reply refuse_for_good(std::string cause, Change& change) {
+  Reply reply{.outcome = Outcome::kUnfit, .body = std::move(cause)};
+  change.remember(reply);
+  return reply;
 }
 
 Reply replayed(Reply reply) {
@@ -184,6 +191,8 @@ Result<std::vector<StepResult>> carry_out(const List<txn::Step>* steps, Change& 
     if (what == Step::What::kGet) {
       ASSIGN_OR_RETURN(const Head* found, change.newest(position));
       results.push_back(result_of(*found));
+      for (Timestamp* version : {&results.back().version, &results.back().created.version})
+        *version = change.shown(*version);
       if (found->alive) change.note_read(position);
       // A commit over several partitions could not validate it either.
       if (written.contains(position))
@@ -286,9 +295,13 @@ bool are_new(const std::vector<const txn::StoredReceipt*>& receipts, const Chang
 
 void remember_all(const std::vector<const txn::StoredReceipt*>& receipts, Timestamp at,
                   Change& change) {
-  for (const txn::StoredReceipt* receipt : receipts)
+  for (const txn::StoredReceipt* receipt : receipts) {
+    const bool is_unusable = receipt->is_overwritten() && change.level() >= kUniqueVersionsLevel;
     change.remember(operation_in(*receipt->id()),
-                    {.outcome = Outcome::kDone, .version = at, .body = text_of(receipt->note())});
+                    {.outcome = Outcome::kDone,
+                     .version = is_unusable ? unusable_version(at) : at,
+                     .body = text_of(receipt->note())});
+  }
 }
 
 TransactionRecord new_record(const OperationId& id, const txn::Prepare& prepare, Change& change) {
@@ -418,7 +431,8 @@ Result<> validate_commit(const CommandView& command) {
       return malformed();
   }
   const bool has_steps = transaction.conditions() || transaction.then() || transaction.otherwise();
-  if (size_of(transaction.note()) > kReplyBodyBytesMax || (has_steps && transaction.note()))
+  if (!is_valid_note(view_of(transaction.note()), command.level) ||
+      (has_steps && transaction.note()))
     return malformed();
   if (has_steps && size_of(transaction.writes()) > 0) return malformed();
   RETURN_IF_ERROR(validate_steps(transaction.then(), command.level));
@@ -470,15 +484,14 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
   bool held = true;
   for (const txn::Condition* condition : all(transaction.conditions())) {
     ASSIGN_OR_RETURN(const Head* found, change.newest(position_of(view_of(condition->key()))));
+    if (auto usable = check_usable(*condition, *found);
+        !usable && change.level() >= kUniqueVersionsLevel)
+      return refuse_for_good(std::move(usable.error().text), change);
     held = (held || MUTANT(only_the_last_condition_counts)) && holds(*condition, *found);
   }
   const auto* steps = held ? transaction.then() : transaction.otherwise();
   ASSIGN_OR_RETURN(const size_t bytes, result_bytes(steps, change));
-  if (bytes > kResultBytesMax) {
-    Reply reply{.outcome = Outcome::kUnfit, .body = "it would read more than 4 MiB"};
-    change.remember(reply);
-    return reply;
-  }
+  if (bytes > kResultBytesMax) return refuse_for_good("it would read more than 4 MiB", change);
   for (const txn::Write* its : all(transaction.writes())) {
     if (its->follows() && command.level >= kQueueLevel) change.keep_earlier_writes();
     RETURN_IF_ERROR(write(change, position_of(view_of(its->key())), view_of(its->value()),
@@ -489,11 +502,13 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
   ASSIGN_OR_RETURN(const std::vector<StepResult> results, carry_out(steps, change));
   Reply reply = committed(change.version());
   const bool has_steps = transaction.then() || transaction.otherwise() || transaction.conditions();
-  // Only the first reply has the results.
-  if (has_steps) reply.body = results_of(held, {});
-  if (transaction.note()) reply.body = view_of(transaction.note());
+  const std::string_view note = view_of(transaction.note());
+  std::string body_of_first = has_steps ? results_of(held, results) : std::string(summary_in(note));
+  const bool keeps_results =
+      change.level() >= kKeptRepliesLevel && has_results(steps) && !only_reads(command.body);
+  reply.body = has_steps ? note_of_plan(held, body_of_first, keeps_results) : std::string(note);
   change.remember(reply);
-  if (!results.empty()) reply.body = results_of(held, results);
+  reply.body = std::move(body_of_first);
   return reply;
 }
 
@@ -577,7 +592,7 @@ Result<Reply> apply_prepare(const CommandView& command, Change& change) {
 Result<> validate_decide(const CommandView& command) {
   const auto body = Body<txn::Decide>::read(command.body);
   if (!body || (*body)->commit() % 2 != 0 || (*body)->commit() >= kHeardMax ||
-      size_of((*body)->note()) > kReplyBodyBytesMax)
+      !is_valid_note(view_of((*body)->note()), command.level))
     return malformed();
   return validate_receipts((*body)->receipts(), command);
 }
@@ -611,6 +626,7 @@ Result<Reply> apply_decide(const CommandView& command, Change& change) {
   if (commit) reply.body = view_of((*body)->note());
   // The client receives this outcome, so no later run may change it.
   if (records_outcome && !outcome) change.remember(operation_in(*(*body)->of()), reply);
+  if (commit) reply.body = summary_in(view_of((*body)->note()));
   if (commit) reply.revision = kThisRun;
   if (!run && (found || !MUTANT(abort_without_a_record_is_forgotten))) change.remember(reply);
   if (found && !run) {

@@ -56,7 +56,7 @@ Result<Answer> read_history(StateMachine& state, const Query& query) {
     std::vector<flatbuffers::Offset<keys::Version>> all;
     for (const Version& version : versions)
       all.push_back(keys::CreateVersion(builder, version.record.revision.value(),
-                                        version.record.version.value(), version.alive,
+                                        query.shown(version.record.version).value(), version.alive,
                                         present_bytes_in(builder, version.record.value)));
     return keys::CreateVersions(builder, builder.CreateVector(all));
   });
@@ -145,7 +145,7 @@ Result<Answer> read_listing(StateMachine& state, const Query& query) {
     std::vector<flatbuffers::Offset<keys::Listed>> items;
     for (const ListItem& item : page.items)
       items.push_back(keys::CreateListed(builder, present_bytes_in(builder, item.key), item.folder,
-                                         item.revision.value(), item.version.value()));
+                                         item.revision.value(), query.shown(item.version).value()));
     auto all = builder.CreateVector(items);
     flatbuffers::Offset<flatbuffers::Vector<uint8_t>> next;
     if (!page.next.empty()) next = present_bytes_in(builder, page.next);

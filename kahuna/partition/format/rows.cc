@@ -17,6 +17,8 @@ namespace {
 using engine::RowKind;
 
 constexpr char kFormat = 1, kRecordFormat = 2, kOperationsFormat = 2, kStateFormat = 3, kVacantFormat = 2;
+constexpr char kAgesFormat = 4;  // of the state
+constexpr size_t kIdBytes = 8 + 8, kAgeBytes = 8 + 8;
 // Of records.
 constexpr char kTombstoneFlag = 1, kDeadlineFlag = 2, kLeaseFlag = 4, kTypeFlag = 8,
                kCreatedFlag = 16, kFlagsEnd = 32;
@@ -24,9 +26,9 @@ constexpr size_t kRecordValueHeader = 1 + 1 + 8;
 constexpr size_t kOperationsRow = 1 + 8 + 8;
 // Up to and with the outcome, in formats 1 and 2.
 constexpr size_t kOperationBytes = 8 + 8 + 8 + 8 + 8 + 1, kOperationBytes2 = kOperationBytes + 8;
-// Of the state's formats 1, 2 and 3.
+// Of the state's formats 1 to 4.
 constexpr uint64_t kLeftBit = uint64_t{1} << 63;
-constexpr std::array<size_t, 3> kStateValue{1 + 2 * 8, 1 + 3 * 8, 1 + 5 * 8};
+constexpr std::array<size_t, 4> kStateValue{1 + 2 * 8, 1 + 3 * 8, 1 + 5 * 8, 1 + 5 * 8};
 constexpr size_t kInstallValueHeader = 1 + 4 * 8;
 constexpr size_t kDescriptorValueHeader = 1 + 2 * 8;
 static_assert(engine::kVersionSuffixBytes == sizeof(uint64_t) * 2 + sizeof(uint32_t));
@@ -80,6 +82,31 @@ std::pair<std::string, std::string> operations_rows_of(PartitionId id) {
   return {from, from + std::string(8, '\xff')};
 }
 
+engine::RowRange reply_rows_of(const Descriptor& descriptor) {
+  return {rows_from(RowKind::kReply, descriptor.start),
+          descriptor.end.empty() ? std::string(1, char(uint8_t(RowKind::kReply) + 1))
+                                 : rows_from(RowKind::kReply, descriptor.end)};
+}
+
+std::string make_reply_row(std::string_view position, const OperationId& id) {
+  std::string row = rows_from(RowKind::kReply, position);
+  append_big(row, id.client);
+  append_big(row, id.sequence);
+  return row;
+}
+
+std::string make_reply_value(const ReplyRow& reply) {
+  return make_number_value(reply.deadline.value()).append(reply.reply);
+}
+
+std::string_view position_in_reply_row(std::string_view row) {
+  return row.substr(1, row.size() - 1 - kIdBytes);
+}
+
+ReplyRow read_reply_value(std::string_view value) {
+  return {LogTime(read_little(value, 0)), value.substr(8)};
+}
+
 std::vector<engine::RowRange> rows_of(const Descriptor& descriptor) {
   std::string records_end = descriptor.end.empty()
                                 ? std::string(1, char(uint8_t(RowKind::kRecord) + 1))
@@ -92,6 +119,7 @@ std::vector<engine::RowRange> rows_of(const Descriptor& descriptor) {
       ranges.emplace_back(rows_from(kind, descriptor.start),
                           descriptor.end.empty() ? std::string(1, char(uint8_t(kind) + 1))
                                                  : rows_from(kind, descriptor.end));
+  ranges.push_back(reply_rows_of(descriptor));
   if (!MUTANT(snapshot_without_operations)) ranges.push_back(operations_rows_of(descriptor.id));
   ranges.emplace_back(state, state + '\0');
   std::string members = make_members_row(descriptor.id);
@@ -214,17 +242,21 @@ std::string make_state_row(PartitionId id) {
 }
 
 void make_state_value(const StateRow& state, std::string& value) {
-  value.assign(1, is_first(state.level) ? char(kStateFormat - 1) : kStateFormat);
+  const bool has_ages = state.level >= kKeptRepliesLevel;
+  value.assign(1, is_first(state.level) ? char(kStateFormat - 1) : has_ages ? kAgesFormat : kStateFormat);
   append_little(value, state.last.value());
   append_little(value, state.floor.value());
   append_little(value, state.log_time.value());
   if (is_first(state.level)) return;
   append_little(value, state.level.value());
   append_little(value, state.version.value());
-  if (state.first_token.value() == 0 && state.ephemeral_begins == 0 && !state.purged) return;
+  if (state.first_token.value() == 0 && state.ephemeral_begins == 0 && !state.purged && !has_ages)
+    return;
   append_little(value, static_cast<uint64_t>(state.first_token.value()));
   append_little(value, state.ephemeral_begins | (state.ephemeral_left ? kLeftBit : 0));
   append_little(value, state.purged.value());
+  for (const ReplyAges::Step& step : state.ages.steps)
+    append_all(value, step.first.value(), step.deadline.value());
 }
 
 std::string make_members_row(PartitionId id) {
@@ -364,7 +396,9 @@ std::optional<Watermark> read_operations_row(std::string_view row, std::string_v
 }
 
 bool is_newer_state_value(std::string_view value, SemanticLevel known) {
-  const int format = known <= kFirstSemanticLevel ? kStateFormat - 1 : kStateFormat;
+  const int format = known <= kFirstSemanticLevel ? kStateFormat - 1
+                     : known < kKeptRepliesLevel  ? kStateFormat
+                                                  : kAgesFormat;
   return !value.empty() && uint8_t(value[0]) > format;
 }
 
@@ -372,10 +406,19 @@ std::optional<StateRow> read_state_value(std::string_view value) {
   const size_t format = value.empty() ? 0 : uint8_t(value[0]);
   if (format < 1 || format > kStateValue.size()) return std::nullopt;
   const size_t least = kStateValue[format - 1];
+  ReplyAges ages;
+  if (format == kAgesFormat) {
+    const size_t fixed = least + 24;
+    if (value.size() < fixed || (value.size() - fixed) % kAgeBytes != 0) return std::nullopt;
+    for (size_t at = fixed; at < value.size(); at += kAgeBytes)
+      ages.steps.push_back({Watermark(read_little(value, at)), LogTime(read_little(value, at + 8))});
+    value = value.substr(0, fixed);
+  }
   const bool has_purged = format >= 3 && value.size() == least + 24;
   const bool has_more = has_purged || (format >= 3 && value.size() == least + 16);
   if (value.size() != least && !has_more) return std::nullopt;
   StateRow state{.last = Watermark(read_little(value, 1)), .floor = Watermark(read_little(value, 9))};
+  state.ages = std::move(ages);
   if (format >= 2) state.log_time = LogTime(read_little(value, 17));
   state.version = Timestamp(state.last.value());  // which were the versions
   if (format >= 3) {
@@ -419,6 +462,7 @@ bool is_well_formed(std::string_view row, std::string_view value) {
     case engine::RowKind::kRecord: return read_record_row(row, value).has_value();
     case engine::RowKind::kIntent: return Body<txn::Intent>::read(value).has_value();
     case engine::RowKind::kTransaction: return Body<txn::Record>::read(value).has_value();
+    case engine::RowKind::kReply: return row.size() > 1 + kIdBytes && value.size() >= 8;
     case engine::RowKind::kOperations:
       return read_operations_row(row, value, operations).has_value();
     case engine::RowKind::kState: return read_state_value(value).has_value();

@@ -5,10 +5,12 @@
 //              -> format u8 (2) · flags u8 · revision i64 · what the flags name, in their order · value
 //                 bytes. Flags: 0 a tombstone; 1 deadline u64; 2 lease u64; 3 type u8; 4 version u64 and
 //                 revision i64 of the write that created the key, where that was another one.
-//                 Format 1 has the flag 0 alone, and a stamp for its version
+//                 Format 1 has the flag 0 alone, and a stamp for its version. From level 12 on, an older
+//                 row may be a gap (versions.h)
 //   intent     11 · position -> txn::Intent (schemas/txn.fbs): what a transaction will have written there
 //   transaction 12 · position of its anchor · client 8 · sequence 8 -> txn::Record
 //   mortal     13 · partition id 8 · deadline 8 · position -> nothing: what has a deadline, in order
+//   reply      14 · position of its anchor · client 8 · sequence 8 -> deadline u64 · reply (notes.h)
 //   live name  2a · slot · name -> epoch u64 · version u64 · revision i64 (names.h)
 //   dead name  2b · slot · name -> version u64 of the deletion
 //   indexes    2c · partition id 8 · 00 -> applied index u64 · names are complete u8 · mortal rows are u8 ·
@@ -27,7 +29,8 @@
 //   state      30 · partition id 8
 //              -> format u8 (3) · last stamp u64 · floor u64 · log time u64 · level u64 · last version
 //                 u64 · first token u64 of locks · ephemeral halves begun u64, whose highest bit says that the last one was left to the next leader, highest version of a deleted key that was forgotten u64, all three absent when 0; format 2 ends with the log time, format 1
-//                 before it
+//                 before it. Format 4, from level 12 on, has all these numbers, and then first stamp u64 ·
+//                 deadline u64 for each step of reply_ages.h
 //   members    31 · partition id 8; absent until they change for the first time
 //              -> the payload of the last entry that changed them (raft/configuration.h)
 //   descriptor 32 · partition id 8; absent while the partition owns what it was founded with, and has
@@ -66,6 +69,7 @@
 #include <vector>
 
 #include "kahuna/engine/engine.h"
+#include "kahuna/partition/format/reply_ages.h"
 #include "kahuna/partition/format/types.h"
 
 namespace kahuna::partition {
@@ -86,6 +90,11 @@ struct OperationRow {
   Reply reply;
 };
 
+struct ReplyRow {
+  LogTime deadline;
+  std::string_view reply;
+};
+
 struct StateRow {
   Watermark last, floor;
   LogTime log_time;
@@ -95,6 +104,7 @@ struct StateRow {
   uint64_t ephemeral_begins = 0;
   bool ephemeral_left = false;
   Timestamp purged;
+  ReplyAges ages;
   friend bool operator==(const StateRow&, const StateRow&) = default;
 };
 
@@ -131,6 +141,13 @@ std::string rows_from(engine::RowKind kind, std::string_view position);
 std::string rows_after(engine::RowKind kind, std::string_view position);
 // [first, last) of a partition's operations rows.
 std::pair<std::string, std::string> operations_rows_of(PartitionId id);
+
+engine::RowRange reply_rows_of(const Descriptor& descriptor);
+std::string make_reply_row(std::string_view position, const OperationId& id);
+std::string make_reply_value(const ReplyRow& reply);
+// Both need a well-formed row.
+std::string_view position_in_reply_row(std::string_view row);
+ReplyRow read_reply_value(std::string_view value);
 
 // Append into `row` / `value`, which are cleared first.
 void make_record_row(std::string_view position, Timestamp version, Index index, uint32_t ordinal,

@@ -66,8 +66,11 @@ inline constexpr size_t kReplyBodyBytesMax = 240;
 constexpr size_t command_bytes_max(size_t value_bytes_max) {
   return kKeyBytesMax + 2 * value_bytes_max + 256;
 }
-// Exactly-once records kept per partition; beyond it the floor rises past the oldest.
+// Exactly-once records kept per partition; beyond it the floor rises past the oldest, unless that one
+// is recent.
 inline constexpr size_t kOperationRecordsMax = 65'536;
+// A record is recent for so much log time after its proposal: 15 seconds, and one for its commit.
+inline constexpr uint64_t kReplyKeptMs = 16'000;
 
 enum class Outcome : uint8_t {
   kDone = 1,      // set or deleted; `revision` is the new one
@@ -93,7 +96,7 @@ struct Reply {
   Watermark stamp;        // for the client to send back; 0 = nothing
   Timestamp version;      // of the written or the found record; 0 = nothing
   bool replayed = false;  // answered from an exactly-once record
-  std::string body;       // only the kind's own code reads it; at most kReplyBodyBytesMax
+  std::string body;       // only the kind's own code reads it; its record holds kReplyBodyBytesMax
 };
 
 struct Record {

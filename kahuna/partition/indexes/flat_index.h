@@ -56,7 +56,11 @@ class FlatIndex {
   }
   size_t size() const { return size_; }
   void reserve(size_t slots) {
-    while (8 * slots > 5 * cells_.size()) grow();
+    while (8 * slots > 5 * cells_.size()) resize(cells_.empty() ? 16 : 2 * cells_.size());
+  }
+  // Returns the memory of a large index that has lost most of its slots.
+  void shrink() {
+    if (cells_.size() > 1024 && 8 * size_ < cells_.size()) resize(cells_.size() / 4);
   }
 
   // The caller knows that no equal slot is in it.
@@ -98,9 +102,9 @@ class FlatIndex {
     while (cells_[at].slot != kNone) at = (at + 1) & mask();
     cells_[at] = cell;
   }
-  [[gnu::noinline]] void grow() {
-    CHECK_LT(cells_.size(), size_t{1} << 32);
-    std::vector<Cell> old(cells_.empty() ? 16 : 2 * cells_.size());
+  [[gnu::noinline]] void resize(size_t cells) {
+    CHECK_LE(cells, size_t{1} << 32);
+    std::vector<Cell> old(cells);
     old.swap(cells_);
     for (const Cell& cell : old)
       if (cell.slot != kNone) place(cell);

@@ -1,6 +1,7 @@
 #include "kahuna/partition/indexes/head_cache.h"
 
 #include "runtime/check.h"
+#include "runtime/probe.h"
 
 namespace kahuna::partition {
 
@@ -69,6 +70,53 @@ void HeadCache::replace(Slot& slot) {
   uint32_t& first = slot.unsaved ? newest.replaced : newest.replaced_saving;
   list.push_back({newest.head, first});
   first = static_cast<uint32_t>(list.size() - 1);
+}
+
+bool HeadCache::begins_long_run(uint32_t replaced, Timestamp newer) const {
+  for (size_t length = 0; length < HistoryThinning::kRunMin; ++length) {
+    if (replaced == kNone || !HistoryThinning::is_in_run(saving_replaced_[replaced].head, newer))
+      return false;
+    replaced = saving_replaced_[replaced].older;
+  }
+  return true;
+}
+
+void HeadCache::collect_replaced(
+    std::string_view position, const HeadPool::Unpacked& newest, uint32_t revisions,
+    Snapshots snapshots, const std::function<void(std::string_view, const Head&)>& visit) const {
+  // The earlier writes of a forgotten key go with it.
+  if (newest.head.revision.value() < 0) return;
+  HistoryThinning thinning;
+  const Head* next = &newest.head;
+  Timestamp saved = next->version;  // the oldest so far; any other version of `next` is left out
+  // No client reads the revisions of a page, so only snapshots need its older rows.
+  uint32_t newer = owner_bytes_of_page(position) > 0 ? revisions : 1;
+  for (uint32_t at = newest.replaced_saving; at != kNone; at = saving_replaced_[at].older, ++newer) {
+    const Head& head = saving_replaced_[at].head;
+    // Two writes of one entry and ordinal would share a row, which belongs to the later one.
+    const bool has_row =
+        newer < revisions && (head.index != next->index || head.ordinal != next->ordinal);
+    const bool is_in_gap = next->version != saved;
+    const bool is_left_out =
+        snapshots == Snapshots::kThinned &&
+        (is_in_gap ? HistoryThinning::is_in_run(head, saved)
+                   : thinning.spend(head) && begins_long_run(at, saved));
+    if (is_in_gap && !is_left_out) visit(position, HistoryThinning::gap_at(*next));
+    if (head.revision.value() < 0) return visit(position, head);
+    next = &head;
+    if (!is_left_out) {
+      const bool is_shown = std::exchange(saved, head.version) != head.version;
+      if (has_row || (is_shown && snapshots != Snapshots::kNone)) visit(position, head);
+      continue;
+    }
+    if (!is_in_gap) SOMETIMES(history_of_a_hot_key_is_thinned);
+    if (!has_row) continue;
+    // Under a newer write's version, the engine keeps the row only as one of the last revisions.
+    Head revision = head;
+    revision.version = saved;
+    visit(position, revision);
+  }
+  if (next->version != saved) visit(position, HistoryThinning::gap_at(*next));
 }
 
 const Head* HeadCache::pinned(const Slot& slot, Timestamp at) const {

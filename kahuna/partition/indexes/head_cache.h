@@ -11,6 +11,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -18,6 +19,7 @@
 
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/indexes/head_pool.h"
+#include "kahuna/partition/indexes/history_thinning.h"
 #include "runtime/check.h"
 #include "runtime/hash.h"
 
@@ -46,7 +48,7 @@ class HeadCache {
   // replaced and that `revisions` or another version of it keep: they are being saved from now on. Not
   // again before saved().
   template <class Visit>
-  void collect(uint32_t revisions, Visit visit) {
+  void collect(uint32_t revisions, Visit visit, Snapshots snapshots = Snapshots::kAll) {
     CHECK(saving_.empty());
     CHECK(saving_replaced_.empty());
     saving_.swap(unsaved_);
@@ -59,21 +61,8 @@ class HeadCache {
       s.replaced_saving = std::exchange(s.replaced, kNone);
       const std::string_view position = its.position();
       visit(position, s.head);
-      const Head* next = &s.head;
-      // No client reads the revisions of a page, so only snapshots need its older rows.
-      uint32_t newer = s.replaced_saving != kNone && owner_bytes_of_page(position) > 0 ? revisions : 1;
-      // What came before the key was forgotten goes with it.
-      bool forgotten = s.head.revision.value() < 0;
-      for (uint32_t at = s.replaced_saving; at != kNone && !forgotten;
-           at = saving_replaced_[at].older, ++newer) {
-        const Head& head = saving_replaced_[at].head;
-        forgotten = head.revision.value() < 0;
-        // Two writes of one entry and ordinal would share a row, which belongs to the later one.
-        const bool has_row =
-            newer < revisions && (head.index != next->index || head.ordinal != next->ordinal);
-        if (forgotten || has_row || head.version != next->version) visit(position, head);
-        next = &head;
-      }
+      if (s.replaced_saving != kNone)
+        collect_replaced(position, s, revisions, snapshots, std::ref(visit));
     }
   }
   // The engine holds what was collected.
@@ -128,6 +117,10 @@ class HeadCache {
   }
   uint32_t lookup(uint32_t hash, std::string_view position) const;
   void replace(Slot& slot);
+  void collect_replaced(std::string_view position, const HeadPool::Unpacked& newest,
+                        uint32_t revisions, Snapshots snapshots,
+                        const std::function<void(std::string_view, const Head&)>& visit) const;
+  bool begins_long_run(uint32_t replaced, Timestamp newer) const;
 
   const std::shared_ptr<HeadPool> pool_;
   HeadPool& slots_;

@@ -77,6 +77,10 @@ std::string pack_operations(const OperationTable& table, Watermark floor, size_t
   return packed + records;
 }
 
+Watermark packed_floor(std::string_view packed) {
+  return Watermark(take_varint(packed).value_or(0));
+}
+
 std::optional<CarriedOperations> unpack_operations(std::string_view bytes) {
   const auto floor = take_varint(bytes);
   if (!floor) return std::nullopt;

@@ -25,6 +25,8 @@ struct CarriedOperations {
 
 // The floor, and the newest records that fit into `bytes_max`.
 std::string pack_operations(const OperationTable& table, Watermark floor, size_t bytes_max);
+// The floor in the result of pack_operations().
+Watermark packed_floor(std::string_view packed);
 // nullopt: the bytes are empty or malformed.
 std::optional<CarriedOperations> unpack_operations(std::string_view bytes);
 

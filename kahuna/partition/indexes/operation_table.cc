@@ -78,6 +78,7 @@ void OperationTable::evict_oldest() {
   CHECK(!own_.records.empty());
   const Record& oldest = own_.records.front();
   own_.index.erase(own_.hash(oldest.client, oldest.sequence), own_.first);
+  own_.index.shrink();
   own_.records.pop_front();
   own_.first = (own_.first + 1) % kNumbers;
 }

@@ -6,13 +6,12 @@
 
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/format/rows.h"
+#include "kahuna/partition/indexes/stored_records.h"
 #include "kahuna/partition/indexes/tombstones.h"
 #include "runtime/probe.h"
 
 namespace kahuna::partition {
 namespace {
-
-using engine::RowKind;
 
 constexpr size_t kScanLimitMax = 1000;
 // After so many deleted keys in a row, a scan asks the names for the next live one.
@@ -33,13 +32,15 @@ class Overlay {
   // The engine has this one next. False: the visitor wants no more.
   bool show(std::string_view position, const Head& head) {
     if (!show_before(position)) return false;
-    if (heads_.empty() || next()->first != position) return visit_(position, head);
+    if (heads_.empty() || next()->first != position) return pass(position, head);
     return take();
   }
   // The engine has no more.
   void finish() {
     while (!heads_.empty() && take()) continue;
   }
+  // The version of a gap that has ended the visit, or 0.
+  Timestamp gap() const { return gap_; }
 
  private:
   using Heads = std::map<std::string_view, const Head*>;
@@ -47,7 +48,11 @@ class Overlay {
   bool take() {
     const auto [position, head] = *next();
     heads_.erase(next());
-    return visit_(position, *head);
+    return pass(position, *head);
+  }
+  bool pass(std::string_view position, const Head& head) {
+    if (is_history_gap(head.fields)) gap_ = head.version;
+    return !gap_ && visit_(position, head);
   }
   bool show_before(std::string_view position) {
     while (!heads_.empty()) {
@@ -61,6 +66,7 @@ class Overlay {
   Heads heads_;
   const RecordVisitor& visit_;
   const bool descending_;
+  Timestamp gap_;
 };
 
 // Positions of keys that begin with `prefix` (which ends in '/') and hash like its bucket.
@@ -223,53 +229,12 @@ Result<> visit_records(engine::Engine& engine, const HeadCache& heads, const Rec
                        const RecordVisitor& visit) {
   if (scan.skips_pages) return visit_without_pages(engine, heads, scan, visit);
   Overlay overlay(heads, scan, visit);
-  bool stopped = false, malformed = false;
-  const PositionRange& range = scan.range;
-  const std::string from = rows_from(RowKind::kRecord, range.start);
-  const std::string to = range.end.empty()
-                             ? std::string(1, static_cast<char>(uint8_t(RowKind::kRecord) + 1))
-                             : rows_from(RowKind::kRecord, range.end);
-  std::string previous;  // the last position shown; descending: the one to be shown
-  Head newest;           // descending: of that position, so far
-  std::string value_held;
-  const auto read = [&](std::string_view row, std::string_view value) {
-    const auto record = read_record_row(row, value);
-    malformed = !record;
-    return record;
-  };
-  const auto ascend = [&](std::string_view row, std::string_view value) {
-    const std::string_view position = position_in_record_row(row);
-    if (position == previous || version_in_record_row(row) > scan.at) return true;
-    previous = position;
-    const auto record = read(row, value);
-    if (!record) return false;
-    stopped = !overlay.show(position, head_of(*record));
-    return !stopped;
-  };
-  // Older versions come first: the last one that counts is the newest.
-  const auto descend = [&](std::string_view row, std::string_view value) {
-    const std::string_view position = position_in_record_row(row);
-    if (version_in_record_row(row) > scan.at) return true;
-    if (position != previous) {
-      stopped = !previous.empty() && !overlay.show(previous, newest);
-      if (stopped) return false;
-      previous = position;
-    }
-    const auto record = read(row, value);
-    if (!record) return false;
-    newest = head_of(*record);
-    value_held = record->value;
-    newest.value = value_held;
-    return true;
-  };
-  RETURN_IF_ERROR(engine.visit_rows({.from = from,
-                                     .to = to,
-                                     .newest_only = scan.at == kLatest && !scan.descending,
-                                     .descending = scan.descending},
-                                    scan.descending ? engine::RowVisitor(descend) : ascend));
-  if (malformed) return fail(ErrorCode::kDamaged, "a malformed record row");
-  if (scan.descending && !stopped && !previous.empty()) stopped = !overlay.show(previous, newest);
-  if (!stopped) overlay.finish();
+  ASSIGN_OR_RETURN(const bool is_whole,
+                   visit_stored_records(engine, scan, [&](std::string_view at, const Head& head) {
+                     return overlay.show(at, head);
+                   }));
+  if (is_whole) overlay.finish();
+  if (overlay.gap()) return refuse_history_gap(overlay.gap());
   return {};
 }
 

@@ -87,7 +87,7 @@ class StateMachine::Applying final : public Change {
   // It depends on the log alone whether one was lost; what was left is in memory, and may be gone here.
   Transactions& transactions() override { return state_.transactions; }
   std::optional<Reply> executed(const OperationId& id) const override {
-    return state_.operations.find(id.client, id.sequence);
+    return state_.executed(id, position());
   }
   bool is_too_old(const OperationId& id) const override {
     return id.birth < state_.floor && !state_.transactions.is_pending(name_of(id));

@@ -8,6 +8,7 @@
 #include "kahuna/partition/format/eviction.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/lease.h"
+#include "kahuna/partition/format/versions.h"
 #include "kahuna/partition/indexes/head_cache.h"
 #include "kahuna/partition/indexes/scan.h"
 #include "kahuna/partition/indexes/transactions.h"
@@ -67,7 +68,7 @@ class Change {
   // The recorded reply of an operation, if any; and whether it may have run without a record.
   virtual std::optional<Reply> executed(const OperationId& id) const = 0;
   virtual bool is_too_old(const OperationId& id) const = 0;
-  // Records the reply for retries of this command; at most kReplyBodyBytesMax of body. Only kinds
+  // Records the reply for retries of this command; its body is a note (format/notes.h). Only kinds
   // that detect their own retries call it. The state machine records the others.
   virtual void remember(Reply reply) = 0;
   // Records the reply of another operation.
@@ -103,6 +104,12 @@ class Change {
   Timestamp version() const { return version_; }             // of what this command writes
   Watermark stamp() const { return stamp_; }                 // for exactly-once records
   LogTime log_time() const { return log_time_; }             // decides expiry
+  // The version as a reply shows it: unusable, if later writes may still get the same one.
+  Timestamp shown(Timestamp its) const {
+    return its == version_ && is_shared_version(its) && level() >= kUniqueVersionsLevel
+               ? unusable_version(its)
+               : its;
+  }
 
  protected:
   Change(const std::string& position, Timestamp version, Watermark stamp, LogTime log_time)

@@ -570,6 +570,14 @@ Timestamp newest_intent(const Transactions& transactions) {
   return newest;
 }
 
+// Each kind calls Query::shown() for the versions in its body.
+Result<Answer> read_at_open_version(const Kind& kind, StateMachine& state, const Query& query) {
+  ASSIGN_OR_RETURN(Answer answer, kind.read(state, query));
+  if (answer.record) answer.record->version = query.shown(answer.record->version);
+  for (ScanItem& item : answer.page.items) item.record.version = query.shown(item.record.version);
+  return answer;
+}
+
 }  // namespace
 
 Result<Answer> read(StateMachine& state, const Query& query) {
@@ -588,7 +596,7 @@ Result<Answer> read(StateMachine& state, const Query& query) {
         answer.blocked_read->query.last_intent = newest_intent(transactions);
       return answer;
     }
-  return kind->read(state, query);
+  return query.open_version ? read_at_open_version(*kind, state, query) : kind->read(state, query);
 }
 
 constexpr std::array<const Kind*, 256> kKindsByNumber = [] {

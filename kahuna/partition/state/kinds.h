@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "kahuna/partition/format/position.h"
+#include "kahuna/partition/format/versions.h"
 #include "kahuna/partition/state/command.h"
 #include "kahuna/partition/state/state_machine.h"
 #include "schemas/kinds_generated.h"
@@ -74,6 +75,12 @@ struct Query {
   Timestamp age;                    // of the transaction that reads; 0: there is none
   bool shows_versions = false;      // to a client (node/memory/shown_versions.h)
   Timestamp last_intent = kLatest;  // kUsage, kListPart: the newest intent at its first wait
+  Timestamp open_version;           // a shared version that later writes may still get; 0: none
+
+  // The version as the answer shows it.
+  Timestamp shown(Timestamp version) const {
+    return version == open_version ? unusable_version(version) : version;
+  }
 };
 
 // A read that met an intent. It is repeated once the intent is resolved.

@@ -1,4 +1,4 @@
-// A StateMachine's private state, for state_machine.cc, state_reads.cc, state_split_merge.cc, commands/dump.cc and commands/usage.cc only.
+// A StateMachine's private state, for state_machine.cc, state_reads.cc, state_replies.cc, state_split_merge.cc, commands/dump.cc and commands/usage.cc only.
 #pragma once
 
 #include <deque>
@@ -13,6 +13,7 @@
 #include "kahuna/partition/indexes/derived.h"
 #include "kahuna/partition/indexes/gaps.h"
 #include "kahuna/partition/indexes/head_cache.h"
+#include "kahuna/partition/indexes/long_replies.h"
 #include "kahuna/partition/indexes/operation_table.h"
 #include "kahuna/partition/indexes/prefix_sizes.h"
 #include "kahuna/partition/indexes/scan.h"
@@ -50,6 +51,8 @@ struct StateMachine::State {
   std::string state_row, members_row;
   HeadCache heads;
   OperationTable operations;
+  ReplyAges ages;
+  LongReplies long_replies{engine, limits.long_reply_bytes_max};
   Watermark last,
       floor;  // highest stamp drawn; highest stamp whose record was evicted; floor <= last
   LogTime log_time;
@@ -95,10 +98,11 @@ struct StateMachine::State {
   std::string key_position;                  // likewise, of the key of a command or a read
 
   Result<> load(const OperationTable* inherited);
-  Result<> load_operations();
   Result<const Head*> head(std::string_view position, bool is_prefetch = false);
   // Its value is valid until the next call. `caches`: the head stays in memory.
   Result<Head> head_at(const std::string& position, Timestamp at, bool caches = true);
+  // As head_at(), which fails where this returns a gap (indexes/history_thinning.h).
+  Result<Head> head_or_gap_at(const std::string& position, Timestamp at, bool caches = true);
   // The engine's newest record at or below `at`. Its value lies in `value`.
   Result<Head> stored_head(std::string_view position, Timestamp at);
   // The records that a validation counts: live ones, and tombstones above `since`.
@@ -109,8 +113,6 @@ struct StateMachine::State {
   Seen seen(std::string_view position, const Head& head) const;
   Result<uint64_t> sum_of(const PositionRange& range, size_t& rows, Timestamp at = kLatest,
                           RangeSum sum = {}, bool counts_all = false);
-  // The reply to a command that has a record, or whose record may be evicted. nullopt: it may run.
-  std::optional<Reply> known(const OperationId& id);
   Result<Reply> evaluate(const raft::Entry& entry);
   Result<Reply> execute(const CommandView& command, const raft::Entry& entry);
   // The command has passed the checks of execute().
@@ -125,13 +127,29 @@ struct StateMachine::State {
     record.stamp = stamp_of(head.version);
     return record;
   }
-  void remember(const OperationId& id, Watermark stamp, const Reply& reply);
-  void collect_operations(engine::WriteBatch& batch);
   void collect_forgotten(const std::set<std::string>& forgotten, engine::WriteBatch& batch);
   StateRow state_now() const {
-    return {last,           floor, log_time, level, version, first_token, ephemeral_begins,
-            ephemeral_left, purged};
+    return {last,           floor,  log_time, level, version, first_token, ephemeral_begins,
+            ephemeral_left, purged, ages};
   }
+
+  // Stored replies (state_replies.cc).
+  static constexpr size_t kRowOperationsMax = 16'384;  // so that a row fits a part of a snapshot
+  Result<> load_operations();
+  void inherit_operations(const OperationTable& inherited);
+  // The reply to a command that has a record, or whose record may be evicted. nullopt: it may run.
+  std::optional<Reply> known(const OperationId& id);
+  // With the long reply, if the anchor at that position has one.
+  std::optional<Reply> executed(const OperationId& id, std::string_view position) const;
+  void remember(const OperationId& id, Watermark stamp, const Reply& reply);
+  // The reply's body is a note, and key_position its anchor.
+  void remember_note(const OperationId& id, Watermark stamp, Reply reply);
+  bool keeps_recent_replies() const {
+    return level >= kKeptRepliesLevel && limits.reply_kept_ms > 0;
+  }
+  // Frees up to so many records, and as many long replies.
+  void free_replies(size_t count);
+  void collect_operations(engine::WriteBatch& batch);
 
   // Splits and merges (state_split_merge.cc).
   Merges merges;
@@ -144,10 +162,10 @@ struct StateMachine::State {
   Result<Reply> split_or_merge(const CommandView& command, Index index, Timestamp drawn);
   Result<> split(const Descriptor& child, Index index);
   void write_child(const Descriptor& child, Index index,
-                   std::shared_ptr<const OperationTable> shared);
+                   const std::shared_ptr<const OperationTable>& shared);
   void absorb(const split_merge::Content& content, const Descriptor& right);
   void absorb_records(std::string_view rows, LogTime their_time);
-  void absorb_operations(std::string_view packed, Watermark their_last);
+  void absorb_operations(std::string_view packed, const StateRow& their_state);
   void collect_range_changes(engine::WriteBatch& batch);
 };
 

@@ -59,6 +59,7 @@ Result<> StateMachine::State::load(const OperationTable* inherited) {
     ephemeral_begins = state->ephemeral_begins;
     ephemeral_left = state->ephemeral_left;
     purged = state->purged;
+    ages = state->ages;
   }
   ASSIGN_OR_RETURN(found, engine.get(make_horizon_row(descriptor.id), value));
   if (found) {
@@ -79,32 +80,9 @@ Result<> StateMachine::State::load(const OperationTable* inherited) {
   if (mark != engine.applied().end()) applied = mark->second;
   RETURN_IF_ERROR(derived.load(applied.index, version));
   RETURN_IF_ERROR(transactions.load(engine, descriptor));
+  if (level >= kKeptRepliesLevel) RETURN_IF_ERROR(long_replies.load(descriptor));
   if (!inherited) return load_operations();
-  operations.inherit(*inherited);
-  if (operations.size() > 0) operations_rows.push_back(operations.newest_stamp());
-  return {};
-}
-
-Result<> StateMachine::State::load_operations() {
-  std::deque<OperationRow> records;
-  bool malformed = false;
-  auto [from, to] = operations_rows_of(descriptor.id);
-  RETURN_IF_ERROR(engine.scan(from, to, [&](std::string_view found_row, std::string_view found) {
-    auto highest = read_operations_row(found_row, found, records);
-    malformed = !highest;
-    if (highest) operations_rows.push_back(*highest);
-    return !malformed;
-  }));
-  if (malformed) return damaged("operations", descriptor);
-  Watermark before;
-  for (const OperationRow& record : records) {
-    if (record.stamp > last || record.stamp <= before) {
-      if (!MUTANT(stamp_ignores_last)) return damaged("operations", descriptor);
-    }
-    before = record.stamp;
-  }
-  for (const OperationRow& record : records)
-    if (record.stamp > floor) operations.append(record);
+  inherit_operations(*inherited);
   return {};
 }
 
@@ -127,7 +105,11 @@ Result<Reply> StateMachine::State::execute(const CommandView& command, const raf
   if (merges.frozen_for != 0 && !is_split_merge(command.kind) && !MUTANT(frozen_partition_writes))
     return Reply{.outcome = Outcome::kOutOfRange};
   key_position.clear();
-  if (kind.is_inner) return run(kind, command, entry);
+  if (kind.is_inner) {
+    constexpr size_t kFreedAtOnce = 8192;
+    if (level >= kKeptRepliesLevel && merges.frozen_for == 0) free_replies(kFreedAtOnce);
+    return run(kind, command, entry);
+  }
   assign_position(command.key, key_position);
   const std::string& position = key_position;
   if (!descriptor.contains(kind.names_a_lease ? space_start(position) : position) &&
@@ -158,6 +140,7 @@ Result<Reply> StateMachine::State::run(const Kind& kind, const CommandView& comm
     return reply;
   version = std::max(version, change.version());
   if (kind.is_inner) return reply;
+  reply->version = change.shown(reply->version);
   if (!kind.checks_itself) {
     last = std::max(last, stamp);
     reply->stamp = stamp_of(reply->version);
@@ -170,7 +153,8 @@ Result<Reply> StateMachine::State::run(const Kind& kind, const CommandView& comm
     reply->stamp = stamp_of(reply->version);
     Reply known = remembered;
     known.stamp = reply->stamp;
-    remember(its, last, known);
+    known.version = change.shown(known.version);
+    remember_note(its, last, std::move(known));
     transactions.on_executed(name_of(its));
   }
   return reply;
@@ -202,18 +186,6 @@ void StateMachine::State::clear_changes() {
   if (!noted.empty()) noted = std::vector<Noted>();
 }
 
-std::optional<Reply> StateMachine::State::known(const OperationId& id) {
-  std::optional<Reply> executed = operations.find(id.client, id.sequence);
-  if (executed && !MUTANT(dedup_ignored)) {
-    SOMETIMES(partition_replays_operation);
-    executed->replayed = true;
-    return executed;
-  }
-  if (id.birth >= floor || MUTANT(floor_ignored)) return std::nullopt;
-  SOMETIMES(partition_refuses_too_old);
-  return Reply{.outcome = Outcome::kTooOld, .stamp = last};
-}
-
 Result<Reply> StateMachine::State::evaluate(const raft::Entry& entry) {
   if (entry.level > limits.level_max)
     return fail(ErrorCode::kVersion, "an entry needs a newer version of this program");
@@ -241,40 +213,6 @@ void StateMachine::State::clear_prefetched() {
   next_prefetched = 0;
   prefetched.clear();
   if (prefetched.capacity() > kKept) prefetched.shrink_to_fit();
-}
-
-void StateMachine::State::remember(const OperationId& id, Watermark stamp, const Reply& reply) {
-  CHECK_LE(reply.body.size(), kReplyBodyBytesMax);
-  operations.append(id.client, id.sequence, stamp, reply);
-  ++unsaved_operations;
-  while (operations.size() > limits.operation_records_max) {
-    SOMETIMES(partition_floor_rises);
-    floor = std::max(floor, operations.oldest_stamp());
-    operations.evict_oldest();
-  }
-  unsaved_operations = std::min(unsaved_operations, operations.size());
-  CHECK_LE(floor, last);
-}
-
-// --- saving ---
-
-[[gnu::flatten]] void StateMachine::State::collect_operations(WriteBatch& batch) {
-  size_t collected = std::exchange(unsaved_operations, 0);
-  if (collected > 0 && !MUTANT(operations_not_saved)) {
-    begin_operations_value(level, value);
-    for (size_t i = operations.size() - collected; i < operations.size(); ++i)
-      append_operation(operations[i], level, value);
-    Watermark highest = operations.newest_stamp();
-    make_operations_row(descriptor.id, highest, row);
-    batch.put(row, value);
-    operations_rows.push_back(highest);
-  }
-  while (!operations_rows.empty() && operations_rows.front() <= floor) {
-    SOMETIMES(partition_operations_row_removed);
-    make_operations_row(descriptor.id, operations_rows.front(), row);
-    batch.remove(row);
-    operations_rows.pop_front();
-  }
 }
 
 // --- the public face ---
@@ -361,7 +299,7 @@ void StateMachine::collect(WriteBatch& batch) {
   State& state = *state_;
   state.collect_range_changes(batch);
   std::set<std::string> forgotten;
-  state.heads.collect(state.limits.revisions, [&](std::string_view position, const Head& head) {
+  const auto save = [&](std::string_view position, const Head& head) {
     if (head.revision.value() < 0) return forgotten.emplace(position), void();
     make_record_row(position, head.version, head.index, head.ordinal, state.row);
     make_record_value({.tombstone = !head.alive,
@@ -372,12 +310,18 @@ void StateMachine::collect(WriteBatch& batch) {
                        .value = head.value},
                       state.level, state.value);
     batch.put(state.row, state.value);
-  });
+  };
+  const bool is_ephemeral = state.limits.forgotten_names != nullptr;
+  state.heads.collect(state.limits.revisions, save,
+                      is_ephemeral                          ? Snapshots::kNone
+                      : state.level >= kUniqueVersionsLevel ? Snapshots::kThinned
+                                                            : Snapshots::kAll);
   state.collect_forgotten(forgotten, batch);
   batch.add_garbage(std::exchange(state.garbage, {}));
   state.derived.collect(state.applied.index, batch);
   state.transactions.collect(batch);
   state.collect_operations(batch);
+  state.long_replies.collect(batch);
   if (state.horizon > std::exchange(state.saved_horizon, state.horizon))
     batch.put(make_horizon_row(state.descriptor.id), make_number_value(state.horizon.value()));
   StateRow now = state.state_now();
@@ -400,6 +344,7 @@ void StateMachine::collect(WriteBatch& batch) {
 void StateMachine::saved() {
   state_->heads.saved();
   state_->derived.saved();
+  state_->long_replies.saved();
   state_->merges_saving = false;
 }
 size_t StateMachine::unsaved_entries() const {
@@ -451,6 +396,10 @@ Result<Hash128> StateMachine::digest() {
   hash.add(state.ephemeral_begins);
   hash.add(state.ephemeral_left);
   hash.add(state.purged.value());
+  for (const ReplyAges::Step& step : state.ages.steps) {
+    hash.add(step.first.value());
+    hash.add(step.deadline.value());
+  }
   state.transactions.digest(hash);
   if (!state.merges.empty()) hash.add(as_bytes(encode_merges(state.merges)));
   return hash;
@@ -483,9 +432,6 @@ void StateMachine::note_commits(std::string_view resolve) {
 }
 const Transactions& StateMachine::transactions() const {
   return state_->transactions;
-}
-std::optional<Reply> StateMachine::executed(const OperationId& id) const {
-  return state_->operations.find(id.client, id.sequence);
 }
 Timestamp StateMachine::purged() const {
   return state_->purged;
@@ -542,7 +488,8 @@ size_t StateMachine::operation_records() const {
   return state_->operations.size();
 }
 size_t StateMachine::operation_bytes() const {
-  return state_->operations.bytes() + state_->transactions.bytes();
+  return state_->operations.bytes() + state_->long_replies.memory_bytes() +
+         state_->transactions.bytes();
 }
 
 }  // namespace kahuna::partition

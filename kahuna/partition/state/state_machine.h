@@ -66,6 +66,11 @@ class ReadTimes;
 struct Limits {
   // Must be the same on every replica of a partition: it decides when the floor rises.
   size_t operation_records_max = kOperationRecordsMax;
+  // From kKeptRepliesLevel on, further records stay for so long (0: none do), up to that number. A
+  // commit over several partitions leaves three. Both are the same on every replica.
+  uint64_t reply_kept_ms = kReplyKeptMs;
+  size_t recent_records_max = size_t{2} << 20;
+  size_t long_reply_bytes_max = size_t{512} << 20;  // of all together
   size_t heads_max = 64 * 1024;  // recently used positions in memory; changes no answer
   std::shared_ptr<HeadPool> head_pool = {};  // shared with others, in place of heads_max
   std::shared_ptr<ReadTimes> read_times = {};  // the node's; null: it offers no keys for eviction
@@ -234,8 +239,11 @@ class StateMachine {
   // --- transactions ---
   const Transactions& transactions() const;
   void note_commits(std::string_view resolve);  // as in Transactions
-  // The recorded reply of an operation.
-  std::optional<Reply> executed(const OperationId& id) const;
+  // The recorded reply of an operation. A long one (format/notes.h) needs the key of its anchor.
+  std::optional<Reply> executed(const OperationId& id, std::string_view anchor = {}) const;
+  // An expiry after that time frees many stored replies; 0: too few are left. Only entries free
+  // them, so an idle leader has to propose one.
+  LogTime replies_due() const;
   bool is_too_old(const OperationId& id) const { return id.birth < floor(); }
   // Of what lies there, the newest that there was at `at`; it may be gone by then, and never written
   // has revision -1 and no version.

@@ -44,6 +44,13 @@ Result<Head> StateMachine::State::stored_head(std::string_view position, Timesta
 }
 
 Result<Head> StateMachine::State::head_at(const std::string& position, Timestamp at, bool caches) {
+  Result<Head> found = head_or_gap_at(position, at, caches);
+  if (found && is_history_gap(found->fields)) found = refuse_history_gap(found->version);
+  return found;
+}
+
+Result<Head> StateMachine::State::head_or_gap_at(const std::string& position, Timestamp at,
+                                                 bool caches) {
   ASSIGN_OR_RETURN(const Head* newest, caches ? head(position) : heads.peek(position));
   if (newest && newest->version > at) newest = heads.find_pinned(position, at);
   return newest ? *newest : stored_head(position, at);
@@ -212,11 +219,15 @@ Result<std::vector<Version>> StateMachine::history(std::string_view key, Revisio
     return fail(ErrorCode::kWrongPartition, "the key belongs to another partition");
   std::vector<Version> versions;
   size_t bytes = 0;
+  Timestamp newer;
   const auto take = [&](const Head& head) {
-    if (head.revision > from) return true;
+    const bool is_overwritten = std::exchange(newer, head.version) == head.version;
+    if (head.revision > from || is_history_gap(head.fields)) return true;
     if (versions.size() == limit || bytes > kScanBytesMax) return false;
     bytes += head.value.size();
     versions.push_back({head.alive, state.public_record(head)});
+    if (is_overwritten && state.level >= kUniqueVersionsLevel)
+      versions.back().record.version = unusable_version(head.version);
     return true;
   };
   // What is pinned is newer than the engine's rows, or among them.

@@ -48,6 +48,7 @@ Result<> StateMachine::State::split(const Descriptor& child, Index index) {
   if (MUTANT(intents_left_behind))
     split_rows.remove_range(rows_of(child)[1].first, rows_of(child)[1].second);
   transactions.end_at(child.start);
+  long_replies.end_at(child.start);
   RETURN_IF_ERROR(derived.split(child, index, log_time, split_rows));
   const auto shared =
       MUTANT(operations_left_behind) ? std::make_shared<OperationTable>() : operations.share();
@@ -60,14 +61,15 @@ Result<> StateMachine::State::split(const Descriptor& child, Index index) {
 }
 
 void StateMachine::State::write_child(const Descriptor& child, Index index,
-                                      std::shared_ptr<const OperationTable> shared) {
+                                      const std::shared_ptr<const OperationTable>& shared) {
   // A snapshot of the child holds its own rows only. The engine's thread encodes them.
-  if (shared->size() > 0) {
-    make_operations_row(child.id, shared->newest_stamp(), row);
-    split_rows.put_late({row, [shared = std::move(shared), its_level = level] {
+  for (size_t first = 0; first < shared->size(); first += kRowOperationsMax) {
+    const size_t end = std::min(first + kRowOperationsMax, shared->size());
+    make_operations_row(child.id, (*shared)[end - 1].stamp, row);
+    split_rows.put_late({row, [shared, first, end, its_level = level] {
                            std::string rows;
                            begin_operations_value(its_level, rows);
-                           for (size_t i = 0; i < shared->size(); ++i)
+                           for (size_t i = first; i < end; ++i)
                              append_operation((*shared)[i], its_level, rows);
                            return rows;
                          }});
@@ -118,12 +120,14 @@ Result<std::string> StateMachine::frozen_content(size_t bytes_max) {
   if (!is_frozen() || !is_saved)
     return fail(ErrorCode::kUnavailable, "the partition is not frozen");
   engine::WriteBatch rows;
-  const engine::RowRange records = rows_of(state.descriptor).front();
-  RETURN_IF_ERROR(state.engine.scan(records.first, records.second,
-                                    [&](std::string_view row, std::string_view value) {
-                                      rows.put(row, value);
-                                      return rows.size_bytes() <= bytes_max;
-                                    }));
+  const auto copy = [&](const engine::RowRange& range) {
+    return state.engine.scan(range.first, range.second, [&](auto row, auto value) {
+      rows.put(row, value);
+      return rows.size_bytes() <= bytes_max;
+    });
+  };
+  RETURN_IF_ERROR(copy(rows_of(state.descriptor).front()));
+  if (state.keeps_recent_replies()) RETURN_IF_ERROR(copy(reply_rows_of(state.descriptor)));
   // After the rows, since another loop may have had versions dropped meanwhile.
   const Timestamp horizon = std::max(state.horizon, state.engine.kept().horizon);
   make_state_value(state.state_now(), state.value);
@@ -144,10 +148,15 @@ Result<std::string> StateMachine::frozen_content(size_t bytes_max) {
   };
   std::string body = encode(/*cancels=*/false);
   constexpr size_t kFieldBytes = 64;  // of the field itself, its padding and the floor
+  Watermark floor = state.last;       // the merge carries the records above it
   if (const size_t used = body.size() + kFieldBytes;
-      used <= bytes_max && state.level >= kMergedOperationsLevel)
-    body = encode(false, pack_operations(state.operations, state.floor, bytes_max - used));
-  if (body.size() <= bytes_max && !FAULT_POINT(merge_is_too_large)) return body;
+      used <= bytes_max && state.level >= kMergedOperationsLevel) {
+    const std::string packed = pack_operations(state.operations, state.floor, bytes_max - used);
+    floor = packed_floor(packed);
+    body = encode(false, packed);
+  }
+  const bool loses_replies = floor > state.floor && state.ages.is_recent(floor);
+  if (body.size() <= bytes_max && !loses_replies && !FAULT_POINT(merge_is_too_large)) return body;
   SOMETIMES(merge_is_cancelled);
   return encode(/*cancels=*/true);
 }
@@ -155,10 +164,12 @@ Result<std::string> StateMachine::frozen_content(size_t bytes_max) {
 void StateMachine::State::absorb(const split_merge::Content& content, const Descriptor& right) {
   SOMETIMES(partition_absorbs_another);
   const StateRow theirs = *read_state_value(view_of(content.state()));
+  // The left leader may have learned of that level later than the right one.
+  if (theirs.level >= kKeptRepliesLevel) level = std::max(level, theirs.level);
   heads.drop_from(right.start);
   derived.absorb(right, theirs.version);
   absorb_records(view_of(content.records()), theirs.log_time);
-  absorb_operations(view_of(content.operations()), theirs.last);
+  absorb_operations(view_of(content.operations()), theirs);
 
   version = std::max(version, theirs.version);
   horizon = std::max(horizon, Timestamp(content.horizon()));
@@ -178,12 +189,16 @@ void StateMachine::State::absorb(const split_merge::Content& content, const Desc
   range_change = {.right = right, .index = Index(content.index())};
 }
 
-void StateMachine::State::absorb_operations(std::string_view packed, Watermark their_last) {
+void StateMachine::State::absorb_operations(std::string_view packed, const StateRow& their_state) {
+  const Watermark their_last = their_state.last;
   if (level < kMergedOperationsLevel || MUTANT(merge_invalidates_request_ids)) packed = {};
   // Without their records, all operations of that time are too old here.
   CarriedOperations theirs = unpack_operations(packed).value_or(CarriedOperations{their_last});
   if (MUTANT(merge_keeps_the_lower_floor)) theirs = {};
-  floor = merge_operations(operations, floor, std::move(theirs), limits.operation_records_max);
+  if (keeps_recent_replies()) ages.merge(their_state.ages, log_time, limits.reply_kept_ms);
+  floor = merge_operations(
+      operations, floor, std::move(theirs),
+      keeps_recent_replies() ? limits.recent_records_max : limits.operation_records_max);
   last = std::max({last, their_last, operations.size() > 0 ? operations.newest_stamp() : floor});
   // The records have a new order, so the next collect() replaces all their rows.
   for (const Watermark highest : std::exchange(operations_rows, {})) {
@@ -203,7 +218,13 @@ void StateMachine::State::absorb_records(std::string_view rows, LogTime their_ti
     return std::max(LogTime(moved - std::min(moved, their_time.value())), kLeaseEnded.next());
   };
   std::vector<engine::WriteBatch::Operation> newest_first;
-  engine::WriteBatch::for_each_in(rows, [&](const auto& each) { newest_first.push_back(each); });
+  engine::WriteBatch::for_each_in(rows, [&](const auto& each) {
+    if (engine::RowKind(each.row.front()) != engine::RowKind::kReply)
+      newest_first.push_back(each);
+    else if (const ReplyRow its = read_reply_value(each.value); its.deadline >= their_time)
+      long_replies.add(std::string(each.row), its.reply, log_time);
+  });
+  std::optional<Head> before_gap;  // a newer record of the same key follows each gap
   for (const auto& each : newest_first | std::views::reverse) {
     const std::string_view position = position_in_record_row(each.row);
     Head head = head_of(*read_record_row(each.row, each.value));
@@ -217,7 +238,11 @@ void StateMachine::State::absorb_records(std::string_view rows, LogTime their_ti
       head.holder = Payload(head.value);
     head.value = head.holder.text();
     const Head* before = heads.find(position);
-    derived.on_write(position, before ? *before : Head(), head, log_time);
+    Head last_record = std::exchange(before_gap, {}).value_or(before ? *before : Head());
+    if (is_history_gap(head.fields))
+      before_gap = std::move(last_record);
+    else
+      derived.on_write(position, last_record, head, log_time);
     heads.write(position, std::move(head));
   }
 }

@@ -1,7 +1,10 @@
 #include "kahuna/partition/state/steps.h"
 
+#include <algorithm>
 #include <string_view>
 
+#include "kahuna/partition/format/notes.h"
+#include "kahuna/partition/format/versions.h"
 #include "schemas/body.h"
 
 namespace kahuna::partition {
@@ -46,6 +49,16 @@ bool holds(const txn::Condition& condition, const Head& found) {
   return found.alive && compare(found.value, wanted, relation);
 }
 
+Result<> check_usable(const txn::Condition& condition, const Head& found) {
+  const Condition::Of of{condition.of()};
+  const Timestamp version(static_cast<uint64_t>(std::max<int64_t>(condition.number(), 0)));
+  // A commit from before kSpacingLevel may have any even version.
+  if ((of != Condition::Of::kVersion && of != Condition::Of::kCreated) ||
+      !is_unusable_version(version) || number_in(condition, found) == condition.number())
+    return {};
+  return refuse_unusable(version);
+}
+
 StepResult result_of(const Head& found) {
   if (!found.alive) return {};
   return {.done = true,
@@ -71,6 +84,17 @@ std::string results_of(bool held, const std::vector<StepResult>& results) {
     if (!all.empty()) list = builder.CreateVector(all);
     return txn::CreateResults(builder, held, list);
   });
+}
+
+bool has_results(const flatbuffers::Vector<flatbuffers::Offset<txn::Step>>* steps) {
+  return steps != nullptr && std::any_of(steps->begin(), steps->end(), [](const txn::Step* step) {
+           return Step::What{step->what()} != Step::What::kPut;
+         });
+}
+
+std::string note_of_plan(bool held, std::string_view results, bool keeps_results) {
+  const std::string summary = results_of(held, {});
+  return keeps_results ? note_for(results, summary) : summary;
 }
 
 }  // namespace kahuna::partition

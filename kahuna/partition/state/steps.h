@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "kahuna/partition/indexes/head_cache.h"
+#include "runtime/error.h"
 #include "schemas/txn_generated.h"
 
 namespace kahuna::partition {
@@ -28,6 +29,8 @@ struct Step {
 };
 
 bool holds(const txn::Condition& condition, const Head& found);
+// kInvalid: the condition names an unusable version (format/versions.h).
+Result<> check_usable(const txn::Condition& condition, const Head& found);
 
 // A get has all that it found. Other steps report only whether they changed something.
 struct StepResult {
@@ -40,5 +43,9 @@ struct StepResult {
 StepResult result_of(const Head& found);
 // txn::Results
 std::string results_of(bool held, const std::vector<StepResult>& results);
+// False for puts alone, whose client knows their results.
+bool has_results(const flatbuffers::Vector<flatbuffers::Offset<txn::Step>>* steps);
+// The note (format/notes.h) for the retries of a plan. Its summary has only `held`.
+std::string note_of_plan(bool held, std::string_view results, bool keeps_results);
 
 }  // namespace kahuna::partition

@@ -184,7 +184,8 @@ type Entry struct {
 	Value []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
 	// Counts the writes of this key, from 0.
 	Revision int64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
-	// The time of the write by the cluster's clock. It orders the writes of all keys.
+	// The time of the write by the cluster's clock. It names one write of its key, unless it is unusable:
+	// then it leaves 124 when divided by 128, and a condition or a read with it fails.
 	Version int64 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
 	// What is left of its time to live. Absent: it does not expire.
 	TtlMs *int64 `protobuf:"varint,5,opt,name=ttl_ms,json=ttlMs,proto3,oneof" json:"ttl_ms,omitempty"`
@@ -3859,10 +3860,10 @@ type RunResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// All conditions held.
 	Succeeded bool `protobuf:"varint,1,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
-	// One for each step that ran, unless results_lost is set.
+	// One for each step that ran.
 	Results []*StepResult `protobuf:"bytes,2,rep,name=results,proto3" json:"results,omitempty"`
 	Version int64         `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
-	// An earlier attempt has run the transaction, and its results were not recorded.
+	// Only servers up to 0.4.0 set it, in place of the failure result-lost.
 	ResultsLost   bool  `protobuf:"varint,4,opt,name=results_lost,json=resultsLost,proto3" json:"results_lost,omitempty"`
 	Watermark     int64 `protobuf:"varint,15,opt,name=watermark,proto3" json:"watermark,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -4651,7 +4652,7 @@ type ScriptResponse struct {
 	Values []*ScriptValue `protobuf:"bytes,1,rep,name=values,proto3" json:"values,omitempty"`
 	// False: the last command did not find its key, or its condition did not hold.
 	Succeeded bool `protobuf:"varint,2,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
-	// An earlier attempt has run the script, and its values were too long to record.
+	// Only servers up to 0.4.0 set it, in place of the failure result-lost.
 	ValuesLost bool `protobuf:"varint,3,opt,name=values_lost,json=valuesLost,proto3" json:"values_lost,omitempty"`
 	// About the script's text, for its author.
 	Warning       *string `protobuf:"bytes,4,opt,name=warning,proto3,oneof" json:"warning,omitempty"`

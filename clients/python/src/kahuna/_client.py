@@ -15,7 +15,7 @@ from ._leases import HasId, Lease, LeaseInfo
 from ._listings import Change, Entries, History, Names
 from ._locks import HeldLocks, Lock, LockInfo, show_lock
 from ._pages import Pages
-from ._protocol import FRESH, Kind, Outcome
+from ._protocol import CLOSED_TIMESTAMP, FRESH, Kind, Outcome
 from ._runtime import Runtime
 from ._schema import Request, Step
 from ._scripts import ScriptResult, run_script
@@ -96,8 +96,9 @@ class Client:
         return self._dispatcher.endpoint
 
     async def now(self) -> int:
-        """Returns a version for `at` and `after` that follows all completed writes."""
-        return (await self._dispatcher.call(Request(kind=Kind.TIMESTAMP))).version
+        """Returns a version for `at` and `after` between all completed writes and all later ones."""
+        request = Request(kind=Kind.TIMESTAMP, limit=CLOSED_TIMESTAMP)
+        return (await self._dispatcher.call(request)).version
 
     async def get(
         self, key: str, *, at: int | None = None, revision: int | None = None

@@ -7,6 +7,7 @@ from ._crc32c import crc32c
 
 PROTOCOL = 1
 LEVEL = 4
+CLOSED_TIMESTAMP = 2  # as a request's limit: no later write gets a version below the timestamp
 FRESH = 2**64 - 2  # as `at` of a read: the node picks a new timestamp
 LATEST = 2**64 - 1
 EPHEMERAL = 128  # added to the kind of a request for ephemeral keys or locks

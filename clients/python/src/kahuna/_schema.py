@@ -902,6 +902,7 @@ class Run(Table):
     no_wait: bool = False
     may_extend: bool = False
     extra_ms: int = 0
+    reports_loss: bool = False
     LAYOUT = (
         ("text", 0, "bytes"),
         ("hash", 1, "bytes"),
@@ -910,6 +911,7 @@ class Run(Table):
         ("no_wait", 4, "?"),
         ("may_extend", 5, "?"),
         ("extra_ms", 6, "I"),
+        ("reports_loss", 7, "?"),
     )
 
 

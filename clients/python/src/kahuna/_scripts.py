@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from ._dispatcher import Attempts, Dispatcher
-from ._errors import Conflict, ScriptError
+from ._errors import Conflict, ScriptError, UnknownOutcome
 from ._protocol import Kind
 from ._schema import Parameter, Ran, Request, Run
 from ._values import Entry, to_bytes, to_text
@@ -31,7 +31,7 @@ class ScriptResult:
     entries: tuple[Entry | None, ...]
     """None stands for a result without a value. A computed value has an empty key."""
     forgotten: bool
-    """The script ran, but its first answer was lost and was too large to be kept."""
+    """Always False: a lost result raises UnknownOutcome."""
     warning: str = ""
     """About the script's text, for its author."""
 
@@ -53,7 +53,7 @@ async def run_script(
         for name, value in parameters.items()
     )
     source = to_bytes(text).removeprefix(b"\xef\xbb\xbf")  # a byte-order mark
-    run, ran = Run(text=source, parameters=named, may_extend=True), Ran()
+    run, ran = Run(text=source, parameters=named, may_extend=True, reports_loss=True), Ran()
     attempts, warning = Attempts(dispatcher.runtime, timeout), ""
     while await attempts.next():
         request = Request(kind=Kind.SCRIPT, body=run.encode(), age=ran.age)
@@ -69,6 +69,11 @@ async def run_script(
         raise Conflict(to_text(ran.reason))
     if ran.kind in _FAILURES:
         raise ScriptError(to_text(ran.reason))
+    if ran.forgotten:
+        raise UnknownOutcome(
+            "the script has taken effect, but its reply was lost, and its result was too large or "
+            "too old to be stored; do not run it again"
+        )
     entries = tuple(
         Entry(to_text(each.key), each.value, each.revision) if each.has_value else None
         for each in ran.values

@@ -1,6 +1,7 @@
 #include "kahuna/gateway/redis/execution/receipt_notes.h"
 
 #include "kahuna/gateway/redis/execution/context.h"
+#include "kahuna/partition/format/notes.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
@@ -27,6 +28,9 @@ std::string make_note(ServerContext& context, const Outcome& outcome, NodeId ori
   std::string packed = pack(outcome);
   if (packed.size() <= partition::kReplyBodyBytesMax) return packed;
   if (packed.size() > kKeptOutcomeBytesMax || MUTANT(redis_long_reply_is_not_kept)) return "";
+  if (packed.size() <= partition::kLongReplyBytesMax && !MUTANT(redis_reply_dies_with_the_queue) &&
+      context.cluster.service.view().level() >= kKeptRepliesLevel)
+    return partition::note_for(packed, {});
   const OperationId operation = context.cluster.next_operation();
   const uint64_t id = operation.client ^ operation.sequence;
   // The commit takes several round trips, so this needs no wait.
@@ -56,7 +60,7 @@ Result<Outcome> outcome_of_note(Suspend s, ServerContext& context, std::string_v
   }
   if (std::optional<Outcome> outcome = unpack_outcome(note)) return *std::move(outcome);
   // The router of the unit's node knows of an earlier attempt, and reports an error as kUnknown.
-  return fail(ErrorCode::kInvalid, "it has run, but its reply was lost with a node");
+  return fail(ErrorCode::kInvalid, "it has run, but its reply was lost");
 }
 
 }  // namespace kahuna::gateway::redis

@@ -1,6 +1,6 @@
-// The note of a receipt gives a unit that is sent again the outcome of its first run. A short
-// outcome is the note itself. A longer one stays in the memory of the node that has run the unit,
-// and the note names it. So only that node's failure loses it, and not a change of leader.
+// The note of a receipt gives a unit that is sent again the outcome of its first run. The
+// partition stores the outcome if it can (partition/format/notes.h). A longer one stays in the memory
+// of the node that has run the unit, and the note names it. So only that node's failure loses it.
 //
 // A unit with an `origin`, its client's node, also leaves the outcome there before the commit.
 #pragma once

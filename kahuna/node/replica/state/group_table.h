@@ -98,6 +98,7 @@ class GroupTable : public Lifetime {
   LogTime log_time(const Group& group) const;
   // The cluster's semantic level. No command of a later level is proposed.
   void set_level(SemanticLevel level);
+  SemanticLevel level() const { return level_; }
   // A group may know the level before this node's replica of meta does.
   SemanticLevel level_of(const Group& group) const {
     return std::max({level_, group.state.level(),

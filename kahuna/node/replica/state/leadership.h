@@ -16,6 +16,7 @@
 #include "kahuna/node/memory/read_barriers.h"
 #include "kahuna/node/memory/shown_versions.h"
 #include "kahuna/node/memory/stages.h"
+#include "kahuna/node/memory/unique_versions.h"
 #include "kahuna/node/replica/state/owned.h"
 #include "kahuna/partition/format/log_time.h"
 
@@ -46,6 +47,8 @@ struct Proposals {
   std::vector<Held> barred;     // wait behind the barriers, in order
 
   ShownVersions shown;
+  UniqueVersions versions;
+  Index last_shared;              // the last entry with a shared version
   Timestamp drawn;                // no proposed command draws a higher version; never falls
   std::vector<Held> unversioned;  // wait for a new version, in order
 };
@@ -56,8 +59,8 @@ struct Deadlines {
   bool awaits_step = false;       // in Maintenance's queue; only urgent deadlines expire meanwhile
 };
 
-// EphemeralStores::close() resets all but `shown` and `begins_outdated`. It runs at the end of the
-// term, and when a begin entry is refused or overtaken by a freeze.
+// EphemeralStores::close() resets all but `shown`, `versions` and `begins_outdated`. It runs at the
+// end of the term, and when a begin entry is refused or overtaken by a freeze.
 struct EphemeralState {
   struct Transfer {
     std::vector<std::string> parts;  // of the store, for the next leader
@@ -67,6 +70,7 @@ struct EphemeralState {
   };
   std::unique_ptr<Ephemeral> store;  // from an applied begin entry until the range changes
   ShownVersions shown;
+  UniqueVersions versions;
   std::vector<std::pair<ReadRequest, Callback<void(Result<ReadAnswer>)>>> requests;  // that wait
   std::optional<Transfer> transfer;  // from logging the store until it resumes or the range changes
   std::optional<Time> begins;  // a begin entry was proposed then; until it is applied, or close()
