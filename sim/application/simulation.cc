@@ -24,6 +24,7 @@ ClusterOptions production_cluster(Spec& spec) {
   options.operation_records_max =
       std::clamp<size_t>(spec.pick("operation-records-max", {{options.operation_records_max, 1}}),
                          1, options.operation_records_max);
+  if (options.operation_records_max < partition::kOperationRecordsMax) options.reply_kept_ms = 0;
   options.segment_bytes = size_t{8} << 20;
   options.http_idle_max = Duration::seconds(180);
   options.relays = true;

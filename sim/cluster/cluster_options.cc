@@ -89,6 +89,9 @@ ClusterOptions draw_cluster(Spec& spec) {
   o.operation_records_max =
       spec.pick("operation-records-max",
                 {{partition::kOperationRecordsMax, 55}, {1, 5}, {4, 10}, {20, 15}, {150, 15}});
+  const uint64_t kept_ms =
+      spec.pick("reply-kept-ms", {{0, 70}, {300, 20}, {partition::kReplyKeptMs, 10}});
+  if (o.operation_records_max < partition::kOperationRecordsMax) o.reply_kept_ms = kept_ms;
   o.heads_max = spec.pick("heads-max", {{64 * 1024, 60}, {1, 15}, {4, 15}, {30, 10}});
   o.index_step = spec.pick("index-step", {{1024, 40}, {1, 20}, {2, 20}, {8, 20}});
   o.journal_pending_bytes =
@@ -193,6 +196,10 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
   const uint64_t largest_value = std::max(workload.value_bytes_max, workload.request_bytes_min);
   options.value_bytes_max =
       std::max({largest_value, kTransactionBytes, options.repartitions.content_bytes_max});
+  // A merge carries all recent replies, so with small entries no busy partition would merge.
+  constexpr size_t kMergedRepliesBytes = 100'000;
+  if (options.repartitions.on && options.value_bytes_max < kMergedRepliesBytes)
+    options.reply_kept_ms = 0;
   constexpr size_t kSessionBytes = 8000;
   if (http::is_drawn(workload))
     options.value_bytes_max = std::max(options.value_bytes_max, kSessionBytes);
@@ -208,14 +215,15 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
   constexpr uint64_t kRecordsExpected = 15'000, kSecondsExpected = 60, kRecordBytes = 64,
                      kSendingSeconds = 20;
   const uint64_t records = std::max(workload.rate * kSecondsExpected, kRecordsExpected);
-  // Each key has its last revisions, and those that snapshots may show: ten a second at most.
+  // Each key has its last revisions, and those that snapshots may show.
   constexpr uint64_t kKeysOfFamilies = 32, kRowBytes = 128;
   const uint64_t keys = workload.keys + kKeysOfFamilies;
   const auto shown = static_cast<uint64_t>(options.retention.nanos() / 1'000'000);
   const uint64_t rows = std::min(
-      keys * options.revisions + std::min(keys * shown / 100, workload.rate * shown / 1000), records);
+      keys * options.revisions + workload.rate * shown / 1000, records);
+  const uint64_t replies = options.operation_records_max + workload.rate * options.reply_kept_ms / 300;
   const uint64_t state = rows * (largest_value + kRowBytes) +
-                         std::min<uint64_t>(options.operation_records_max, records) * kRecordBytes;
+                         std::min(replies, records) * kRecordBytes;
   options.snapshot_bytes_per_second =
       std::max<size_t>(options.snapshot_bytes_per_second, state / kSendingSeconds);
   const Duration round_trip = net.latency_max * (100 + net.jitter_percent) / 100 * 2;
@@ -345,6 +353,7 @@ node::Options Cluster::node_options(size_t node) {
   o.save_entries = options_.save_entries;
   o.unsaved_factor = options_.unsaved_factor;
   o.limits.operation_records_max = options_.operation_records_max;
+  o.limits.reply_kept_ms = options_.reply_kept_ms;
   o.limits.heads_max = options_.heads_max;
   o.limits.index_step = options_.index_step;
   if (upgrades.is_older(node)) o.limits.level_max = kFirstSemanticLevel;

@@ -51,6 +51,7 @@ struct ClusterOptions {
   Duration campaign_pace = Duration::micros(150);
   // Exactly-once records kept per partition: few, so that retries come after theirs is gone.
   size_t operation_records_max = partition::kOperationRecordsMax;
+  uint64_t reply_kept_ms = partition::kReplyKeptMs;
   size_t index_step = 1024;      // partition::Limits
   size_t heads_max = 64 * 1024;  // recently used positions that an event loop has in memory
   size_t journal_pending_bytes = size_t{64} << 20, recovery_bytes = size_t{64} << 20;

@@ -91,6 +91,8 @@ void KeyModel::note_put(const std::string& name, Put put) {
     SOMETIMES(sim_model_meets_a_forgotten_key);
   else
     test_.expect_equal(revision, key.revision + 1, "the revision of a write");
+  // The workload `records` follows the keys whose version is not known.
+  if (partition::is_unusable_version(Timestamp(version_of(put.version)))) test_.abandon();
   test_.expect(put.version >= key.version, "the version of a key never goes back");
   if (!key.alive) {
     key.created = put.version;
@@ -107,6 +109,7 @@ void KeyModel::note_put(const std::string& name, Put put) {
 
 void KeyModel::note_extension(Key& key, std::optional<Duration> ttl, Timestamp version) {
   key.deadline = ttl ? std::optional(test_.deadline(*ttl)) : std::nullopt;
+  if (partition::is_unusable_version(Timestamp(version_of(version)))) test_.abandon();
   key.version = version;
   key.rows.push_back({std::nullopt, key.revision, key.value, version});
 }

@@ -183,7 +183,7 @@ class ScriptModel {
                              "a script alone runs to its end");
     else
       test_.expect_equal(int(outcome.kind), int(script.kind), "the kind of a script's result");
-    if (outcome.ok() && !outcome.forgotten) expect_items(outcome, script);
+    if (outcome.ok()) expect_items(outcome, script);
     for (const auto& [name, view] : draft.views()) {
       if (!view.writes_value && !view.writes_ttl) continue;
       if (!outcome.ok())
@@ -292,8 +292,7 @@ ScriptOutcome run_model_script(ModelTest& test, const std::string& text) {
     client::run_script(test.host(), test.client(), {.text = text}, std::move(done));
   });
   if (!outcome.ok()) test.log("-> " + outcome.reason);
-  if (outcome.can_succeed || outcome.forgotten || names_a_lowered_limit(outcome.reason))
-    test.abandon();
+  if (outcome.can_succeed || names_a_lowered_limit(outcome.reason)) test.abandon();
   return outcome;
 }
 

@@ -85,7 +85,7 @@ std::vector<client::Step> KeyModel::draw_steps() {
 
 void KeyModel::apply_steps(const std::vector<client::Step>& steps, const client::PlanReply& reply) {
   const ModelTest::Deadline call = test_.deadline({});
-  if (!reply.replayed) test_.expect_equal(reply.results.size(), steps.size(), "a result each step");
+  test_.expect_equal(reply.results.size(), steps.size(), "a result each step");
   std::set<std::string> written;
   for (size_t i = 0; i < steps.size() && test_.going(); ++i) {
     const client::Step& step = steps[i];

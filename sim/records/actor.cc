@@ -35,6 +35,8 @@ void Actor::end(Call& call, const Result<>& outcome) {
   history.set_note(call.operation, describe(call));
   if (call.writes()) {
     round.latency_ms = call.ended_ms - call.began_ms + 1;
+    for (const Step& step : call.steps)
+      if (step.verb == Verb::kPut && step.version) round.shown[step.key].version = step.version;
     return;
   }
   for (const Step& step : call.steps)

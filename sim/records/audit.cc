@@ -8,21 +8,22 @@
 namespace kahuna::sim::records {
 namespace {
 
-// A read at a version shows the value that an earlier read has shown with it.
+// A read at a version shows the value that an earlier read or put has shown with it.
 void audit_past(Actor& actor) {
   const Call& call = actor.round.calls[actor.random.below(actor.round.calls.size())];
   if (call.outcome != Call::Outcome::kDone || call.steps.empty()) return;
   const Step& step = call.steps[0];
-  if (!step.before.version || !step.before.value) return;
-  // An expiry may share the version of the write before it.
-  const int64_t ttl_ms = step.before.ttl_ms.value_or(1);
-  if (ttl_ms > 0 && ttl_ms <= kShortTtlMsMax) return;
-  const client::ReadOptions options{.at = Timestamp(*step.before.version)};
+  const Seen shown = step.verb == Verb::kPut && step.version
+                         ? seen_of(step.value, step.revision, step.version, {})
+                         : step.before;
+  if (!shown.version || !shown.value) return;
+  const client::ReadOptions options{.at = Timestamp(*shown.version)};
   const auto found =
       actor.request<std::optional<client::Found>>(client::read, actor.name(step), options);
   if (!found) return;
   const Seen seen = *found ? seen_of((*found)->value) : kAbsent;
-  if (seen.value != step.before.value || seen.revision != step.before.revision)
+  if (is_unusable(*shown.version) || seen.value != shown.value ||
+      (shown.revision && seen.revision != shown.revision))
     actor.reject(fmt::format("key {}: a read at the version of #{} finds{}\n  {}", actor.name(step),
                              call.operation, describe(seen), describe(call)));
 }

@@ -64,6 +64,10 @@ class Transaction {
       : call_(call), records_(records), before_(records) {}
 
   std::optional<Mismatch> run() {
+    for (const Condition& guard : call_.guards)
+      expect((guard.kind != If::kVersion && guard.kind != If::kNewerVersion) ||
+                 !is_unusable(guard.number),
+             "condition on an unusable version", guard.key);
     const bool held = std::ranges::all_of(
         call_.guards, [&](const Condition& guard) { return holds(guard, records_); });
     expect(call_.guards_held != !held, "condition", call_.guards.empty() ? 0 : call_.guards[0].key);
@@ -99,7 +103,6 @@ class Transaction {
     // A transaction's own writes have no revision and no version yet.
     if (written_[key] != Written::kNothing) return;
     learn(key, seen.revision, seen.version);
-    record.shown_version = seen.version.value_or(record.shown_version);
   }
 
   void learn(size_t key, std::optional<int64_t> revision, std::optional<int64_t> version) {
@@ -109,10 +112,10 @@ class Transaction {
       record.revision_min = record.revision_max = *revision;
       record.open_commit_end = 0;
     }
-    if (!version) return;
+    if (!version || is_unusable(*version)) return;
     expect(record.version != 0 ? version == record.version : version > record.shown_version,
            "version", key);
-    record.version = *version;
+    record.version = record.shown_version = *version;
   }
 
   bool may_have(const Record& record, int64_t ttl_ms) const {

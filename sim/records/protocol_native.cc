@@ -86,7 +86,7 @@ Result<> native_plan(Actor& actor, Call& call) {
   call.guards_held = reply.held;
   std::vector<Step>& steps = reply.held ? call.steps : call.otherwise;
   if (reply.results.size() != steps.size())
-    return reply.replayed ? Result<>() : actor.reject("results are missing: " + describe(call));
+    return actor.reject("results are missing: " + describe(call));
   for (size_t i = 0; i < steps.size(); ++i) {
     const client::PlanReply::Found& found = reply.results[i];
     if (steps[i].writes())

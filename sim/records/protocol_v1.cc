@@ -107,7 +107,6 @@ Result<> v1_plan(Actor& actor, Call& call) {
   for (const Step& step : call.otherwise) request.emplace_back("otherwise", v1_step(actor, step));
   ASSIGN_OR_RETURN(const Message reply, send_v1(actor, call, kV1Run, request));
   call.guards_held = reply["succeeded"].number != 0;
-  if (reply["results_lost"].number != 0) return {};
   std::vector<Step>& steps = *call.guards_held ? call.steps : call.otherwise;
   const Fields results = reply.all("results");
   if (results.size() != steps.size()) return actor.reject("results are missing: " + describe(call));

@@ -2,7 +2,7 @@
 //
 //   RT1 a round has keys and leases of its own, so the checker takes each round alone;
 //   RT2 no two writes of a round have the same value, or the same long time to live;
-//   RT3 a condition names only a revision or version that an earlier, completed read has shown;
+//   RT3 a condition names only a revision or version that an earlier, completed call has shown;
 //   RT4 times are milliseconds of World::fastest_clock(), which no node's clock outruns.
 #pragma once
 
@@ -24,6 +24,11 @@ inline constexpr int64_t kNever = INT64_MAX;
 inline constexpr int64_t kShortTtlMsMax = 2'000, kLongTtlMs = 6 * 3'600'000;
 
 enum class Type : uint8_t { kNone, kString, kList };
+
+// As docs/guarantees.md marks such a version.
+constexpr bool is_unusable(int64_t version) {
+  return version % 128 == 124;
+}
 
 // The parts of a record that a reply has shown.
 struct Seen {
@@ -137,7 +142,7 @@ struct Round {
   bool is_closed = false;                          // only the audit after healing follows
   int64_t values = 0, long_ttls = 0, watches = 0;  // drawn so far
   int64_t latency_ms = 10;                         // of the last write
-  std::array<Seen, kKeys> shown;                   // by the last read with a version
+  std::array<Seen, kKeys> shown;                   // by the last read or put with a version
 
   std::string prefix() const;
   std::string bucket(size_t key) const;

@@ -56,7 +56,7 @@ class User {
         .token.value();
   }
   Timestamp now() {
-    return call<Timestamp>([&](auto done) { client::now(*durable_, {}, done); });
+    return call<Timestamp>([&](auto done) { client::timestamp(*durable_, {}, done); });
   }
 
   // One question after the other, while the scenario goes on.
@@ -135,7 +135,7 @@ class User {
   static constexpr uint64_t kLeaseId = 7;
 
   void poll_the_clock() {
-    client::now(*durable_, {}, [this](const Result<Timestamp>&) {
+    client::timestamp(*durable_, {}, [this](const Result<Timestamp>&) {
       if (s_.now() < polls_until_) poll_the_clock();
     });
   }

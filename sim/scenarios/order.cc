@@ -86,7 +86,7 @@ Result<std::string> read_by_scan(Suspend s, Host&, client::Client& client) {
 
 Result<std::string> read_by_snapshot(Suspend s, Host&, client::Client& client) {
   ASSIGN_OR_RETURN(const Timestamp at, await<Result<Timestamp>>(s, [&](auto done) {
-                     client::now(client, std::nullopt, std::move(done));
+                     client::timestamp(client, std::nullopt, std::move(done));
                    }));
   std::string both;
   for (const std::string_view key : {kEarlierKey, kLaterKey}) {

@@ -468,6 +468,7 @@ std::vector<Scenario> scenarios() {
                     damage_scenarios(), snapshot_scenarios(), quiescence_scenarios(),
                     lease_scenarios(), time_scenarios(), away_scenarios(), members_scenarios(),
                      deadline_scenarios(),
+                     version_scenarios(),
                      split_scenarios(), merge_scenarios(), balance_scenarios(), power_loss_scenarios(),
                      addresses_scenarios(), copy_scenarios(), learners_scenarios(), slow_scenarios(), bad_disk_scenarios(),
                      journal_scenarios(), upgrade_scenarios(), transaction_scenarios(),

@@ -360,6 +360,7 @@ std::span<const Scenario> log_scenarios();
 std::span<const Scenario> read_scenarios();
 std::span<const Scenario> round_trip_scenarios();
 std::span<const Scenario> order_scenarios();
+std::span<const Scenario> version_scenarios();
 std::span<const Scenario> disk_scenarios();
 std::span<const Scenario> bad_disk_scenarios();
 std::span<const Scenario> damage_scenarios();

@@ -155,7 +155,7 @@ class ScriptsGenerator final : public Generator {
             return place < outcome->items.size() ? outcome->items[place].value.value_or("")
                                                  : std::string();
           };
-          if ((which == 0 || which == 3 || which == 4) && !outcome->forgotten) {
+          if (which == 0 || which == 3 || which == 4) {
             steps.push_back({.key = first, .seen = list_of(item(0)), .answered = true});
             steps.push_back({.key = second, .seen = list_of(item(1)), .answered = true});
           }

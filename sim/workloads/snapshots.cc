@@ -112,8 +112,8 @@ std::optional<Anomaly> check_snapshot_key(const Operations& operations) {
   return std::nullopt;
 }
 
-// A timestamp is above the versions of all writes that ended before its request. Later writes may be
-// below it too, until a read of their partition at that time.
+// A timestamp is above the versions of all writes that ended before its request, and below those
+// of all writes that begin after its reply.
 std::optional<Anomaly> check_timestamps(Operations operations) {
   std::erase_if(operations, [](const Operation* op) {
     const bool counts = op->function == Function::kExists || (op->writes && op->reply.done);
@@ -123,15 +123,21 @@ std::optional<Anomaly> check_timestamps(Operations operations) {
     return !op->is_ok() || !counts || !is_timed;
   });
   const Operation* highest = nullptr;  // of those that have ended
-  std::map<const Operation*, const Operation*> before;
+  std::map<const Operation*, const Operation*> before, closed_before;
+  const Operation* closed = nullptr;  // the highest timestamp among them
   for (const auto& [at, op, ends] : boundaries_of(operations)) {
     if (!ends) {
       before[op] = highest;
+      closed_before[op] = closed;
       continue;
     }
     if (op->function == Function::kExists && before[op] &&
         op->reply.version <= before[op]->reply.version)
       return Anomaly{"time goes back", op, before[op]};
+    if (closed_before[op] && op->reply.version <= closed_before[op]->reply.version)
+      return Anomaly{"a write has entered an earlier snapshot", op, closed_before[op]};
+    if (op->function == Function::kExists && (!closed || op->reply.version > closed->reply.version))
+      closed = op;
     if (!highest || op->reply.version > highest->reply.version) highest = op;
   }
   return std::nullopt;

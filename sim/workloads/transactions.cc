@@ -217,7 +217,7 @@ class TransactionsGenerator final : public Generator {
       // Only after now() does a snapshot order a plain write with those of other clients.
       if ((planned || dice == 1) && reads_snapshots()) {
         const auto now = await<Result<Timestamp>>(
-            s, [&](auto done) { client::now(its_client(), std::nullopt, std::move(done)); });
+            s, [&](auto done) { client::timestamp(its_client(), std::nullopt, std::move(done)); });
         if (!now) return end(number, fail(now.error()));
       }
       if (planned && arrival % 3 == 0) return read_plan(s, number, arrival);

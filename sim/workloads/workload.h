@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "kahuna/client/client.h"
+#include "kahuna/partition/format/versions.h"
 #include "runtime/host.h"
 #include "sim/faults/spec.h"
 #include "sim/history/history.h"
@@ -38,7 +39,9 @@ std::string value_bytes(ValueId value, size_t bytes);
 // How long the value with this number is, in a run whose longest is `max`; each size class as
 // likely.
 size_t value_size(ValueId value, size_t max);
+// A reply shows a shared version as unusable, and a later read as it is. A history has one form.
 inline uint64_t version_of(Timestamp version) {
+  if (partition::is_shared_version(version)) version = partition::unusable_version(version);
   return version.value() == 0 ? kNoStamp : version.value();
 }
 // kBlank, a value's number, or kGarbage.

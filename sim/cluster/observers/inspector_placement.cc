@@ -19,9 +19,9 @@ std::optional<std::string> first_row_of(engine::Engine& engine, const Lineage::L
   for (const engine::RowRange& range : ranges) {
     const auto kind = engine::RowKind(range.first.front());
     if (kind == engine::RowKind::kDescriptor) continue;
-    const bool is_by_position = kind <= engine::RowKind::kTransaction ||
-                                kind == engine::RowKind::kLiveNames ||
-                                kind == engine::RowKind::kDeadNames;
+    const bool is_by_position =
+        kind <= engine::RowKind::kTransaction || kind == engine::RowKind::kReply ||
+        kind == engine::RowKind::kLiveNames || kind == engine::RowKind::kDeadNames;
     if (life.absorbed && is_by_position) continue;
     std::string row, value;
     if (engine.first(range.first, range.second, row, value).value_or(false)) return row;

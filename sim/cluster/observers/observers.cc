@@ -7,6 +7,7 @@
 #include "runtime/probe.h"
 #include "sim/cluster/observers/carried_state.h"
 #include "sim/cluster/observers/retry_checker.h"
+#include "sim/cluster/observers/version_checker.h"
 
 namespace kahuna::sim {
 
@@ -66,6 +67,7 @@ class Observers::Watcher final : public node::Observer {
     if (group == node::kMetaPartition) all_.upgrades_.check_level(entry);
     follow_lineage(group, entry, state);
     if (auto wrong = retries_.on_apply(entry, state)) all_.run_.report("lineage", *wrong);
+    if (auto wrong = versions_.on_apply(entry, state)) all_.run_.report("version", *wrong);
     report_carried(group, carried_.on_apply(entry, const_cast<partition::StateMachine&>(state)));
     if (auto wrong = all_.indexes_.on_apply(const_cast<partition::StateMachine&>(state),
                                             machine_.engine->kept().horizon))
@@ -160,7 +162,9 @@ class Observers::Watcher final : public node::Observer {
   const Nodes::Slot& machine_ = all_.nodes_[node_];
   std::vector<bool> seen_;  // by partition
   CarriedState carried_;
-  RetryChecker retries_{all_.options_.operation_records_max, 2 * all_.options_.value_bytes_max};
+  RetryChecker retries_{all_.options_.operation_records_max, all_.options_.reply_kept_ms,
+                        2 * all_.options_.value_bytes_max};
+  VersionChecker versions_;
 };
 
 void Observers::before_start(size_t node) {

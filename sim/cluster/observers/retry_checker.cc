@@ -12,10 +12,28 @@
 
 namespace kahuna::sim {
 
+std::optional<std::string> RetryChecker::check_recent(const partition::StateMachine& state,
+                                                      const Applied& before) {
+  auto& recent = recent_[state.descriptor().id];
+  if (state.level() < kKeptRepliesLevel || before.index.next() != state.applied().index ||
+      (state.range_change() && !state.range_change()->is_split)) {
+    recent.clear();
+    return std::nullopt;
+  }
+  if (state.last_stamp() > before.last) recent.emplace_back(state.log_time(), state.last_stamp());
+  const auto oldest_ms = [&] { return state.log_time().value() - recent.front().first.value(); };
+  while (!recent.empty() && oldest_ms() >= kept_ms_) recent.pop_front();
+  if (recent.empty() || state.floor() < recent.front().second) return std::nullopt;
+  return fmt::format("partition {}: a reply is gone after {} ms", state.descriptor().id.value(),
+                     oldest_ms());
+}
+
 std::optional<std::string> RetryChecker::on_apply(const raft::Entry& entry,
                                                   const partition::StateMachine& state) {
   const PartitionId id = state.descriptor().id;
-  const Applied before = std::exchange(applied_[id], {entry.index, state.floor()});
+  const Applied before =
+      std::exchange(applied_[id], {entry.index, state.floor(), state.last_stamp()});
+  if (auto wrong = check_recent(state, before)) return wrong;
   if (!state.range_change() || state.range_change()->is_split || before.index.next() != entry.index)
     return std::nullopt;
   const std::string_view bytes = partition::read_command(entry.payload.view(), entry.level)->body;
