@@ -3,6 +3,12 @@
 // A candidate asks for votes only after its own vote is durable. The same write carries the tail of
 // its log, so the position it campaigns with cannot be lost any more; a late reply can then never
 // elect it with a shorter log.
+//
+// Three rules let an election end although its writes and messages outlast the election timeout:
+//   EL1 a replica that waits for the write of its vote neither campaigns nor grants a pre-vote. A
+//       quorum that needs this replica would have to wait for its disk anyway;
+//   EL2 a vote counts for the whole term, also after its candidate has begun the next pre-vote;
+//   EL3 after such a write, a replica allows twice its duration for the writes of the others.
 #include <algorithm>
 
 #include "kahuna/raft/replica.h"
@@ -17,6 +23,38 @@ void Replica::rearm_election_timer(Time now) {
   uint64_t timeout = low + (high > low ? random_.below(high - low) : 0);
   election_timeout_ = Duration::nanos(static_cast<int64_t>(timeout));
   timer_ = now + election_timeout_;
+}
+
+bool Replica::is_vote_durable() const {
+  const HardState durable = durability_.hard_state();
+  return durable.term == hard_state_.term && durable.vote == hard_state_.vote;
+}
+
+// EL1. The write of a mere term counts once it is slow, since its candidate's write may be slow too.
+bool Replica::awaits_disk(Time now) const {
+  return !is_vote_durable() &&
+         (hard_state_.vote || now - vote_changed_at_ > options_.disconnect_timeout);
+}
+
+// EL3. One stalled write says little about the next, so the limit doubles with each failed term.
+void Replica::extend_timer_by_write(Time now) {
+  constexpr uint64_t kDoublingsMax = 8;
+  const uint64_t terms = hard_state_.term.value() - log_.last().term.value();
+  const Duration limit =
+      options_.election_timeout_max * (int64_t{2} << std::min(terms, kDoublingsMax));
+  voters_write_time_ = std::min((now - vote_changed_at_) * 2, limit);
+  timer_ = (hard_state_.vote ? now + election_timeout_ : timer_) + voters_write_time_;
+}
+
+// EL2.
+void Replica::resume_candidacy() {
+  CHECK(role_ == Role::kPreCandidate);
+  CHECK(hard_state_.vote == self_);
+  role_ = Role::kCandidate;
+  votes_requested_ = true;
+  votes_ = open_tally_->votes;
+  uncertainty_.votes = open_tally_->uncertain;
+  open_tally_.reset();
 }
 
 bool Replica::leader_is_fresh(Time now) const {
@@ -38,6 +76,7 @@ void Replica::on_election_timeout(Time now) {
     rearm_election_timer(now);
     return;
   }
+  const bool is_election_open = !leader_;
   leader_ = ReplicaId();
   leader_contact_valid_ = false;
   consider_tail_torn();
@@ -73,6 +112,9 @@ void Replica::on_election_timeout(Time now) {
   }
   if (is_single() || MUTANT(prevote_ignored)) {
     start_election(now);
+  } else if (is_election_open && awaits_disk(now)) {
+    SOMETIMES(raft_campaign_waits_for_the_disk);
+    rearm_election_timer(now);
   } else {
     start_pre_vote(now);
   }
@@ -89,6 +131,7 @@ void Replica::ask_others(Time now) {
 
 void Replica::start_pre_vote(Time now) {
   CHECK(role_ != Role::kLeader);
+  if (role_ == Role::kCandidate) open_tally_ = Tally{votes_, uncertainty_.votes};
   role_ = Role::kPreCandidate;
   quiescence_.quiet = false;
   votes_ = self_bit();
@@ -110,6 +153,8 @@ void Replica::start_election(Time now) {
   role_ = Role::kCandidate;
   quiescence_.quiet = false;
   hard_state_ = {hard_state_.term.next(), self_, hard_state_.is_uncertain};
+  vote_changed_at_ = now;
+  open_tally_.reset();
   leader_ = ReplicaId();
   matched_ = commit_;
   acknowledged_ = Index();
@@ -136,6 +181,7 @@ void Replica::send_vote_if_durable(Time now) {
   if (!durable && !MUTANT(candidate_counts_unsynced_vote)) return;
   CHECK_EQ(hard_state_.vote.node, self_.node);
   votes_requested_ = true;
+  votes_requested_at_ = now;
   votes_ |= self_bit();
   for (size_t slot = 0; slot < members_.size(); ++slot) {
     if (slot == self_slot_ || !members_.votes(slot)) continue;
@@ -161,10 +207,17 @@ void Replica::handle_pre_vote(Time now, const Message& message) {
   // A leader that asks for votes has ceased to lead.
   bool fresh = (leader_is_fresh(now) && message.from != leader_) ||
                (is_bound_against(message.from, now) && !MUTANT(promise_binds_no_vote));
-  bool granted = message.term > hard_state_.term && !fresh && up_to_date(message.prev);
+  bool granted =
+      message.term > hard_state_.term && !fresh && up_to_date(message.prev) && !awaits_disk(now);
   if (granted && role_ == Role::kPreCandidate) {
     granted = !goes_first(now, message);
-    if (granted) become_follower(now, hard_state_.term, ReplicaId());
+    // On a slow link the two requests cross later. The rival yields when this one's arrives.
+    const bool is_unanswered = !((votes_ | refusals_) & (MemberSet{1} << slot_of(message.from)));
+    const bool yields = granted && !(is_unanswered && goes_first(asked_at_, message));
+    if (yields && open_tally_)
+      resume_candidacy();
+    else if (yields)
+      become_follower(now, hard_state_.term, ReplicaId());
     if (granted) rearm_election_timer(now);
   }
   if (fresh) SOMETIMES(raft_refuses_pre_vote_for_fresh_leader);
@@ -187,6 +240,7 @@ void Replica::handle_vote(Time now, const Message& message) {
     send(MessageKind::kVoteReply, message.from).rejected = true;
     return;
   }
+  if (!hard_state_.vote) vote_changed_at_ = now;
   hard_state_.vote = message.from;
   vote_owed_ = true;
   uncertainty_.owes_uncertain_vote = is_uncertain_about(message);
@@ -203,8 +257,8 @@ void Replica::note_refusal(Time now, const Message& message) {
   // either, waiting for long is of no use.
   if (!pre_vote && refusals_ == 0 && !MUTANT(split_vote_is_waited_out)) {
     const auto window = static_cast<uint64_t>(options_.disconnect_timeout.nanos());
-    timer_ = std::min(timer_,
-                      now + Duration::nanos(static_cast<int64_t>(window + random_.below(window))));
+    const Duration pause = Duration::nanos(static_cast<int64_t>(window + random_.below(window)));
+    timer_ = std::min(timer_, now + voters_write_time_ + pause);
   }
   refusals_ |= MemberSet{1} << slot_of(message.from);
 }
@@ -213,6 +267,10 @@ void Replica::handle_vote_reply(Time now, const Message& message) {
   if (message.rejected) return note_refusal(now, message);
   bool pre_vote = message.kind == MessageKind::kPreVoteReply;
   if (pre_vote && (role_ != Role::kPreCandidate || message.term != hard_state_.term.next())) return;
+  if (!pre_vote && open_tally_) {
+    SOMETIMES(raft_counts_a_late_vote);
+    resume_candidacy();
+  }
   if (!pre_vote && (role_ != Role::kCandidate || !votes_requested_)) return;
   votes_ |= MemberSet{1} << slot_of(message.from);
   if (message.match.term) uncertainty_.votes |= MemberSet{1} << slot_of(message.from);

@@ -30,6 +30,8 @@ class FlightLimit {
   FlightLimit(size_t most, Duration patience);
 
   size_t bytes() const { return bytes_; }
+  // Without queues; nullopt before the first answer.
+  std::optional<Duration> round_trip() const { return shortest_; }
   // Something was sent whose answer is to be timed; `full`: behind as much as the limit allows.
   void asked(Time now, bool full);
   // It was not answered so far: said now and then.

@@ -10,6 +10,9 @@
 namespace kahuna::raft {
 namespace {
 
+// A fault may have caused a measured delay, so it counts for at most so many election timeouts.
+constexpr int64_t kRoundTripTimeoutsMax = 3, kLagTimeoutsMax = 16;
+
 // Beats fall on multiples of the interval, so that all leaders of a loop beat in one turn.
 int64_t beat_number(Time now, Duration interval) {
   return now.nanos() / interval.nanos();
@@ -39,6 +42,7 @@ void Replica::become_leader(Time now) {
   round_times_.clear();
   asked_ = -1;
   timed_ = Index();
+  commit_time_ = vote_round_trip_ = now - votes_requested_at_;
   awaited_ = Index();
   holds_up_since_.reset();
   transfer_ = {};
@@ -81,9 +85,14 @@ void Replica::stop_leading() {
 
 void Replica::on_heartbeat_timeout(Time now) {
   if (end_late_transfer(now)) return;
+  if (commit_ < timed_) commit_time_ = std::max(commit_time_, now - timed_since_);
   MemberSet heard = self_bit();
   for (size_t slot = 0; slot < members_.size(); ++slot) {
-    if (slot != self_slot_ && now - progress_[slot].heard() <= options_.election_timeout_max)
+    if (slot == self_slot_) continue;
+    // The first reply after an election, or after a quiet time, takes a whole round trip.
+    const Duration round_trip = std::min(progress_[slot].round_trip().value_or(vote_round_trip_),
+                                         options_.election_timeout_max * kRoundTripTimeoutsMax);
+    if (now - progress_[slot].heard() <= options_.election_timeout_max + round_trip)
       heard |= MemberSet{1} << slot;
   }
   if (!members_.is_quorum(heard) && !MUTANT(no_check_quorum)) {
@@ -91,7 +100,7 @@ void Replica::on_heartbeat_timeout(Time now) {
     become_follower(now, hard_state_.term, ReplicaId());
     return;
   }
-  if (holds_up_since_ && now - *holds_up_since_ > options_.election_timeout_max) {
+  if (holds_up_since_ && now - *holds_up_since_ > options_.election_timeout_max + tolerated_lag()) {
     SOMETIMES(raft_steps_down_for_its_disk);
     become_follower(now, hard_state_.term, ReplicaId());
     return;
@@ -102,6 +111,11 @@ void Replica::on_heartbeat_timeout(Time now) {
   int64_t asks = beat_number(now, options_.heartbeat_interval) / every;
   beat(now, std::exchange(asked_, asks) != asks);
   rearm_heartbeat_timer(now);
+}
+
+// Equal disks sync out of step, so a write may take three syncs here and one at the followers.
+Duration Replica::tolerated_lag() const {
+  return std::min(commit_time_ * 2, options_.election_timeout_max * kLagTimeoutsMax);
 }
 
 // What is committed and not durable here is not applied, and not answered: any of the others would
@@ -250,8 +264,10 @@ void Replica::advance_commit(Time now) {
     index = Index(*std::min_element(matches.begin(), matches.begin() + members_.size()));
   bool first = commit_ < noop_index_;
   if (index > commit_ &&
-      (log_.term_at(index) == hard_state_.term || MUTANT(commit_old_term_by_count)))
+      (log_.term_at(index) == hard_state_.term || MUTANT(commit_old_term_by_count))) {
+    if (commit_ < timed_ && index >= timed_) commit_time_ = now - timed_since_;
     set_commit(index);
+  }
   watch_own_disk(now);
   // A leader that has become the only voter gets no more replies for its open read rounds.
   if ((first && commit_ >= noop_index_) || is_single()) grant_reads();

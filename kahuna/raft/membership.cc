@@ -97,6 +97,7 @@ void Replica::adopt_configuration(Time now) {
   self_slot_ = members_.slot_of(self_);
   if (role_ != Role::kLeader) {
     votes_ = 0;  // only a leader's word brings a follower here
+    open_tally_.reset();
     answers_ = {};
     return;
   }

@@ -30,6 +30,7 @@ class Progress {
   Index next() const { return next_; }
   bool probing() const { return probing_; }
   Time heard() const { return heard_; }
+  std::optional<Duration> round_trip() const { return flight_limit_.round_trip(); }
   uint64_t confirmed_round() const { return confirmed_round_; }
   // By its last word in this term.
   bool has_state() const { return has_state_; }

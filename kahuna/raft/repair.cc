@@ -206,6 +206,7 @@ bool Replica::take_offer(Time now, const Message& message) {
   if (!campaigns || leader_is_fresh(now) || !tail_.empty()) return true;
   if (message.prev != log_.last() && !drop_overruled(now, message)) return true;
   SOMETIMES(raft_takes_the_log_of_one_who_cannot_campaign);
+  open_tally_.reset();  // those votes were for another log
   Term newest = message.entries.back().term;
   if (newest > hard_state_.term) become_follower(now, newest, ReplicaId());
   const Index before = log_.last().index;

@@ -122,6 +122,7 @@ Replica::Replica(Options options, PartitionId group, ReplicaId self, Recovered r
     hard_state_ = {seen, ReplicaId(), hard_state_.is_uncertain};
   }
   tail_term_ = hard_state_.term;
+  vote_changed_at_ = now;
   promise_at_start(now, recovered);
   rearm_election_timer(now);
   if (is_single() || !tail_.empty()) timer_ = now;
@@ -239,6 +240,7 @@ void Replica::become_follower(Time now, Term term, ReplicaId leader) {
   bool was_quiet = std::exchange(quiescence_.quiet, false);
   if (term > hard_state_.term) {
     hard_state_ = {term, ReplicaId(), hard_state_.is_uncertain};
+    vote_changed_at_ = now;
     vote_owed_ = false;
     matched_ = commit_;  // every later leader has what is committed
     acknowledged_ = Index();
@@ -250,6 +252,7 @@ void Replica::become_follower(Time now, Term term, ReplicaId leader) {
   leader_ = leader;
   leader_contact_valid_ = false;
   votes_ = 0;
+  open_tally_.reset();
   votes_requested_ = false;
   if (led || was_quiet) rearm_election_timer(now);
 }
@@ -307,8 +310,10 @@ void Replica::on_timer(Time now) {
 }
 
 void Replica::persisted(Time now, WriteId up_to) {
+  const bool election_waits = !leader_ && awaits_disk(now);
   durability_.persisted(up_to);
   if (role_ != Role::kLeader) {
+    if (election_waits && is_vote_durable()) extend_timer_by_write(now);
     if (leader_ && std::min(matched_, durability_.index()) > acknowledged_) reply_owed_ = true;
     send_vote_if_durable(now);
     if (hard_state_.is_uncertain) consider_certainty();

@@ -33,7 +33,8 @@
 //   R15 a candidate that asks for votes in a leader's name was told to take over by that leader.
 //
 // A leader steps down by itself when it has heard from no quorum, or when its own disk has held up
-// what the others committed, for election_timeout_max. Before it comes to that, or when the disk is
+// what the others committed, for election_timeout_max. Slow links extend the first limit, and slow
+// followers the second. Before it comes to that, or when the disk is
 // merely slow, its driver had better let one of the others lead (holds_up_since()).
 //
 // Of the heartbeats to followers that lack nothing only some are answered, kAnswersPerTimeout in an
@@ -334,6 +335,8 @@ class Replica {
   // Leader: since when something that the others committed has waited for this replica's own disk,
   // and with it everybody who asked for it.
   std::optional<Time> holds_up_since() const { return holds_up_since_; }
+  // Leader: so much of that wait is normal, because the quorum's own writes are slow too.
+  Duration tolerated_lag() const;
   // To whom to hand it, if to anybody; nullopt unless it leads.
   std::optional<ReplicaId> successor(Time now) const;
   // ... who has on disk what its own holds the others up with.
@@ -390,6 +393,10 @@ class Replica {
   bool leader_is_fresh(Time now) const;
   bool up_to_date(LogPosition candidate) const;
   void on_election_timeout(Time now);
+  bool is_vote_durable() const;
+  bool awaits_disk(Time now) const;
+  void extend_timer_by_write(Time now);
+  void resume_candidacy();
   void start_pre_vote(Time now);
   void start_election(Time now);
   bool goes_first(Time now, const Message& rival) const;
@@ -526,6 +533,13 @@ class Replica {
   bool votes_requested_ = false;       // kCandidate: own vote is durable and requests are out
   bool vote_owed_ = false;             // the vote in hard_state_ is to be told once durable
   bool marked_ = false;                // kCandidate: the leader of the term before asked for it
+  Time vote_changed_at_;               // or the term
+  Time votes_requested_at_;
+  Duration voters_write_time_;  // allowed for the other voters' disks, judging by this one
+  struct Tally {
+    MemberSet votes = 0, uncertain = 0;
+  };
+  std::optional<Tally> open_tally_;  // kPreCandidate: of its candidacy in the present term
   bool retired_ = false;
   Quiescence quiescence_;
   std::vector<ReplicaId> acquaintances_;  // none unless the configuration was unknown
@@ -553,6 +567,8 @@ class Replica {
   bool appends_due_ = false;
   Index timed_;                         // a proposal of this term, not yet applied when it was made
   Time timed_since_;                    // ... when that was
+  Duration vote_round_trip_;            // of the election that it won
+  Duration commit_time_;                // of the last timed proposal
   Index awaited_;                       // committed, and not durable here when it was looked at
   std::optional<Time> holds_up_since_;  // ... which was then; none: it is durable by now
 
