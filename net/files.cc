@@ -211,6 +211,7 @@ Files::Files(Options options, int dir_fd, Poller& poller, Turn& turn, Mailbox& m
       poller_(poller),
       turn_(turn),
       writer_(mailbox, 1, "kahuna-disk"),
+      durable_writers_(mailbox, 2, "kahuna-sync"),
       reader_(mailbox, 1, "kahuna-read") {}
 
 Files::~Files() {
@@ -247,7 +248,9 @@ void Files::start(std::unique_ptr<FileOp> operation) {
     operation.release();  // comes back to finish() through the poller, which deletes it
     return;
   }
-  Workers& workers = op.kind == FileOp::Kind::kRead ? reader_ : writer_;
+  Workers& workers = op.kind == FileOp::Kind::kRead           ? reader_
+                     : op.kind == FileOp::Kind::kDurableWrite ? durable_writers_
+                                                              : writer_;
   workers.run([&op] { op.run(); }, [operation = std::move(operation)] { operation->finish(); });
 }
 

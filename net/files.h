@@ -1,9 +1,9 @@
-// Files: the Disk of a production host. The loop's thread only; blocking calls run on two worker
-// threads of its own: one for everything that changes files, in order, one for reads, which then
-// do not wait behind a sync.
+// Files: the Disk of a production host. The loop's thread only; blocking calls run on worker
+// threads of its own: one for reads, two for durable writes, and one for all other changes, in order.
+// So the journal's body and header share the time of one sync, as they do with io_uring.
 //
 // 1. A read of cached bytes completes without a thread (RWF_NOWAIT).
-// 2. Every write goes to the back end or to the writer thread. Even a copy into the page cache
+// 2. Every write goes to the back end or to a worker thread. Even a copy into the page cache
 //    waits for a hung file system.
 // 3. The descriptor (and with it the lock) is closed when the File is destroyed and no operation is
 //    in flight.
@@ -85,6 +85,7 @@ class Files final : public Disk {
   Poller& poller_;
   Turn& turn_;
   Workers writer_;
+  Workers durable_writers_;
   Workers reader_;
   PosixVolume volume_{options_.dir, reader_};
 };

@@ -28,10 +28,13 @@ std::atomic<bool> lacks_pwritev2{false};
 std::atomic<int> data_syncs{0};
 // Another program takes all room that becomes free.
 std::atomic<bool> is_full{false};
+// A durable write at offset 0 waits while this is set.
+std::atomic<bool> holds_first_write{false};
 
 }  // namespace
 
 extern "C" ssize_t pwritev2(int fd, const iovec* places, int count, off_t offset, int flags) {
+  if (offset == 0) holds_first_write.wait(true);
   if (!lacks_pwritev2.load()) return syscall(SYS_pwritev2, fd, places, count, offset, 0, flags);
   errno = EOPNOTSUPP;
   return -1;
@@ -122,6 +125,20 @@ TEST_P(FilesTest, ADurableWriteIsSyncedWhereTheSystemLacksTheCallForIt) {
   EXPECT_EQ(run([&](IoDone done) { file->write_durably_at(0, as_bytes(text), std::move(done)); }),
             text.size());
   if (GetParam() == IoBackend::kEpoll) EXPECT_EQ(data_syncs.load(), before + 1);
+}
+
+TEST_P(FilesTest, ADurableWriteDoesNotWaitForAnother) {
+  auto file = create("data");
+  const std::string text(4096, 'x');
+  int written = 0;
+  holds_first_write = true;
+  for (const uint64_t offset : {0, 4096})
+    file->write_durably_at(offset, as_bytes(text), [&](const Result<size_t>&) { ++written; });
+  for (int turn = 0; turn < 3000 && written == 0; ++turn) loop_->turn(Duration::millis(10));
+  EXPECT_GT(written, 0);
+  holds_first_write = false;
+  holds_first_write.notify_all();
+  while (written < 2) loop_->turn(Duration::millis(10));
 }
 
 // Whether the limit is a sector's multiple or not, and on all file systems.
