@@ -6,12 +6,11 @@
 #include <filesystem>
 
 #include "kahuna/engine/memory_engine.h"
+#include "kahuna/engine/retries.h"
 #include "kahuna/engine/rocks_engine.h"
 
 namespace kahuna::backup {
 namespace {
-
-constexpr Duration kEnginePause = Duration::millis(5), kEngineTimeout = Duration::seconds(600);
 
 std::unexpected<Error> failure_of(std::error_code code, const std::string& action) {
   return fail(code.value() == ENOENT ? ErrorCode::kNotFound : ErrorCode::kIo,
@@ -111,21 +110,12 @@ Result<> Place::open_engine(bool is_rocks) {
 }
 
 Result<> Place::write(const engine::WriteBatch& batch) {
-  return run([&](Suspend s) {
-    const Time until = host().clock->now() + kEngineTimeout;
-    while (true) {
-      Result<> written = engine_->write(batch);
-      if (written || written.error().code != ErrorCode::kOverloaded || host().clock->now() > until)
-        return written;
-      s.sleep_until(host().clock->now() + kEnginePause);
-    }
-  });
+  return run(
+      [&](Suspend s) { return engine::write_with_retries(s, *host().clock, *engine_, batch); });
 }
 
 Result<> Place::flush() {
-  return run([&](Suspend s) {
-    return await<Result<>>(s, [&](Done done) { engine_->flush(std::move(done)); });
-  });
+  return run([&](Suspend s) { return engine::flush_with_retries(s, *host().clock, *engine_); });
 }
 
 void put_record(engine::WriteBatch& batch, std::string_view position,

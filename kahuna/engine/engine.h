@@ -283,8 +283,9 @@ class Engine {
     return bytes;
   }
   // Starts a flush of everything written so far; `done` runs on the loop when flushed() covers it
-  // or it failed. One at a time (kOverloaded otherwise). kNoSpace: flushed() stays, nothing is
-  // lost, reads go on, and a later flush covers it all; any other error is final.
+  // or it failed. One at a time (kOverloaded otherwise). kNoSpace, and kOverloaded while compactions
+  // are behind: flushed() stays, nothing is lost, reads go on, and a later flush covers it all. Any
+  // other error is final.
   virtual void flush(Callback<void(Result<>)> done) = 0;
 
   // Reads back what its files hold, a file at a time and so many bytes a second on average, and

@@ -49,9 +49,13 @@ class RocksDatabase::Listener final : public rocksdb::EventListener {
     const bool full = status->IsNoSpace();
     std::lock_guard lock(owner_.mutex_);
     owner_.was_full_ = owner_.was_full_ || full;
+    const bool has_failed = owner_.job_error_ && owner_.job_error_->code != ErrorCode::kNoSpace;
     // A compaction is tried again by itself.
-    if (!owner_.job_error_ && !(full && reason == Reason::kCompaction))
+    if (!has_failed && !(full && reason == Reason::kCompaction)) {
       owner_.job_error_ = error_of(*status);
+      // RocksDB has stopped its jobs for good, even if the status sounds temporary.
+      if (owner_.job_error_->code == ErrorCode::kOverloaded) owner_.job_error_->code = ErrorCode::kIo;
+    }
     if (full) *status = rocksdb::Status::OK();
     owner_.listened_.notify_all();
   }
@@ -85,11 +89,13 @@ RocksDatabase::RocksDatabase(RocksOptions options, std::string path, RandomStrea
         with_ordered_names(
             with_quotas_as_full_disks(
                 with_persistent_reads(with_cached_reads(rocksdb::FileSystem::Default())))));
+    log_ = std::make_shared<RocksLog>(*machine_env_, options_.on_warning);
     return;
   }
   entropy_.emplace(random);
   RocksScope scope(entropy());
   env_ = std::make_unique<RocksSimEnv>(*options_.simulated, std::move(on_queued));
+  log_ = std::make_shared<RocksLog>(*env_, options_.on_warning);
 }
 
 RocksDatabase::~RocksDatabase() {
@@ -113,6 +119,7 @@ Result<> RocksDatabase::open() {
   };
   rocksdb::Options settings = rocks_settings(options_, env_.get(), hints_, needed_, cache_);
   if (machine_env_) settings.env = machine_env_.get();
+  settings.info_log = log_;
   settings.listeners.push_back(std::make_shared<Listener>(*this));
   limiter_ = settings.rate_limiter;
   rocksdb::DB* db = nullptr;
@@ -136,6 +143,7 @@ void RocksDatabase::on_new_tables() {
 }
 
 void RocksDatabase::cancel_jobs() {
+  log_->detach();
   if (!simulated() && is_open_.exchange(false))
     rocksdb::CancelAllBackgroundWork(db_.get(), /*wait=*/false);
 }
@@ -175,6 +183,7 @@ Result<bool> RocksDatabase::sweep(Sweep& sweep) {
   });
   if (next == files.end()) return false;
   if (needed_->views > 0) return fail(ErrorCode::kOverloaded, "a view holds the old rows");
+  if (holds_compactions()) return fail(ErrorCode::kOverloaded, "compactions are held");
   SOMETIMES(rocks_engine_sweeps_a_table);
   rocksdb::CompactionOptions options;
   options.compression = rocksdb::kDisableCompressionOption;  // as in the settings
@@ -220,12 +229,21 @@ Result<bool> RocksDatabase::start_flush() {
   options.wait = false;
   options.allow_write_stall = true;
   rocksdb::Status status = db_->Flush(options);
-  if (!status.ok()) return fail(error_of(status));
-  return memtables_waiting() > 0;
+  if (status.ok()) return memtables_waiting() > 0;
+  Error error = failure_or(error_of(status));
+  if (const std::lock_guard lock(mutex_); error.code != ErrorCode::kOverloaded || !was_full_)
+    return fail(std::move(error));
+  resume_deletions();
+  return fail(ErrorCode::kNoSpace, "engine: writes wait for a compaction, which found the disk full");
+}
+
+Error RocksDatabase::failure_or(Error refusal) {
+  const std::lock_guard lock(mutex_);
+  return job_error_ && job_error_->code != ErrorCode::kNoSpace ? *job_error_ : refusal;
 }
 
 std::optional<Result<>> RocksDatabase::flush_outcome() {
-  [[maybe_unused]] bool was_full = false;
+  bool was_full = false;
   Result<> outcome;
   // In this order: a job that fails says so before it puts its memtables back.
   const bool waiting = memtables_waiting() > 0;
@@ -236,13 +254,17 @@ std::optional<Result<>> RocksDatabase::flush_outcome() {
     was_full =
         outcome ? std::exchange(was_full_, false) : outcome.error().code == ErrorCode::kNoSpace;
   }
+  if (was_full) resume_deletions();
+  return outcome;
+}
+
+void RocksDatabase::resume_deletions() {
 #if ROCKSDB_MAJOR < 9
   // RocksDB keeps every file from the moment its manifest could not be written. The tables of failed
   // jobs would take the room of the next flush. rocks_names.h keeps the files that a restart needs.
   RocksScope scope(entropy());
-  if (was_full) (void)db_->EnableFileDeletions(/*force=*/true);
+  (void)db_->EnableFileDeletions(/*force=*/true);
 #endif
-  return outcome;
 }
 
 std::vector<RocksDatabase::Table> RocksDatabase::tables() {
@@ -327,7 +349,14 @@ void RocksDatabase::yield_to_loops() const {
 bool RocksDatabase::run_one() {
   if (!env_) return false;
   RocksScope scope(entropy());
-  return env_->run_one();
+  return env_->run_one(holds_compactions());
+}
+
+bool RocksDatabase::holds_compactions() {
+  if (!is_open_ || !options_.holds_compactions) return false;
+  uint64_t is_stopped = 0;
+  CHECK(db_->GetIntProperty(rocksdb::DB::Properties::kIsWriteStopped, &is_stopped));
+  return options_.holds_compactions(is_stopped != 0);
 }
 
 uint64_t RocksDatabase::stored_bytes() {

@@ -14,6 +14,7 @@
 
 #include "kahuna/engine/rocks_cache.h"
 #include "kahuna/engine/rocks_interpose.h"
+#include "kahuna/engine/rocks_log.h"
 #include "kahuna/engine/rocks_scans.h"
 #include "kahuna/engine/rocks_settings.h"
 #include "kahuna/engine/rocks_sim_env.h"
@@ -32,14 +33,18 @@ class RocksDatabase : public std::enable_shared_from_this<RocksDatabase> {
   Result<> open();
   Result<> flush_and_wait();  // production only; ends as flush_outcome() does
 
-  // Starts a flush: true when there is something to wait for.
+  // Starts a flush: true when there is something to wait for. kOverloaded: compactions are behind;
+  // kNoSpace: they have found the disk full.
   Result<bool> start_flush();
+  // The final error of a job, or else `refusal`. No job runs after such an error, so a retry is futile.
+  Error failure_or(Error refusal);
   // Of the flush started last: nothing while it is under way; kNoSpace: what it could not flush is
   // still in memory, and the next one will try again; other errors are final.
   std::optional<Result<>> flush_outcome();
   // Simulation only.
   // Runs one queued job; false when there is none.
   bool run_one();
+  bool has_queued_jobs() const { return !env_->idle(); }
   // For so long no other job should run: the last one wanted to sleep.
   Duration take_rest() { return Duration::micros(env_->take_slept_micros()); }
 
@@ -94,6 +99,8 @@ class RocksDatabase : public std::enable_shared_from_this<RocksDatabase> {
  private:
   class Listener;
   void on_new_tables();
+  void resume_deletions();
+  bool holds_compactions();
 
   RocksOptions options_;
   std::string path_;
@@ -102,6 +109,7 @@ class RocksDatabase : public std::enable_shared_from_this<RocksDatabase> {
   std::optional<RocksEntropy> entropy_;        // simulation only
   std::unique_ptr<RocksSimEnv> env_;           // simulation only
   std::unique_ptr<rocksdb::Env> machine_env_;  // otherwise
+  std::shared_ptr<RocksLog> log_;
   CacheCounts cache_counts_;
   std::shared_ptr<rocksdb::Cache> cache_;
   std::unique_ptr<rocksdb::DB> db_;

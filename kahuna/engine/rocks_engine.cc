@@ -11,6 +11,7 @@
 #include "kahuna/engine/rocks_database.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
+#include "runtime/timer.h"
 
 namespace kahuna::engine {
 
@@ -19,6 +20,7 @@ namespace {
 using Marks = std::map<PartitionId, raft::LogPosition>;
 
 constexpr Duration kSweepRetry = Duration::seconds(1);
+constexpr Duration kHeldJobRetry = Duration::millis(200);
 constexpr char kGarbageRow[] = {char(RowKind::kGarbage), '\0'};
 constexpr size_t kMarkRowBytes = 1 + 8;
 constexpr size_t kMarkValueBytes = 8 + 8;
@@ -144,8 +146,9 @@ class RocksEngine final : public Engine {
   bool unflushed_ = false;     // something was written since the last flush's cut
   Callback<void(Result<>)> done_;
   bool pump_posted_ = false;
+  Timer held_jobs_timer_{clock_};
   bool pump_finishes_ = false;   // the flush under way ends when its jobs have run
-  std::optional<Error> broken_;  // a flush failed otherwise
+  std::optional<Error> broken_;  // a flush has failed for good
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
@@ -235,7 +238,7 @@ Result<> RocksEngine::load_marks() {
 Result<> write_to(RocksDatabase& database, const WriteBatch& batch, Garbage garbage) {
   database.pace();
   if (database.memtables_waiting() >= kMemtablesWaitingMax)
-    return fail(ErrorCode::kOverloaded, "engine: memtables wait to be flushed");
+    return fail(database.failure_or({ErrorCode::kOverloaded, "engine: memtables wait to be flushed"}));
   RocksScope scope(database.entropy());
   rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);
   auto [scratch, is_sorted] = to_rocks_batch(batch);
@@ -259,7 +262,7 @@ Result<> write_to(RocksDatabase& database, const WriteBatch& batch, Garbage garb
   database.hints().use(is_sorted);
   rocksdb::Status status = database.db().Write(options, &scratch);
   database.point_iterators().invalidate();
-  if (!status.ok()) return fail(error_of(status));
+  if (!status.ok()) return fail(database.failure_or(error_of(status)));
   return {};
 }
 
@@ -387,6 +390,8 @@ void RocksEngine::pump() {
   bool ran = database_->run_one();
   pump_posted_ = false;
   if (ran) post_pump(database_->take_rest());  // one job a turn; stops by itself
+  if (!ran && database_->has_queued_jobs())
+    held_jobs_timer_.start_after(kHeldJobRetry, [this] { post_pump(); });
   if (!pump_finishes_) return;
   auto outcome = database_->flush_outcome();
   if (!outcome && !ran) outcome = fail(ErrorCode::kIo, "engine: a flush was abandoned");
@@ -410,8 +415,10 @@ void RocksEngine::finish(Result<> result) {
     flushed_ = MUTANT(flush_covers_what_came_meanwhile) ? applied_ : cut_;
     garbage_.flush_ended();
     consider_sweep();
-  } else if (result.error().code == ErrorCode::kNoSpace && !MUTANT(engine_stays_full)) {
-    SOMETIMES(rocks_engine_flush_finds_disk_full);
+  } else if (const ErrorCode code = result.error().code;
+             code == ErrorCode::kOverloaded ||
+             (code == ErrorCode::kNoSpace && !MUTANT(engine_stays_full))) {
+    if (code == ErrorCode::kNoSpace) SOMETIMES(rocks_engine_flush_finds_disk_full);
     unflushed_ = true;
     unflushed_bytes_ += flushing_bytes_;
   } else {

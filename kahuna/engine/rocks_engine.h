@@ -33,7 +33,12 @@ struct RocksOptions {
   size_t write_buffer_bytes = size_t{32} << 20;  // one memtable; RocksDB flushes it when full
   size_t table_bytes = size_t{64} << 20;         // a file that compaction writes, about
   int level0_tables = 4;  // start a compaction; more of them mean less rewriting, and slower reads
+  int level0_tables_max = 64;  // stop writes and flushes until a compaction has ended
   int open_files_max = -1;                       // 20 or more; -1 = as many as there are
+  // Receives RocksDB's warnings and errors (rocks_log.h) on any thread, while the engine lives.
+  std::function<void(std::string text)> on_warning;
+  // Simulation only: no compaction starts while it returns true.
+  std::function<bool(bool are_writes_stopped)> holds_compactions;
 };
 
 // Opens or creates the database. Suspends (production opens on the Offload).

@@ -122,7 +122,6 @@ rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
   rocksdb::Options o;
   if (env) o.env = env;
   o.create_if_missing = true;
-  o.info_log = std::make_shared<NoLog>(rocksdb::InfoLogLevel::HEADER_LEVEL);
   o.stats_dump_period_sec = 0;
   o.stats_persist_period_sec = 0;
   o.db_host_id = "";
@@ -153,8 +152,8 @@ rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
   o.max_subcompactions = 1;
   o.level0_file_num_compaction_trigger = options.level0_tables;
   o.max_bytes_for_level_base = 16 * options.write_buffer_bytes;
-  o.level0_slowdown_writes_trigger = 48;
-  o.level0_stop_writes_trigger = 64;
+  o.level0_slowdown_writes_trigger = std::min(48, options.level0_tables_max);
+  o.level0_stop_writes_trigger = options.level0_tables_max;
   o.soft_pending_compaction_bytes_limit = 0;
   o.hard_pending_compaction_bytes_limit = 0;
   o.compression = rocksdb::kLZ4Compression;

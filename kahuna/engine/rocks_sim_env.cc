@@ -1,5 +1,7 @@
 #include "kahuna/engine/rocks_sim_env.h"
 
+#include <algorithm>
+
 #include "kahuna/engine/rocks_names.h"
 #include "kahuna/engine/rocks_reads.h"
 #include "kahuna/engine/rocks_sim_files.h"
@@ -18,10 +20,12 @@ RocksSimEnv::RocksSimEnv(SyncFileSystem& files, Callback<void()> on_queued)
       legacy_(rocksdb::NewCompositeEnv(GetFileSystem())) {}
 RocksSimEnv::~RocksSimEnv() = default;
 
-bool RocksSimEnv::run_one() {
-  if (jobs_.empty()) return false;
-  Job job = jobs_.front();
-  jobs_.pop_front();
+bool RocksSimEnv::run_one(bool holds_compactions) {
+  const auto next =
+      holds_compactions ? std::ranges::find(jobs_, Priority::HIGH, &Job::priority) : jobs_.begin();
+  if (next == jobs_.end()) return false;
+  const Job job = *next;
+  jobs_.erase(next);
   job.function(job.argument);
   return true;
 }
@@ -29,7 +33,7 @@ bool RocksSimEnv::run_one() {
 void RocksSimEnv::Schedule(void (*function)(void*), void* argument, Priority priority, void* tag,
                            void (*unschedule)(void*)) {
   jobs_.push_back({function, argument, unschedule, tag, priority});
-  if (jobs_.size() == 1) on_queued_();
+  on_queued_();
 }
 
 int RocksSimEnv::UnSchedule(void* tag, Priority priority) {

@@ -16,13 +16,13 @@ namespace kahuna::engine {
 
 class RocksSimEnv final : public rocksdb::Env {
  public:
-  // `on_queued` is called whenever the queue stops being empty, from inside RocksDB: it may only
+  // `on_queued` is called whenever a job is queued, from inside RocksDB: it may only
   // arrange for run_one() to be called later.
   RocksSimEnv(SyncFileSystem& files, Callback<void()> on_queued);
   ~RocksSimEnv() override;
 
   // Runs the oldest queued job, with no RocksDB call on the stack. False when there is none.
-  bool run_one();
+  bool run_one(bool holds_compactions);
   bool idle() const { return jobs_.empty(); }
   // How long jobs wanted to sleep since this was last asked: they do before they try again.
   int64_t take_slept_micros() { return clock().take_slept_micros(); }

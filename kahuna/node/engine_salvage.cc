@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "kahuna/engine/retries.h"
 #include "kahuna/node/engine_damage.h"
 #include "kahuna/partition/format/rows.h"
 #include "runtime/probe.h"
@@ -45,8 +46,8 @@ Result<> move_aside(Suspend suspend, Disk& disk, const std::string& dir) {
 
 class Copy {
  public:
-  Copy(Suspend suspend, engine::Engine& from, engine::Engine& to, size_t batch_bytes)
-      : suspend_(suspend), from_(from), to_(to), batch_bytes_(batch_bytes) {}
+  Copy(Suspend suspend, Clock& clock, engine::Engine& from, engine::Engine& to, size_t batch_bytes)
+      : suspend_(suspend), clock_(clock), from_(from), to_(to), batch_bytes_(batch_bytes) {}
 
   // False: some row of the partition does not read well, and nothing of it is kept. Errors are
   // those of `to`, and those of `from` that are no damage.
@@ -84,10 +85,7 @@ class Copy {
   }
 
   // All that was written is durable.
-  Result<> flush() {
-    return await<Result<>>(suspend_,
-                           [this](Callback<void(Result<>)> done) { to_.flush(std::move(done)); });
-  }
+  Result<> flush() { return engine::flush_with_retries(suspend_, clock_, to_); }
 
  private:
   // Rows of the partition were written to the new engine before damage was met. They go again, but
@@ -133,16 +131,13 @@ class Copy {
 
   Result<> write() {
     if (batch_.empty()) return {};
-    auto written = to_.write(batch_);
-    if (!written && written.error().code == ErrorCode::kOverloaded) {
-      RETURN_IF_ERROR(flush());
-      written = to_.write(batch_);
-    }
+    auto written = engine::write_with_retries(suspend_, clock_, to_, batch_);
     batch_.clear();
     return written;
   }
 
   Suspend suspend_;
+  Clock& clock_;
   engine::Engine& from_;
   engine::Engine& to_;
   const size_t batch_bytes_;
@@ -150,9 +145,9 @@ class Copy {
   bool rows_written_ = false;  // of the partition under way
 };
 
-Result<> copy_all(Suspend suspend, engine::Engine& old, Salvage& salvage, const Options& options,
-                  const std::vector<partition::Descriptor>& partitions) {
-  Copy copy(suspend, old, *salvage.engine, options.salvage_batch_bytes);
+Result<> copy_all(Suspend suspend, Clock& clock, engine::Engine& old, Salvage& salvage,
+                  const Options& options, const std::vector<partition::Descriptor>& partitions) {
+  Copy copy(suspend, clock, old, *salvage.engine, options.salvage_batch_bytes);
   std::map<PartitionId, partition::Descriptor> known;
   for (const auto& [id, mark] : old.applied()) known[id] = {.id = id, .generation = 0};
   for (const partition::Descriptor& founded : partitions) known[founded.id] = founded;
@@ -207,7 +202,8 @@ Result<Salvage> salvage(Suspend suspend, Host& host, Fibers& fibers, const Optio
   if (!old) {
     SOMETIMES(engine_salvage_finds_nothing_to_open);
     salvage.lost = partitions.size();
-  } else if (auto copied = copy_all(suspend, **old, salvage, options, partitions); !copied) {
+  } else if (auto copied = copy_all(suspend, *host.clock, **old, salvage, options, partitions);
+             !copied) {
     Error error = give_up(suspend, host, salvage, std::move(copied.error()));
     if (error.code != ErrorCode::kNoSpace || !MUTANT(salvage_gives_up_for_want_of_room))
       return fail(std::move(error));
