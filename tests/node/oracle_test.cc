@@ -13,6 +13,8 @@ class WindowReplica final : public Partitions, public Meta {
  public:
   explicit WindowReplica(Scheduler& scheduler) : scheduler_(scheduler) {}
 
+  std::function<Result<>(Callback<void()> complete)> on_write;  // delays the reply
+
   void set_leads(bool leads) { leads_ = leads; }
   void store(std::string end) {
     record_.value = std::move(end);
@@ -32,6 +34,7 @@ class WindowReplica final : public Partitions, public Meta {
     partition::Reply reply;
     reply.outcome = partition::Outcome::kDone;
     reply.revision = record_.revision;
+    if (on_write) return on_write([reply, done = std::move(done)]() mutable { done(reply); });
     scheduler_.post([reply, done = std::move(done)]() mutable { done(std::move(reply)); });
     return {};
   }
@@ -77,6 +80,26 @@ TEST(Oracle, AFormerLeaderIgnoresAWindowThatWasClosedLater) {
   ASSERT_TRUE(issued);
   EXPECT_GT(*issued, closed);
   EXPECT_LT(*issued, open);
+}
+
+TEST(Oracle, IssuesTimestampsAlthoughEachWriteOutlastsItsWindow) {
+  node_test::ManualHost loop;
+  Clock& clock = *loop.host().clock;
+  WindowReplica meta(loop);
+  meta.on_write = [&](Callback<void()> complete) {
+    clock.call_at(clock.now() + Duration::seconds(4), std::move(complete));
+    return Result<>();
+  };
+  const auto wall = [&] {
+    return WallTime() + Duration::seconds(1'800'000'000) + (clock.now() - Time());
+  };
+  Oracle oracle(loop.host(), meta, meta, wall, [] { return false; });
+  int issued = 0;
+  for (int second = 0; second < 30; ++second) {
+    oracle.issue({}, {}, [&](const Result<Timestamp>& result) { issued += result ? 1 : 0; });
+    loop.advance(Duration::seconds(1));
+  }
+  EXPECT_GE(issued, 20);
 }
 
 }  // namespace

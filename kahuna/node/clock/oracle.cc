@@ -65,7 +65,7 @@ void Oracle::take_confirmed(std::vector<Waiter>& waiters) {
   --reading_;
   for (Waiter& waiter : waiters) confirmed_.push_back(std::move(waiter));
   waiters.clear();
-  answer(wall_());
+  if (!recording_ || !are_windows_late()) answer(wall_());
   if (!waiting_.empty() && reading_ < kReadsMax) read();
 }
 
@@ -109,10 +109,12 @@ void Oracle::record_window(WallTime wall) {
   if (is_short) SOMETIMES(timestamp_issued_during_a_hand_over);
   recording_ = true;
   const Timestamp end = is_short ? timeline_.least_end() : timeline_.next_end();
-  const auto made_for = is_short ? std::optional(wall) : std::nullopt;
+  const auto made_for = is_short || are_windows_late() ? std::optional(wall) : std::nullopt;
   partition::Command command = window_command(end);
   if (!MUTANT(window_without_condition)) command.conditions.if_revision = revision_;
-  auto accepted = meta_.propose(std::move(command), [this, end, made_for](auto reply) {
+  const Time late_from = host_.clock->now() + Duration::millis(txn::Timeline::kWindowMillis);
+  auto accepted = meta_.propose(std::move(command), [this, end, made_for, late_from](auto reply) {
+    late_windows_ = reply && host_.clock->now() >= late_from ? late_windows_ + 1 : 0;
     on_recorded(end, made_for, std::move(reply));
   });
   if (!accepted) on_recorded(end, made_for, fail(std::move(accepted.error())));

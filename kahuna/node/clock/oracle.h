@@ -64,9 +64,11 @@ class Oracle {
   void fail_read(std::vector<Waiter>& waiters, const Error& error);
   void take_confirmed(std::vector<Waiter>& waiters);
   void answer(WallTime wall);
+  // The clock would pass each window during its write, so requests get the time at its start.
+  bool are_windows_late() const { return late_windows_ >= 2; }
   partition::Command window_command(Timestamp end);
   void record_window(WallTime wall);
-  // `wall`: the time of day for which a short window was made; none for a full window.
+  // `wall`: the time of day for which a short or late window was made; else none.
   void on_recorded(Timestamp end, std::optional<WallTime> wall,
                    const Result<partition::Reply>& reply);
   static void fail_all(std::vector<Waiter>& questions, const Error& error);
@@ -84,6 +86,7 @@ class Oracle {
   std::vector<Waiter> confirmed_;  // for the window
   size_t reading_ = 0;             // reads under way
   bool recording_ = false;
+  int64_t late_windows_ = 0;        // in a row, whose writes took longer than a window lasts
   bool is_recording_void_ = false;  // close_window() has replaced the window that is being recorded
 };
 
