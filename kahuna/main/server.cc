@@ -199,7 +199,7 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   result.retention = options.retention;
   result.limits.revisions = options.revisions;
   if (options.engine == "rocks") {
-    result.open_engine = [files = descriptors.engine_files, memory](
+    result.open_engine = [files = descriptors.engine_files, memory, &log](
                              Suspend suspend, Host& host, Fibers& fibers, const std::string& dir) {
       engine::RocksOptions rocks;
       rocks.open_files_max = files;
@@ -207,6 +207,7 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
       rocks.write_buffer_bytes = memory.write_buffer;
       rocks.level0_tables = 8;
       rocks.dir = dir;
+      rocks.on_warning = [&log](std::string text) { log.warn("rocksdb", {{"text", std::move(text)}}); };
       return engine::open_rocks_engine(suspend, host, fibers, rocks);
     };
   } else {
@@ -315,13 +316,7 @@ class Server {
                             "the disk, remove other files, or delete keys"},
                    {"reason", std::string(why)}});
     };
-    options.on_disk_hung = [this](bool is_hung) {
-      if (is_hung)
-        log_.warn("disk-hung", {{"text", "the disk does not respond: this node counts for no "
-                                         "majority; stop no other node, and check the device"}});
-      else
-        log_.info("disk-responds", {{"text", "the disk responds again"}});
-    };
+    options.on_disk_stall = [this](const node::DiskStall& stall) { log_stall(stall); };
     options.on_damage = [this](std::string_view text) {
       log_.warn("disk-damage", {{"text", std::string(text)}});
     };
@@ -408,6 +403,19 @@ class Server {
   }
 
  private:
+  void log_stall(const node::DiskStall& stall) {
+    if (stall.level == node::DiskStall::Level::kNone)
+      return log_.info("disk-responds", {{"text", "the disk responds again"}});
+    const bool is_hung = stall.level == node::DiskStall::Level::kHung;
+    log_.warn(is_hung ? "disk-hung" : "disk-stalled",
+              {{"text", is_hung ? "the disk does not respond: this node counts for no majority; "
+                                  "stop no other node, and check the device"
+                                : "an operation waits for the disk: this node hands its leaders to "
+                                  "any with a better disk"},
+               {"operation", std::string(stall.operation)},
+               {"last_error", stall.last_error.empty() ? "none" : stall.last_error}});
+  }
+
   void on_signal(int number) {
     if (stopping_) {
       log_.warn("stopping-at-once", {{"signal", std::to_string(number)}});

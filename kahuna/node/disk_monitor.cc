@@ -20,7 +20,7 @@ constexpr Duration kMeasureIntervalMin = Duration::millis(50),
 constexpr Duration kFullMeasureInterval = Duration::millis(250);
 // Longer than the pause of a compaction that fails and begins again.
 constexpr Duration kResumeDelay = Duration::millis(1500);
-constexpr Duration kHungAfter = Duration::seconds(4);  // of a stall
+constexpr Duration kStallNoticeInterval = Duration::seconds(60);
 
 }  // namespace
 
@@ -46,8 +46,15 @@ void DiskMonitor::on_refusal(const std::string& why) {
   alarm_.within({});
 }
 
-void DiskMonitor::on_stall(bool is_stalled) {
-  is_stalled ? ++stalled_loops_ : --stalled_loops_;
+void DiskMonitor::on_stall(const DiskStalled& event) {
+  using enum DiskStall::Level;
+  stalled_loops_ += int{event.stall.level != kNone} - int{event.before != kNone};
+  hung_loops_ += int{event.stall.level == kHung} - int{event.before == kHung};
+  if (event.stall.level == kHung) hang_ = event.stall;
+  if (event.stall.level == kStalled && host_.clock->now() >= next_stall_notice_) {
+    next_stall_notice_ = host_.clock->now() + kStallNoticeInterval;
+    if (options_.on_disk_stall) options_.on_disk_stall(event.stall);
+  }
   publish();
 }
 
@@ -133,16 +140,9 @@ void DiskMonitor::end_measurement() {
 
 void DiskMonitor::publish() {
   if (!engine_) return;
-  const auto set_hung = [this](bool is_hung) {
-    if (std::exchange(is_hung_, is_hung) != is_hung && options_.on_disk_hung)
-      options_.on_disk_hung(is_hung);
-  };
-  if (stalled_loops_ == 0 || !refusal_.empty()) {
-    hung_timer_.cancel();
-    set_hung(false);
-  } else if (!is_hung_ && !hung_timer_.is_pending()) {
-    hung_timer_.start_after(kHungAfter, [set_hung] { set_hung(true); });
-  }
+  const bool is_hung = hung_loops_ > 0 && refusal_.empty();
+  if (std::exchange(is_hung_, is_hung) != is_hung && options_.on_disk_stall)
+    options_.on_disk_stall(is_hung ? hang_ : DiskStall());
   const std::string& why = refusal_.empty() ? shortage_ : refusal_;
   const DiskHealth before = std::exchange(health_, {!why.empty(), stalled_loops_ > 0});
   if (health_ == before) return;

@@ -11,6 +11,7 @@
 #include <string>
 
 #include "kahuna/node/api/disk_health.h"
+#include "kahuna/node/api/replica_events.h"
 #include "kahuna/node/loops/status.h"
 #include "kahuna/node/options.h"
 #include "runtime/timer.h"
@@ -30,7 +31,7 @@ class DiskMonitor {
   void open(engine::Engine& engine);
   // The events DiskFull and DiskStalled.
   void on_refusal(const std::string& why);
-  void on_stall(bool is_stalled);
+  void on_stall(const DiskStalled& event);
   void describe(NodeStatus& status) const;
 
  private:
@@ -55,10 +56,11 @@ class DiskMonitor {
   std::string refusal_;   // of a write of the journal or the store; empty: they have room
   std::string shortage_;  // why the node lives on its reserve; empty: it does not
   Time short_at_;         // the last measurement that found too little room
-  size_t stalled_loops_ = 0;
+  int stalled_loops_ = 0, hung_loops_ = 0;
+  DiskStall hang_;  // the latest
+  Time next_stall_notice_;
   bool is_hung_ = false, is_measuring_ = false;
   DiskHealth health_;  // as published
-  Timer hung_timer_{*host_.clock};
   Alarm alarm_{*host_.clock, [this] { measure(); }};
 };
 

@@ -59,7 +59,7 @@ void NodeImpl::subscribe() {
   });
   events_.subscribe<DamageNotice>([this](const auto& event) { on_damage(event.text); });
   events_.subscribe<DiskFull>([this](const auto& event) { disk_.on_refusal(event.why); });
-  events_.subscribe<DiskStalled>([this](const auto& event) { disk_.on_stall(event.is_stalled); });
+  events_.subscribe<DiskStalled>([this](const auto& event) { disk_.on_stall(event); });
   events_.subscribe<SlowDiskNotice>([this](const auto& event) {
     placing_->on_slow_disk();
     if (options_.on_slow_disk) options_.on_slow_disk(event.text);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "kahuna/engine/engine.h"
+#include "kahuna/node/api/disk_health.h"
 #include "kahuna/node/balancer/options.h"
 #include "kahuna/node/operations/options.h"
 #include "kahuna/node/peers/options.h"
@@ -26,7 +27,8 @@ struct Options : ReplicaOptions, PeerOptions, ServingOptions, BalancerOptions, O
   Duration scrub_interval = Duration::seconds(24 * 60 * 60);
   // Limit of the room that is kept for compactions (disk_monitor.h); 0: there is no reserve.
   uint64_t disk_reserve_bytes = uint64_t{1} << 30;
-  std::function<void(bool is_hung)> on_disk_hung;
+  // The disk is stalled (once a minute at most), or hung. Level::kNone: it is hung no more.
+  std::function<void(const DiskStall&)> on_disk_stall;
   // The disk is full, with the reason; "": it has room again.
   std::function<void(std::string_view why)> on_disk_full;
   // The disk has lost data, or the loss is repaired.

@@ -2,6 +2,8 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
+#include <string_view>
 
 namespace kahuna::node {
 
@@ -13,6 +15,14 @@ struct DiskHealth {
   uint8_t rank() const { return (is_stalled ? 2 : 0) | (is_full ? 1 : 0); }
   static DiskHealth of_rank(uint8_t rank) { return {(rank & 1) != 0, (rank & 2) != 0}; }
   friend bool operator==(const DiskHealth&, const DiskHealth&) = default;
+};
+
+// The disk operation of one event loop that has waited longest, if it is overdue.
+struct DiskStall {
+  enum class Level : uint8_t { kNone, kStalled, kHung };
+  Level level = Level::kNone;
+  std::string_view operation;  // a constant, such as "store-flush"
+  std::string last_error;      // empty: no attempt has failed
 };
 
 }  // namespace kahuna::node

@@ -13,6 +13,7 @@
 #include <variant>
 #include <vector>
 
+#include "kahuna/node/api/disk_health.h"
 #include "kahuna/partition/state/state_machine.h"
 
 namespace kahuna::node {
@@ -74,7 +75,8 @@ struct StorageFailed {
 };
 // Of one loop (replica/disk/stall_detector.h).
 struct DiskStalled {
-  bool is_stalled = false;
+  DiskStall::Level before = DiskStall::Level::kNone;
+  DiskStall stall;
 };
 // These three carry a sentence for the node's log.
 struct DiskFull {

@@ -15,7 +15,20 @@ DiskHealth DiskPolicy::health_of(NodeId node) const {
   return found == unhealthy_peers_.end() ? DiskHealth() : found->second;
 }
 
+bool DiskPolicy::has_stalled_recently(NodeId node) const {
+  constexpr int64_t kRecentTimeouts = 10;
+  if (health_of(node).is_stalled) return true;
+  const auto found = stalled_at_.find(node);
+  return found != stalled_at_.end() &&
+         host_.clock->now() - found->second < options_.raft.election_timeout_max * kRecentTimeouts;
+}
+
+void DiskPolicy::set_health(DiskHealth health) {
+  if (std::exchange(health_, health).is_stalled) stalled_at_[self_] = host_.clock->now();
+}
+
 void DiskPolicy::note_peer(NodeId peer, DiskHealth health) {
+  if (health.is_stalled) stalled_at_[peer] = host_.clock->now();
   if (health.rank() != 0)
     unhealthy_peers_[peer] = health;
   else if (!unhealthy_peers_.empty())
@@ -23,10 +36,12 @@ void DiskPolicy::note_peer(NodeId peer, DiskHealth health) {
 }
 
 void DiskPolicy::report_stall() {
-  const bool is_stalled = stalls_.is_stalled() || disk_.is_full(DiskWatch::Part::kJournal);
-  if (std::exchange(is_loop_stalled_, is_stalled) != is_stalled &&
-      !MUTANT(hung_disk_goes_unnoticed))
-    groups_.publish(DiskStalled{is_stalled});
+  DiskStall stall = disk_.is_full(DiskWatch::Part::kJournal)
+                        ? stalls_.describe(DiskOperation::kLogWrite, DiskStall::Level::kStalled)
+                        : stalls_.stall();
+  const DiskStall::Level before = std::exchange(loop_stall_, stall.level);
+  if (before != stall.level && !MUTANT(hung_disk_goes_unnoticed))
+    groups_.publish(DiskStalled{before, std::move(stall)});
 }
 
 bool DiskPolicy::answers(const Group& group, ReplicaId voter) const {
@@ -54,6 +69,7 @@ std::optional<ReplicaId> DiskPolicy::better_leader(const Group& group) const {
     if (!follower || !follower->has_state || !follower->match || !answers(group, voter) ||
         health.is_stalled || health.rank() >= health_.rank())
       continue;
+    if (!health_.is_full && has_stalled_recently(voter.node)) continue;
     if (!best || merit(voter) > merit(*best)) best = voter;
   }
   return best;
@@ -106,8 +122,9 @@ Result<> DiskPolicy::check_room(Group& group, const partition::Command& command,
 bool DiskPolicy::takes_entries(const Group& group) const {
   constexpr uint64_t kBacklogBytesMax = uint64_t{4} << 20;
   constexpr size_t kRefusedAppendsMax = 16;
-  return !is_loop_stalled_ || (group.log->refused.size() < kRefusedAppendsMax &&
-                               group.replica.before_last(kBacklogBytesMax) <= group.applied());
+  return loop_stall_ == DiskStall::Level::kNone ||
+         (group.log->refused.size() < kRefusedAppendsMax &&
+          group.replica.before_last(kBacklogBytesMax) <= group.applied());
 }
 
 }  // namespace kahuna::node

@@ -266,7 +266,7 @@ void Groups::process_group(Group& group) {
     if (ready.lost_leadership) step_down(group);
     streams_.keep_members(group.replica);
     for (ReplicaId to : ready.snapshots_due) {
-      if (disk_policy_.health_of(to.node).is_stalled) {
+      if (!disk_policy_.takes_snapshot(to.node)) {
         group.replica.snapshot_ended(to, group.replica.term());
         continue;
       }

@@ -7,6 +7,20 @@
 #include "runtime/probe.h"
 
 namespace kahuna::node {
+namespace {
+
+// Followers that commit slowly are about to report stalls too, and would lead no better.
+// Only a leader with writes in progress has a current measure of them.
+Duration wait_for_stalls_of_peers(GroupTable& groups, Duration timeout) {
+  constexpr int64_t kTimeoutsMax = 3;
+  Duration lag;
+  for (const auto& group : groups)
+    if (group->leads() && group->applied() < group->replica.status().last.index)
+      lag = std::max(lag, group->replica.tolerated_lag());
+  return lag > timeout / 2 ? std::min(lag, timeout * kTimeoutsMax) : Duration();
+}
+
+}  // namespace
 
 Result<> LeaderTransfer::transfer(PartitionId id, NodeId to, Token token) {
   Group* group = groups_.find(id);
@@ -39,6 +53,14 @@ void LeaderTransfer::leave_bad_disk(Group& group) {
   if (group.replica.transferring() || MUTANT(bad_disk_keeps_its_leaders)) return;
   if (!health.is_full && options_.slow_disk.after == Duration()) return;
   const Time now = host_.clock->now();
+  if (next_attempt_.empty() && !health.is_full) {
+    const Time first = now + wait_for_stalls_of_peers(groups_, options_.raft.election_timeout_max);
+    for (const auto& each : groups_) next_attempt_[each->id] = first;
+    if (first > now)
+      host_.clock->call_at(first, groups_.guard([this] {
+        for (const auto& each : groups_) groups_.touch(*each);
+      }));
+  }
   Time& next = next_attempt_[group.id];
   const auto target = now < next ? std::nullopt : disk_policy_.better_leader(group);
   // The oracle can close its window only after the reply to its last write (clock/oracle.h, ORC3).
@@ -59,6 +81,8 @@ void LeaderTransfer::leave_slow_disk(Group& group) {
   const auto since = group.replica.holds_up_since();
   if (!since || group.replica.transferring()) return;
   const Time now = host_.clock->now();
+  // Among equally slow disks, a single wait can exceed SlowDiskOptions::after.
+  if (now - *since + options_.raft.election_timeout_max / 2 < group.replica.tolerated_lag()) return;
   const bool is_slow = slow_disk_.is_slow(*since, now) && slow_disk_.may_give_away(group.id, now);
   const bool has_store = group.leadership->ephemeral->store && !group.leadership->split_or_merge &&
                          !MUTANT(slow_disk_loses_ephemeral_keys);

@@ -29,7 +29,7 @@ void LogWriter::persist(Group& group, const raft::Persist& persist) {
               on_persisted(partition, id, last, now);
             }));
   if (queued) {
-    stalls_.begin(now);
+    stalls_.begin(DiskOperation::kLogWrite, now);
     own(group).journaled_hard_state = persist.hard_state;
     if (!persist.entries.empty()) own(group).journaled = last;
     groups_.reached(group, Stage::kQueued, last, now);
@@ -40,6 +40,7 @@ void LogWriter::persist(Group& group, const raft::Persist& persist) {
     return groups_.stop(queued.error());
   }
   own(group).refused.push_back(persist);
+  stalls_.set_error(DiskOperation::kLogWrite, queued.error().text);
   if (queued.error().code == ErrorCode::kNoSpace)
     disk_.found_full(DiskWatch::Part::kJournal, queued.error().text);
   on_refused_();
@@ -48,7 +49,7 @@ void LogWriter::persist(Group& group, const raft::Persist& persist) {
 void LogWriter::on_persisted(PartitionId id, raft::WriteId write, Index last, Time began) {
   Group* group = groups_.find(id);
   const Time now = host_.clock->now();
-  stalls_.end(began);
+  stalls_.end(DiskOperation::kLogWrite, began);
   groups_.counters().syncs.note(now - began);
   groups_.reached(*group, Stage::kWriting, last, journal_.statistics().batch_began);
   groups_.reached(*group, Stage::kSynced, last, now);
@@ -60,6 +61,7 @@ void LogWriter::on_persisted(PartitionId id, raft::WriteId write, Index last, Ti
 
 void LogWriter::retry_refused() {
   if (groups_.stopped()) return;
+  stalls_.set_error(DiskOperation::kLogWrite, "");
   for (auto& group : groups_) {
     std::deque<raft::Persist> waiting;
     waiting.swap(own(*group).refused);

@@ -17,6 +17,7 @@ constexpr size_t kSaveStepEntries = 1024;
 constexpr int64_t kExtraFlushes = 16;
 // A batch or a flush counts as stalled after so long, even if no entry waits for it.
 constexpr Duration kStoreTimeout = Duration::seconds(30);
+constexpr Duration kFlushRetry = Duration::millis(100);
 // Deleted values leave the disk only after a flush.
 constexpr Duration kFullFlushInterval = Duration::seconds(5);
 
@@ -44,8 +45,8 @@ bool StateSaver::states_due() const {
 
 void StateSaver::await_batch() {
   if (!batch_ || batch_due_ <= host_.clock->now()) return;
-  stalls_.end(batch_due_);
-  stalls_.begin(batch_due_ = host_.clock->now());
+  stalls_.end(DiskOperation::kStoreWrite, batch_due_);
+  stalls_.begin(DiskOperation::kStoreWrite, batch_due_ = host_.clock->now());
 }
 
 void StateSaver::consider_save() {
@@ -62,7 +63,7 @@ void StateSaver::save_first(Group& group) {
 void StateSaver::save() {
   CHECK(!batch_ && saving_.empty());
   batch_due_ = host_.clock->now() + (too_much_unsaved() ? Duration() : kStoreTimeout);
-  stalls_.begin(batch_due_);
+  stalls_.begin(DiskOperation::kStoreWrite, batch_due_);
   batch_ = std::make_shared<engine::WriteBatch>();
   for (Group* group : std::exchange(save_first_, {})) {
     if (group->install) continue;
@@ -129,6 +130,7 @@ void StateSaver::write_batch() {
 
 void StateSaver::on_saved(Result<> result) {
   if (groups_.stopped()) return;
+  stalls_.set_error(DiskOperation::kStoreWrite, result ? "" : result.error().text);
   if (!result) {
     if (result.error().code != ErrorCode::kOverloaded && result.error().code != ErrorCode::kNoSpace)
       return groups_.engine_failed(result.error());
@@ -140,7 +142,7 @@ void StateSaver::on_saved(Result<> result) {
     return listener_.on_batch_refused();
   }
   batch_.reset();
-  stalls_.end(batch_due_);
+  stalls_.end(DiskOperation::kStoreWrite, batch_due_);
   const std::vector<Saving> saved = std::exchange(saving_, {});
   for (const Saving& each : saved) each.group->state.saved();
   for (const Saving& each : saved) listener_.on_state_saved(*each.group, each.has_split);
@@ -193,9 +195,22 @@ void StateSaver::flush_engine() {
     waiters.swap(flush_waiters_);
   }
   flushing_ = true;
-  stalls_.begin(flush_due_ = host_.clock->now() + kStoreTimeout);
+  stalls_.begin(DiskOperation::kStoreFlush, flush_due_ = host_.clock->now() + kStoreTimeout);
   extra_flush_from_ = host_.clock->now() + options_.flush_interval / kExtraFlushes;
+  attempt_flush(std::move(waiters));
+}
+
+// A refused flush stays in progress, since snapshots, splits and the journal wait for its end.
+void StateSaver::attempt_flush(std::vector<Callback<void()>> waiters) {
   engine_.flush(groups_.guard([this, waiters = std::move(waiters)](Result<> flushed) mutable {
+    stalls_.set_error(DiskOperation::kStoreFlush, flushed ? "" : flushed.error().text);
+    if (!flushed && flushed.error().code == ErrorCode::kOverloaded) {
+      SOMETIMES(engine_refused_a_flush);
+      flush_retry_timer_.start_after(kFlushRetry, [this, waiters = std::move(waiters)]() mutable {
+        if (!groups_.stopped()) attempt_flush(std::move(waiters));
+      });
+      return;
+    }
     on_flushed(std::move(flushed));
     if (groups_.stopped()) return;
     for (auto& waiter : waiters) waiter();
@@ -204,12 +219,12 @@ void StateSaver::flush_engine() {
 
 void StateSaver::on_flushed(Result<> flushed) {
   flushing_ = false;
-  stalls_.end(flush_due_);
+  stalls_.end(DiskOperation::kStoreFlush, flush_due_);
   if (flushed) {
     disk_.found_room(DiskWatch::Part::kEngine);
   } else if (flushed.error().code == ErrorCode::kNoSpace) {
     disk_.found_full(DiskWatch::Part::kEngine, flushed.error().text);
-  } else if (flushed.error().code != ErrorCode::kOverloaded) {
+  } else {
     return groups_.engine_failed(flushed.error());
   }
   listener_.on_flushed();

@@ -101,6 +101,7 @@ class StateSaver {
   void on_saved(Result<> result);
   void flush_with_all_events();
   void flush_engine();
+  void attempt_flush(std::vector<Callback<void()>> waiters);
   void on_flushed(Result<> flushed);
 
   Host& host_;
@@ -122,6 +123,7 @@ class StateSaver {
   Time batch_due_, flush_due_;  // for StallDetector
 
   Timer flush_timer_{*host_.clock}, flush_soon_timer_{*host_.clock};
+  Timer flush_retry_timer_{*host_.clock};
   bool flush_wanted_ = false;
   size_t unsaved_before_flush_ = 0;  // the wanted flush waits for the first so many of unsaved_
   bool flush_follows_ = false;       // the wanted flush waits for batch_ alone

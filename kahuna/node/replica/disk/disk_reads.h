@@ -58,11 +58,11 @@ class DiskReads {
     fetches_ += fetches.size();
     auto left =
         std::make_shared<std::pair<size_t, Callback<void()>>>(fetches.size(), std::move(done));
-    stalls_.begin(clock_.now());
+    stalls_.begin(DiskOperation::kStoreRead, clock_.now());
     for (auto& each : fetches)
       workers_.run(std::move(each), lifetime_.guard([this, left, since = clock_.now()] {
         if (--left->first > 0) return;
-        stalls_.end(since);
+        stalls_.end(DiskOperation::kStoreRead, since);
         left->second();
       }));
   }
