@@ -12,6 +12,7 @@
 #include "kahuna/gateway/server/server.h"
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/node/transport/snapshot.h"
+#include "runtime/probe.h"
 #include "sim/cluster/cluster.h"
 #include "sim/frontends/http/workload.h"
 #include "sim/models/workload.h"
@@ -430,6 +431,14 @@ node::OpenEngine Cluster::engine_on(SimSyncFileSystem* files, engine::Pace pace)
       rocks.garbage_bytes_min = 256;
       rocks.write_buffer_bytes = std::max<size_t>(options_.flush_bytes * 4, 256 * 1024);
       rocks.table_bytes = size_t{8} << 10;  // a level of several files, although a run writes little
+    }
+    if (options_.compaction_lag > Duration()) {
+      rocks.level0_tables_max = rocks.level0_tables;
+      rocks.holds_compactions = [this, stopped_at = std::optional<TrueTime>()](bool is_stopped) mutable {
+        stopped_at = is_stopped ? std::optional(stopped_at.value_or(world_.now())) : std::nullopt;
+        if (is_stopped) SOMETIMES(sim_compactions_lag_until_writes_stop);
+        return !run.is_calm() && (!stopped_at || world_.now() - *stopped_at < options_.compaction_lag);
+      };
     }
     return [rocks](Suspend s, Host& host, Fibers& fibers, const std::string& dir) mutable {
       rocks.dir = dir;

@@ -44,6 +44,8 @@ struct ClusterOptions {
   size_t snapshot_part_bytes = size_t{256} << 10, snapshot_bytes_per_second = size_t{64} << 20;
   size_t flush_bytes = size_t{1} << 20;
   Duration flush_interval = Duration::seconds(5);
+  // In the first phase RocksDB compacts only after its writes have stopped for so long; zero: at once.
+  Duration compaction_lag;
   Duration flush_takes;  // longest delay of each step of a flush (engine::Pace) in the first phase
   size_t salvage_batch_bytes = size_t{1} << 20;  // of a damaged engine, copied at once
   Duration sign_of_life_interval = Duration::seconds(2);

@@ -353,6 +353,13 @@ bool FaultPlan::apply_to_device(FaultKind kind, RandomStream& random, std::strin
   switch (kind) {
     case FaultKind::kSlowDisk: {
       uint32_t factor = static_cast<uint32_t>(random.between(3, 100));
+      if (random.chance(1, 4)) {
+        const Duration delay = Duration::millis(10) * factor;
+        for (size_t each = 0; each < target_.nodes(); ++each)
+          world_.disk(target_.handle(each)).throttle_until(world_.now() + length, delay);
+        text = "all nodes by " + to_string(delay) + " a sync";
+        break;
+      }
       disk.slow_until(world_.now() + length, factor);
       text += " by " + std::to_string(factor);
       break;
@@ -461,6 +468,7 @@ void FaultPlan::heal_device(size_t node) {
   world_.clock(target_.handle(node)).thaw_wall();
   SimDisk& disk = world_.disk(target_.handle(node));
   disk.slow_until(TrueTime(), 1);
+  disk.throttle_until(TrueTime(), Duration());
   disk.stall_until(TrueTime());
   disk.set_full(false);
   disk.fill(false);

@@ -189,6 +189,13 @@ class Run {
     whole_core_ = spec_.flag("heal-all", 50, 100);
     has_bad_disk_ = spec_.flag("bad-disk", faults.empty() ? 80 : 0, 100);
     has_silent_leader_ = spec_.flag("silent-leader", faults.empty() ? 80 : 0, 100);
+    const Duration slow_sync =
+        spec_.duration_log("slow-sync", Duration::millis(150), Duration::millis(1500));
+    if (spec_.flag("all-disks-slow", faults.empty() ? 50 : 0, 100)) slow_sync_ = slow_sync;
+    const Duration lag =
+        spec_.duration_log("compaction-lag", Duration::millis(200), Duration::seconds(8));
+    if (spec_.flag("compactions-lag", faults.empty() ? 50 : 0, 100))
+      cluster_options_.compaction_lag = lag;
     early_ = spec_.flag("faults-while-founding", 2, 100);
     ASSIGN_OR_RETURN(faults_, draw_faults(spec_, faults, http::is_drawn(state_.workload)));
     const bool is_large = cluster_options_.nodes > raft::kVotersMax;
@@ -427,7 +434,9 @@ class Run {
         run_liveness(*world_, *cluster_, state_, core, world_options_.network.give_up_max,
                      whole_core_ && !keeps_cut ? bad_disks() : BadDisks::kNone,
                      whole_core_ && !keeps_cut && has_silent_leader_ &&
-                         cluster_options_.sessions_spare == 0);
+                         cluster_options_.sessions_spare == 0,
+                     whole_core_ && !keeps_cut && cluster_options_.sessions_spare == 0 ? slow_sync_
+                                                                                       : Duration());
     if (!violation && going() && restore_ && !keeps_cut && serves_all(*cluster_, core))
       violation = restore_->run(core);
     if (!violation || !going()) return;
@@ -619,6 +628,7 @@ class Run {
   bool whole_core_ = false;
   bool has_bad_disk_ = false;  // in the second phase
   bool has_silent_leader_ = false;  // likewise
+  Duration slow_sync_;              // likewise, of every disk
   bool early_ = false;
   bool was_founded_ = false;  // when the faults began
   uint64_t written_ = 0;

@@ -12,6 +12,7 @@
 #include "sim/checkers/checker_key.h"
 #include "sim/run/bad_disk.h"
 #include "sim/run/silent_leader.h"
+#include "sim/run/slow_disks.h"
 #include "sim/workloads/family.h"
 
 namespace kahuna::sim {
@@ -31,7 +32,7 @@ class Liveness {
         core_(core),
         patience_(kMinute + give_up_max) {}
 
-  std::optional<Violation> run(BadDisks bad_disks, bool freezes_a_leader) {
+  std::optional<Violation> run(BadDisks bad_disks, bool freezes_a_leader, Duration slow_sync) {
     cluster_.clients.stop();
     // Scripts have a timeout of their own, and a client's clock may be slow.
     const Duration longest = std::max(workload_.workload.timeout, client::Script().timeout);
@@ -84,6 +85,11 @@ class Liveness {
     if (auto wrong = converge()) return wrong;
     if (freezes_a_leader && !world_.stopped() && can_lose_a_node())
       if (auto wrong = serve_with_a_silent_leader()) return wrong;
+    if (slow_sync > Duration() && !world_.stopped() && can_lose_a_node()) {
+      if (auto wrong = check_slow_disks(world_, cluster_, core_, slow_sync, patience_)) return wrong;
+      if (!await([&] { return cluster_.inspector.all_booted(core_); })) return stalled("start");
+      if (auto wrong = converge()) return wrong;
+    }
     if (bad_disks != BadDisks::kNone && !world_.stopped() && can_lose_a_node()) {
       if (auto wrong = serve_with_a_bad_disk(bad_disks)) return wrong;
       if (!await([&] { return cluster_.inspector.all_booted(core_); })) return stalled("start");
@@ -363,8 +369,9 @@ bool serves_all(Cluster& cluster, const std::vector<size_t>& core) {
 
 std::optional<Violation> run_liveness(World& world, Cluster& cluster, WorkloadState& workload,
                                       const std::vector<size_t>& core, Duration give_up_max,
-                                      BadDisks bad_disks, bool freezes_a_leader) {
-  return Liveness(world, cluster, workload, core, give_up_max).run(bad_disks, freezes_a_leader);
+                                      BadDisks bad_disks, bool freezes_a_leader, Duration slow_sync) {
+  return Liveness(world, cluster, workload, core, give_up_max)
+      .run(bad_disks, freezes_a_leader, slow_sync);
 }
 
 }  // namespace kahuna::sim

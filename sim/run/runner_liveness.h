@@ -5,7 +5,8 @@
 //   3. every key that any client named is read (so a lost write cannot hide);
 //   4. the healed replicas apply the same and hold the same rows, and none is misplaced;
 //   5. in some runs one disk fills or hangs. Step 2 and a watch succeed meanwhile, and 4 afterwards.
-//      Before that, some runs freeze a leader (silent_leader.h);
+//      Before that, some runs freeze a leader (silent_leader.h), or crash one while every disk is slow
+//      (slow_disks.h);
 //   6. the clients go, and every table of requests, waiters, locks and bytes becomes empty.
 // Each step has a bound in virtual time, which starts anew with every operation that completes: a
 // minute, beyond the time after which the simulated network tells a sender that its peer is gone.
@@ -27,7 +28,7 @@ enum class BadDisks : uint8_t { kNone, kAllButHungStores, kAll };
 std::optional<Violation> run_liveness(World& world, Cluster& cluster, WorkloadState& workload,
                                       const std::vector<size_t>& core, Duration give_up_max,
                                       BadDisks bad_disks = BadDisks::kNone,
-                                      bool freezes_a_leader = false);
+                                      bool freezes_a_leader = false, Duration slow_sync = {});
 
 // Whether these healed nodes owe progress in every partition.
 bool serves_all(Cluster& cluster, const std::vector<size_t>& core);

@@ -1,4 +1,4 @@
-// Clients go on while disks are full or hung. Their Redis connections stay with one node.
+// Clients go on while disks are full, hung or slow. Their Redis connections stay with one node.
 #include <algorithm>
 #include <string>
 
@@ -117,6 +117,49 @@ void all_disks_are_full(Stage& s) {
     s.disk(each).profile().capacity_bytes = DiskProfile().capacity_bytes;
 }
 
+// A transaction or a new leader needs a timestamp, and meta's writes may outlast the clock's window.
+void must_write_within(Stage& s, size_t node, Duration limit) {
+  OwnClients clients(s, {node});
+  const auto written = clients.start(0, [limit](Suspend suspend, Host&, client::Client& client) {
+    const auto reply = await<Result<client::WriteReply>>(suspend, [&](auto done) {
+      client.set("throttled", "1", {.timeout = limit}, std::move(done));
+    });
+    return reply ? Result<std::string>() : fail(reply.error());
+  });
+  s.must("a write succeeds", clients.succeeds(written, limit));
+}
+
+void all_disks_are_throttled(Stage& s) {
+  for (const int64_t ms : {300, 1000, 4000}) {
+    const Duration sync = Duration::millis(ms);
+    s.lead_all(s.settle());
+    const uint64_t term = s.term(s.settle());
+    for (size_t node = 0; node < s.nodes(); ++node)
+      s.disk(node).throttle_until(s.now() + sync * 200, sync);
+    s.run(sync * 30);
+    const size_t old = s.leader().value_or(0);
+    s.must("leadership moves once at most", s.leads(old) && s.term(old) <= term + 1);
+    s.crash(old, CrashKind::kProcess);
+    s.must(
+        "the others elect leaders", [&] { return s.leader() && s.leader(kMeta); },
+        sync * 8 + Duration::seconds(3));
+    must_write_within(s, s.others(old)[0], sync * 30);
+    for (size_t node = 0; node < s.nodes(); ++node) s.disk(node).throttle_until({}, {});
+    s.start(old);
+  }
+}
+
+void compactions_are_late(Stage& s) {
+  s.settle();
+  for (int round = 0; round < 2; ++round) {
+    s.must_hit("RocksDB refuses a flush", "engine_refused_a_flush");
+    const uint64_t last = s.last(s.leader().value_or(0));
+    for (size_t node = 0; node < s.nodes(); ++node)
+      s.must("a later flush releases the log",
+             [&] { return s.status(node).base.index.value() > last; });
+  }
+}
+
 constexpr Scenario kBadDiskScenarios[] = {
     {"disk-full-one", "G-full",
      "one disk fills: its node gives up its leaders, starts again, and serves requests",
@@ -135,6 +178,15 @@ constexpr Scenario kBadDiskScenarios[] = {
      "value-bytes-max=16000,segment-bytes=131072,flush-bytes=100000,retention=2s,"
      "event-bytes=100000,operation-records-max=65536,records=0,contention=0",
      "", all_disks_are_full},
+    {"disk-throttled-all", "",
+     "every sync takes up to 4 s: leadership stays, and writes resume after a crash",
+     "rate=10,sessions-spare=0,disk.kind=fast,journal-pending-bytes=67108864,segment-bytes=4194304,"
+     "slow-disk-after-ms=500,slow-disk-pause-ms=10000,operation-records-max=65536",
+     "", all_disks_are_throttled},
+    {"disk-late-compaction", "", "compactions lag until RocksDB refuses flushes: the nodes go on",
+     "engine=rocks,compactions-lag=on,compaction-lag=2s,flushes-take-time=on,flush-takes=100ms,"
+     "flush-interval=200ms,save-entries=1,rate=50",
+     "", compactions_are_late},
 };
 
 }  // namespace

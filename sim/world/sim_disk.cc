@@ -365,6 +365,7 @@ Duration SimDisk::latency(Op op, size_t bytes, TrueTime now) {
   taken = taken + profile_.per_kib * static_cast<int64_t>(bytes / 1024);
   if (happens(latency_random_, profile_.tail)) taken = taken * profile_.tail_factor;
   if (now < slow_until_) taken = taken * slow_factor_;
+  if (now < throttled_until_ && (op == Op::kSync || op == Op::kDurableWrite)) taken = taken + sync_delay_;
   if (now + taken < stall_until_) taken = stall_until_ - now + taken;
   return taken;
 }

@@ -139,6 +139,8 @@ class SimDisk {
   // Until then operations take `factor` times as long, or (stall) none completes.
   void slow_until(TrueTime until, uint32_t factor) { slow_until_ = until, slow_factor_ = factor; }
   void stall_until(TrueTime until) { stall_until_ = until; }
+  // Until then each sync takes so much longer, as on a throttled volume.
+  void throttle_until(TrueTime until, Duration delay) { throttled_until_ = until, sync_delay_ = delay; }
   // No more space than used now, until false.
   void set_full(bool full) { full_ = full; }
   // Another program takes all free room once, or gives it back.
@@ -213,7 +215,8 @@ class SimDisk {
   uint64_t dirty_inodes_ = 0;
   std::vector<std::byte*> free_pages_;
   uint64_t foreign_bytes_ = 0, reserved_bytes_ = 0;
-  TrueTime slow_until_, stall_until_, workers_stall_until_;
+  TrueTime slow_until_, stall_until_, workers_stall_until_, throttled_until_;
+  Duration sync_delay_;
   uint32_t slow_factor_ = 1;
   bool full_ = false, fail_next_sync_ = false;
   bool garbles_ = false;
