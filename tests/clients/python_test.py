@@ -585,6 +585,14 @@ class ClientTest(unittest.TestCase):
             self.assertRaises(kahuna.UnknownOutcome, lossy.add, "forgotten")
             self.assertEqual(db.get("forgotten").text, "1")
 
+    def test_lost_answer_of_a_script_gives_its_result_or_an_error(self):
+        pop = "let job = get popped\ndelete popped\nreturn job"
+        with kahuna.Client(WORLD["lossy"], timeout=60) as lossy:
+            db.put("popped", "j" * 100_000)
+            self.assertEqual(lossy.run(pop).text, "j" * 100_000)
+            db.put("popped", "j" * 200_000)
+            self.assertRaisesRegex(kahuna.UnknownOutcome, "has taken effect", lossy.run, pop)
+
     def test_write_without_any_answer_is_unknown(self):
         with self.assertRaises(kahuna.UnknownOutcome):
             for timeout in (0.3, 3, 30):  # a busy machine may not even send it in time

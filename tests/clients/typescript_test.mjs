@@ -521,6 +521,15 @@ await test('lost answers repeat no write', async () => {
   same(await text('forgotten'), '1');
 });
 
+await test('a lost answer of a script gives its result or an error', async () => {
+  const lossy = connect({ endpoints: world.lossy });
+  const pop = 'let job = get popped\ndelete popped\nreturn job';
+  await db.put('popped', 'j'.repeat(100_000));
+  same((await lossy.run(pop)).text, 'j'.repeat(100_000));
+  await db.put('popped', 'j'.repeat(200_000));
+  await rejects(lossy.run(pop), kahuna.UnknownOutcome);
+});
+
 await test('a write without any answer is unknown', async () => {
   await rejects(async () => {
     // A busy machine may not even send it in time.

@@ -138,7 +138,7 @@ TEST_F(CoordinatorTest, AnUnansweredDecisionIsUnknown) {
 
 // The anchor has decided, all was resolved and forgotten, and no answer has come.
 TEST(CoordinatorDoubt, AnAnchorThatHasForgottenLeavesTheOutcomeUnknown) {
-  TxnNode node({.operation_records_max = 1});
+  TxnNode node({.operation_records_max = 1, .reply_kept_ms = 0});
   const std::string one = node.key_in(1), two = node.key_in(2);
   const OperationId id = TxnNode::next_id();
   node.on_command = [&](const partition::Command& command) {
@@ -164,7 +164,7 @@ TEST(CoordinatorDoubt, AnAnchorThatHasForgottenLeavesTheOutcomeUnknown) {
 
 // Its client then begins again, with a new id.
 TEST(CoordinatorDoubt, AnOperationThatIsTooOldWasNotExecuted) {
-  TxnNode node({.operation_records_max = 1});
+  TxnNode node({.operation_records_max = 1, .reply_kept_ms = 0});
   const std::string one = node.key_in(1), two = node.key_in(2);
   for (int i = 0; i < 2; ++i) node.put(one, "newer");
   node.settle();

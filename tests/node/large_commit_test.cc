@@ -51,7 +51,7 @@ struct LargeWorld final : txn::RequestSender {
                   .key = node.key_in(node.state_of(key(0)).descriptor().id.value(), "other")});
   }
 
-  TxnNode node{{.operation_records_max = 64}, nullptr, txn::kEntryBytesMax};
+  TxnNode node{{.operation_records_max = 64, .reply_kept_ms = 0}, nullptr, txn::kEntryBytesMax};
   const OperationId id = TxnNode::next_id();
   node::Router router{node.host(), node.service()};
   node::RouterSender sender{router,

@@ -21,7 +21,7 @@ class RegistryTest : public testing::Test, public Meta, public Registry::Hooks {
   void open(size_t operation_records_max) {
     engine_ = engine::make_volatile_engine(turns_);
     auto state = partition::StateMachine::open(*engine_, partition::founding_descriptors(1)[0],
-                                               {.operation_records_max = operation_records_max});
+                                               {.operation_records_max = operation_records_max, .reply_kept_ms = 0});
     CHECK(state.has_value());
     meta_ = std::make_unique<partition::StateMachine>(std::move(*state));
     registry_.open(NodeId(1), {{1, 11}}, "founding");

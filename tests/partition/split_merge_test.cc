@@ -11,6 +11,7 @@
 #include "kahuna/partition/state/kinds.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
+#include "tests/partition/noted_commit.h"
 #include "tests/partition/replica.h"
 
 namespace kahuna::partition {
@@ -164,6 +165,41 @@ TEST_F(SplitMerge, ChainsOfSplitsAndMergesKeepAllReplies) {
     EXPECT_TRUE(again.replayed);
     EXPECT_EQ(std::tie(again.revision, again.version), std::tie(first.revision, first.version));
   }
+}
+
+TEST_F(SplitMerge, LongRepliesFollowTheirAnchors) {
+  level_ = kKeptRepliesLevel;
+  const std::string reply(5000, 'r');
+  ASSERT_TRUE(offer(left(), noted_commit("b/z", 1, reply)));
+  StateMachine right = split_at("b/m", 2);
+  EXPECT_EQ(run(right, noted_commit("b/z", 1, "other")).body, reply);
+  merge(right, freeze(right), 900'000);
+  EXPECT_EQ(reopened(1).executed({7, 1}, "b/z")->body, reply);
+}
+
+TEST_F(SplitMerge, MergeWaitsForRecentRepliesThatDoNotFit) {
+  level_ = kKeptRepliesLevel;
+  StateMachine right = split_at("b/m", 2);
+  for (uint64_t n = 1; n <= 1000; ++n) run(right, delete_command("b/z", n));
+  const uint64_t generation = left().descriptor().generation;
+  EXPECT_EQ(run(left(), freeze(right, 2000)).outcome, Outcome::kNotSet);
+  run(right, unfreeze_command(generation), 2 * kReplyKeptMs);
+  merge(right, freeze(right, 2000));
+}
+
+TEST_F(SplitMerge, MergeCarriesTheGapsOfAHotKey) {
+  level_ = kUniqueVersionsLevel;
+  StateMachine right = split_at("b/m", 2);
+  const auto version = [](uint64_t n) { return Timestamp(kTimelineBegins.value() + (2 * n) + 1); };
+  for (uint64_t n = 0; n < 60; ++n) {
+    Command set = set_command("b/z", std::string(10'000, 'v'), n + 1);
+    set.heard = version(n);
+    ASSERT_TRUE(offer(right, set));
+  }
+  merge(right, freeze(right));
+  EXPECT_EQ(left().get("b/z", version(5)).error().code, ErrorCode::kInvalid);
+  EXPECT_EQ(left().get("b/z", version(58)).value()->revision, Revision(58));
+  EXPECT_EQ(left().count(kLatest).value(), 1U);
 }
 
 RC_GTEST_PROP(MergedOperations, AreRememberedOrBelowTheFloor, ()) {
