@@ -64,12 +64,36 @@ void reverted_within_its_boot(Stage& s) {
   s.writes_go_on("the two that forgot nothing serve");
 }
 
+// No replica receives a message, so meta records none of the restarts.
+void clone_from_a_forgotten_boot(Stage& s) {
+  constexpr int kRounds = 85;  // a node remembers 72 boots of each peer
+  const size_t original = s.settle();
+  s.writes_go_on("the originals serve", 3);
+  const DiskImage snapshot = s.image(original);
+  for (size_t node = 0; node < s.nodes(); ++node) s.deafen(node);
+  for (int round = 0; round < kRounds; ++round) {
+    for (size_t node = 0; node < s.nodes(); ++node) s.start(node);
+    s.run(Duration::seconds(5));
+    for (size_t node = 0; node < s.nodes(); ++node) s.crash(node, CrashKind::kProcess);
+  }
+  for (size_t node = 0; node < s.nodes(); ++node) s.deafen(node, false);
+  for (const size_t node : s.others(original)) s.start(node);
+  s.clone(original, snapshot, {});
+  s.run(Duration::seconds(15));
+  s.prove("the members have forgotten its boot", s.probe("copy_from_a_forgotten_boot_refused") > 0);
+  s.start(original);
+  s.settle();
+}
+
 constexpr Scenario kCopyScenarios[] = {
     {"clone-all", "M-clones", "all members are cloned at once", "", "drift", all_are_cloned},
     {"clone-fresh", "M-fresh-clone", "a clone lacks nothing, and does not reach its original", "",
      "drift", clone_is_up_to_date},
     {"clone-cut-off", "M-clone-aside", "a clone reaches only a member that is cut off", "nodes=5",
      "drift", clone_reaches_a_cut_off_member, false, "accepted_copy_is_revoked"},
+    {"clone-forgotten", "", "a clone is older than all boots that the members remember",
+     "rate=2,engine=memory,sign-of-life-timeouts=1", "", clone_from_a_forgotten_boot, false,
+     "copy_from_a_forgotten_boot_refused"},
     {"rollback-live-copy", "M-revert", "a node returns with a snapshot that was taken while it ran",
      "", "drift", reverted_within_its_boot},
 };

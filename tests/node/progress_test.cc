@@ -21,7 +21,7 @@ class BootCountersTest : public testing::Test {
     announce();
   }
   void announce() {
-    directory_.advance(kOwner);
+    directory_.advance(kOwner, has_numbers_ ? boots_ : 0);
     peer_.merge(BootCounters::decode(directory_.summary().encode()), kPeer);
   }
   // Starts the directory once more.
@@ -29,7 +29,18 @@ class BootCountersTest : public testing::Test {
     directory.begin(kOwner, ++boots_);
     return witness.disproves(directory.summary(kOwner).ended(kOwner), kOwner).has_value();
   }
+  // Returns the boots of the current directory. Their nonces equal their numbers.
+  Boots restart_until_the_peer_forgets() {
+    Boots all{{1, 1}};
+    while (all.size() <= BootCounters::kEntriesMax) {
+      directory_.begin(kOwner, ++boots_);
+      all.push_back({boots_, boots_});
+      announce();
+    }
+    return all;
+  }
 
+  bool has_numbers_ = true;  // release 0.4.0 has none
   BootCounters directory_, snapshot_, peer_;
   uint64_t boots_ = 0;
 };
@@ -62,6 +73,39 @@ TEST_F(BootCountersTest, ACrashLoopOfAnotherNodeKeepsTheProof) {
     peer_.begin(kPeer, ++boots_);
   }
   EXPECT_TRUE(is_refused(snapshot_, BootCounters::decode(peer_.encode())));
+}
+
+TEST_F(BootCountersTest, RefusesACopyFromAForgottenBootHoweverOftenItStarts) {
+  const Boots current = restart_until_the_peer_forgets();
+  peer_.merge(snapshot_, kPeer);  // from a member that was away
+  EXPECT_FALSE(is_refused(snapshot_, peer_));
+  for (Boots copy{{1, 1}}; copy.size() < kBootsMax;) {
+    copy.push_back({copy.size() + 1, 1000 + copy.size()});
+    EXPECT_TRUE(peer_.predates(copy, kOwner)) << copy.size();
+  }
+  EXPECT_FALSE(peer_.predates(current, kOwner));
+}
+
+TEST_F(BootCountersTest, APeerThatWasAwayAcceptsLaterBoots) {
+  EXPECT_FALSE(peer_.predates({{500, 500}, {501, 501}}, kOwner));
+}
+
+TEST_F(BootCountersTest, TheBootsOfACloneDoNotShutOutItsOriginal) {
+  for (uint64_t number = 2; number < 20; ++number) {
+    snapshot_.begin(kOwner, 1000 + number);
+    snapshot_.advance(kOwner, number);
+    peer_.merge(snapshot_, kPeer);
+  }
+  EXPECT_FALSE(peer_.predates({{1, 1}}, kOwner));
+}
+
+TEST_F(BootCountersTest, CountersWithoutNumbersStillProveAndRefuseNothingElse) {
+  has_numbers_ = false;
+  restart_until_the_peer_forgets();
+  EXPECT_FALSE(peer_.predates({{500, 500}}, kOwner));
+  snapshot_ = directory_;
+  announce();
+  EXPECT_TRUE(is_refused(snapshot_, peer_));
 }
 
 TEST_F(BootCountersTest, PassesTheProofOnAndNeverLowersIt) {

@@ -37,11 +37,11 @@ void BootCounters::begin(NodeId self, uint64_t boot) {
   entries_.push_back({self, boot, 0});
 }
 
-void BootCounters::advance(NodeId self) {
+void BootCounters::advance(NodeId self, uint64_t boot_number) {
   const auto own =
       std::ranges::stable_partition(entries_, [&](const Entry& e) { return e.node != self; });
   CHECK(!own.empty());
-  ++own.back().count;
+  own.back().count = std::max(own.back().count, boot_number << kNumberShift) + 1;
 }
 
 void BootCounters::observe(const Entry& entry, NodeId self) {
@@ -57,15 +57,29 @@ void BootCounters::observe(const Entry& entry, NodeId self) {
 
 void BootCounters::make_room(NodeId self) {
   if (entries_.size() < kEntriesMax) return;
-  entries_.erase(std::ranges::max_element(entries_, {}, [&](const Entry& entry) {
+  auto oldest = std::ranges::max_element(entries_, {}, [&](const Entry& entry) {
     return entry.node == self ? 0 : std::ranges::count(entries_, entry.node, &Entry::node);
-  }));
+  });
+  for (auto it = oldest; it != entries_.end(); ++it)
+    if (it->node == oldest->node && it->number() != 0 && it->number() < oldest->number())
+      oldest = it;
+  entries_.erase(oldest);
+}
+
+bool BootCounters::is_forgotten(const Entry& entry) const {
+  // Even the largest cluster leaves room for so many. Fewer may be those of a clone.
+  constexpr ptrdiff_t kRememberedMin = 5;
+  const auto is_as_old = [&](const Entry& known) {
+    return known.node == entry.node && known.number() <= entry.number();
+  };
+  return entry.number() != 0 && std::ranges::none_of(entries_, is_as_old) &&
+         std::ranges::count(entries_, entry.node, &Entry::node) >= kRememberedMin;
 }
 
 void BootCounters::merge(const BootCounters& other, NodeId self) {
   const BootCounters latest = other.summary();
   for (const Entry& entry : latest.entries_)
-    if (entry.node != self && entry.count > 0) observe(entry, self);
+    if (entry.node != self && entry.count > 0 && !is_forgotten(entry)) observe(entry, self);
 }
 
 void BootCounters::keep(const std::function<bool(NodeId)>& is_wanted) {
@@ -98,6 +112,18 @@ std::optional<BootCounters::Entry> BootCounters::disproves(const BootCounters& c
         return known;
   }
   return std::nullopt;
+}
+
+bool BootCounters::predates(const Boots& boots, NodeId owner) const {
+  bool lacks_one = false;
+  for (const Entry& known : entries_) {
+    if (known.node != owner) continue;
+    if (std::ranges::count(boots, known.boot, &Boot::nonce) > 0) return false;
+    if (known.number() == 0) continue;
+    if (can_have_been(boots, {known.number(), known.boot})) return false;
+    lacks_one = true;
+  }
+  return lacks_one;
 }
 
 }  // namespace kahuna::node

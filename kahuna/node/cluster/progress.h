@@ -8,7 +8,9 @@
 //   PRG2 an entry is true for ever, so nodes pass on the entries of others;
 //   PRG3 a missing entry proves nothing. Older programs keep none;
 //   PRG4 the entries of other nodes stay while the table has room. Meta records no boot while it
-//        has no leader, so an old entry may be the only proof.
+//        has no leader, so an old entry may be the only proof;
+//   PRG5 a full table forgets the earliest boots of a node. A copy from a forgotten boot has been
+//        through none of the remembered ones, however often it has started itself.
 #pragma once
 
 #include <cstdint>
@@ -18,16 +20,19 @@
 #include <string_view>
 #include <vector>
 
-#include "runtime/ids.h"
+#include "kahuna/node/cluster/identity.h"
 
 namespace kahuna::node {
 
 class BootCounters {
  public:
+  static constexpr int kNumberShift = 36;  // ten steps a second for 200 years
   struct Entry {
     NodeId node;
     uint64_t boot = 0;  // Boot::nonce
+    // It begins at Boot::number << kNumberShift. Older programs begin at 0, and only compare it.
     uint64_t count = 0;
+    uint64_t number() const { return count >> kNumberShift; }  // 0: unknown
   };
   static constexpr size_t kOwnBootsMax = 16, kEntriesMax = 160;
 
@@ -37,7 +42,7 @@ class BootCounters {
 
   // The owner of the directory begins a boot, and raises its counter.
   void begin(NodeId self, uint64_t boot);
-  void advance(NodeId self);
+  void advance(NodeId self, uint64_t boot_number);
   // Records the entry of another node than `self`.
   void observe(const Entry& entry, NodeId self);
   // Observes the latest entry of each node but `self`.
@@ -50,8 +55,13 @@ class BootCounters {
   BootCounters ended(NodeId owner) const;
   // An entry of `owner` here that is above the same boot in `claimed`: the proof of PRG1.
   std::optional<Entry> disproves(const BootCounters& claimed, NodeId owner) const;
+  // PRG5: the directory with these `boots` lacks all boots of `owner` here. That is no proof, since
+  // those may all be of a clone.
+  bool predates(const Boots& boots, NodeId owner) const;
 
  private:
+  // A node that was away passes on such entries. They would let a copy pass predates().
+  bool is_forgotten(const Entry& entry) const;
   // PRG4. In a full table, the other node with the most entries loses its oldest.
   void make_room(NodeId self);
 

@@ -20,6 +20,7 @@ Error earlier_copy(const std::string& name) {
 
 Result<> ProgressKeeper::open(Suspend s, const Identity& identity, std::string name) {
   self_ = identity.node();
+  boot_number_ = identity.boots().back().number;
   name_ = std::move(name);
   ProgressRecord record = file_.load(s);
   if (record.is_copy && !MUTANT(refused_copy_starts_again)) return fail(earlier_copy(name_));
@@ -80,10 +81,10 @@ Result<> ProgressKeeper::advance(Suspend s) {
   if (!is_busy && peers == 0) return {};
   const Time began = host_.clock->now();
   BootCounters next = counters_;
-  if (peers > 0) next.advance(self_);
+  if (peers > 0) next.advance(self_, boot_number_);
   ASSIGN_OR_RETURN(const bool is_stored, file_.store(s, next, /*is_copy=*/false));
   if (is_stored && peers > 0) {
-    counters_.advance(self_);
+    counters_.advance(self_, boot_number_);
     hooks_.on_progress();
   }
   if (!is_busy) return {};

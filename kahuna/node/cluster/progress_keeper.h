@@ -57,6 +57,7 @@ class ProgressKeeper {
   Hooks& hooks_;
   ProgressFile file_;
   NodeId self_;
+  uint64_t boot_number_ = 0;
   std::string name_;
   BootCounters counters_;
   Watermark covered_;    // by the last counter

@@ -192,6 +192,7 @@ class Peers final : public Forwarder,
   void revoke(NodeId node);
   // `dialer` is set if this node made the connection. kInUse: the sender may try again soon.
   Result<> admit_from(const Hello& hello, const Dialer* dialer);
+  bool is_from_a_forgotten_boot(const Hello& hello) const;
   Result<> await_earlier_boot(const Hello& hello, const Dialer* finder);
   void accept_boot(const Hello& hello);
   void report_copy(const Hello& hello);

@@ -97,9 +97,21 @@ Result<> Peers::admit_from(const Hello& hello, const Dialer* dialer) {
     if (valid.error().code == ErrorCode::kRolledBack) report_copy(hello);
     return valid;
   }
+  if (is_from_a_forgotten_boot(hello)) {
+    SOMETIMES(copy_from_a_forgotten_boot_refused);
+    report_copy(hello);
+    return fail(ErrorCode::kUnavailable, earlier_copy(hello.name).text);  // CPY5
+  }
   RETURN_IF_ERROR(await_earlier_boot(hello, dialer));
   take_progress(hello.progress);
   return {};
+}
+
+// CPY6.
+bool Peers::is_from_a_forgotten_boot(const Hello& hello) const {
+  if (!progress_.published().predates(hello.boots, hello.node)) return false;
+  const auto recorded = registry_.recorded(hello.node);
+  return !recorded || !*recorded || (*recorded)->nonce != hello.boots.back().nonce;
 }
 
 // CPY2 and CPY3. `finder` has received `hello` as its answer, or is null.
