@@ -118,6 +118,7 @@ kahuna_script_test(backup_undo backup/undo.py ${server} PACKAGES etcd-client COV
 kahuna_script_test(backup_rdb backup/rdb.py ${server} PACKAGES redis-server COVERS kahuna/rdb kahuna/importer kahuna/cli/data fuzz/corpus/rdb)
 kahuna_script_test(operations_clocks operations/clocks.py ${server} COVERS kahuna/node/cluster kahuna/backup kahuna/gateway/operators)
 kahuna_script_test(operations_copies operations/copies.py ${server} COVERS kahuna/node/cluster kahuna/node/peers)
+kahuna_script_test(operations_two_clusters operations/two_clusters.py ${server} COVERS kahuna/node/peers kahuna/cli/data)
 kahuna_script_test(operations_port_forward operations/port_forward.py ${server} COVERS kahuna/client kahuna/node/routing)
 kahuna_script_test(backup backup/stories.py ${server} PACKAGES curl openssl redis-tools etcd-client zstd COVERS kahuna/backup)
 kahuna_script_test(backup_buckets backup/buckets.py ${server} PACKAGES openssl COVERS kahuna/backup)

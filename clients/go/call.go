@@ -17,6 +17,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	pb "kahuna/api/v1"
 )
 
 // A node that does not answer in this time is left. It doubles once all nodes were tried.
@@ -111,15 +113,30 @@ func (o *operation) attempt(call context.Context, reply response, timeout time.D
 	defer cancel()
 	var trailer metadata.MD
 	var reached peer.Peer
-	err = link.conn.Invoke(ctx, o.method, o.request, reply, grpc.Trailer(&trailer), grpc.Peer(&reached))
-	if err == nil || first(trailer, "kahuna-outcome") != "" {
-		link.answers.Add(1)
+	needsCluster := o.method != pb.Cluster_Status_FullMethodName
+	if needsCluster {
+		err = c.cluster.learn(ctx, link)
 	}
 	if err == nil {
-		c.observe(reply.GetWatermark())
+		err = link.conn.Invoke(c.cluster.named(ctx), o.method, o.request, reply, grpc.Trailer(&trailer), grpc.Peer(&reached))
+	}
+	if err == nil || first(trailer, "kahuna-outcome") != "" {
+		link.answers.Add(1)
+		if c.cluster.isReplaced(err) {
+			c.pool.leave(link)
+			return true, o.replaced()
+		}
+	}
+	if err == nil {
+		if needsCluster {
+			c.cluster.onServed()
+		}
+		if c.cluster.id.Load() != nil {
+			c.observe(reply.GetWatermark())
+		}
 		return true, nil
 	}
-	if watermark, wrong := strconv.ParseInt(first(trailer, "kahuna-watermark"), 10, 64); wrong == nil {
+	if watermark, wrong := strconv.ParseInt(first(trailer, "kahuna-watermark"), 10, 64); wrong == nil && !isOfAnotherCluster(err) {
 		c.observe(watermark)
 	}
 	switch outcome := first(trailer, "kahuna-outcome"); {
@@ -151,6 +168,13 @@ func (o *operation) refused(err error) error {
 		return fmt.Errorf("%w: a retry was refused: %v", ErrUnknownOutcome, err)
 	}
 	return kind
+}
+
+func (o *operation) replaced() error {
+	if o.inDoubt {
+		return fmt.Errorf("%w: %v", ErrUnknownOutcome, ErrWrongCluster)
+	}
+	return ErrWrongCluster
 }
 
 func (o *operation) renewID() {

@@ -47,6 +47,7 @@ type Config struct {
 // Client is safe for use by many goroutines.
 type Client struct {
 	pool          *pool // it must not refer to the client, which could then never be collected
+	cluster       clusterPin
 	watermark     atomic.Int64
 	oldNodeSeen   atomic.Pointer[time.Time] // when a node last refused the field queue
 	authorization string
@@ -80,6 +81,7 @@ func defaultEndpoints() []string {
 // New returns a client. It connects at its first call.
 func New(config Config) (*Client, error) {
 	c := &Client{pool: &pool{}, timeout: config.Timeout, ephemeral: config.Ephemeral}
+	c.cluster.learning = make(chan struct{}, 1)
 	c.closed, c.close = context.WithCancelCause(context.Background())
 	c.disconnected, c.disconnect = context.WithCancelCause(context.Background())
 	if c.timeout == 0 {

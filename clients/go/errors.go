@@ -14,6 +14,8 @@ var (
 	ErrUnknownOutcome = errors.New("kahuna: the outcome is unknown")
 	// ErrUnavailable means that no node has served the call in time. It also wraps the context's error.
 	ErrUnavailable = errors.New("kahuna: unavailable")
+	// ErrWrongCluster is an ErrUnavailable: another cluster has taken the endpoints, as after a restore.
+	ErrWrongCluster = fmt.Errorf("%w: only another cluster answers; check the endpoints, or make a new client if the cluster was restored", ErrUnavailable)
 	// ErrConditionFailed means that a condition did not hold, or that a script threw.
 	ErrConditionFailed = errors.New("kahuna: a condition has failed")
 	// ErrConflict means that other transactions came first in each attempt.
@@ -58,5 +60,5 @@ func refusal(err error) error {
 
 // isTransient reports whether a later call may succeed.
 func isTransient(err error) bool {
-	return errors.Is(err, ErrUnavailable) || errors.Is(err, ErrUnknownOutcome)
+	return errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrWrongCluster) || errors.Is(err, ErrUnknownOutcome)
 }

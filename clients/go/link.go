@@ -36,16 +36,22 @@ type link struct {
 	isMonitored, isRetired bool
 }
 
+// callAside makes a call as a stream, so the program's unary interceptors do not see it.
+func (l *link) callAside(ctx context.Context, method string, request, reply any) error {
+	stream, err := l.conn.NewStream(ctx, &grpc.StreamDesc{}, method)
+	if err != nil {
+		return err
+	}
+	_ = stream.SendMsg(request) // RecvMsg reports a failure
+	return stream.RecvMsg(reply)
+}
+
 // ping reports whether a node has answered. gRPC's own pings are at least 10 seconds apart, and end
-// at a proxy. The call is a stream, so the program's unary interceptors do not see it.
+// at a proxy.
 func (l *link) ping(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	stream, err := l.conn.NewStream(ctx, &grpc.StreamDesc{}, health.Health_Check_FullMethodName)
-	if err == nil {
-		_ = stream.SendMsg(&health.HealthCheckRequest{Service: "liveness"}) // RecvMsg reports a failure
-		err = stream.RecvMsg(&health.HealthCheckResponse{})
-	}
+	err := l.callAside(ctx, health.Health_Check_FullMethodName, &health.HealthCheckRequest{Service: "liveness"}, &health.HealthCheckResponse{})
 	switch status.Code(err) {
 	case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled:
 		return false

@@ -99,7 +99,11 @@ func (w *watcher) run(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		refused := refusal(w.follow(ctx, link))
+		err = w.follow(ctx, link)
+		refused := refusal(err)
+		if isOfAnotherCluster(err) && w.client.cluster.isReplaced(err) {
+			refused = ErrWrongCluster
+		}
 		if refused == nil && ctx.Err() == nil {
 			pool.leave(link)
 		}
@@ -128,7 +132,7 @@ func (w *watcher) follow(watch context.Context, link *link) error {
 	defer cancel()
 	silence := time.AfterFunc(attemptTimeout<<min(w.failures/len(w.client.pool.endpoints), 3), cancel)
 	defer silence.Stop()
-	stream, err := pb.NewKeysClient(link.conn).Watch(ctx, w.request)
+	stream, err := pb.NewKeysClient(link.conn).Watch(w.client.cluster.named(ctx), w.request)
 	if err != nil {
 		return fmt.Errorf("the watch has not begun: %w", err)
 	}
@@ -140,6 +144,7 @@ func (w *watcher) follow(watch context.Context, link *link) error {
 		}
 		silence.Stop()
 		link.answers.Add(1)
+		w.client.cluster.onOwnAnswer()
 		w.begin(watch)
 		if events = append(events, eventsOf(reply.Events)...); reply.Token != "" {
 			w.deliver(watch, events, reply.Token)

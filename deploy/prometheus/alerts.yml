@@ -35,6 +35,13 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} hangs"
           description: "Stop no other node. Repair the disk, or replace this node."
+      - alert: KahunaOtherCluster
+        expr: kahuna_condition{condition="other_cluster"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} conflicts with another cluster"
+          description: "Run kahuna doctor with all addresses, and stop the nodes of the wrong cluster."
       - alert: KahunaLoopLate
         expr: kahuna_condition{condition="loop_late"} == 1
         for: 2m

@@ -12,7 +12,8 @@
 // C5 at most `in_flight_max` operations; beyond it kOverloaded;
 // C6 requests leave a silent node (net/codec/silence.h) for one that answers, twice at most;
 // C7 one reachable endpoint is enough. While a connection works, a request waits 50 ms at most for
-//    another, and not at all for an address that has failed.
+//    another, and not at all for an address that has failed;
+// C8 all requests go to the cluster that has answered first. A node without one gets only status requests.
 #pragma once
 
 #include <cstdint>
@@ -51,7 +52,13 @@ struct Options {
   std::shared_ptr<const tls::Context> tls;
   // Refusals end operations with kUnauthenticated or kDenied.
   access::Credentials credentials;
+  // The cluster of C8, for clients of one thread that must agree on it. The first handshake sets a
+  // value of 0. Null: this client decides alone.
+  std::shared_ptr<ClusterId> cluster = nullptr;
 };
+
+// Part of the error of a node that C8 excludes.
+inline constexpr const char* kOtherClusterText = " belongs to another cluster";
 
 using txn::Item;
 using txn::Page;

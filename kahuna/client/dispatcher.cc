@@ -389,6 +389,11 @@ void Dispatcher::dispatch(Operation& operation) {
   if (node == kNoNode) return pause_until(operation, earliest_retry());
   Session& session = *sessions_[node];
   operation.node = node;
+  // The node announces its cluster once it has one, but that message may be lost.
+  constexpr Duration kHandshakeAgain = Duration::millis(250);
+  if (session.ready() && !session.has_cluster() &&
+      host_.clock->now() - session.since() >= kHandshakeAgain && !is_awaited(session))
+    session.drop();
   if (session.ready()) return transmit(operation, session);
   if (session.state() == Session::State::kIdle) session.open();
   operation.state = Operation::State::kQueued;
@@ -396,6 +401,12 @@ void Dispatcher::dispatch(Operation& operation) {
 }
 
 void Dispatcher::transmit(Operation& operation, Session& session) {
+  if (!session.has_cluster() && !operation.asks_a_node()) {
+    operation.last_error = unreachable(
+        session, {ErrorCode::kUnavailable, "this node is still starting, and has no cluster yet"});
+    operation.avoid = session.index();
+    return pause(operation);
+  }
   const Time now = host_.clock->now();
   if (operation.writes() && !operation.birth) {
     operation.birth = watermark_;
@@ -465,7 +476,7 @@ void Dispatcher::on_session_ready(Session& session, const wire::Hello& hello) {
   if (closed_) return session.drop();
   replaced_since_.reset();
   advance(hello.watermark());
-  if (!cluster_) cluster_ = ClusterId(hello.cluster());
+  if (!*cluster_) *cluster_ = ClusterId(hello.cluster());
   learn_members(hello);
   // Sending cannot complete an operation, nor lose the session, before this returns.
   for (const auto& operation : operations_) {
@@ -480,7 +491,7 @@ void Dispatcher::on_session_ready(Session& session, const wire::Hello& hello) {
 void Dispatcher::on_members(Session&, const wire::Hello& hello) {
   SOMETIMES(client_hears_of_members);
   advance(hello.watermark());
-  if (!cluster_) cluster_ = ClusterId(hello.cluster());
+  if (!*cluster_) *cluster_ = ClusterId(hello.cluster());
   learn_members(hello);
   stay_in_touch();
 }

@@ -59,7 +59,7 @@ class Dispatcher final : public Client, public Session::Owner {
   void on_session_lost(Session& session, Session::State was, const Error& reason) override;
   bool is_awaited(const Session& session) const override;
   void on_session_silent() override;
-  ClusterId expected_cluster() const override { return cluster_; }
+  ClusterId expected_cluster() const override { return *cluster_; }
 
   // A fresh operation, or null after a refusal was posted to `done`.
   Operation* admit(wire::RequestKind kind, std::string_view key, std::optional<Duration> timeout,
@@ -127,7 +127,8 @@ class Dispatcher final : public Client, public Session::Owner {
   uint64_t last_generation_ = 0;
   Watermark watermark_;
   Timestamp heard_;  // the highest version seen
-  ClusterId cluster_;
+  const std::shared_ptr<ClusterId> cluster_ =
+      options_.cluster ? options_.cluster : std::make_shared<ClusterId>();
   struct {
     wire::RequestKind kind = wire::RequestKind::None;
     Duration attempt_timeout;

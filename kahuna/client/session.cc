@@ -164,9 +164,8 @@ const wire::Hello* Session::verified_hello(ByteView payload) {
   const ClusterId expected = owner_.expected_cluster();
   if (expected && hello.cluster() != 0 && hello.cluster() != expected.value()) {
     lose(Error(ErrorCode::kWrongCluster,
-               to_string(address_) +
-                   " belongs to another cluster; check the endpoints, or restart this client if "
-                   "the cluster was restored"));
+               to_string(address_) + kOtherClusterText +
+                   "; check the endpoints, or restart this client if the cluster was restored"));
     return nullptr;
   }
   if (hello.refused() && hello.refused()->size() > 0) {
@@ -179,6 +178,7 @@ const wire::Hello* Session::verified_hello(ByteView payload) {
                                         std::to_string(hello.protocol()) + ", we speak 1"));
     return nullptr;
   }
+  has_cluster_ = hello.cluster() != 0;
   return &hello;
 }
 

@@ -61,6 +61,8 @@ class Session final : public codec::FrameConnection::Owner {
 
   State state() const { return state_; }
   bool ready() const { return state_ == State::kReady; }
+  // Otherwise the node may still come to serve any cluster.
+  bool has_cluster() const { return has_cluster_; }
   bool is_responsive() const { return ready() && !silence_.is_silent(); }
   // Why the last open() has failed; none once one has succeeded.
   const std::optional<Error>& connect_error() const { return connect_error_; }
@@ -97,6 +99,7 @@ class Session final : public codec::FrameConnection::Owner {
   RandomStream random_;
 
   State state_ = State::kIdle;
+  bool has_cluster_ = false;  // by the last handshake
   std::unique_ptr<codec::FrameConnection> connection_;
   codec::Liveness liveness_;  // while ready
   codec::Silence silence_;    // likewise

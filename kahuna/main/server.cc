@@ -138,6 +138,7 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   for (const auto& [name, address] : options.founders) result.founders.push_back({name, address});
   result.joins = options.joins;
   result.join = options.join;
+  result.cluster = ClusterId(options.cluster_id);
   result.partitions = options.partitions;
   result.replicas = options.replicas;
   result.zone = options.zone;
@@ -352,6 +353,9 @@ class Server {
     };
     options.on_copy_refused = [this](std::string_view address, std::string_view text) {
       log_.warn("copy-refused", {{"address", std::string(address)}, {"text", std::string(text)}});
+    };
+    options.on_other_cluster = [this](std::string_view text) {
+      log_.warn("other-cluster", {{"text", std::string(text)}});
     };
     options.on_relayed = [this](std::string_view peer, std::string_view relay) {
       if (relay.empty()) return log_.info("link-restored", {{"peer", std::string(peer)}});

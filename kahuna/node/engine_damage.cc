@@ -4,47 +4,28 @@
 #include <memory>
 #include <vector>
 
+#include "kahuna/node/cluster/marker_file.h"
+
 namespace kahuna::node {
 namespace {
 constexpr const char* kDamaged = "engine.damaged";
 constexpr const char* kOnly = "engine.only";
-
-Result<bool> is_noted(Suspend suspend, Disk& disk, const char* marker) {
-  auto file = open(suspend, disk, marker, {});
-  if (file) return true;
-  if (file.error().code == ErrorCode::kNotFound) return false;
-  return fail(std::move(file.error()));
-}
-
-Result<> note(Suspend suspend, Disk& disk, const char* marker) {
-  auto file = open(suspend, disk, marker, {.create = true, .write = true});
-  if (!file) return fail(std::move(file.error()));
-  file->reset();
-  return sync_dir(suspend, disk, "");
-}
-
-Result<> forget(Suspend suspend, Disk& disk, const char* marker) {
-  ASSIGN_OR_RETURN(bool noted, is_noted(suspend, disk, marker));
-  if (!noted) return {};
-  RETURN_IF_ERROR(remove(suspend, disk, marker));
-  return sync_dir(suspend, disk, "");
-}
 }  // namespace
 
 Result<bool> is_engine_damaged(Suspend suspend, Disk& disk) {
-  return is_noted(suspend, disk, kDamaged);
+  return has_marker(suspend, disk, kDamaged);
 }
 Result<> note_damaged_engine(Suspend suspend, Disk& disk) {
-  return note(suspend, disk, kDamaged);
+  return create_marker(suspend, disk, kDamaged);
 }
 Result<> forget_damaged_engine(Suspend suspend, Disk& disk) {
-  return forget(suspend, disk, kDamaged);
+  return remove_marker(suspend, disk, kDamaged);
 }
 Result<bool> is_only_copy(Suspend suspend, Disk& disk) {
-  return is_noted(suspend, disk, kOnly);
+  return has_marker(suspend, disk, kOnly);
 }
 Result<> note_only_copy(Suspend suspend, Disk& disk, bool only) {
-  return only ? note(suspend, disk, kOnly) : forget(suspend, disk, kOnly);
+  return only ? create_marker(suspend, disk, kOnly) : remove_marker(suspend, disk, kOnly);
 }
 
 Result<> remove_engine(Suspend suspend, Disk& disk, const std::string& dir) {

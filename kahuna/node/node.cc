@@ -146,6 +146,7 @@ NodeStatus NodeImpl::status() {
   status.boot = boot();
   status.serving = started();
   status.waiting = options_.joins && identity_ && !identity_->founding();
+  status.would_found_again = peers_.would_found_again();
   status.loops = loops();
   status.memory_bytes = options_.memory_bytes;
   disk_.describe(status);

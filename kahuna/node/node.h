@@ -48,6 +48,7 @@ class Node {
   virtual std::string asked() const = 0;
   virtual bool booted() const = 0;      // recovered and founded; serving
   virtual NodeId id() const = 0;        // 0 before the directory was read
+  virtual ClusterId cluster() const = 0;  // none until it has booted
   virtual uint64_t boot() const = 0;    // this boot, as counted in the directory; 0 before that
   virtual Address address() const = 0;  // where it listens; port 0 before it does
   // The sizes of the tables that hold work for clients. Each returns to 0 on a node without clients.

@@ -37,6 +37,7 @@ Result<> NodeImpl::boot(Suspend s) {
                      once_free(s, [&] { return serving_.open_frontend(place); }));
     other_loops_.open_frontend(place, *frontend);
   }
+  RETURN_IF_ERROR(peers_.check_founders(s));
   if (options_.joins) peers_.begin_joining();
   if (identity_->founding()) return start_groups(s);
   if (!options_.joins) peers_.begin_founding();
@@ -113,9 +114,9 @@ Result<> NodeImpl::start_groups(Suspend s) {
   gate_.directory.update();
   operations_.on_meta();
   if (!options_.security.tls) gate_.directory.trust_own_log();
-  service_.open(map_.map(), identity_->node());
+  service_.open(map_.map(), identity_->node(), founding.cluster);
   RETURN_IF_ERROR(peers_.open(s));
-  other_loops_.open(identity_->node());
+  other_loops_.open(identity_->node(), founding.cluster);
   shards_.on_loop(0, [this](Shard& home) {
     home.groups()->transfers().set_close_window([this] { return oracle_.close_window(); });
   });

@@ -76,6 +76,7 @@ class NodeImpl final : public Node,
   bool booted() const override { return started(); }
   std::string asked() const override { return peers_.asked(); }
   NodeId id() const override { return identity_ ? identity_->node() : NodeId(); }
+  ClusterId cluster() const override { return service_.view().cluster(); }
   uint64_t boot() const override { return identity_ ? identity_->boot().number : 0; }
   Address address() const override { return listener_ ? listener_->address() : Address(); }
   std::vector<std::pair<std::string_view, size_t>> open_work() const override;

@@ -9,6 +9,7 @@ Cluster::Cluster(World& world, const ClusterOptions& options, WorkloadState& wor
 
 Cluster::~Cluster() {
   clones.end_all();
+  second.end();
   for (const size_t node : nodes.all()) nodes.crash(node, CrashKind::kProcess);
   clients.close();
 }
@@ -26,10 +27,12 @@ void Cluster::start() {
 void Cluster::calm_down() {
   run.calm_down();
   clones.end_all();
+  second.end();
   members.calm_down();
 }
 
 bool Cluster::prepare_start(size_t node) {
+  second.before_start(node);
   disks.reinstall_if_due(node);
   if (!members.may_start(node)) return false;
   members.move_at_restart(node);

@@ -38,11 +38,12 @@ class Cluster final : private Nodes::Supervisor {
   Upgrades upgrades{options_, run, nodes, clients};
   DiskFaults disks{world_, options_, random_, run, nodes, members};
   Clones clones{world_, run, nodes, disks, std::bind_front(&Cluster::clone_options, this)};
+  SecondCluster second{world_, run, nodes, members, std::bind_front(&Cluster::clone_options, this)};
   AimedCrashes crashes{world_, options_, run, nodes, disks};
   Observers observers{world_, options_, run, nodes, members, upgrades, disks, crashes};
   Inspector inspector{world_, options_, workload_, run, nodes, members, disks, observers.lineage()};
-  PlanTarget target{options_, run, nodes, clients, members, disks, clones, observers.lineage(),
-                    inspector};
+  PlanTarget target{options_, run, nodes, clients, members, disks, clones, second,
+                    observers.lineage(), inspector};
 
  private:
   bool prepare_start(size_t node) override;

@@ -338,6 +338,9 @@ node::Options Cluster::node_options(size_t node) {
     o.founders = restored_;
     o.joins = o.founder_entry_outdated = false;
     o.join.clear();
+  } else if (members.have_all_founders_served() && nodes.dice("cluster-id", node).chance(1, 3)) {
+    for (const size_t other : nodes.all())
+      if (nodes.is_ready(other)) o.cluster = nodes[other].node->cluster();
   }
   o.partitions = options_.groups;
   if (options_.older_programs == 0) o.replicas = options_.repartitions.replicas;

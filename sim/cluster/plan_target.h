@@ -3,6 +3,7 @@
 #pragma once
 
 #include "sim/cluster/injectors/clones.h"
+#include "sim/cluster/injectors/second_cluster.h"
 #include "sim/cluster/observers/inspector.h"
 
 namespace kahuna::sim {
@@ -11,7 +12,7 @@ class PlanTarget final : public FaultTarget {
  public:
   PlanTarget(const ClusterOptions& options, const RunState& run, Nodes& nodes,
              const Clients& clients, Members& members, DiskFaults& disks, Clones& clones,
-             const Lineage& lineage, const Inspector& inspector)
+             SecondCluster& second, const Lineage& lineage, const Inspector& inspector)
       : options_(options),
         run_(run),
         nodes_(nodes),
@@ -19,6 +20,7 @@ class PlanTarget final : public FaultTarget {
         members_(members),
         disks_(disks),
         clones_(clones),
+        second_(second),
         lineage_(lineage),
         inspector_(inspector) {}
 
@@ -33,7 +35,9 @@ class PlanTarget final : public FaultTarget {
   bool move_leader(RandomStream& dice, std::string& text) override;
   bool replace_member(RandomStream& dice, std::string& text) override;
   bool reshape(RandomStream& dice, std::string& text) override;
-  bool clone(RandomStream& dice, std::string& text) override { return clones_.clone(dice, text); }
+  bool clone(RandomStream& dice, std::string& text) override {
+    return second_.inject(dice, text) || clones_.clone(dice, text);
+  }
   bool damage(size_t node, FaultKind kind, RandomStream& dice, std::string& text) override {
     return disks_.damage(node, kind, dice, text);
   }
@@ -53,6 +57,7 @@ class PlanTarget final : public FaultTarget {
   Members& members_;
   DiskFaults& disks_;
   Clones& clones_;
+  SecondCluster& second_;
   const Lineage& lineage_;
   const Inspector& inspector_;
 };

@@ -1,4 +1,4 @@
-// Clones of members, and nodes that return with a snapshot that was taken while they ran.
+// Nodes that claim the name of a member: clones, reverted snapshots, and second clusters.
 #include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
@@ -85,6 +85,38 @@ void clone_from_a_forgotten_boot(Stage& s) {
   s.settle();
 }
 
+void second_cluster_stays_refused(Stage& s, size_t node) {
+  s.must("the second cluster stops", [&] { return s.second_cluster_refusals() > 0; });
+  s.writes_go_on("the members serve");
+  for (size_t each = 0; each < s.nodes(); ++each) s.crash(each);
+  const uint64_t refusals = s.second_cluster_refusals();
+  s.must("it stays refused while the members are down",
+         [&] { return s.second_cluster_refusals() > refusals + 1; });
+  s.start(node);
+  for (const size_t other : s.others(node)) s.start(other);
+  s.settle();
+}
+
+// The members may start after the second cluster, and then find it at the address of their --join.
+void first_node_loses_its_volume(Stage& s) {
+  s.settle();
+  for (const size_t node : s.others(0)) s.add(node);
+  s.settle_members();
+  s.crash(0);
+  if (s.random().chance(2, 3))
+    for (const size_t node : s.others(0)) s.crash(node);
+  s.begin_second_cluster(0, SecondCluster::Kind::kLostVolume);
+  s.run(Duration::seconds(1));
+  for (const size_t node : s.others(0)) s.start(node);
+  second_cluster_stays_refused(s, 0);
+}
+
+void founder_has_a_separate_cluster(Stage& s) {
+  const size_t node = s.settle();
+  s.begin_second_cluster(node, SecondCluster::Kind::kSeparate);
+  second_cluster_stays_refused(s, node);
+}
+
 constexpr Scenario kCopyScenarios[] = {
     {"clone-all", "M-clones", "all members are cloned at once", "", "drift", all_are_cloned},
     {"clone-fresh", "M-fresh-clone", "a clone lacks nothing, and does not reach its original", "",
@@ -94,6 +126,10 @@ constexpr Scenario kCopyScenarios[] = {
     {"clone-forgotten", "", "a clone is older than all boots that the members remember",
      "rate=2,engine=memory,sign-of-life-timeouts=1", "", clone_from_a_forgotten_boot, false,
      "copy_from_a_forgotten_boot_refused"},
+    {"founding-lost-volume", "", "the first node of a grown cluster starts on an empty disk",
+     "nodes=3,vacancies=2", "drift", first_node_loses_its_volume, false, "second_cluster_stops"},
+    {"founding-separately", "", "a cluster's only member has founders of another cluster", "",
+     "drift", founder_has_a_separate_cluster, false, "founder_is_of_another_cluster"},
     {"rollback-live-copy", "M-revert", "a node returns with a snapshot that was taken while it ran",
      "", "drift", reverted_within_its_boot},
 };

@@ -231,6 +231,10 @@ class Stage final : private ClusterListener {
              bool keeps_address = false) {
     if (going()) cluster_.clones.add_clone(node, image, unreachable, keeps_address);
   }
+  void begin_second_cluster(size_t node, SecondCluster::Kind kind) {
+    if (going()) cluster_.second.begin(node, kind);
+  }
+  uint64_t second_cluster_refusals() const { return cluster_.second.refusals(); }
   // The programs of later starts, and the held level: see Upgrades.
   void upgrade() { cluster_.upgrades.upgrade(); }
   bool downgrade() { return cluster_.upgrades.downgrade(); }

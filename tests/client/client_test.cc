@@ -571,6 +571,17 @@ TEST_F(ClientTest, ANodeOfAnotherClusterIsNotUsed) {
   EXPECT_TRUE(node(3 - home).asked.empty());
 }
 
+TEST_F(ClientTest, ANodeGetsNoRequestUntilItHasNamedItsCluster) {
+  node(1).cluster = 0;
+  start({at(1)});
+  auto done = set("k");
+  world_.advance(1_s);
+  EXPECT_TRUE(node(1).asked.empty());
+  node(1).cluster = 7;
+  world_.advance(2_s);
+  ASSERT_TRUE(done->has_value() && (**done).has_value());
+}
+
 TEST_F(ClientTest, GarbageClosesTheSessionAndIsRetried) {
   node(1).script = [this](const Asked&) -> std::optional<Told> {
     if (asked() > 1) return Told();

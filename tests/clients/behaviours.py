@@ -3,6 +3,7 @@
 
 A driver (drivers/) reads commands as lines of words with tabs between them, and answers each with a line. All clients work at once,
 each below a prefix of its own. They then go on while each node is paused, and while each is killed.
+At last another cluster takes the addresses.
 """
 import concurrent.futures
 import contextlib
@@ -168,6 +169,21 @@ def disturb(cluster, steadies, futures):
         cluster.start()
 
 
+def replace_cluster(cluster, pool, drivers):
+    """The clients first meet nodes without a cluster, which then found another one."""
+    cluster.kill()
+    for node in cluster.nodes:
+        shutil.rmtree(node.data)
+    for node in cluster.nodes[1:]:
+        node.start()
+    puts = [pool.submit(do, "put", "stray", do.name) for do in drivers]
+    cluster.nodes[1].await_log("event=waiting")
+    cluster.start()
+    for do, put in zip(drivers, puts):
+        assert "another cluster" in put.result(), f"{do.name}: {put.result()}"
+    assert cluster.run("get", "stray", "--timeout=60", check=False).returncode == 1
+
+
 def build_typescript():
     os.symlink(typescript_client(), "typescript")
     return ["node", shutil.copy(HERE / "drivers/driver.mjs", ".")]
@@ -210,6 +226,7 @@ def main(program, cpp_driver, *wanted):
         for future in futures:
             future.result()
         print("rounds under faults:", {each.do.name: each.rounds for each in steadies})
+        replace_cluster(cluster, pool, [do for do, _ in pairs])
     if len(names) < len(wanted or builders):
         print("the Go client is left out: go is missing")
         sys.exit(77)

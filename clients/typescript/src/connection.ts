@@ -161,6 +161,8 @@ export class Connection {
     if (this.cluster && hello.cluster && hello.cluster !== this.cluster) throw new ForeignNode();
     if (hello.refused.length > 0 || hello.protocol !== PROTOCOL)
       throw new Error(hello.refused.toString() || 'the node needs a newer client');
+    // Such a node may come to serve any cluster on this connection.
+    if (!hello.cluster) throw new Error('the node is still starting, and has no cluster yet');
     this.hello = hello;
     for (const settle of this.handshakes.values()) settle(hello);
   }

@@ -253,7 +253,7 @@ export class Dispatcher {
     if (isRetry) connection.pingEarly();
     const hello = await connection.waitForHandshake(timeoutMs, signal);
     this.cluster ||= hello.cluster;
-    if (hello.cluster && hello.cluster !== this.cluster) connection.close(new ForeignNode());
+    if (hello.cluster !== this.cluster) connection.close(new ForeignNode());
     if (connection.failure) throw connection.failure;
     if (request.kind === Kind.Watch && hello.members.length > 0)
       this.members = hello.members

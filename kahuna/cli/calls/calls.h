@@ -55,7 +55,8 @@ inline client::Options client_options(const ConnectOptions& connect, uint64_t en
           .entity = entity,
           .ephemeral = connect.ephemeral,
           .tls = connect.security.tls,
-          .credentials = connect.security.credentials};
+          .credentials = connect.security.credentials,
+          .cluster = connect.cluster};
 }
 
 // One for a whole verb: it keeps its connections, and what it learned of leaders.

@@ -68,6 +68,8 @@ Result<ConnectOptions> ConnectArguments::check(const Syntax& syntax) const {
                    read_endpoints(where, endpoints_, !security.files.authorities.empty()));
   if (options.endpoints.empty())
     return fail(ErrorCode::kInvalid, where + " names no node; write HOST:PORT,HOST:PORT,…");
+  if (!usual_ || usual_->endpoints != options.endpoints)
+    options.cluster = std::make_shared<ClusterId>();
   ASSIGN_OR_RETURN(options.timeout, read_duration("--timeout", timeout_));
   if (options.timeout <= Duration() || options.timeout > Duration::seconds(3600))
     return fail(ErrorCode::kInvalid, "--timeout must be above 0 and at most 3600 seconds");

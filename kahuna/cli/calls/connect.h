@@ -4,6 +4,7 @@
 #include "kahuna/cli/arguments/security.h"
 #include "kahuna/cli/arguments/syntax.h"
 #include "runtime/host.h"
+#include "runtime/ids.h"
 
 namespace kahuna::cli {
 
@@ -14,6 +15,8 @@ struct ConnectOptions {
   bool ephemeral = false;
   ClientSecurity security;
   bool has_endpoints_flag = false;
+  // All clients of a command or a shell keep to one cluster. Null: each client decides alone.
+  std::shared_ptr<ClusterId> cluster = nullptr;
 };
 
 class ConnectArguments {

@@ -23,6 +23,8 @@ std::string advice_for_failed_node(const RollCall& call, const RollCall::Node& n
   if (is_refused && call.members.empty()) return "give --user, --token-file or --tls-cert";
   if (is_refused)
     return "other nodes accept these credentials; give all the same --root-password-file";
+  if (error.text.contains(client::kOtherClusterText))
+    return "see 'Two clusters' in docs/membership.md";
   if (error.text.contains("TLS: ")) return "check --tls-ca, --tls-cert and the node's certificate";
   if (!call.members.empty() && !call.member_at(node) && call.voters_down().empty())
     return "no member has this address; take it out of --endpoints";
@@ -46,6 +48,48 @@ Statuses examine_answers(const RollCall& call, Findings& findings) {
         advice_for_failed_node(call, node, error));
   }
   return nodes;
+}
+
+// A client keeps to the first cluster that answers, so each other node needs a client of its own.
+std::vector<Json> statuses_of_all_clusters(World& world, ConnectOptions connect,
+                                           const RollCall& call) {
+  std::vector<Json> all;
+  connect.cluster = nullptr;
+  for (const RollCall::Node& node : call.nodes) {
+    Json status = node.status;
+    if (!node.text && node.text.error().text.contains(client::kOtherClusterText)) {
+      connect.endpoints = {node.address};
+      const auto text =
+          ask<std::string>(world, *client::Client::create(world.host(), client_options(connect)),
+                           [&](auto& c, auto done) { c.status(node.address, done); });
+      if (text) status = parse_json(*text).value_or(Json());
+    }
+    const std::string& cluster = status["cluster"].text;
+    if (!cluster.empty() && cluster != "0") all.push_back(std::move(status));
+  }
+  return all;
+}
+
+// Returns the number of clusters. Neither size nor age shows which of several is the right one.
+size_t examine_cluster_ids(const std::vector<Json>& statuses, Findings& findings) {
+  std::map<std::string, std::set<std::string>> clusters;
+  for (const Json& status : statuses) {
+    std::set<std::string>& members = clusters[status["cluster"].text];
+    for (const Json& each : status["members"].items)
+      if (each["state"].text != "removed")
+        members.insert(each["name"].text + " at " + each["address"].text);
+  }
+  if (clusters.size() == 1)
+    findings.fail_if(false, "cluster", "the cluster's id is " + clusters.begin()->first, "");
+  if (clusters.size() < 2) return clusters.size();
+  std::string text = "the nodes belong to different clusters";
+  for (const auto& [id, members] : clusters)
+    text += fmt::format("; {} lists {}", id, fmt::join(members, ", "));
+  findings.fail_if(true, "cluster", text,
+                   "if they should be one cluster, stop each node that began on an empty "
+                   "directory, was restored a second time, or is left from before a restore, and "
+                   "keep its directory; see 'Two clusters' in docs/membership.md");
+  return clusters.size();
 }
 
 // Peers do not check the addresses in a node's certificate, so a relay hides a wrong one.
@@ -84,6 +128,7 @@ void examine_certificates(const Json& node, WallTime now, Findings& findings) {
 std::string check_of(const std::string& condition) {
   for (const auto& [word, check] : {std::pair("disk", "disk"),
                                     {"clock", "time"},
+                                    {"other_cluster", "cluster"},
                                     {"quota", "quota"},
                                     {"level", "version"},
                                     {"link", "network"},
@@ -123,6 +168,10 @@ void examine_node(const Json& node, const std::set<std::string>& up, Findings& f
   if (node["serving"].is_true()) findings.fail_if(false, "node", name + " serves" + path, "");
   for (const auto& condition : node::conditions_in(node))
     report_condition(name, condition, findings);
+  if (node["would_found_again"].is_true())
+    findings.warn_if(true, "cluster", name + " would found a second cluster if it lost its volume",
+                     "start it with --cluster-id " + node["cluster"].text +
+                         ", or with --join and the addresses of the other members");
   for (const Json& peer : node["peers"].items)
     if (!peer["connected"].is_true() && up.contains(peer["name"].text))
       findings.fail_if(
@@ -194,15 +243,12 @@ void examine_time(World& world, client::Client& client, Findings& findings) {
 void examine_cluster(World& world, const ConnectOptions& connect, Findings& findings) {
   const auto client = make_client(world, connect);
   const RollCall call = call_roll(world, *client, connect.endpoints);
+  const size_t clusters =
+      examine_cluster_ids(statuses_of_all_clusters(world, connect, call), findings);
+  if (clusters > 1) return;
   const Statuses nodes = examine_answers(call, findings);
-  std::set<std::string> up, clusters;
-  for (const auto& [number, node] : nodes) {
-    up.insert(node["name"].text);
-    if (node["cluster"].text != "0") clusters.insert(node["cluster"].text);
-  }
-  if (clusters.size() > 1)
-    return findings.fail_if(true, "cluster", "the nodes belong to different clusters",
-                            "correct --endpoints, or stop the nodes of an earlier cluster");
+  std::set<std::string> up;
+  for (const auto& [number, node] : nodes) up.insert(node["name"].text);
   for (const auto& [number, node] : nodes) examine_node(node, up, findings);
   for (const RollCall::Node& node : call.nodes) examine_relayed(world, connect, node, findings);
   examine_versions(nodes, findings);
@@ -212,7 +258,7 @@ void examine_cluster(World& world, const ConnectOptions& connect, Findings& find
   if (connect.security.tls)
     for (const tls::Expiry& expiry : connect.security.tls->expiries())
       examine_expiry("this client", expiry, now, findings);
-  if (clusters.empty() || !examine_partitions(nodes, up, findings)) return;
+  if (clusters == 0 || !examine_partitions(nodes, up, findings)) return;
   examine_time(world, *client, findings);
   // The user may lack the right to read reports, and an older server has none.
   if (const auto report = OperatorClient(world, client).report("backups"))

@@ -101,6 +101,9 @@ class Founder : public Verb {
       console::print("  kahuna server --name {} --listen {} --data {} --founders {}\n", name,
                      to_string(address), shell_word(target_.directory_of(name)),
                      shell_word(founders_));
+    if (target_.founders.size() == 1)
+      console::print(
+          "start further nodes on empty directories: each run makes a separate cluster\n");
     if (founded.has_users)
       console::print("it has users: add --root-password-file and the flags for TLS\n");
   }

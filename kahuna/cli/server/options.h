@@ -34,6 +34,7 @@ struct ServerOptions {
   std::vector<std::pair<std::string, Address>> founders;
   bool joins = false;         // a cluster that exists; then there are no founders
   std::vector<Address> join;  // its nodes; none: this node waits to be added
+  uint64_t cluster_id = 0;    // 0: any
   size_t partitions = 16;
   size_t replicas = 3;  // 0: one on every node
   std::string zone;

@@ -1,6 +1,7 @@
 #include "kahuna/cli/server/server_settings.h"
 
 #include <algorithm>
+#include <charconv>
 
 #include "kahuna/cli/arguments/settings.h"
 #include "kahuna/cli/server/advertise.h"
@@ -61,6 +62,14 @@ Result<> read_etcd(const RawServer& raw, EtcdOptions& etcd) {
   return {};
 }
 
+Result<> read_cluster_id(std::string_view text, uint64_t& id) {
+  if (text.empty()) return {};
+  const auto [end, error] = std::from_chars(text.begin(), text.end(), id);
+  if (error == std::errc() && end == text.end() && id != 0) return {};
+  return fail(ErrorCode::kInvalid, "--cluster-id has '" + std::string(text) +
+                                       "'; write the number that 'kahuna doctor cluster' prints");
+}
+
 Result<> read_members(const RawServer& raw, ServerOptions& options) {
   ASSIGN_OR_RETURN(options.founders, read_founders(raw.founders));
   // A list of unset variables, such as "$A,$B", must not found a cluster of one.
@@ -109,6 +118,7 @@ Result<> check_server(const RawServer& raw, ServerOptions& options) {
   if (!options.backup_dir.empty() && (raw.http.empty() || options.backup_dir == "-"))
     return fail(ErrorCode::kInvalid, "--backup-dir names a directory, and needs --http");
   RETURN_IF_ERROR(read_members(raw, options));
+  RETURN_IF_ERROR(read_cluster_id(raw.cluster_id, options.cluster_id));
   RETURN_IF_ERROR(check_addresses(options));
   ASSIGN_OR_RETURN(options.security,
                    check_server_security(options.security, options.founders.size() == 1));

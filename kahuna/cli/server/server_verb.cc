@@ -89,6 +89,9 @@ void ServerVerb::declare_cluster(Syntax& syntax) {
   syntax.option("--join", raw_.join,
                 "HOST:PORT,… of a cluster to join, if --data is empty; or 'wait', until 'kahuna "
                 "members add' names this node; or 'founders', unless --founders lists it");
+  syntax.option("--cluster-id", raw_.cluster_id,
+                "id of an existing cluster, from 'kahuna doctor'; the node then founds no cluster, "
+                "and serves no other");
   number(syntax, "--partitions", options_.partitions, {1, 16'384},
          "user partitions of a new cluster, 1..16384");
   number(syntax, "--replicas", options_.replicas, {1, 9, "a replica on every node"},

@@ -38,6 +38,7 @@ struct Arrival {
   NodeClient::Settings settings;
   bool is_json = false;
   bool is_gzip = false;
+  uint64_t cluster = 0;  // that the client expects; 0: any
   std::string body;
   MemoryCharge long_body;  // a body beyond grpc::kMessageBytesMax, which the port does not charge
 };
@@ -116,6 +117,10 @@ Outcome run(Suspend s, Backend& backend, Arrival& arrival) {
   const Route& route = *arrival.route;
   NodeClient::Settings& settings = arrival.settings;
   if (route.method.needs_cluster) RETURN_IF_ERROR(backend.check_serving());
+  // The credentials are those of the expected cluster, so this check comes first.
+  if (const ClusterId own = backend.service.view().cluster();
+      arrival.cluster != 0 && own && arrival.cluster != own.value())
+    return refuse(Code::kUnavailable, "this node belongs to another cluster");
   if (settings.caller) {
     settings.caller->prepare(s);
     RETURN_IF_ERROR(settings.caller->may_enter());
@@ -346,6 +351,11 @@ class ApiSite final : public http::Site {
       return refuse(Code::kUnimplemented, "messages may be compressed only with gzip");
     if (!timeout && !head[timeout_header].empty())
       return refuse(Code::kInvalidArgument, std::string(timeout_header) + " is malformed");
+    if (const std::string_view id = head["kahuna-cluster"]; !id.empty()) {
+      const auto [end, error] = std::from_chars(id.begin(), id.end(), arrival.cluster);
+      if (error != std::errc() || end != id.end())
+        return refuse(Code::kInvalidArgument, "kahuna-cluster must be the id from Cluster/Status");
+    }
     arrival.settings = {.caller = head.admission ? head.admission->caller : nullptr,
                         .charge = head.charge ? head.charge : std::make_shared<MemoryCharge>()};
     // A status that arrives in time says more than the client's own DEADLINE_EXCEEDED.

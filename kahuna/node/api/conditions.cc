@@ -117,6 +117,12 @@ void add_clock_conditions(const Health& health, ConditionList& list) {
 }
 
 void add_other_conditions(const Health& health, ConditionList& list) {
+  list.add(!health.other_cluster.empty(),
+           {.name = "other_cluster",
+            .text = health.other_cluster,
+            .advice = "clients may reach both clusters: stop the nodes of the wrong one, and keep "
+                      "their directories (docs/membership.md#two-clusters)",
+            .is_problem = true});
   list.add(health.full_quotas > 0,
            {.name = "quota_full",
             .text = with_unit(health.full_quotas, "quota") + " full: writes there are refused",

@@ -39,6 +39,7 @@ struct Health {
   std::vector<std::pair<std::string, std::string>> relays;  // each peer with its relay
   uint64_t held_level = 0;                                  // 0: the level is not held
   std::string refused_copies;                               // of late: names and addresses
+  std::string other_cluster;                                // the latest conflict with one
 };
 
 struct HealthCondition {

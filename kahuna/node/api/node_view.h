@@ -28,7 +28,9 @@ class NodeView {
   };
   NodeView(size_t loop, Sources sources) : loop_(loop), sources_(sources) {}
 
-  void open(const partition::Map& map, NodeId self) { map_ = &map, self_ = self; }
+  void open(const partition::Map& map, NodeId self, ClusterId cluster) {
+    map_ = &map, self_ = self, cluster_ = cluster;
+  }
   void close() { is_closed_ = true; }
 
   // The node has begun to serve. This stays true while it stops.
@@ -36,6 +38,7 @@ class NodeView {
   bool is_closed() const { return is_closed_; }
   size_t loop() const { return loop_; }
   NodeId self() const { return self_; }               // none until open()
+  ClusterId cluster() const { return cluster_; }      // none until open()
   const partition::Map* map() const { return map_; }  // null until open()
   // Includes this node. A removed member counts while it is connected, since it still has clients.
   std::vector<NodeId> members() const;
@@ -56,6 +59,7 @@ class NodeView {
   const size_t loop_;
   const Sources sources_;
   NodeId self_;
+  ClusterId cluster_;
   const partition::Map* map_ = nullptr;
   bool is_closed_ = false;
 };

@@ -171,6 +171,7 @@ std::string to_json(const NodeStatus& status) {
   out.number("boot", status.boot).truth("serving", status.serving).truth("waiting", status.waiting);
   out.truth("disk_full", status.disk_full).number("loops", status.loops);
   out.text("cluster", std::to_string(status.cluster.value())).text("zone", status.zone);
+  out.truth("would_found_again", status.would_found_again);
   out.truth("drained", status.drained).number("cluster_partitions", status.cluster_partitions);
   out.truth("level_held", status.health.held_level > 0);
   out.number("level", status.level.value()).number("watermark", status.watermark.value());

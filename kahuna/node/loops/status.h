@@ -50,6 +50,7 @@ struct NodeStatus {
   uint64_t boot = 0;
   bool serving = false;
   bool waiting = false;  // of no cluster yet, and to be let into one
+  bool would_found_again = false;  // peers/other_clusters.h
   size_t loops = 1;
   size_t memory_bytes = 0;  // its limit
   bool disk_full = false, disk_nearly_full = false, disk_hung = false;

@@ -10,6 +10,12 @@ namespace {
 constexpr Duration kHelloProbeTimeout = Duration::seconds(2);
 
 struct HelloProbe final : codec::FrameConnection::Owner {
+  void send_hello(Host& host, Result<std::unique_ptr<Stream>> stream) {
+    if (!stream) return finish(std::nullopt);
+    link = std::make_unique<codec::FrameConnection>(*host.scheduler, std::move(*stream), *this,
+                                                    codec::FrameConnection::Options{});
+    (void)link->send(codec::FrameKind::kHello, as_bytes(encode_hello({})));
+  }
   void on_frame(codec::FrameConnection& connection, codec::FrameKind kind,
                 ByteView payload) override {
     Result<Hello> hello = decode_hello(payload);
@@ -26,28 +32,45 @@ struct HelloProbe final : codec::FrameConnection::Owner {
 
   IsAuthentic is_authentic;
   Callback<void(std::optional<Hello>)> done;
+  std::unique_ptr<codec::FrameConnection> link;
 };
 
 }  // namespace
 
-std::optional<Hello> probe_hello(Suspend s, Host& host, const Address& address,
-                                 const IsAuthentic& is_authentic) {
-  HelloProbe probe;
-  probe.is_authentic = is_authentic;
-  std::unique_ptr<codec::FrameConnection> connection;
+std::vector<Hello> probe_hellos(Suspend s, Host& host, const std::vector<Address>& addresses,
+                                const IsAuthentic& is_authentic) {
+  std::vector<Hello> answers;
+  size_t open = addresses.size();
+  if (open == 0) return answers;
+  Callback<void(bool)> all_done;
+  std::vector<HelloProbe> probes(open);
   Timer timer(*host.clock);
   Lifetime lifetime;
-  const auto send_hello = [&](Result<std::unique_ptr<Stream>> stream) {
-    if (!stream) return probe.finish(std::nullopt);
-    connection = std::make_unique<codec::FrameConnection>(*host.scheduler, std::move(*stream),
-                                                          probe, codec::FrameConnection::Options{});
-    (void)connection->send(codec::FrameKind::kHello, as_bytes(encode_hello({})));
-  };
-  return await<std::optional<Hello>>(s, [&](auto done) {
-    probe.done = std::move(done);
-    timer.start_after(kHelloProbeTimeout, [&] { probe.finish(std::nullopt); });
-    host.network->connect(address, kHelloProbeTimeout, lifetime.guard(send_hello));
+  (void)await<bool>(s, [&](auto done) {
+    all_done = std::move(done);
+    timer.start_after(kHelloProbeTimeout, [&] {
+      for (HelloProbe& probe : probes) probe.finish(std::nullopt);
+    });
+    for (size_t i = 0; i < probes.size(); ++i) {
+      probes[i].is_authentic = is_authentic;
+      probes[i].done = [&](std::optional<Hello> hello) {
+        if (hello) answers.push_back(std::move(*hello));
+        if (--open == 0) all_done(true);
+      };
+      host.network->connect(addresses[i], kHelloProbeTimeout,
+                            lifetime.guard([&, i](Result<std::unique_ptr<Stream>> stream) {
+                              probes[i].send_hello(host, std::move(stream));
+                            }));
+    }
   });
+  return answers;
+}
+
+std::optional<Hello> probe_hello(Suspend s, Host& host, const Address& address,
+                                 const IsAuthentic& is_authentic) {
+  std::vector<Hello> answers = probe_hellos(s, host, {address}, is_authentic);
+  if (answers.empty()) return std::nullopt;
+  return std::move(answers.front());
 }
 
 }  // namespace kahuna::node

@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <optional>
+#include <vector>
 
 #include "kahuna/node/transport/wire.h"
 #include "net/codec/frame.h"
@@ -15,5 +16,8 @@ using IsAuthentic = std::function<bool(const Hello&, const codec::FrameConnectio
 // None: no authentic answer came within two seconds.
 std::optional<Hello> probe_hello(Suspend s, Host& host, const Address& address,
                                  const IsAuthentic& is_authentic);
+// Calls all addresses at once, and returns the authentic answers of those two seconds.
+std::vector<Hello> probe_hellos(Suspend s, Host& host, const std::vector<Address>& addresses,
+                                const IsAuthentic& is_authentic);
 
 }  // namespace kahuna::node

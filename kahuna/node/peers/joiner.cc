@@ -69,15 +69,18 @@ void Joiner::on_disconnect(codec::FrameConnection&, Error reason) {
 void Joiner::on_hello(ByteView payload) {
   auto hello = decode_hello(payload);
   if (!hello) return try_another(hello.error().text);
-  hooks_.hear(hello->watermark);
   if (cluster_ && hello->cluster && hello->cluster != cluster_) {
+    Error mismatch(ErrorCode::kWrongCluster,
+                   "this data directory belongs to another cluster than the node at " +
+                       to_string(addresses_[next_]) + "; fix --join or --data");
+    if (hooks_.tolerates(*hello, mismatch))
+      return try_another("it belongs to cluster " + std::to_string(hello->cluster.value()) +
+                         ", not to " + std::to_string(cluster_.value()));
     connection_.reset();
     timer_.cancel();
-    return hooks_.on_join_refused(
-        {ErrorCode::kWrongCluster,
-         "this data directory belongs to another cluster than the node at " +
-             to_string(addresses_[next_]) + "; fix --join or --data"});
+    return hooks_.on_join_refused(std::move(mismatch));
   }
+  hooks_.hear(hello->watermark);
   if (!hello->refused.empty()) return try_another("it refuses: " + hello->refused);
   if (!hello->cluster) return try_another("the node there is in no cluster itself, or not yet");
   if (cluster_) hooks_.on_members_told(hello->members);

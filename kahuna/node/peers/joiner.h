@@ -26,6 +26,8 @@ class Joiner final : public codec::FrameConnection::Owner {
     virtual void hear(Watermark watermark) = 0;
     // The cluster will not have this node; the text says what to do.
     virtual void on_join_refused(Error error) = 0;
+    // A node of another cluster has answered. True: the joiner tries the next address.
+    virtual bool tolerates(const Hello& /*hello*/, const Error& /*mismatch*/) { return false; }
     // A node of the cluster says who its members are, and where.
     virtual void on_members_told(const std::vector<HelloMember>& members) { (void)members; }
   };

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "kahuna/node/transport/options.h"
+#include "runtime/ids.h"
 
 namespace kahuna::node {
 
@@ -22,6 +23,8 @@ struct PeerOptions : ConnectionOptions {
   // Instead of founders: this node joins a cluster through these nodes. None: it waits until it is added.
   bool joins = false;
   std::vector<Address> join;
+  // The only cluster that this node may belong to (other_clusters.h). None: any.
+  ClusterId cluster;
   size_t partitions = 16;  // user partitions of a cluster that this node helps to found
   size_t replicas = 0;     // ... and replicas of each; 0: one on every node
   Duration sign_of_life_interval = Duration::seconds(2);  // nodes probe each other so often
@@ -37,6 +40,8 @@ struct PeerOptions : ConnectionOptions {
   std::function<void(std::string_view text)> on_moved;
   // A clone or a reverted directory of a member was refused.
   std::function<void(std::string_view address, std::string_view text)> on_copy_refused;
+  // Another cluster claims the name of this node or of a member.
+  std::function<void(std::string_view text)> on_other_cluster;
 };
 
 }  // namespace kahuna::node

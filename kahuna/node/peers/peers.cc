@@ -22,7 +22,8 @@ Peers::Peers(Host& host, Hooks& hooks, const PeerOptions& options,
       registry_(host, meta, *this),
       signs_(*host.clock, *this),
       membership_(meta, *this),
-      departure_(host, *this) {
+      departure_(host, *this),
+      other_clusters_(host, *this, options, identity, meta) {
   service.links().peers = this;
   service.handlers().add(kMembersRequest, {.name = "members",
                                            .permission = partition::Permission::kMembers,

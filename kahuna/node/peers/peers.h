@@ -21,6 +21,7 @@
 #include "kahuna/node/peers/departure.h"
 #include "kahuna/node/peers/joiner.h"
 #include "kahuna/node/peers/options.h"
+#include "kahuna/node/peers/other_clusters.h"
 #include "kahuna/node/routing/service.h"
 #include "kahuna/node/transport/arrivals.h"
 #include "kahuna/node/transport/dialer.h"
@@ -40,6 +41,7 @@ class Peers final : public Forwarder,
                     public SignsOfLife::Hooks,
                     public Membership::Hooks,
                     public Departure::Hooks,
+                    public OtherClusters::Hooks,
                     public Joiner::Hooks {
  public:
   // Implemented by the node.
@@ -68,8 +70,10 @@ class Peers final : public Forwarder,
   ~Peers() override { lifetime_.end(); }
 
   // --- start-up ---
-  // The port is not open yet. kRolledBack: the directory is a copy.
+  // The port is not open yet. kRolledBack: the directory is a copy. kWrongCluster: other_clusters.h.
   Result<> check_own_directory(Suspend s);
+  // The port is open, and the replicas have not started.
+  Result<> check_founders(Suspend s) { return other_clusters_.check_founders(s); }
   // The port is open: contacts the cluster that the node is to join, if any.
   void begin_joining();
   // The node has no cluster yet: contacts the other founders.
@@ -84,17 +88,18 @@ class Peers final : public Forwarder,
 
   // --- members ---
   // The last known member list; empty before the cluster is founded.
-  const Roster& roster() const;
+  const Roster& roster() const override;
   const RosterMember* member(NodeId node) const { return find_member(roster(), node); }
   Address address_of(const RosterMember& member) const;
   // Estimates the members' time of day, and publishes it to the loops (api/agreed_clock.h).
   WallTime update_wall();
   void describe(Health& health) const;
+  bool would_found_again() const { return other_clusters_.would_found_again(); }
   std::vector<NodeId> connected() const;
   std::vector<NodeId> present() const;  // the members that are not removed, this node included
   std::vector<NodeId> serving() const;  // see NodeView::members()
   // The address that this node announces.
-  Address advertised() const;
+  Address advertised() const override;
   // The cluster's level, as passed to the replicas.
   SemanticLevel level() const { return level_; }
   // The local replica of meta has applied entries.
@@ -153,13 +158,17 @@ class Peers final : public Forwarder,
   void probe_peers() override;
   void on_silent(NodeId peer) override { disconnected(peer); }
 
-  // Membership::Hooks, Departure::Hooks, Joiner::Hooks
+  // Membership::Hooks, Departure::Hooks, OtherClusters::Hooks, Joiner::Hooks
   void on_roster() override;
   void ask_whether_gone() override;
   void on_departed() override { hooks_.on_departed(); }
   Watermark watermark() const override { return service_.view().watermark(); }
   void hear(Watermark watermark) override { service_.hear(watermark); }
   void on_join_refused(Error error) override { hooks_.stop(std::move(error)); }
+  void on_second_cluster(Error reason) override { hooks_.stop(std::move(reason)); }
+  bool tolerates(const Hello& hello, const Error& mismatch) override {
+    return other_clusters_.tolerates_at_join(hello, mismatch);
+  }
   void on_members_told(const std::vector<HelloMember>& members) override;
 
   bool is_founded() const { return identity_ && identity_->founding().has_value(); }
@@ -248,6 +257,7 @@ class Peers final : public Forwarder,
   SignsOfLife signs_;
   Membership membership_;
   Departure departure_;
+  OtherClusters other_clusters_;
   Whereabouts whereabouts_;
   ProgressKeeper progress_{host_, *this};
   struct Claim {

@@ -18,6 +18,7 @@ constexpr Duration kCopyShownFor = Duration::seconds(60);
 // --- this node's directory ---
 
 Result<> Peers::check_own_directory(Suspend s) {
+  RETURN_IF_ERROR(other_clusters_.check_directory(s));
   progress_.set_holds_level(options_.holds_level);
   RETURN_IF_ERROR(progress_.open(s, *identity_, options_.name));
   const RosterMember* self = member(identity_->node());
@@ -91,6 +92,7 @@ void Peers::revoke(NodeId node) {
 
 Result<> Peers::admit_from(const Hello& hello, const Dialer* dialer) {
   if (progress_.is_copy()) return fail(ErrorCode::kUnavailable, earlier_copy(options_.name).text);
+  if (other_clusters_.is_foreign(hello)) return fail(other_clusters_.refuse(hello));
   if (hello.founded && registry_.met_contradicts_record(hello.node)) revoke(hello.node);
   revoke_copies(BootCounters::decode(hello.progress));
   if (Result<> valid = validate(hello); !valid) {

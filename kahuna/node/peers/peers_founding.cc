@@ -24,7 +24,7 @@ void Peers::begin_founding() {
 }
 
 void Peers::consider_founding() {
-  if (is_founded() || founding_now_ || options_.joins) return;
+  if (is_founded() || founding_now_ || options_.joins || options_.cluster) return;
   if (cluster_exists_ && !MUTANT(first_founder_founds_again)) return;
   if (options_.founders.front().name != options_.name) return;
   Founding founding;
@@ -56,6 +56,9 @@ std::string Peers::asked() const {
     return (options_.joins ? "" : "the cluster exists, and this node asks to join it: ") +
            joiner_->outcomes();
   std::string all;
+  if (options_.cluster && !options_.joins)
+    all = "with --cluster-id this node only joins cluster " +
+          std::to_string(options_.cluster.value());
   for (const auto& d : dialers_)
     all += (all.empty() ? "" : "; ") + d->name() + " at " + to_string(d->address()) + ": " +
            (d->up()                ? "it waits, too"
@@ -121,8 +124,7 @@ std::string Peers::join_request() const {
 
 void Peers::begin_joining() {
   if (options_.join.empty()) return;  // an operator will add this node
-  const ClusterId cluster = is_founded() ? identity_->founding()->cluster : ClusterId();
-  joiner_ = std::make_unique<Joiner>(host_, *this, options_.join, cluster,
+  joiner_ = std::make_unique<Joiner>(host_, *this, options_.join, other_clusters_.own(),
                                      is_founded() ? "" : join_request());
 }
 
@@ -137,7 +139,8 @@ void Peers::join_existing_cluster(const Hello& refusal) {
   std::vector<Address> others;
   for (const Founder& founder : options_.founders)
     if (founder.name != options_.name) others.push_back(founder.address);
-  joiner_ = std::make_unique<Joiner>(host_, *this, std::move(others), ClusterId(), join_request());
+  joiner_ =
+      std::make_unique<Joiner>(host_, *this, std::move(others), options_.cluster, join_request());
 }
 
 }  // namespace kahuna::node

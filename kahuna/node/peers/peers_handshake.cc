@@ -43,7 +43,7 @@ Result<> Peers::validate(const Hello& hello) const {
   if (!identity_ || hello.node == identity_->node() || !hello.node)
     return fail(ErrorCode::kInvalid, "a node cannot be its own peer");
   const auto& founding = identity_->founding();
-  if (founding && hello.cluster && hello.cluster != founding->cluster)
+  if (other_clusters_.is_foreign(hello))
     return fail(
         ErrorCode::kWrongCluster,
         "node '" + hello.name + "' belongs to another cluster; check --founders and --data");
@@ -68,6 +68,9 @@ Result<> Peers::validate(const Hello& hello) const {
                     std::to_string(hello.level.value()) + ", and the cluster is at " +
                     std::to_string(level.value()) + "; start it with a newer one");
   }
+  if (!founding && options_.cluster && !hello.founded)
+    return fail(ErrorCode::kWrongCluster,
+                "node '" + options_.name + "' has --cluster-id, so it founds no new cluster");
   if (!founding && options_.joins) {
     if (hello.founded) return {};
     return fail(ErrorCode::kWrongCluster, "node '" + options_.name +
@@ -213,6 +216,7 @@ Result<> Peers::on_greeted(Dialer& dialer, const Hello& hello) {
 
 void Peers::on_refused(Dialer& dialer, const Hello& hello) {
   if (dialer.for_requests()) return;
+  if (other_clusters_.is_foreign(hello)) return other_clusters_.on_refused(hello);
   if (hello.refused_code == ErrorCode::kRemoved && !is_founded())
     return join_existing_cluster(hello);
   // A refusal also shows which boot answers at the address.

@@ -53,6 +53,7 @@ void Peers::describe(Health& health) const {
   health.majority_has_room = with_room > voters / 2;
   health.address = to_string(advertised());
   health.held_level = shards_.started() && registry_.is_held() ? level_.value() : 0;
+  health.other_cluster = other_clusters_.conflict();
   for (const auto& [node, copy] : refused_copies_)
     if (host_.clock->now() < copy.shown_until)
       health.refused_copies += (health.refused_copies.empty() ? "" : ", ") + copy.name;

@@ -27,6 +27,7 @@ Result<> Peers::open(Suspend suspend) {
 }
 
 void Peers::begin() {
+  other_clusters_.begin();
   progress_.on_interval();
   signs_.begin(options_.sign_of_life_interval);
   update_wall();

@@ -67,7 +67,9 @@ class Service final : public FrontendApi {
   Handlers& handlers() { return handlers_; }
 
   // The cluster is founded and recovered: from now on requests are served. `map` outlives this.
-  void open(const partition::Map& map, NodeId self) { view_.open(map, self); }
+  void open(const partition::Map& map, NodeId self, ClusterId cluster = {}) {
+    view_.open(map, self, cluster);
+  }
 
   // --- FrontendApi ---
   void ask(Request&& request, CountedPtr<Responder> asker, uint64_t id) override {

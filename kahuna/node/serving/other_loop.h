@@ -42,7 +42,7 @@ class OtherLoop final : private Arrivals::Hooks {
   Arrivals& arrivals() { return arrivals_; }
 
   // From the main loop.
-  void open(NodeId self) { serving_.service.open(map_, self); }
+  void open(NodeId self, ClusterId cluster) { serving_.service.open(map_, self, cluster); }
   void set_routes(std::shared_ptr<const RoutingTable> routes);
   void set_peers(std::shared_ptr<const PeerTable> peers);
   void on_status(Token token, const NodeStatus& status) { statuses_.take(token)(status); }

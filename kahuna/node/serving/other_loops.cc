@@ -87,11 +87,11 @@ void OtherLoops::open_frontend(size_t place, const Frontend& frontend) {
       [this, place] { serving_.share_frontend(place); });
 }
 
-void OtherLoops::open(NodeId self) {
+void OtherLoops::open(NodeId self, ClusterId cluster) {
   if (cells_.size() == 1) return;
   send_routes();
   send_peers();
-  on_each([self](OtherLoop& other) { other.open(self); });
+  on_each([self, cluster](OtherLoop& other) { other.open(self, cluster); });
 }
 
 void OtherLoops::on_map() {

@@ -29,7 +29,7 @@ class OtherLoops {
   // The main loop has opened that frontend of Options::fronts.
   void open_frontend(size_t place, const Frontend& frontend);
   // As Service::open().
-  void open(NodeId self);
+  void open(NodeId self, ClusterId cluster);
   // The map or the peers have changed. The loops get their copies at the end of this turn.
   void on_map();
   void on_peers();

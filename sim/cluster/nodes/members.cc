@@ -20,6 +20,12 @@ size_t Members::voters() const {
       slots_.begin(), slots_.end(), [](const Slot& slot) { return !slot.vacant && !slot.learns; }));
 }
 
+bool Members::have_all_founders_served() const {
+  return std::ranges::all_of(nodes_.all() | std::views::take(founders()), [this](size_t node) {
+    return nodes_[node].booted_once || nodes_.is_ready(node) || slots_[node].joins;
+  });
+}
+
 void Members::remove_member(size_t node, bool dead) {
   Slot& slot = slots_[node];
   CHECK(bool(nodes_[node].id) && !slot.leaving);

@@ -34,6 +34,7 @@ class Members {
   const Slot& operator[](size_t node) const { return slots_[node]; }
   size_t founders() const { return std::min(slots_.size() - options_.vacancies, raft::kVotersMax); }
   size_t count() const { return std::ranges::count(slots_, false, &Slot::vacant); }
+  bool have_all_founders_served() const;
   size_t voters() const;
   bool changed() const { return members_changed_; }
   bool has_moved() const { return moved_; }  // some founder has another address now

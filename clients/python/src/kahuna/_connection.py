@@ -185,6 +185,8 @@ class Connection:
             raise ForeignNode
         if answer.refused or answer.protocol != PROTOCOL:
             raise ConnectionError(to_text(answer.refused) or "the node needs a newer client")
+        if not answer.cluster:  # it may come to serve any cluster on this connection
+            raise ConnectionError("the node is still starting, and has no cluster yet")
         return answer
 
     async def _call(self, key: object, frame: bytearray | None, wait: Wait) -> Response | Hello:

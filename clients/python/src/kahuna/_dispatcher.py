@@ -322,7 +322,7 @@ class Dispatcher:
     def _accept(self, endpoint: str, answer: Hello) -> None:
         with self._mutex:
             self._cluster = self._cluster or answer.cluster
-            if answer.cluster not in (0, self._cluster):
+            if answer.cluster != self._cluster:
                 raise ForeignNode
             if answer.members:
                 addresses = (to_text(each.address) for each in answer.members)
