@@ -53,6 +53,7 @@ FileReader::FileReader(Source source) : in_(std::move(source)) {
 Result<> FileReader::status() const {
   if (in_.is_good()) return {};
   const Error& error = in_.status().error();
+  if (error.code == ErrorCode::kInvalid) return fail(error);
   const std::string what = error.code == ErrorCode::kDamaged   ? "is damaged"
                            : error.code == ErrorCode::kVersion ? "is damaged or too new"
                                                                : "cannot be read";
@@ -90,7 +91,7 @@ bool FileReader::read_part(Opcode opcode, Record& record) {
       break;
     case Opcode::kHashTemplate: read_template(); break;
     case Opcode::kKeyMetadata: reader.skip_key_metadata(); break;
-    case Opcode::kProperty: reader.text(), reader.text(); break;
+    case Opcode::kProperty: read_property(reader); break;
     case Opcode::kFrequency: in_.skip(1); break;
     case Opcode::kIdleTime: in_.length(); break;
     case Opcode::kDatabaseSizes: in_.length(), in_.length(); break;
@@ -110,6 +111,15 @@ bool FileReader::read_part(Opcode opcode, Record& record) {
   return false;
 }
 
+void FileReader::read_property(ValueReader& reader) {
+  const bool is_aof_base = reader.text() == "aof-base";
+  if (reader.text() == "1" && is_aof_base)
+    in_.check(fail(ErrorCode::kInvalid,
+                   "it is the base of an append-only directory, and lacks all writes since the "
+                   "last rewrite; " +
+                       std::string(kAppendOnlyAdvice)));
+}
+
 void FileReader::read_template() {
   TemplateBudget budget(template_bytes_);
   const uint64_t id = in_.length();
@@ -127,9 +137,8 @@ void FileReader::read_end() {
   constexpr size_t kMarkBytes = 40;
   for (size_t count = 0; in_.has_more(); ++count)
     if (count == kMarkBytes || std::isxdigit(in_.byte()) == 0)
-      in_.check(fail(ErrorCode::kInvalid,
-                     "more data follows its end, as in an append-only file; import the file that "
-                     "SAVE writes"));
+      in_.check(fail(ErrorCode::kInvalid, "more data follows its end, as in an append-only file; " +
+                                              std::string(kAppendOnlyAdvice)));
 }
 
 bool has_valid_checksum(std::string_view payload) {

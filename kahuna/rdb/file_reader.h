@@ -11,6 +11,9 @@
 namespace kahuna::rdb {
 
 inline constexpr size_t kHeaderBytes = 9;
+inline constexpr std::string_view kAppendOnlyAdvice =
+    "import the file that 'redis-cli --rdb dump.rdb' writes. If that Redis has stopped, first run "
+    "'redis-server --appendonly yes' in a copy of its data directory";
 
 // The version in a file's first bytes. None: it is no RDB file.
 std::optional<uint64_t> version_of(std::string_view start);
@@ -24,6 +27,7 @@ struct Record {
 };
 
 // Errors name the offset. kDamaged; kVersion for an unknown type; or those of the source and the sink.
+// kInvalid, without an offset: the file holds only a part of its server's data.
 class FileReader {
  public:
   explicit FileReader(Source source);
@@ -38,6 +42,7 @@ class FileReader {
  private:
   // True: `record` is complete.
   bool read_part(Opcode opcode, Record& record);
+  void read_property(ValueReader& reader);
   void read_template();
   void read_end();
   Result<> status() const;

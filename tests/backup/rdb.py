@@ -17,7 +17,7 @@ import unittest
 from typing import Any
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from harness import Cluster
+from harness import Cluster, until
 from harness.redis_server import redis_server
 from harness.resp import Client, ErrorReply
 from operations.servers import PROGRAM
@@ -173,6 +173,21 @@ class Rdb(unittest.TestCase):
             self.assertIn("cut off", self.load(file.with_name(name), status=2))
         for packed in bz2.compress(b"x"), lzma.compress(b"x"), b"\x04\x22\x4d\x18", b"7z\xbc\xaf\x27\x1c":
             self.assertIn("unpack it first", self.load(packed, status=2))
+
+    def test_each_part_of_an_append_only_directory_is_refused(self) -> None:
+        folder = self.save().parent
+        self.redis("CONFIG", "SET", "appendonly", "yes", "appendfsync", "always", "aof-timestamp-enabled", "yes")
+        until("the rewrite ends", lambda: b"aof_rewrite_in_progress:0\r\naof_rewrite_scheduled:0" in self.redis("INFO"))
+        base, changes, manifest = sorted(folder.glob("appendonlydir/*"))
+        refusals = [self.load(path, status=2) for path in (folder, base.parent, base, changes, manifest)]
+        self.redis("SET", "later", 1)
+        for piped in gzip.compress(base.read_bytes()), changes.read_bytes(), b"*1\r\n$5\r\nMULTI\r\n", manifest.read_bytes():
+            refusals.append(self.load(piped, status=2))
+        for refusal in refusals:
+            self.assertRegex(refusal, "append-only.*redis-cli --rdb")
+        self.assertEqual(state(self.node), {})
+        self.load(self.save())
+        self.expect_same_data()
 
     def test_get_warns_of_a_header(self) -> None:
         for size in 1, 2 * MIB:

@@ -165,16 +165,14 @@ class Import final : public Verb {
  private:
   static Result<> refuse_other_format(std::string_view bytes) {
     constexpr std::string_view kPacked = "compressed; unpack it first";
-    for (const auto& [magic, what] :
-         {std::pair<std::string_view, std::string_view>(
-              "*2\r\n$6\r\nSELECT", "an append-only file of Redis; 'redis-cli --pipe' sends it"),
-          {"KAHUNAB", "a backup; 'kahuna restore' reads it"},
-          {"\x1f\x8b", kPacked},
-          {"\x28\xb5\x2f\xfd", kPacked},
-          {"\xfd\x37zXZ", kPacked},
-          {"\x04\x22\x4d\x18", kPacked},
-          {"7z\xbc\xaf", kPacked},
-          {"PK\x03\x04", kPacked}})
+    for (const auto& [magic, what] : {std::pair<std::string_view, std::string_view>(
+                                          "KAHUNAB", "a backup; 'kahuna restore' reads it"),
+                                      {"\x1f\x8b", kPacked},
+                                      {"\x28\xb5\x2f\xfd", kPacked},
+                                      {"\xfd\x37zXZ", kPacked},
+                                      {"\x04\x22\x4d\x18", kPacked},
+                                      {"7z\xbc\xaf", kPacked},
+                                      {"PK\x03\x04", kPacked}})
       if (bytes.starts_with(magic)) return fail(ErrorCode::kInvalid, "it is " + std::string(what));
     // Text may begin like bzip2, so the magic of its first block counts too.
     if (bytes.starts_with("BZh") && bytes.size() > 4 && bytes.substr(4).starts_with("1AY&SY"))
@@ -185,6 +183,7 @@ class Import final : public Verb {
   Result<std::vector<KeyEntry>> read(Result<std::string> bytes) {
     ASSIGN_OR_RETURN(std::string text, std::move(bytes));
     RETURN_IF_ERROR(refuse_other_format(text));
+    RETURN_IF_ERROR(refuse_append_only_file(path_, text));
     ASSIGN_OR_RETURN(text, text::decode_text(text));
     ASSIGN_OR_RETURN(revision_, take_revision_line(text));
     if (revision_ != 0 && keyspace_.empty())

@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
 #include <memory>
 
 #include "kahuna/console/files.h"
@@ -51,7 +52,30 @@ Result<> refuse_cut_header(const std::string& path, std::string_view start) {
   return {};
 }
 
+std::unexpected<Error> append_only_error(std::string_view what) {
+  return fail(ErrorCode::kInvalid, fmt::format("it is {}; {}", what, rdb::kAppendOnlyAdvice));
+}
+
+Result<> refuse_append_only_directory(const std::string& path) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(path, error), end; at != end; at.increment(error))
+    if (at->path().extension() == ".manifest" || at->path().filename() == "appendonlydir")
+      return append_only_error("a directory with append-only files of Redis");
+  return {};
+}
+
 }  // namespace
+
+Result<> refuse_append_only_file(std::string_view path, std::string_view bytes) {
+  const std::string_view line = bytes.substr(0, bytes.find('\n'));
+  if (line.starts_with("file ") && line.contains(" seq ") && line.contains(" type "))
+    return append_only_error("the manifest of an append-only directory of Redis");
+  const bool has_commands = line.starts_with("#TS:") ||
+                            (line.starts_with('*') && bytes.substr(line.size()).starts_with("\n$"));
+  if (has_commands || (bytes.empty() && path.ends_with(".aof")))
+    return append_only_error("an append-only file of Redis, and may hold only a part of the data");
+  return {};
+}
 
 ScratchFile::~ScratchFile() {
   if (descriptor_ >= 0) ::close(descriptor_);
@@ -86,6 +110,7 @@ ImportFile::~ImportFile() {
 
 Result<> ImportFile::open(const std::string& path) {
   name_ = path == "-" ? "standard input" : path;
+  if (path != "-") RETURN_IF_ERROR(refuse_append_only_directory(path));
   ASSIGN_OR_RETURN(descriptor_, console::open_input(path));
   start_ = lseek(descriptor_, 0, SEEK_CUR);
   RETURN_IF_ERROR(console::read_up_to(descriptor_, name_, rdb::kHeaderBytes, head_));

@@ -50,4 +50,7 @@ class ImportFile {
   ScratchFile copy_;
 };
 
+// kInvalid for Redis' log of commands, and for the manifest of an append-only directory.
+Result<> refuse_append_only_file(std::string_view path, std::string_view bytes);
+
 }  // namespace kahuna::cli
