@@ -32,6 +32,8 @@ struct CheckerOptions {
   uint64_t steps_max = 500'000;
   // The positions at which partitions have ever begun (checker_scan.h).
   std::vector<std::string> boundaries = {};
+  // False: replies may lack revisions, as in a file from another source (checker_order.h).
+  bool requires_revisions = true;
 };
 
 // Linearizability of every key, by itself (it composes), scans included as reads of each key they

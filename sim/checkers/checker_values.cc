@@ -142,12 +142,16 @@ class ValueRules {
 
 }  // namespace
 
+std::string broken_value_rule(const History& history, const KeyHistory& key) {
+  return ValueRules(history, key).broken();
+}
+
 Judgement check_values(const History& history, uint64_t search_steps_max) {
   Judgement result;
   for (const KeyHistory& key : split_by_key(history)) {
     const size_t operations = key.done.size() + key.doubtful.size() + key.looks.size();
     result.checked += operations;
-    std::string broken = ValueRules(history, key).broken();
+    std::string broken = broken_value_rule(history, key);
     Finding searched = Finding::kUndecided;
     if (broken.empty() && operations <= kSearchedOperationsMax)
       searched = search_key(history, key, search_steps_max, /*by_revisions=*/false);

@@ -12,10 +12,14 @@
 #pragma once
 
 #include "sim/checkers/checker.h"
+#include "sim/checkers/checker_key.h"
 
 namespace kahuna::sim {
 
 // `search_steps_max`: for each key with few operations.
 Judgement check_values(const History& history, uint64_t search_steps_max = 5'000);
+
+// Describes the first of V1 to V5 that the key breaks. Empty: all hold.
+std::string broken_value_rule(const History& history, const KeyHistory& key);
 
 }  // namespace kahuna::sim

@@ -183,7 +183,7 @@ HistoryCheck check_history(const History& history, Isolation level) {
     ++(op.is_transaction() ? result.transactions
        : op.is_register()  ? result.operations
                            : result.others);
-  result.of_operations = check_registers(history);
+  result.of_operations = check_registers(history, {.requires_revisions = false});
   if (result.of_operations.finding != Finding::kViolation) {
     Judgement stamps = check_stamps(history);
     if (stamps.finding == Finding::kViolation) result.of_operations = std::move(stamps);

@@ -72,7 +72,7 @@ Result<> check_register(const Json& line, Function function, bool has_condition)
   if (type == "invoke" && function == Function::kWrite && !(value && value->is_int64()))
     return bad_field("value", "must be the number that is written");
   if (type == "invoke" && line.find("f")->text == "cas" && !has_condition)
-    return bad_field("cas", "needs if_absent, if_exists, if_value or if_revision");
+    return bad_field("cas", "needs if_absent, if_exists, if_value or if_revision; null is none");
   if (type == "ok" && function == Function::kRead && !value)
     return bad_field("value", "is missing; write null if the key had none");
   if (type == "ok" && function != Function::kRead && !is_given(line.find("done")))
@@ -93,7 +93,9 @@ Result<> check_fields(const Json& line, const Operation& named) {
       RETURN_IF_ERROR(check_type(name, &value, known->second));
     else if (is_condition)
       return bad_field(name, "is none of if_absent, if_exists, if_value, if_revision");
-    has_condition = has_condition || is_condition;
+    // Without another condition, an if_value of null may stand for if_absent.
+    const bool is_unset = value.kind == Json::kBool && !value.flag && line.find("if_value");
+    has_condition = has_condition || (is_condition && is_given(&value) && !is_unset);
   }
   if (!is_given(line.find("process"))) return bad_field("process", "is missing");
   return named.is_register() ? check_register(line, named.function, has_condition) : Result<>();

@@ -249,8 +249,8 @@ WriteConditions conditions_of(const Json& json) {
   WriteConditions c;
   c.if_absent = flag_of(json.find("if_absent"));
   c.if_exists = flag_of(json.find("if_exists"));
-  c.compare_value = json.find("if_value") != nullptr;
   c.value = value_of(json.find("if_value"));
+  c.compare_value = c.value != kNothing;
   c.revision = number_of(json.find("if_revision"), kNoRevision);
   c.compare_revision = c.revision != kNoRevision;
   return c;
@@ -263,11 +263,11 @@ std::optional<SeenPage> page_of(History& history, const Json& json) {
   page.complete = flag_of(json.find("complete"));
   if (const Json* after = json.find("after")) page.after = after->text;
   for (const Json& row : value->list) {
-    if (row.kind != Json::kList || row.list.size() < 3) return std::nullopt;
+    if (row.kind != Json::kList || row.list.size() < 2) return std::nullopt;
     SeenItem item;
     item.key = history.name(row.list[0].text);
     item.value = value_of(&row.list[1]);
-    item.revision = number_of(&row.list[2], kNoRevision);
+    if (row.list.size() > 2) item.revision = number_of(&row.list[2], kNoRevision);
     if (row.list.size() > 3) item.stamp = stamp_of(&row.list[3]);
     if (row.list.size() > 4) item.version = stamp_of(&row.list[4]);
     page.items.push_back(item);
@@ -380,7 +380,7 @@ Result<History> History::from_json_lines(std::string_view text) {
       history.complete_transaction(number, time);
     } else if (type->text == "ok" && has_page && function == Function::kScan) {
       auto page = page_of(history, *json);
-      if (!page) return bad("a scan's value is a list of [key, value, revision]");
+      if (!page) return bad("a scan's value is a list of [key, value] or [key, value, revision]");
       history.complete_scan(number, std::move(*page), time);
     } else if (type->text == "ok") {
       Reply reply;

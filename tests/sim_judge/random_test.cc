@@ -30,6 +30,8 @@ struct Shape {
   int scans = 0;      // percent
   int doubtful = 20;  // percent of mutations whose reply is lost
   bool lies = false;  // one reply in the history is wrong
+  int bare = 0;       // percent of replies that lack their revision
+  int values = 0;     // different ones that are written; 0: no value repeats
 };
 
 // Runs a model whose operations take effect at one instant inside their span.
@@ -102,6 +104,7 @@ class Generator {
         op.function == Function::kScan ? "b" : key_name(random_.below(uint64_t(shape_.keys))));
     if (op.function == Function::kWrite) {
       op.value = random_.chance(1, 10) ? kBlank : ++values_;
+      if (shape_.values > 0) op.value %= shape_.values;
       const ModelState& now = states_[op.key];
       switch (random_.below(10)) {
         case 0: op.conditions.if_absent = true; break;
@@ -166,14 +169,25 @@ class Generator {
       return;
     }
     if (op.function == Function::kScan) {
+      for (SeenItem& item : running.page.items) forget(item.revision);
       history_.complete_scan(running.number, std::move(running.page), tick());
       return;
     }
     if (running.lies) tell_a_lie(running.reply);
+    forget(running.reply.revision);
     history_.complete_ok(running.number, running.reply, tick());
   }
 
+  void forget(int64_t& revision) {
+    if (shape_.bare > 0 && int(random_.below(100)) < shape_.bare) revision = kNoRevision;
+  }
+
   void tell_a_lie(Reply& reply) {
+    if (shape_.bare > 0 && random_.chance(2, 3)) {
+      reply.done = !reply.done;
+      reply.value = ValueId(random_.below(uint64_t(values_) + 2)) - 1;
+      return;
+    }
     if (reply.revision > 0 && random_.chance(1, 2))
       --reply.revision;
     else if (reply.revision != kNoRevision)
@@ -277,6 +291,49 @@ TEST(RandomHistories, LegalOnesAreAcceptedOverManySeeds) {
     undecided += judgement.undecided > 0;
   }
   EXPECT_LT(undecided, 100);
+}
+
+TEST(RandomHistories, WithoutRevisionsBothSearchesAgreeOnLies) {
+  constexpr int kSeeds = 12'000;
+  int rejected = 0;
+  for (int seed = 0; seed < kSeeds; ++seed) {
+    const Shape shape{.operations = 16, .doubtful = seed % 3 * 25, .lies = true,
+                      .bare = seed % 2 ? 100 : 50, .values = seed % 5 < 2 ? 3 : 0};
+    const History history = Generator(uint64_t(seed), shape).run();
+    const Finding finding = check_registers(history, {.requires_revisions = false}).finding;
+    ASSERT_EQ(finding, second_opinion(history)) << history.to_json_lines();
+    rejected += finding == Finding::kViolation;
+  }
+  EXPECT_GT(rejected, kSeeds / 4);
+}
+
+TEST(RandomHistories, WithoutRevisionsLegalOnesAreAccepted) {
+  for (int seed = 0; seed < 1000; ++seed) {
+    const Shape shape{.operations = 60, .keys = 3, .scans = seed % 7 * 5, .doubtful = seed % 3 * 10,
+                      .bare = seed % 2 ? 100 : 50, .values = seed % 5 < 2 ? 3 : 0};
+    const Judgement judgement =
+        check_registers(Generator(uint64_t(seed), shape).run(), {.requires_revisions = false});
+    ASSERT_EQ(judgement.finding, Finding::kOk) << seed << judgement.text;
+  }
+}
+
+TEST(RandomHistories, WithoutRevisionsLongOnesAreDecided) {
+  for (const int bare : {10, 100}) {
+    Shape shape{
+        .operations = 20'000, .processes = 16, .keys = 4, .scans = 2, .doubtful = 2, .bare = bare};
+    if (bare == 100) shape.doubtful = 0;  // the next test has both
+    const Judgement judgement =
+        check_registers(Generator(7, shape).run(), {.requires_revisions = false});
+    EXPECT_EQ(judgement.finding, Finding::kOk) << bare << judgement.text;
+  }
+}
+
+// Only conditions name revisions here, so the search must guess the unknown outcomes.
+TEST(RandomHistories, WithoutRevisionsASearchThatGivesUpIsNoViolation) {
+  const Shape shape{
+      .operations = 20'000, .processes = 16, .keys = 4, .scans = 2, .doubtful = 2, .bare = 100};
+  const CheckerOptions options{.steps_max = 0, .requires_revisions = false};
+  EXPECT_EQ(check_registers(Generator(7, shape).run(), options).finding, Finding::kUndecided);
 }
 
 TEST(RandomHistories, LongOnesAreFast) {
