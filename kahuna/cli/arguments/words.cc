@@ -42,6 +42,10 @@ Result<std::string> WordReader::word(std::string_view ends) {
     if (rest_.starts_with("\u201c") || rest_.starts_with("\u201d") || rest_.starts_with("\u2018") ||
         rest_.starts_with("\u2019"))
       return bad_words("these are typographic quotes: write \" or '");
+    for (const std::string_view separator : {"\v", "\f", "\xc2\x85", "\u2028", "\u2029"})
+      if (rest_.starts_with(separator))
+        return bad_words("the line break " + text::printable(separator) +
+                         " ends no line here: save the file with LF or CRLF, or put it in quotes");
     const char c = rest_[0];
     rest_.remove_prefix(1);
     if (c == '\'' || c == '`') {

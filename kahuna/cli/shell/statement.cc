@@ -109,7 +109,9 @@ Tongue Statements::tongue_of(std::string_view line) const {
 
 std::optional<Statement> Statements::add(std::string_view line) {
   constexpr std::string_view kMark = "\xef\xbb\xbf";
-  if (++lines_ == 1 && line.starts_with(kMark)) line.remove_prefix(kMark.size());
+  ++lines_;
+  // Each of several joined files may begin with a byte-order mark.
+  if (!is_open() && line.starts_with(kMark)) line.remove_prefix(kMark.size());
   if (line.ends_with('\r')) line.remove_suffix(1);
   if (is_open()) {
     open_.text += '\n';
