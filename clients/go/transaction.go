@@ -238,7 +238,7 @@ func (t *Transaction) sendRead(request *pb.ReadRequest) (*pb.ReadResponse, error
 
 func written(step *Step) *Entry {
 	if put := step.GetPut(); put != nil {
-		return &Entry{Key: put.Key, Value: bytes.Clone(put.Value), Revision: -1}
+		return entryOf(&pb.Entry{Key: put.Key, Value: bytes.Clone(put.Value), Revision: -1, TtlMs: put.TtlMs})
 	}
 	return nil
 }
@@ -347,7 +347,7 @@ func (t *Transaction) Range(bucket, from, to string, limit int) ([]*Entry, error
 // Put writes a key at the commit.
 func (t *Transaction) Put(key string, value []byte) { t.writes[key] = OpPut(key, bytes.Clone(value)) }
 
-// PutTTL writes a key that expires.
+// PutTTL writes a key that expires ttl after the commit. As in Entry.TTL, 0 means never.
 func (t *Transaction) PutTTL(key string, value []byte, ttl time.Duration) {
 	t.writes[key] = OpPutTTL(key, bytes.Clone(value), ttl)
 }

@@ -79,6 +79,29 @@ func TestTransactionsQueueForContendedKeys(t *testing.T) {
 	}
 }
 
+func TestTransactionsReadAndKeepExpiries(t *testing.T) {
+	db, ctx := connect(t, kahuna.Config{Timeout: time.Minute}), t.Context()
+	lease := must(db.Grant(ctx, time.Hour))
+	must(db.Put(ctx, "expiry/hour", nil, kahuna.WithTTL(time.Hour)))
+	must(db.Put(ctx, "expiry/leased", nil, kahuna.WithLease(lease.ID)))
+	must(db.Put(ctx, "expiry/never", nil))
+	check := func(read []*kahuna.Entry) {
+		t.Helper()
+		if read[0].TTL.Round(time.Hour) != time.Hour || read[1].Lease != lease.ID || read[2].TTL != 0 {
+			t.Fatal(read[0], read[1], read[2])
+		}
+	}
+	expect(t, db.Transact(ctx, func(txn *kahuna.Transaction) error {
+		check(must(txn.GetMany("expiry/hour", "expiry/leased", "expiry/never")))
+		for _, entry := range must(txn.GetMany("expiry/hour", "expiry/never")) {
+			txn.PutTTL(entry.Key, []byte("new"), entry.TTL)
+		}
+		check(must(txn.Range("expiry", "", "", 0)))
+		return nil
+	}), nil)
+	check(must(db.List(ctx, "expiry/")).Entries)
+}
+
 func TestTransactionsRunOnAnOlderNode(t *testing.T) {
 	transfer(t, connect(t, inspecting(func(request any) error {
 		if read, _ := request.(*pb.ReadRequest); read.GetQueue() || read.GetRetry().GetWrittenKeys() != nil {

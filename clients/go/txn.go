@@ -36,8 +36,11 @@ func OpPut(key string, value []byte) *Step {
 	return &Step{Step: &pb.Step_Put{Put: &pb.PutStep{Key: key, Value: value}}}
 }
 
-// OpPutTTL writes a key that expires.
+// OpPutTTL writes a key that expires. As in Entry.TTL, 0 means never.
 func OpPutTTL(key string, value []byte, ttl time.Duration) *Step {
+	if ttl == 0 || ttl == Forever {
+		return OpPut(key, value)
+	}
 	return &Step{Step: &pb.Step_Put{Put: &pb.PutStep{Key: key, Value: value, TtlMs: millis(ttl)}}}
 }
 

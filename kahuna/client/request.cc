@@ -52,7 +52,8 @@ Page page(const wire::Response& response) {
                                              .version = Timestamp(item->version())},
                               .ttl = Duration::millis(static_cast<int64_t>(
                                   std::min<uint64_t>(item->ttl_ms(), kTtlMsMax))),
-                              .identity = item->identity()});
+                              .identity = item->identity(),
+                              .lease = item->lease()});
   }
   return page;
 }

@@ -177,6 +177,7 @@ std::string anchor_of(const Plan& plan) {
 }
 
 Result<PlanReply> plan_reply(const Reply& reply) {
+  constexpr uint64_t kReadTtlMsMax = uint64_t{1} << 42;  // beyond 100 years
   // The largest plan has more results than Body::read() accepts.
   flatbuffers::Verifier verifier(reinterpret_cast<const uint8_t*>(reply.body.data()),
                                  reply.body.size());
@@ -185,12 +186,15 @@ Result<PlanReply> plan_reply(const Reply& reply) {
   PlanReply answer{.held = body->held(), .version = reply.version, .replayed = reply.replayed};
   if (body->results())
     for (const txn::Found* each : *body->results())
-      answer.results.push_back({.done = each->done(),
-                                .value = {.value = std::string(view_of(each->value())),
-                                          .revision = Revision(each->revision()),
-                                          .version = Timestamp(each->version())},
-                                .created = Timestamp(each->created()),
-                                .created_revision = Revision(each->created_revision())});
+      answer.results.push_back(
+          {.done = each->done(),
+           .value = {.value = std::string(view_of(each->value())),
+                     .revision = Revision(each->revision()),
+                     .version = Timestamp(each->version())},
+           .created = Timestamp(each->created()),
+           .created_revision = Revision(each->created_revision()),
+           .ttl = Duration::millis(static_cast<int64_t>(std::min(each->ttl_ms(), kReadTtlMsMax))),
+           .lease = each->lease()});
   return answer;
 }
 

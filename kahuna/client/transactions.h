@@ -68,7 +68,7 @@ struct Step {
   What what = What::kGet;
   std::string key;
   std::string value;
-  std::optional<Duration> ttl;
+  std::optional<Duration> ttl;  // none or zero: the key does not expire
 };
 
 // Runs `then` if all conditions hold, else `otherwise`. Steps see earlier steps' effects. A key is
@@ -86,6 +86,8 @@ struct PlanReply {
     Value value;        // of a get
     Timestamp created;
     Revision created_revision;
+    Duration ttl = {};   // remaining; zero: it does not expire
+    uint64_t lease = 0;  // 0: none
   };
   bool held = false;  // `then` ran
   Timestamp version;  // of the writes

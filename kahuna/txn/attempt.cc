@@ -82,7 +82,7 @@ void Attempt::State::look(const std::string& key, Callback<void(Result<Seen>)> d
                    done = std::move(done)](Result<Reply> reply) mutable {
     if (!reply) return done(fail(std::move(reply.error())));
     Read read{reply->at, reply->version};
-    uint64_t ttl_ms = 0;
+    uint64_t ttl_ms = 0, lease = 0;
     bool flushable = false;
     if (self->is_single_partition()) {
       read = {.at = kLatest,
@@ -91,11 +91,13 @@ void Attempt::State::look(const std::string& key, Callback<void(Result<Seen>)> d
                                       : partition::identity_of_absent(reply->revision)};
       if (const auto checked = Body<Checked>::read(reply->body)) {
         ttl_ms = (*checked)->ttl_ms();
+        lease = (*checked)->lease();
         if (ttl_ms > 0) read.identity = (*checked)->identity();
         flushable = (*checked)->flushable();
       }
     } else if (const auto details = Body<keys::Details>::read(reply->body)) {
       ttl_ms = (*details)->ttl_ms();
+      lease = (*details)->lease();
       flushable = (*details)->type() == partition::kFlushableType;
     }
     if (auto noted = self->note({partition::position_of(key), {}}, read, reply->uncertain); !noted)
@@ -107,7 +109,8 @@ void Attempt::State::look(const std::string& key, Callback<void(Result<Seen>)> d
                         .version = reply->version},
               .ttl = Duration::millis(static_cast<int64_t>(ttl_ms)),
               .flushable = flushable,
-              .details = std::move(reply->body)});
+              .details = std::move(reply->body),
+              .lease = lease});
   };
   if (is_single_partition()) return read_single_partition(key, false, std::move(on_reply));
   Request request{.kind = kRead, .key = key};
@@ -137,6 +140,7 @@ void Attempt::lock_bucket(std::string_view bucket, std::string_view from, std::s
 // --- writing ---
 
 void Attempt::put(std::string_view key, std::string_view value, std::optional<Duration> ttl) {
+  if (ttl == Duration()) ttl.reset();
   state_->write(key, {.value = std::string(value), .ttl = ttl});
 }
 void Attempt::replace(std::string_view key, std::string_view value) {
@@ -150,6 +154,7 @@ void Attempt::put_keeping_ttl(std::string_view key, std::string_view value) {
 void Attempt::put_keeping_lease(std::string_view key, std::string_view value,
                                 std::optional<Duration> ttl) {
   constexpr uint8_t kExpiry = 1, kLease = 5;
+  if (ttl == Duration()) ttl.reset();
   // A leader that has not learned of the new level yet takes kExpiry too.
   state_->write(key, {.value = std::string(value), .ttl = ttl, .keeps = ttl ? kExpiry : kLease});
 }

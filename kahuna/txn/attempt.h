@@ -119,6 +119,7 @@ class Attempt {
     Duration ttl = {};  // remaining; zero: it does not expire
     bool flushable = false;
     std::string details;  // keys::Details, from a snapshot
+    uint64_t lease = 0;   // 0: none
   };
   void look(std::string_view key, Callback<void(Result<Seen>)> done);
   // For a key that this attempt has written, `done` runs inside the call.
@@ -146,6 +147,7 @@ class Attempt {
   void took_lock(uint64_t session);
 
   // Nothing is sent before commit(). The last write of a key wins.
+  // A `ttl` of zero means none, as in Seen and Item.
   void put(std::string_view key, std::string_view value, std::optional<Duration> ttl = {});
   void remove(std::string_view key);
   // Keeps the key's expiry. replace() and extend() discard earlier writes of the key, and get()

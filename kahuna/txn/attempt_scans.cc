@@ -107,8 +107,10 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
           return scan.done(fail(std::move(noted.error())));
       for (const auto& [key, write] : state.writes) {
         if (!scan.covers(key) || (!whole && key > last)) continue;
-        scan.found.erase(key);
-        if (write.value) scan.found.emplace(key, Item{key, {.value = *write.value}});
+        if (write.value)
+          write.apply_to(scan.found.try_emplace(key, Item{.key = key}).first->second);
+        else
+          scan.found.erase(key);
       }
       std::vector<Item> items;
       for (auto& [key, item] : scan.found) {

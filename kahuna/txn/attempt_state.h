@@ -67,6 +67,16 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     uint8_t keeps = 0;  // partition::Keeps
     uint64_t unit = 0;  // calls of keep_writes() before it
     std::string events;
+
+    // Turns the stored item into the one that the attempt reads after this write of a value.
+    void apply_to(Item& item) const {
+      constexpr uint8_t kExpiry = 1, kValue = 2, kDeadline = 4;
+      item.value = {.value = keeps == kValue ? item.value.value : *value};
+      item.identity = 0;
+      if (ttl || (keeps != kExpiry && keeps != kDeadline))
+        item.ttl = Duration::millis(static_cast<int64_t>(ttl_millis_of(ttl)));
+      if (keeps == 0 || keeps == kDeadline) item.lease = 0;
+    }
   };
   RequestSender& sender;
   const TransactionOptions options;

@@ -42,8 +42,9 @@ struct Value {
 struct Item {
   std::string key;
   Value value;
-  Duration ttl = {};      // remaining; zero: no expiry, or a scan of the first release
+  Duration ttl = {};      // remaining; zero: it does not expire
   uint64_t identity = 0;  // for a transaction (partition/format/identity.h)
+  uint64_t lease = 0;     // 0: none
 };
 
 struct Page {

@@ -11,6 +11,12 @@ std::optional<Duration> ttl_of(const Step& step) {
   return step.ttl_ms > 0 ? std::optional(Duration::millis(step.ttl_ms)) : std::nullopt;
 }
 
+Seen seen_with_lease(Actor& actor, const client::Value& value, Duration ttl, uint64_t lease) {
+  Seen seen = seen_of(value, ttl);
+  seen.lease = actor.lease_number(lease);
+  return seen;
+}
+
 Result<client::WriteReply> native_write(Actor& actor, const Step& step) {
   using client::WriteReply;
   const std::string key = actor.name(step);
@@ -71,7 +77,8 @@ client::Condition native_guard(const Round& round, const Condition& guard) {
 Result<> native_plan(Actor& actor, Call& call) {
   const auto convert = [&](const Step& step) -> client::Step {
     using enum client::Step::What;
-    if (step.verb == Verb::kPut) return {kPut, actor.name(step), step.value, ttl_of(step)};
+    if (step.verb == Verb::kPut)
+      return {kPut, actor.name(step), step.value, Duration::millis(step.ttl_ms)};
     return {step.writes() ? kDelete : kGet, actor.name(step)};
   };
   client::Plan plan;
@@ -92,7 +99,8 @@ Result<> native_plan(Actor& actor, Call& call) {
     if (steps[i].writes())
       steps[i].is_done = found.done;
     else
-      steps[i].before = found.done ? seen_of(found.value) : kAbsent;
+      steps[i].before =
+          found.done ? seen_with_lease(actor, found.value, found.ttl, found.lease) : kAbsent;
     if (steps[i].verb == Verb::kPut) steps[i].version = reply.version.value();
   }
   return {};
@@ -109,16 +117,17 @@ Result<> run_attempt(Actor& actor, Call& call, size_t scanned, client::Transacti
     ASSIGN_OR_RETURN(const auto items, attempt.scan(actor.s, actor.round.bucket(0)));
     for (Step& step : std::span(call.steps).first(scanned)) step.before = kAbsent;
     for (const client::Item& item : items)
-      actor.note_item(call, item.key, seen_of(item.value, item.ttl));
+      actor.note_item(call, item.key, seen_with_lease(actor, item.value, item.ttl, item.lease));
   }
   for (Step& step : std::span(call.steps).subspan(scanned)) {
     const std::string key = actor.name(step);
-    if (step.verb == Verb::kPut) attempt.put(key, step.value, ttl_of(step));
+    if (step.verb == Verb::kPut) attempt.put(key, step.value, Duration::millis(step.ttl_ms));
     if (step.verb == Verb::kDelete) attempt.remove(key);
     if (step.verb == Verb::kExtend) attempt.extend(key, ttl_of(step));
     if (step.writes()) continue;
     ASSIGN_OR_RETURN(const auto found, attempt.look(actor.s, key));
-    step.before = found.exists ? seen_of(found.value, found.ttl) : kAbsent;
+    step.before =
+        found.exists ? seen_with_lease(actor, found.value, found.ttl, found.lease) : kAbsent;
   }
   return {};
 }
@@ -153,7 +162,7 @@ Result<> native_scan(Actor& actor, Call& call) {
   ASSIGN_OR_RETURN(const auto range,
                    actor.request<client::Range>(client::range, actor.round.bucket(0), options));
   for (const client::Item& item : range.page.items)
-    actor.note_item(call, item.key, seen_of(item.value, item.ttl));
+    actor.note_item(call, item.key, seen_with_lease(actor, item.value, item.ttl, item.lease));
   if (!range.page.cursor.empty())
     std::erase_if(call.steps, [](const Step& step) { return step.before.exists == false; });
   return {};

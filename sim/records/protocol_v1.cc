@@ -26,14 +26,10 @@ Result<Message> send_v1(Actor& actor, const Call& call, const http::Method& meth
                                               : call_v1(arrival, method, request);
 }
 
-Seen v1_entry(const Message& entry) {
+Seen v1_entry(const Actor& actor, const Message& entry) {
   if (entry.name.empty()) return kAbsent;
-  return seen_of(entry["value"].text, entry["revision"].number, entry["version"].number,
-                 entry["ttl_ms"].number);
-}
-
-Seen v1_entry_with_lease(const Actor& actor, const Message& entry) {
-  Seen seen = v1_entry(entry);
+  Seen seen = seen_of(entry["value"].text, entry["revision"].number, entry["version"].number,
+                      entry["ttl_ms"].number);
   seen.lease = actor.lease_number(client::lease_id(entry["lease"].text).value_or(0));
   return seen;
 }
@@ -67,7 +63,7 @@ Result<> v1_request(Actor& actor, Call& call) {
   }
   const Message& reply = *sent;
   if (step.verb == Verb::kGet) {
-    step.before = v1_entry_with_lease(actor, reply["entry"]);
+    step.before = v1_entry(actor, reply["entry"]);
   } else if (step.verb == Verb::kDelete) {
     step.is_done = reply["deleted"].number != 0;
   } else {
@@ -113,8 +109,7 @@ Result<> v1_plan(Actor& actor, Call& call) {
   for (size_t i = 0; i < steps.size(); ++i) {
     if (steps[i].verb == Verb::kDelete) steps[i].is_done = results[i]["found"].number != 0;
     if (steps[i].writes()) continue;
-    steps[i].before = v1_entry(results[i]["entry"]);
-    steps[i].before.ttl_ms.reset();  // the results of a plan have none
+    steps[i].before = v1_entry(actor, results[i]["entry"]);
   }
   return {};
 }
@@ -135,7 +130,7 @@ Result<> v1_transaction(Actor& actor, Call& call) {
     ASSIGN_OR_RETURN(const Message page,
                      read({"range", Fields{{"bucket", actor.round.bucket(0)}}}));
     for (const Message& entry : page.all("entries"))
-      actor.note_item(call, entry["key"].text, v1_entry(entry));
+      actor.note_item(call, entry["key"].text, v1_entry(actor, entry));
   }
   for (Step& step : std::span(call.steps).subspan(scanned)) {
     if (step.writes()) {
@@ -143,7 +138,7 @@ Result<> v1_transaction(Actor& actor, Call& call) {
       continue;
     }
     ASSIGN_OR_RETURN(const Message found, read({"keys", actor.name(step)}));
-    step.before = v1_entry(found["entries"]);
+    step.before = v1_entry(actor, found["entries"]);
   }
   if (puts_all_reads(call) && actor.random.chance(1, 2)) commit.emplace_back("isolation", 1);
   RETURN_IF_ERROR(send_v1(actor, call, kV1Commit, commit));
@@ -156,7 +151,7 @@ Result<> v1_listing(Actor& actor, Call& call) {
     const Fields request{{"prefix", actor.round.prefix()}, {"page_token", token}};
     ASSIGN_OR_RETURN(const Message page, send_v1(actor, call, kV1List, request));
     for (const Message& entry : page.all("entries"))
-      actor.note_item(call, entry["key"].text, v1_entry_with_lease(actor, entry));
+      actor.note_item(call, entry["key"].text, v1_entry(actor, entry));
     token = page["next_page_token"].text;
   } while (!token.empty());
   return {};

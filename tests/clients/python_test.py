@@ -71,6 +71,29 @@ def eventually(condition):
     return False
 
 
+class ExpiryTest(unittest.TestCase):
+    def test_every_read_reports_the_ttl_and_writing_it_back_keeps_it(self):
+        keys = ["expiry/hour", "expiry/never"]
+
+        def check(entries):
+            self.assertEqual([entry.ttl and round(entry.ttl / 3600) for entry in entries], [1, None])
+
+        def write_back(txn):
+            for entry in map(txn.get, keys):
+                txn.put(entry.key, "new", ttl=entry.ttl)
+            check(map(txn.get, keys))
+            if client is db:
+                check(txn.scan("expiry"))
+
+        with kahuna.Client(timeout=60, ephemeral=True) as ephemeral:
+            for client in db, ephemeral:
+                client.put(keys[0], "old", ttl=3600)
+                client.put(keys[1], "old")
+                check(client.get_many(keys))
+                client.transaction(write_back)
+                check(map(client.get, keys))
+
+
 class AsyncioTest(unittest.IsolatedAsyncioTestCase):
     """The calls have the logic of the blocking ones, so these tests are about the event loop."""
 

@@ -148,6 +148,26 @@ await test('many keys', async () => {
   await rejects(db.putMany({ 'many/large': Buffer.alloc(1 << 20), '': '' }), kahuna.UnknownOutcome);
 });
 
+await test('every read reports the ttl, and writing it back keeps it', async () => {
+  const keys = ['expiry/hour', 'expiry/never'];
+  const hours = ({ ttlMs }) => ttlMs && Math.round(ttlMs / 3_600_000);
+  const check = (entries) => same(entries.map(hours), [1, undefined]);
+  const getAll = (reader) => Promise.all(keys.map((key) => reader.get(key)));
+  for (const ephemeral of [false, true]) {
+    const client = connect({ ephemeral });
+    await client.put(keys[0], 'old', { ttlMs: 3_600_000 });
+    await client.put(keys[1], 'old');
+    check(await client.getMany(keys));
+    await client.transaction(async (txn) => {
+      for (const { key, ttlMs } of await getAll(txn)) txn.put(key, 'new', { ttlMs });
+      check(await getAll(txn));
+      if (!ephemeral) check(await txn.scan('expiry'));
+    });
+    check(await getAll(client));
+    await client.close();
+  }
+});
+
 await test('ephemeral keys', async () => {
   const cache = connect({ ephemeral: true });
   await cache.putMany({ 'cache/a': '0', 'cache/b': '0', 'other-cache/a': 'x' });

@@ -163,6 +163,49 @@ class Names(unittest.TestCase):
         self.assertEqual(dashboard("sequence", "large"), [[str(2**53 + 1), "1", str(2**63 - 2)]])
 
 
+class Expiries(unittest.TestCase):
+    def test_every_read_of_the_command_line_reports_the_ttl_and_the_lease(self) -> None:
+        lease = json.loads(cli("lease", "grant", "1h", "--json"))["lease"]
+        cli("put", "due/lease", "v", "--lease", lease)
+        cli("put", "due/ttl", "v", "--ttl", "1h")
+        gets = b"\nget due/lease\nget due/ttl\n"
+        with_own = json.loads(cli("txn", "--json", given=gets + b"put due/z v --ttl 1h\nget due/z\n"))["results"]
+        self.assertEqual(with_own[3]["ttl_ms"], 3_600_000)
+        for entries in (with_own, json.loads(cli("txn", "--json", given=gets))["results"],
+                        json.loads(cli("scan", "due", "--json"))["items"],
+                        json.loads(cli("scan", "due", "--json", "--from", "due/a"))["items"],
+                        [json.loads(cli("get", key, "--json", "--revision", "0")) for key in ("due/lease", "due/ttl")]):
+            self.assertEqual([(each.get("lease"), round(each.get("ttl_ms", 0) / 3_600_000)) for each in entries[:2]],
+                             [(lease, 0), (None, 1)])
+
+
+class ShellFiles(unittest.TestCase):
+    TEXT = "put saved 'Köln\nBonn'\n# a comment\nget saved --raw\n"
+
+    def test_line_ends_and_encodings_do_not_change_the_statements(self) -> None:
+        expected = "Köln\nBonn".encode()
+        for end in "\n", "\r\n", "\r":
+            for encoding in "utf-8", "utf-16-le", "utf-16-be":
+                file = ("\ufeff" + self.TEXT).replace("\n", end).encode(encoding)
+                self.assertEqual(cli("shell", given=file + file).count(expected), 2, (end, encoding))
+
+    def test_a_line_runs_before_the_second_byte_of_its_end_arrives(self) -> None:
+        with spawn(command("shell"), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as shell:
+            assert shell.stdin
+            shell.stdin.write(b"put halves 1\r")
+            shell.stdin.flush()
+            until("the line has run", lambda: rest("GET", "/v1/keys/halves")[0] == 200)
+            self.assertIn(b"line 2 ", shell.communicate(b"\nput\r\n")[1])
+
+    def test_other_line_breaks_and_code_pages_are_named(self) -> None:
+        for end in "\v\f\x85\u2028\u2029":
+            done = subprocess.run(command("shell"), input=f"put joined 1{end}put b 2".encode(), capture_output=True, check=False)
+            self.assertIn(b"ends no line", done.stderr)
+        self.assertEqual(rest("GET", "/v1/keys/joined")[0], 404)
+        done = subprocess.run(command("shell"), input=self.TEXT.encode("latin-1"), capture_output=True, check=True)
+        self.assertIn(b"line 1 is not UTF-8", done.stderr)
+
+
 class TypedNumbers(unittest.TestCase):
     def test_reports_refuse_a_number_that_they_would_cut(self) -> None:
         for query in "top?limit=1e3", "top?limit=1,5", "top?limit=-1", "du?database=x", "du?database=4294967297":

@@ -82,9 +82,9 @@ export async function getMany(
 ): Promise<(Entry | undefined)[]> {
   const [steps, entries] = [stepsOf(GET, keys), new Map<string, Entry>()];
   for (const batch of batchesOf(dispatcher, steps))
-    (await read(dispatcher, batch)).forEach(({ done, value, revision, version }, i) => {
+    (await read(dispatcher, batch)).forEach(({ done, value, revision, version, ttlMs }, i) => {
       const key = toText(batch[i]!.key);
-      if (done) entries.set(key, new Entry(key, value, revision, version));
+      if (done) entries.set(key, new Entry(key, value, revision, version, ttlMs));
     });
   return steps.map(({ key }) => entries.get(toText(key)));
 }

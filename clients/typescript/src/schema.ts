@@ -139,6 +139,7 @@ export interface Item {
   version: bigint;
   ttlMs: bigint;
   identity: bigint;
+  lease: bigint;
 }
 export const Item = new Table<Item>([
   ['key', 0, 'bytes', EMPTY],
@@ -148,6 +149,7 @@ export const Item = new Table<Item>([
   ['version', 4, 'Q', 0n],
   ['ttlMs', 5, 'Q', 0n],
   ['identity', 6, 'Q', 0n],
+  ['lease', 7, 'Q', 0n],
 ]);
 
 export interface Response {
@@ -660,6 +662,8 @@ export interface Found {
   version: bigint;
   created: bigint;
   createdRevision: bigint;
+  ttlMs: bigint;
+  lease: bigint;
 }
 export const Found = new Table<Found>([
   ['done', 0, '?', false],
@@ -668,6 +672,8 @@ export const Found = new Table<Found>([
   ['version', 3, 'Q', 0n],
   ['created', 4, 'Q', 0n],
   ['createdRevision', 5, 'q', -1n],
+  ['ttlMs', 6, 'Q', 0n],
+  ['lease', 7, 'Q', 0n],
 ]);
 
 export interface Results {
@@ -696,6 +702,7 @@ export interface Checked {
   identity: bigint;
   newest: bigint;
   conflict: Buffer;
+  lease: bigint;
 }
 export const Checked = new Table<Checked>([
   ['holds', 0, '?', false],
@@ -705,6 +712,7 @@ export const Checked = new Table<Checked>([
   ['identity', 4, 'Q', 0n],
   ['newest', 5, 'Q', 0n],
   ['conflict', 6, 'bytes', EMPTY],
+  ['lease', 7, 'Q', 0n],
 ]);
 
 export interface Key {

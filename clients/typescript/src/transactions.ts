@@ -156,9 +156,12 @@ export class Transaction {
   async get(key: string): Promise<Entry | undefined> {
     const name = this.#name(key);
     const own = this.#writes.get(toText(name));
-    if (own) return own.deletes ? undefined : new Entry(key, toBytes(own.value), -1n);
-    const { outcome, value, revision, version } = await this.look(name);
-    return outcome === Outcome.Found ? new Entry(key, value, revision, version) : undefined;
+    if (own) return own.deletes ? undefined : new Entry(key, toBytes(own.value), -1n, 0n, own.ttlMs);
+    const { outcome, value, revision, version, body } = await this.look(name);
+    if (outcome !== Outcome.Found) return undefined;
+    const details = this.#dispatcher.ephemeral ? schema.Checked : schema.Details;
+    const ttlMs = body.length > 0 ? details.decode(body).ttlMs : 0n;
+    return new Entry(key, value, revision, version, ttlMs);
   }
 
   /**
@@ -398,10 +401,10 @@ export class Transaction {
         readOf(positionIn(bucket, low), end, this.#at),
         uncertain,
       );
-    for (const { key, value, deletes } of own) {
+    for (const { key, value, deletes, ttlMs } of own) {
       found.delete(toText(key));
       if (!deletes && (isWhole || key.compare(cursor) <= 0))
-        found.set(toText(key), [key, new Entry(toText(key), toBytes(value), -1n)]);
+        found.set(toText(key), [key, new Entry(toText(key), toBytes(value), -1n, 0n, ttlMs)]);
     }
     const sorted = [...found.values()].sort(([a], [b]) => a.compare(b));
     return sorted.slice(0, limit).map(([, entry]) => entry);

@@ -29,7 +29,7 @@ export class Entry {
     return this.#version;
   }
 
-  /** The time that is left, as get() and scan() report it; undefined if it does not expire. */
+  /** The time that is left; undefined if it does not expire. Events and scripts report none. */
   get ttlMs(): number | undefined {
     return Number(this.#ttlMs) || undefined;
   }

@@ -131,6 +131,13 @@ Object version_fields(Timestamp version) {
       .text("written", time_text(version));
 }
 
+Object expiry_fields(Duration ttl, uint64_t lease) {
+  Object out;
+  if (ttl > Duration()) out.number("ttl_ms", ttl.millis());
+  if (lease != 0) out.text("lease", fmt::format("{:x}", lease));
+  return out;
+}
+
 Object write_fields(const client::WriteReply& reply) {
   return Object()
       .truth("done", reply.done)

@@ -32,6 +32,8 @@ Result<Timestamp> resolve(World& world, client::Client& client, const std::strin
 std::string time_text(Timestamp version);
 // The JSON fields "version" and "written"; none if the server has sent no version.
 Object version_fields(Timestamp version);
+// "ttl_ms" and "lease", each unless it is zero.
+Object expiry_fields(Duration ttl, uint64_t lease);
 // "done", "revision" and version_fields().
 Object write_fields(const client::WriteReply& reply);
 

@@ -237,8 +237,7 @@ class GetVerb final : public Verb {
       out.truth("found", true).text_or_bytes("value", value.value);
       out.number("revision", value.revision.value()).number("stamp", value.stamp.value());
       out.append(version_fields(value.version));
-      if (found.ttl) out.number("ttl_ms", found.ttl->millis());
-      if (found.lease != 0) out.text("lease", fmt::format("{:x}", found.lease));
+      out.append(expiry_fields(found.ttl.value_or(Duration()), found.lease));
       print_json(out);
     } else {
       console::write(value.value);

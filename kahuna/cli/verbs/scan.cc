@@ -103,7 +103,8 @@ class Scan {
     out.text_or_bytes("key", item.key);
     if (!options_.keys_only) out.text_or_bytes("value", item.value.value);
     out.number("revision", item.value.revision.value()).number("stamp", item.value.stamp.value());
-    return out.append(version_fields(item.value.version));
+    out.append(version_fields(item.value.version));
+    return out.append(expiry_fields(item.ttl, item.lease));
   }
 
   void finish() const {

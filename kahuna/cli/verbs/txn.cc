@@ -90,6 +90,7 @@ class Txn final : public Verb {
       if (found.value.revision.value() >= 0)
         out.number("revision", found.value.revision.value())
             .append(version_fields(found.value.version));
+      out.append(expiry_fields(found.ttl, found.lease));
       results.push_back(out.take());
     }
     Object out;

@@ -19,7 +19,8 @@ auto plan_item(flatbuffers::FlatBufferBuilder& builder, const Condition& each) {
 
 auto plan_item(flatbuffers::FlatBufferBuilder& builder, const Step& each) {
   const auto key = bytes_in(builder, each.key), value = bytes_in(builder, each.value);
-  const int64_t ttl_ms = each.ttl ? std::max<int64_t>(each.ttl->millis(), 1) : 0;
+  const int64_t ttl_ms =
+      each.ttl && *each.ttl != Duration() ? std::max<int64_t>(each.ttl->millis(), 1) : 0;
   return txn::CreateStep(builder, static_cast<uint8_t>(each.what), key, value,
                          static_cast<uint64_t>(ttl_ms));
 }

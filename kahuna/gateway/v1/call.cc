@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kahuna/client/leases.h"
 #include "kahuna/text/encoding.h"
 #include "runtime/probe.h"
 
@@ -25,12 +26,14 @@ std::unexpected<Error> cancelled() {
   return fail(ErrorCode::kUnavailable, "this node is stopping; try another one");
 }
 
-Output& describe(Output& entry, std::string_view key, const client::Value& value, Duration ttl) {
+Output& describe(Output& entry, std::string_view key, const client::Value& value, Duration ttl,
+                 uint64_t lease) {
   entry.text("key", key)
       .text("value", value.value)
       .number("revision", value.revision.value())
       .number("version", int64_t(value.version.value()));
   if (ttl > Duration()) entry.number("ttl_ms", ttl.millis());
+  if (lease != 0) entry.text("lease", client::lease_name(lease));
   return text::is_utf8(key) ? entry : entry.text("raw_key", key);
 }
 

@@ -104,8 +104,8 @@ class Awaited {
 std::unexpected<Error> cancelled();
 
 // Fills a message of the type Entry.
-Output& describe(Output& entry, std::string_view key, const client::Value& value,
-                 Duration ttl = {});
+Output& describe(Output& entry, std::string_view key, const client::Value& value, Duration ttl = {},
+                 uint64_t lease = 0);
 // Adds to the field `events`.
 void add_event(Output& out, client::Event::What what, std::string_view key,
                const client::Value& value);

@@ -42,8 +42,7 @@ Result<client::SetOptions> conditions_in(const Input& in) {
 void add_entry(Output& out, std::string_view field, std::string_view key,
                const client::Found& found) {
   Output entry = out.inner(field);
-  describe(entry, key, found.value, found.ttl.value_or(Duration()));
-  if (found.lease != 0) entry.text("lease", client::lease_name(found.lease));
+  describe(entry, key, found.value, found.ttl.value_or(Duration()), found.lease);
   out.add(field, entry);
 }
 

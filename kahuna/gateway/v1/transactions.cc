@@ -111,7 +111,8 @@ Outcome run_plan(Call& call) {
     Output result = call.out.inner("results"), entry = result.inner("entry");
     result.flag("found", reply.results[i].done && steps[i].what != Step::What::kPut);
     if (reply.results[i].done && steps[i].what == Step::What::kGet)
-      result.add("entry", describe(entry, steps[i].key, reply.results[i].value));
+      result.add("entry", describe(entry, steps[i].key, reply.results[i].value,
+                                   reply.results[i].ttl, reply.results[i].lease));
     call.out.add("results", result);
   }
   call.out.number("version", int64_t(reply.version.value()));
@@ -147,9 +148,10 @@ Result<TransactionState> state_in(Call& call) {
       aborted.age, aborted.failures + 1, {.certain = std::move(aborted.reads.ranges)}};
 }
 
-Result<> add_read(Call& call, std::string_view key, const client::Value& value, Duration ttl) {
+Result<> add_read(Call& call, std::string_view key, const client::Value& value, Duration ttl,
+                  uint64_t lease) {
   Output entry = call.out.inner("entries");
-  call.out.add("entries", describe(entry, key, value, ttl));
+  call.out.add("entries", describe(entry, key, value, ttl, lease));
   if (call.out.size() <= kReadBytesMax) return {};
   return fail(ErrorCode::kTooLarge, "the read has more than 3 MiB; read less in one request");
 }
@@ -163,7 +165,7 @@ Result<> read_keys(Call& call, txn::Attempt& attempt, std::span<const std::strin
         keys, [&](std::string_view key, auto done) { attempt.look(key, std::move(done)); });
     for (size_t i = 0; i < keys.size(); ++i) {
       ASSIGN_OR_RETURN(const txn::Attempt::Seen seen, std::move(found[i]));
-      if (seen.exists) RETURN_IF_ERROR(add_read(call, keys[i], seen.value, seen.ttl));
+      if (seen.exists) RETURN_IF_ERROR(add_read(call, keys[i], seen.value, seen.ttl, seen.lease));
     }
   }
   return {};
@@ -177,7 +179,7 @@ Result<> read_range(Call& call, txn::Attempt& attempt, const Input& range) {
                                                    .limit = size_t(range.number("limit")),
                                                    .bytes = kReadBytesMax}));
   for (const client::Item& item : items)
-    RETURN_IF_ERROR(add_read(call, item.key, item.value, item.ttl));
+    RETURN_IF_ERROR(add_read(call, item.key, item.value, item.ttl, item.lease));
   return {};
 }
 

@@ -29,7 +29,8 @@ Result<txn::Reply> reply_of(Response&& response) {
                                           .stamp = item.record.stamp,
                                           .version = item.record.version},
                                 .ttl = Duration::millis(static_cast<int64_t>(item.ttl_ms)),
-                                .identity = item.identity});
+                                .identity = item.identity,
+                                .lease = item.record.fields.lease});
   return reply;
 }
 

@@ -246,7 +246,8 @@ Response Coordinator::serve_txn_read(Suspend s, const Request& request) {
   const bool flushable = details && (*details)->type() == partition::kFlushableType;
   response.body = make_body([&](auto& builder) {
     return txn::CreateChecked(builder, *holds, ttl_ms, 0, flushable,
-                              details ? (*details)->identity() : 0);
+                              details ? (*details)->identity() : 0, 0, 0,
+                              details ? (*details)->lease() : 0);
   });
   return response;
 }

@@ -19,7 +19,7 @@ namespace {
 
 using StepKind = partition::Step::What;
 
-// The keys as the plans of one attempt see and change them.
+// The keys as the plans of one attempt see and change them. Their deadlines count from 0.
 class PlanKeys {
  public:
   PlanKeys(Suspend s, txn::Attempt& attempt) : s_(s), attempt_(attempt) {}
@@ -67,7 +67,7 @@ class PlanKeys {
     its.version = kTimelineBegins;
     its.revision = its.revision.next();
     if (!std::exchange(its.alive, !deletes)) its.created = {its.version, its.revision};
-    its.fields = {};
+    its.fields = {.deadline = LogTime(deletes ? 0 : step.ttl_ms())};
     its.value = deletes ? "" : view_of(step.value());
     return true;
   }
@@ -77,11 +77,12 @@ class PlanKeys {
     partition::Head head{.alive = seen.exists, .revision = seen.value.revision};
     if (!head.alive) return head;
     head.version = seen.value.version;
+    head.fields = {.deadline = LogTime(static_cast<uint64_t>(seen.ttl.millis())),
+                   .lease = seen.lease};
     head.holder = Payload(std::string_view(seen.value.value));
     head.value = head.holder.text();
     head.created = {head.version, head.revision};
     if (const auto details = Body<keys::Details>::read(seen.details)) {
-      head.fields.lease = (*details)->lease();
       head.created = {Timestamp((*details)->created_version()),
                       Revision((*details)->created_revision())};
     }
@@ -233,8 +234,7 @@ class PlanUnit final : public TxnUnit {
       return kahuna::fail(ErrorCode::kInvalid, "a transaction writes each key once");
     }
     const partition::Head& head = keys.head(key);
-    if (!own.contains(key)) return partition::result_of(head);
-    return partition::StepResult{.done = head.alive, .value = std::string(head.value)};
+    return partition::result_of(head, head.fields.deadline.value(), own.contains(key));
   }
 
   Call call_;

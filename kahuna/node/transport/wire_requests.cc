@@ -54,6 +54,7 @@ uint64_t hash_bound(std::string_view position) {
   table.add(Field::VT_VERSION, item.record.version.value());
   table.add(Field::VT_TTL_MS, item.ttl_ms);
   table.add(Field::VT_IDENTITY, item.identity);
+  table.add(Field::VT_LEASE, item.record.fields.lease);
   const auto key = table.link(Field::VT_KEY, !item.key.empty());
   const auto value = table.link(Field::VT_VALUE, !item.record.value.empty());
   table.end();
@@ -163,7 +164,8 @@ Response to_response(const wire::Response& r) {
                             {.value = std::string(view_of(item->value())),
                              .revision = Revision(item->revision()),
                              .stamp = Watermark(item->stamp()),
-                             .version = Timestamp(item->version())},
+                             .version = Timestamp(item->version()),
+                             .fields = {.lease = item->lease()}},
                             item->ttl_ms(),
                             item->identity()});
   }

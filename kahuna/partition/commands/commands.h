@@ -29,6 +29,8 @@ Result<const Head*> current_record(Change& change);
 // The type of a key's record after a write (hidden_keys.h).
 uint8_t type_written(bool flushable, const Change& change);
 uint64_t time_left(LogTime deadline, LogTime now);  // in milliseconds; 0: there is no deadline
+// The details of a key in a Get's reply, beyond its fields; "" if there are none.
+std::string details_of(const Record& record, const StateMachine& state, const Query& query);
 Result<> validate_ttl(uint64_t ttl_ms);
 
 // versions.cc

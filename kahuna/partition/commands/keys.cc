@@ -68,7 +68,8 @@ Result<Reply> put(const CommandView& command, Change& change, const keys::Put* o
   return done(change.put(change.position(), *found, command.value, fields), change);
 }
 
-// The details of a key in a Get's reply, beyond its fields; "" if there are none.
+}  // namespace
+
 std::string details_of(const Record& record, const StateMachine& state, const Query& query) {
   const Fields& fields = record.fields;
   // Writes of one moment share a version.
@@ -85,8 +86,6 @@ std::string details_of(const Record& record, const StateMachine& state, const Qu
   table.end();
   return std::string(writer.view());
 }
-
-}  // namespace
 
 Result<const Head*> current_record(Change& change) {
   ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
@@ -185,6 +184,8 @@ Result<Answer> read_bucket(StateMachine& state, const Query& query) {
       answer.page,
       state.scan(
           {.bucket = query.key, .cursor = query.cursor, .limit = limit_of(query), .at = query.at}));
+  for (ScanItem& item : answer.page.items)
+    item.ttl_ms = time_left(item.record.fields.deadline, query.now);
   return answer;
 }
 

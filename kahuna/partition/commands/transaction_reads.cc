@@ -153,11 +153,11 @@ Result<Answer> read_single_partition(StateMachine& state, const Query& query) {
   if (!answer.record) {
     ASSIGN_OR_RETURN(const auto seen, state.seen(position_of(query.key), kLatest));
     answer.revision = seen.revision;
-  } else if (const Fields& fields = answer.record->fields; fields.deadline || fields.type != 0) {
+  } else if (const Fields& fields = answer.record->fields; fields != Fields()) {
     answer.body = make_body([&](auto& builder) {
-      return txn::CreateChecked(builder, true, time_left(fields.deadline, query.now), 0,
-                                fields.type == kFlushableType,
-                                fields.deadline ? state.identity(query.key, *answer.record) : 0);
+      return txn::CreateChecked(
+          builder, true, time_left(fields.deadline, query.now), 0, fields.type == kFlushableType,
+          fields.deadline ? state.identity(query.key, *answer.record) : 0, 0, 0, fields.lease);
     });
   }
   return answer;

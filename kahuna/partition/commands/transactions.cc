@@ -190,13 +190,11 @@ Result<std::vector<StepResult>> carry_out(const List<txn::Step>* steps, Change& 
     const auto what = Step::What(step->what());
     if (what == Step::What::kGet) {
       ASSIGN_OR_RETURN(const Head* found, change.newest(position));
-      results.push_back(result_of(*found));
+      results.push_back(result_of(*found, time_left(found->fields.deadline, change.log_time()),
+                                  written.contains(position)));
       for (Timestamp* version : {&results.back().version, &results.back().created.version})
         *version = change.shown(*version);
       if (found->alive) change.note_read(position);
-      // A commit over several partitions could not validate it either.
-      if (written.contains(position))
-        results.back() = {.done = found->alive, .value = results.back().value};
       continue;
     }
     written.insert(position);

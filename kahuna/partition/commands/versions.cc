@@ -39,6 +39,7 @@ Result<Answer> read_version(StateMachine& state, const Query& query) {
   for (Version& version : versions) {
     if (version.record.revision != revision || !version.alive) continue;
     answer.record = std::move(version.record);
+    answer.body = details_of(*answer.record, state, query);
     break;
   }
   return answer;

@@ -59,13 +59,16 @@ Result<> check_usable(const txn::Condition& condition, const Head& found) {
   return refuse_unusable(version);
 }
 
-StepResult result_of(const Head& found) {
+StepResult result_of(const Head& found, uint64_t ttl_ms, bool is_own) {
   if (!found.alive) return {};
+  if (is_own) return {.done = true, .value = std::string(found.value), .ttl_ms = ttl_ms};
   return {.done = true,
           .value = std::string(found.value),
           .revision = found.revision,
           .version = found.version,
-          .created = found.created};
+          .created = found.created,
+          .ttl_ms = ttl_ms,
+          .lease = found.fields.lease};
 }
 
 std::string results_of(bool held, const std::vector<StepResult>& results) {
@@ -78,7 +81,7 @@ std::string results_of(bool held, const std::vector<StepResult>& results) {
                                      result.value.size());
       all.push_back(txn::CreateFound(builder, result.done, value, result.revision.value(),
                                      result.version.value(), result.created.version.value(),
-                                     result.created.revision.value()));
+                                     result.created.revision.value(), result.ttl_ms, result.lease));
     }
     flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<txn::Found>>> list;
     if (!all.empty()) list = builder.CreateVector(all);

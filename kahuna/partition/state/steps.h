@@ -39,8 +39,10 @@ struct StepResult {
   Revision revision;
   Timestamp version;
   Origin created;
+  uint64_t ttl_ms = 0, lease = 0;
 };
-StepResult result_of(const Head& found);
+// `is_own`: the transaction has written the key, so the result has no revision or version.
+StepResult result_of(const Head& found, uint64_t ttl_ms, bool is_own);
 // txn::Results
 std::string results_of(bool held, const std::vector<StepResult>& results);
 // False for puts alone, whose client knows their results.

@@ -8,7 +8,7 @@ from ._errors import Conflict, InvalidRequest, KahunaError, Unavailable, Unknown
 from ._positions import bucket_of
 from ._protocol import Kind, Outcome
 from ._schema import Request, Response, Step
-from ._values import Entry, to_bytes, to_text
+from ._values import Entry, make_entry, to_bytes
 
 GET, PUT, DELETE = 0, 1, 2  # kahuna/partition/state/steps.h
 BATCH_KEYS, BATCH_BYTES = 1000, 1 << 20
@@ -63,8 +63,7 @@ async def read_many(dispatcher: Dispatcher, keys: list[bytes]) -> list[Entry | N
     for steps in _batches(dispatcher, (Step(GET, key) for key in dict.fromkeys(keys))):
         for step, found in zip(steps, await _read(dispatcher, steps)):
             if found.done:
-                key = to_text(step.key)
-                entries[step.key] = Entry(key, found.value, found.revision, version=found.version)
+                entries[step.key] = make_entry(step.key, found.value, found.revision, found.version, found.ttl_ms)
     return list(map(entries.get, keys))
 
 

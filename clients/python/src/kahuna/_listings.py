@@ -10,7 +10,7 @@ from ._errors import AccessDenied, Closed, KahunaError
 from ._pages import Pages
 from ._protocol import FRESH, Kind
 from ._schema import Request
-from ._values import Entry, to_text
+from ._values import Entry, make_entry, to_text
 
 T = TypeVar("T")
 PAGE_KEYS = 1000
@@ -19,8 +19,7 @@ HOLD_MS, RENEWAL_S, RETRY_S = 600_000, 60.0, 1.0
 
 
 def entry_of(item: _schema.Item) -> Entry:
-    ttl = item.ttl_ms / 1000 or None
-    return Entry(to_text(item.key), item.value, item.revision, version=item.version, ttl=ttl)
+    return make_entry(item.key, item.value, item.revision, item.version, item.ttl_ms)
 
 
 class _SnapshotHold:

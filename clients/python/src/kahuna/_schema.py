@@ -148,6 +148,7 @@ class Item(Table):
     version: int = 0
     ttl_ms: int = 0
     identity: int = 0
+    lease: int = 0
     LAYOUT = (
         ("key", 0, "bytes"),
         ("value", 1, "bytes"),
@@ -156,6 +157,7 @@ class Item(Table):
         ("version", 4, "Q"),
         ("ttl_ms", 5, "Q"),
         ("identity", 6, "Q"),
+        ("lease", 7, "Q"),
     )
 
 
@@ -705,6 +707,8 @@ class Found(Table):
     version: int = 0
     created: int = 0
     created_revision: int = -1
+    ttl_ms: int = 0
+    lease: int = 0
     LAYOUT = (
         ("done", 0, "?"),
         ("value", 1, "bytes"),
@@ -712,6 +716,8 @@ class Found(Table):
         ("version", 3, "Q"),
         ("created", 4, "Q"),
         ("created_revision", 5, "q"),
+        ("ttl_ms", 6, "Q"),
+        ("lease", 7, "Q"),
     )
 
 
@@ -744,6 +750,7 @@ class Checked(Table):
     identity: int = 0
     newest: int = 0
     conflict: bytes = b""
+    lease: int = 0
     LAYOUT = (
         ("holds", 0, "?"),
         ("ttl_ms", 1, "Q"),
@@ -752,6 +759,7 @@ class Checked(Table):
         ("identity", 4, "Q"),
         ("newest", 5, "Q"),
         ("conflict", 6, "bytes"),
+        ("lease", 7, "Q"),
     )
 
 

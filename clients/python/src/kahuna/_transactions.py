@@ -21,7 +21,7 @@ from ._protocol import FRESH, LATEST, Kind, Outcome, Queued
 from ._runtime import Signal
 from ._schema import Request, Response, TxnRead, Write
 from ._uploads import KEYS_MAX, Commit, too_large
-from ._values import Entry, bounds_of, to_bytes, to_text, ttl_ms
+from ._values import Entry, bounds_of, make_entry, to_bytes, ttl_ms
 
 Isolation = Literal["serializable", "snapshot"]
 T = TypeVar("T")
@@ -91,11 +91,14 @@ class Transaction:
         """Returns None if there is no such key."""
         name = self._name(key)
         if own := self._writes.get(name):
-            return None if own.deletes else Entry(key, own.value, -1)
+            return None if own.deletes else make_entry(name, own.value, -1, 0, own.ttl_ms)
         found = await self._look(name)
         if found.outcome != Outcome.FOUND:
             return None
-        return Entry(key, found.value, found.revision, version=found.version)
+        details: type[_schema.Checked | _schema.Details]
+        details = _schema.Checked if self._dispatcher.ephemeral else _schema.Details
+        left_ms = details.decode(found.body).ttl_ms if found.body else 0
+        return make_entry(name, found.value, found.revision, found.version, left_ms)
 
     async def scan(
         self, bucket: str, *, start: str = "", end: str = "", limit: int | None = None
@@ -289,7 +292,7 @@ class Transaction:
         for key, write in own.items():
             found.pop(key, None)
             if not write.deletes and (not cursor or key <= cursor):
-                found[key] = Entry(to_text(key), write.value, -1)
+                found[key] = make_entry(key, write.value, -1, 0, write.ttl_ms)
         return [found[key] for key in sorted(found)[:limit]]
 
     async def _confirm(self) -> Restart | None:

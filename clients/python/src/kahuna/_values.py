@@ -71,9 +71,13 @@ class Entry:
     version: int = field(default=0, compare=False, repr=False, kw_only=True)
     """When it was written, for `at` and `after`; 0 if that is not reported."""
     ttl: float | None = field(default=None, compare=False, repr=False, kw_only=True)
-    """The seconds that are left, as get() and scan() report them; None if it does not expire."""
+    """The seconds that are left; None if it does not expire. Events and scripts report none."""
 
     @property
     def text(self) -> str:
         """The value, decoded as UTF-8."""
         return self.value.decode()
+
+
+def make_entry(key: bytes, value: bytes, revision: int, version: int, ttl_ms: int) -> Entry:
+    return Entry(to_text(key), value, revision, version=version, ttl=ttl_ms / 1000 or None)

@@ -29,7 +29,7 @@ constexpr size_t kReplyCopies = 2;
 
 std::optional<Duration> duration_of(std::optional<int64_t> ttl_ms) {
   if (!ttl_ms) return std::nullopt;
-  return Duration::millis(*ttl_ms);
+  return Duration::millis(std::max<int64_t>(*ttl_ms, 1));
 }
 
 }  // namespace
