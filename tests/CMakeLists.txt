@@ -87,6 +87,7 @@ kahuna_command_test(api COMMAND gateway/api.py ${server} LABELS gateway WAITS SL
 kahuna_script_test(protocols gateway/protocols.py ${server} PACKAGES openssl curl COVERS kahuna/gateway/server)
 kahuna_script_test(watches gateway/watches.py ${server} COVERS kahuna/gateway/routes)
 kahuna_script_test(conflicts gateway/conflicts.py ${server} COVERS kahuna/txn kahuna/node/memory kahuna/node/transactions)
+kahuna_script_test(results gateway/results.py ${server} COVERS kahuna/partition kahuna/node/memory kahuna/node/transactions)
 kahuna_script_test(operators gateway/operators.py ${server} ${PROJECT_SOURCE_DIR}/deploy COVERS kahuna/gateway/operators deploy)
 set(page ${PROJECT_SOURCE_DIR}/kahuna/gateway/operators/page)
 kahuna_command_test(dashboard_types COMMAND tsc --noEmit --strict --target es2021 --lib es2021,dom,dom.iterable --moduleResolution node
