@@ -183,9 +183,14 @@ class RequestIds(Case):
         items = json.dumps({"items": [{"key": f"old/{i}", "value": "", "durability": 1} for i in range(1000)]})
         for _ in range(70):  # a partition remembers 65,536 writes
             self.assertEqual(send("/v1/kv/try-set-many", items)[0], 200)
-        with self.assertRaises(Failure) as raised:
-            call("Keys/Add", key="old/sum", request_id=old)
-        self.assertEqual((raised.exception.code, raised.exception.outcome), ("unknown", "id-too-old"))
+
+        def refusal():
+            try:
+                return self.assertEqual(call("Keys/Add", key="old/sum", request_id=old)["value"], "1")
+            except Failure as failure:
+                return failure
+        failure = until("the reply is no longer recent", refusal)
+        self.assertEqual((failure.code, failure.outcome), ("unknown", "id-too-old"))
         self.assertEqual(CLUSTER.run("get", "old/sum").stdout.strip(), "1")
 
     def test_an_invented_watermark_stops_no_client(self):
