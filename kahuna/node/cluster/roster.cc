@@ -62,8 +62,9 @@ Result<std::optional<Roster>> join(const Roster& roster, const std::vector<std::
   if (const RosterMember* other = find_member(roster, words[2]))
     return fail(ErrorCode::kInvalid,
                 "this cluster has a member '" + words[2] + "' at " + to_string(other->address) +
-                    " with another data directory: to replace it, 'kahuna members remove " +
-                    words[2] + "' first; otherwise choose another --name");
+                    " with another data directory: mount its volume or fix --data; "
+                    "if that directory is lost, run 'kahuna members remove " +
+                    words[2] + "' first; a further node needs another --name");
   for (const RosterMember& other : roster.members)
     if (other.state != MemberState::kRemoved && other.address == *address)
       return fail(ErrorCode::kInvalid, "member '" + other.name + "' has the address " + words[3] +
