@@ -228,7 +228,7 @@ TEST(Layering, EveryScenarioCatchesAPlantedBug) {
     }
   }
   std::set<std::string> scenarios;
-  const std::regex row("\\{\"([a-z]+-[-a-z]+)\",\\s+\"([A-Z]-|\")");
+  const std::regex row("\\{\\s*\"([a-z]+-[-a-z]+)\",\\s+\"([A-Z]-|\")");
   for (const auto& item : fs::directory_iterator(kRoot / "sim/scenarios")) {
     if (item.path().filename().string().starts_with("scenario")) continue;  // the framework
     const std::string text = text_of(item.path());

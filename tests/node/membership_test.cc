@@ -29,6 +29,7 @@ class Replicas {
   explicit Replicas(std::vector<uint64_t> voters) {
     founders_ = raft::Configuration{ids(voters), {}, {}};
     for (uint64_t n : voters) start(n);
+    settle();  // a replica campaigns only once its term is on disk
     now_ = leader().deadline();
     leader().on_timer(now_);
     settle();

@@ -18,6 +18,7 @@
 #include "kahuna/node/serving/options.h"
 #include "kahuna/node/transactions/txn_service.h"
 #include "kahuna/partition/state/split_merge.h"
+#include "kahuna/txn/timeline.h"
 #include "tests/node/manual_host.h"
 #include "tests/partition/replica.h"
 #include "tests/partition/txn_commands.h"
@@ -181,7 +182,7 @@ class TxnNode final : private node::Partitions {
     return map_.owner_of(partition::position_of(key)).id;
   }
   Timestamp issue() {
-    return issued_ = Timestamp(std::max(issued_, observed_).value() / 2 * 2 + 2);
+    return issued_ = txn::last_version_after(std::max(issued_, observed_)).next();
   }
   LogTime log_time() const {
     return LogTime(static_cast<uint64_t>(host_.now().nanos() / 1'000'000));
