@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "kahuna/node/cluster/progress_file.h"
+#include "sim/world.h"
 #include "tests/engine/model_disk.h"
 #include "tests/node/manual_host.h"
 
@@ -136,6 +137,8 @@ TEST_F(BootCountersTest, TheRecordOfAFailedAttemptNeverHidesItsRetry) {
   std::string bytes;
   Fibers fibers(loop, loop);
   fibers.spawn("test", [&](Suspend s) {
+    EXPECT_TRUE(file.store(s, snapshot_, false).value_or(false));
+    EXPECT_TRUE(file.store(s, snapshot_, false).value_or(false));
     disk.pass_appends = disk.fail_appends = 1;
     EXPECT_FALSE(file.store(s, snapshot_, false).value_or(true));
     bytes = disk.contents().at(ProgressFile::kName).substr(0, kSlotBytes);
@@ -145,6 +148,32 @@ TEST_F(BootCountersTest, TheRecordOfAFailedAttemptNeverHidesItsRetry) {
   // The disk has lost the retry's write of the first slot.
   bytes += disk.contents().at(ProgressFile::kName).substr(kSlotBytes);
   EXPECT_EQ(ProgressFile::parse(bytes).counters.encode(), directory_.encode());
+}
+
+TEST_F(BootCountersTest, AFailedSyncLosesNoRecordOfTheNextBoot) {
+  sim::World world(1, {.disk = {.crash_loses_all = 1'000'000}});
+  const sim::NodeHandle machine = world.add_node("n1");
+  const auto boot = [&](sim::CrashKind end, const auto& work) {
+    Host& host = world.start(machine);
+    ProgressFile file(*host.disk);
+    auto fibers = std::make_unique<Fibers>(*host.clock, *host.scheduler);
+    world.in_turn(machine,
+                  [&] { fibers->spawn("boot", [&](Suspend s) { work(s, file, file.load(s)); }); });
+    world.run_until(world.now() + Duration::seconds(5));
+    EXPECT_EQ(fibers->live(), 0);
+    world.crash(machine, end, [&] { fibers.reset(); });
+  };
+  boot(sim::CrashKind::kProcess, [&](Suspend s, ProgressFile& file, const ProgressRecord&) {
+    EXPECT_TRUE(file.store(s, snapshot_, false).value_or(false));
+    world.disk(machine).fail_next_sync();
+    EXPECT_FALSE(file.store(s, snapshot_, false).has_value());
+  });
+  boot(sim::CrashKind::kPower, [&](Suspend s, ProgressFile& file, const ProgressRecord&) {
+    EXPECT_TRUE(file.store(s, directory_, false).value_or(false));
+  });
+  boot(sim::CrashKind::kProcess, [&](Suspend, ProgressFile&, const ProgressRecord& found) {
+    EXPECT_EQ(found.counters.encode(), directory_.encode());
+  });
 }
 
 }  // namespace

@@ -35,6 +35,10 @@ ProgressRecord read_progress(Suspend s, File& file) {
   return ProgressFile::parse(as_text(bytes));
 }
 
+// A sync of an earlier boot may have failed, and later syncs of that file may then keep nothing. Its
+// newest record may also be in the page cache alone. So each boot begins with a new file.
+constexpr const char* kNewProgressFile = "progress.tmp";
+
 }  // namespace
 
 ProgressRecord ProgressFile::parse(std::string_view bytes) {
@@ -64,15 +68,20 @@ Result<bool> ProgressFile::store(Suspend s, const BootCounters& counters, bool i
   // Steps of 2 keep the parity, which selects the slots.
   const uint64_t sequence = sequence_ + 1 + (2 * attempts_++);
   const std::string bytes = encode_progress({sequence, is_copy, counters, holds_level_});
-  const auto file = open(s, disk_, kName, {.create = !has_stored_, .write = true});
+  if (!has_stored_) (void)remove(s, disk_, kNewProgressFile);
+  const auto file = open(s, disk_, has_stored_ ? kName : kNewProgressFile,
+                         {.create = !has_stored_, .write = true});
   if (!file && file.error().code == ErrorCode::kNotFound) return fail(taken_away("removed"));
   if (!file) return false;
   // A write would make an earlier copy look current.
   const uint64_t found = has_stored_ ? read_progress(s, **file).sequence : 0;
   if (found != 0 && found < sequence_) return fail(taken_away("rolled back to an earlier copy"));
-  for (size_t slot = sequence_ % 2; slot < kProgressSlots; slot += 2)
+  // A new file gets all slots, so that later records need no room.
+  const size_t stride = has_stored_ ? 2 : 1;
+  for (size_t slot = sequence_ % stride; slot < kProgressSlots; slot += stride)
     if (!write_whole(s, **file, slot * kProgressSlotBytes, as_bytes(bytes))) return false;
   Result<> synced = sync(s, **file);
+  if (synced && !has_stored_) synced = rename(s, disk_, kNewProgressFile, kName);
   if (synced && !has_stored_) synced = sync_dir(s, disk_, "");
   if (!synced && synced.error().code == ErrorCode::kNoSpace) return false;
   RETURN_IF_ERROR(synced);
