@@ -5,6 +5,7 @@
 
 #include <openssl/pem.h>
 #include <openssl/rand.h>
+#include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
 #include "kahuna/access/secrets.h"
@@ -98,6 +99,11 @@ std::shared_ptr<const tls::Context> Authority::context(const Certified& subject,
   }
   Result<tls::Context> made = tls::Context::create(pem);
   CHECK(made.has_value());
+  // The machine's openssl.cnf would change the bytes of a handshake, and so the hash of a seed.
+  CHECK_EQ(SSL_CTX_set1_groups_list(made->native(), "X25519"), 1);
+  CHECK_EQ(SSL_CTX_set1_sigalgs_list(made->native(), "ed25519"), 1);
+  CHECK_EQ(SSL_CTX_set1_client_sigalgs_list(made->native(), "ed25519"), 1);
+  CHECK_EQ(SSL_CTX_set_ciphersuites(made->native(), "TLS_AES_256_GCM_SHA384"), 1);
   return std::make_shared<tls::Context>(*std::move(made));
 }
 
