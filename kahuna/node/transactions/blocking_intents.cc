@@ -82,6 +82,7 @@ std::optional<TxnOutcome> BlockingIntents::outcome_of(Suspend s, Blocker& blocke
         s, [&] { return blocker.waiting.empty() || blocker.must_yield() != yields; },
         host_.clock->now() + kPause);
     if (blocker.waiting.empty()) return std::nullopt;
+    SOMETIMES(transaction_of_an_intent_is_queried);
     auto shown = messages_.show(s, blocker.txn, host_.clock->now() + kRequestTimeout);
     if (shown && shown->is_decided()) return shown;
     yields = blocker.must_yield();
@@ -97,6 +98,7 @@ std::optional<TxnOutcome> BlockingIntents::outcome_of(Suspend s, Blocker& blocke
       // Too old: the record was deleted after all intents were resolved. So this intent is gone, or belongs to an
       // aborted transaction.
       if (outcome && !outcome->is_decided()) outcome->verdict = Verdict::kAborted;
+      if (outcome && outcome->commit) SOMETIMES(transaction_commits_between_query_and_abort);
       if (outcome) return outcome;
     }
   }

@@ -191,6 +191,7 @@ Response Coordinator::run(Suspend s, Request& request) {
   // False: another transaction has written a key that this one reads or writes.
   Result<bool> valid = prepare(s, work);
   if (valid && *valid) {
+    SOMETIMES(transaction_is_prepared);
     const auto now = early && *early ? early : timestamps_.next(s, work.deadline);
     valid = now ? check(s, work, *now) : fail(now.error());
     if (valid && *valid) {
@@ -352,9 +353,11 @@ void Coordinator::resolve_abandoned(Suspend s, const TxnRef& txn) {
   if (!shown) return;
   TxnOutcome outcome = *shown;
   if (!outcome.is_decided()) {
+    SOMETIMES(abandoned_transaction_is_undecided);
     const auto decided = messages_.decide(s, txn.id, txn.anchor, Timestamp(), until);
     if (!decided) return;
     outcome = *decided;
+    if (outcome.commit) SOMETIMES(transaction_commits_between_query_and_abort);
     // As in BlockingIntents.
     if (!outcome.is_decided()) outcome.verdict = Verdict::kAborted;
   }

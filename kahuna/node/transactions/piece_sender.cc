@@ -66,7 +66,10 @@ Result<bool> PieceSender::send(Keys keys, Time deadline, const std::function<Req
       else if (!accept(response))
         return false;
     }
-    if (left.size() > parts) RETURN_IF_ERROR(regrouping.pause(s_));
+    if (left.size() > parts) {
+      SOMETIMES(piece_meets_a_split_or_merge);
+      RETURN_IF_ERROR(regrouping.pause(s_));
+    }
     fastest_round_ = std::min(fastest_round_.value_or(now() - began), now() - began);
     if (after_round) after_round();
   }
