@@ -1,16 +1,17 @@
-# Writes the names of all SOMETIMES probes in DIRECTORIES of SOURCE to OUT, one quoted name a line.
+# Writes the names of all probes and fault points in DIRECTORIES of SOURCE to OUT, one quoted name a line.
 # A probe registers itself when it is first reached, so only the sources know those that never are.
 set(names)
 foreach(directory ${DIRECTORIES})
   file(GLOB_RECURSE files ${SOURCE}/${directory}/*.cc ${SOURCE}/${directory}/*.h)
   foreach(file ${files})
-    file(STRINGS ${file} lines REGEX "SOMETIMES\\([a-z]")
-    foreach(line ${lines})
-      string(REGEX REPLACE ".*SOMETIMES\\(([a-z0-9_]+)\\).*" "\\1" name "${line}")
-      if(name MATCHES "^[a-z0-9_]+$" AND NOT name STREQUAL probe_name)  # the macro's own parameter
-        list(APPEND names ${name})
-      endif()
-    endforeach()
+    if(file MATCHES "runtime/probe.h$")  # it has only examples
+      continue()
+    endif()
+    file(READ ${file} text)
+    string(REGEX MATCHALL "(SOMETIMES|FAULT_POINT)\\([a-z0-9_]+" found "${text}")
+    list(TRANSFORM found REPLACE "SOMETIMES." "")
+    list(TRANSFORM found REPLACE "FAULT_POINT." "point:")
+    list(APPEND names ${found})
   endforeach()
 endforeach()
 list(REMOVE_DUPLICATES names)

@@ -5,7 +5,7 @@ kahuna_library(kahuna_sim SUBFOLDERS DEPENDS kahuna_console kahuna_runtime kahun
                ALONE libc_guard.cc authority.cc COLD scenarios application+testing
                UNITS world+faults+history+checkers workloads+models http+redis+etcd cluster+nodes+injectors+observers+run+cli application+testing)
 # Which probes there are, for --coverage.
-set(probed runtime kahuna/raft kahuna/journal kahuna/engine kahuna/partition kahuna/node kahuna/gateway/native kahuna/client sim)
+set(probed runtime net kahuna sim)
 set(probed_globs ${probed})
 list(TRANSFORM probed_globs PREPEND ${PROJECT_SOURCE_DIR}/)
 list(TRANSFORM probed_globs APPEND /*.cc)
@@ -16,5 +16,5 @@ add_custom_command(OUTPUT ${probe_names}
           -P ${PROJECT_SOURCE_DIR}/cmake/probe_names.cmake
   DEPENDS ${probed_sources} ${PROJECT_SOURCE_DIR}/cmake/probe_names.cmake VERBATIM)
 target_sources(kahuna_sim PRIVATE ${probe_names})
-set_source_files_properties(cli/command_campaign.cc PROPERTIES OBJECT_DEPENDS ${probe_names}
+set_source_files_properties(cli/coverage.cc PROPERTIES OBJECT_DEPENDS ${probe_names}
   COMPILE_OPTIONS "-I${PROJECT_BINARY_DIR};${KAHUNA_COLD_OPTIONS}")

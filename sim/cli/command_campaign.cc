@@ -6,12 +6,13 @@
 #include <algorithm>
 #include <chrono>
 #include <map>
+#include <set>
 
 #include "kahuna/console/output.h"
 #include "kahuna/console/progress.h"
 #include "sim/cli/command.h"
 #include "sim/cli/command_child.h"
-#include "sim/scenarios/scenario.h"
+#include "sim/cli/coverage.h"
 
 namespace kahuna::sim {
 
@@ -24,10 +25,6 @@ std::string replay_command(const CommandOptions& options, uint64_t seed) {
 }
 
 namespace {
-
-constexpr std::string_view kProbeNames[] = {
-#include "sim/probe_names.inc"
-};
 
 size_t parallel(const CommandOptions& options) {
   return options.jobs > 0 ? options.jobs : processors();
@@ -68,7 +65,7 @@ class Campaign {
     print_faults();
     print_work();
     print_rare();
-    if (options_.coverage) print_probes();
+    if (options_.coverage) console::print("{}", coverage_.text());
     return print_summary();
   }
 
@@ -101,8 +98,9 @@ class Campaign {
       sum.seeds += work.successes > 0;
       sum.attempts += work.attempts;
       sum.successes += work.successes;
+      sum.by_seed.insert(work.successes);
     }
-    for (const auto& [name, hits] : report.probes) probes_[name] += hits > 0;
+    coverage_.add(report);
     if (report.verdict == Verdict::kPass) return true;
     ++(report.verdict == Verdict::kFail ? violations_ : unknown_);
     console::print("{} seed={} {} | {}\n", name_of(report.verdict), seed, report.reason,
@@ -130,8 +128,9 @@ class Campaign {
   }
   void print_work() const {
     for (const auto& [name, sum] : work_)
-      console::print("workload {:<21} succeeded in {:5.1f} % of seeds, {} times in {} attempts\n",
-                     name, percent(sum.seeds), sum.successes, sum.attempts);
+      console::print("workload {:<21} succeeded in {:5.1f} % of seeds, {} times in {} attempts, median {}\n",
+                     name, percent(sum.seeds), sum.successes, sum.attempts,
+                     *std::next(sum.by_seed.begin(), std::ssize(sum.by_seed) / 2));
   }
   // A kind that hardly ever fires is not tested, whatever else a campaign says. Few seeds, or seeds
   // that were told which kinds to have, as a scenario is, say nothing about it.
@@ -147,29 +146,6 @@ class Campaign {
                      seeds_);
     }
   }
-  void print_probes() const {
-    for (const auto& [name, seeds] : probes_)
-      console::print("probe {:<40} reached in {:5.1f} % of seeds\n", name, percent(seeds));
-    size_t never = 0, steered = 0;
-    for (std::string_view name : kProbeNames) {
-      auto found = probes_.find(std::string(name));
-      if (found != probes_.end() && found->second > 0) continue;
-      if (const std::string_view scenario = steers_to(name); !scenario.empty()) {
-        console::print("probe {:<40} is reached by scenario {}\n", name, scenario);
-        ++steered;
-        continue;
-      }
-      console::print("NEVER probe {}\n", name);
-      ++never;
-    }
-    console::print("probes={} steered={} never={}\n", std::size(kProbeNames), steered, never);
-  }
-
-  static std::string_view steers_to(std::string_view probe) {
-    for (const Scenario& scenario : scenarios())
-      if (scenario.reaches == probe) return scenario.name;
-    return {};
-  }
 
   int print_summary() const {
     const char* verdict = violations_ ? "FAIL" : unknown_ * 100 > seeds_ ? "UNKNOWN" : "PASS";
@@ -184,6 +160,7 @@ class Campaign {
 
   struct WorkSum {
     uint64_t seeds = 0, attempts = 0, successes = 0;
+    std::multiset<uint64_t> by_seed;  // the successes in each seed that has the workload
   };
 
   const CommandOptions& options_;
@@ -193,7 +170,8 @@ class Campaign {
   uint64_t events_ = 0, operations_ = 0, fault_count_ = 0;
   RepartitionCounts reshapes_;
   double simulated_s_ = 0, wall_s_ = 0, cpu_s_ = 0;
-  std::map<std::string, uint64_t> declared_, fired_, probes_;
+  std::map<std::string, uint64_t> declared_, fired_;
+  Coverage coverage_;
   console::Pace pace_;
 };
 

@@ -1,0 +1,71 @@
+#include "sim/cli/coverage.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "sim/scenarios/scenario.h"
+
+namespace kahuna::sim {
+namespace {
+
+constexpr std::string_view kProbeNames[] = {
+#include "sim/probe_names.inc"
+};
+
+// The probes that default seeds need not reach: the reason, and their names.
+constexpr std::pair<std::string_view, std::string_view> kExemptProbes[] = {
+    {"a client must break its protocol, or stop reading",
+     "slow_http_request_refused slow_http2_request_refused unread_http2_answer_reset "
+     "http2_client_resets_too_many_requests redis_request_is_too_large "
+     "redis_read_waits_for_its_client"}};
+
+// Empty: it has none.
+std::string exemption_of(const std::string& probe) {
+  for (const auto& [reason, names] : kExemptProbes)
+    if (std::ranges::count(split_list(names, ' '), probe) > 0) return std::string(reason);
+  for (const Scenario& scenario : scenarios())
+    if (scenario.reaches == probe) return fmt::format("scenario {} steers to it", scenario.name);
+  return "";
+}
+
+}  // namespace
+
+Coverage::Coverage() {
+  for (const std::string_view name : kProbeNames) counts_[std::string(name)];
+}
+
+void Coverage::add(const ChildReport& seed) {
+  ++seeds_;
+  std::map<std::string, uint64_t> hits;  // several sites may have one name
+  for (const auto& [name, count] : seed.probes) hits[name] += count;
+  for (const FaultCount& fault : seed.faults)
+    if (fault.kind.starts_with("point:")) hits[fault.kind] += fault.fired;
+  for (const auto& [name, count] : hits) {
+    counts_[name].seeds += count > 0 ? 1 : 0;
+    counts_[name].hits += count;
+  }
+}
+
+std::string Coverage::text() const {
+  std::string reached, missed;
+  size_t exempt = 0, rare = 0, never = 0;
+  for (const auto& [name, count] : counts_) {
+    const std::string line =
+        fmt::format("probe {:<46} reached in {:5.1f} % of seeds, {} times", name,
+                    100.0 * double(count.seeds) / double(seeds_), count.hits);
+    if (count.hits * 100 >= seeds_) {
+      reached += line + "\n";
+    } else if (const std::string reason = exemption_of(name); !reason.empty()) {
+      ++exempt;
+      reached += fmt::format("{}; exempt: {}\n", line, reason);
+    } else {
+      ++(count.hits > 0 ? rare : never);
+      missed += count.hits > 0 ? "RARE " + line + "\n" : "NEVER probe " + name + "\n";
+    }
+  }
+  return fmt::format("{}{}probes={} exempt={} rare={} never={}\n", reached, missed, counts_.size(),
+                     exempt, rare, never);
+}
+
+}  // namespace kahuna::sim
