@@ -4,11 +4,13 @@
 
 #include <algorithm>
 #include <chrono>
+#include <csignal>
 #include <functional>
 #include <map>
 #include <optional>
 #include <set>
 
+#include "kahuna/console/files.h"
 #include "kahuna/console/output.h"
 #include "kahuna/console/progress.h"
 #include "sim/cli/command.h"
@@ -94,6 +96,8 @@ constexpr std::pair<std::string_view, std::string_view> kPlain[] = {
     {"disk.tail_per_million", "0"},
     {"sched.fifo", "on"},
     {"fault.clients_too", "off"},
+    {"fault.aimed", "off"},
+    {"older-programs", "0"},
 };
 
 class Minimiser {
@@ -112,9 +116,11 @@ class Minimiser {
 
   int run() {
     if (!begin()) return status_;
-    console::print("failing in this way: {}\n", class_);
+    if (!keep_best()) return kExitUsage;
+    console::print("failing in this way: {}\n{} always has the smallest run so far, so you can stop at any time\n",
+                   class_, plan_path());
     progress("as drawn");
-    pin_overtime();
+    pin_pacing();
     for (size_t before = SIZE_MAX; in_time() && weight() < before;) {
       before = weight();
       less_time();
@@ -218,7 +224,24 @@ class Minimiser {
     ++tries_;
     tried_.insert(key_of(candidates[won]));
     take(candidates[won], std::move(*reports[first_failed]));
+    if (!tick_) keep_best();
     return won;
+  }
+
+  std::string plan_path() const {
+    return options_.write_plan_file.empty() ? fmt::format("seed-{}.plan", options_.run.seed)
+                                            : options_.write_plan_file;
+  }
+
+  // A signal in the middle of the write would leave half a plan.
+  bool keep_best() const {
+    sigset_t all, before;
+    sigfillset(&all);
+    sigprocmask(SIG_BLOCK, &all, &before);
+    const Result<> written = console::write_file(plan_path(), write_plan(options_of(now_), report_.reason));
+    sigprocmask(SIG_SETMASK, &before, nullptr);
+    if (!written) console::print_error("kahuna sim: {}\n", written.error().text);
+    return written.has_value();
   }
 
   // A plainer cluster may do far more in its time, which is no gain.
@@ -261,12 +284,16 @@ class Minimiser {
 
   // --- reductions ---
 
-  // Overtime follows the successes, so every other reduction would change it.
-  void pin_overtime() {
-    for (const std::string& value : {std::string("off"), value_of("overtime")}) {
-      Candidate candidate = now_;
-      candidate.pins["overtime"] = value;
-      if (value.empty() || advance({candidate})) return;
+  // These follow the successes or the drawn time (run/pacing.h), so other reductions would change them.
+  void pin_pacing() {
+    for (const char* name : {"events-max", "successes"})
+      if (!value_of(name).empty()) now_.pins[name] = value_of(name);
+    for (const char* name : {"storms", "overtime"}) {
+      for (const std::string& value : {std::string("off"), value_of(name)}) {
+        Candidate candidate = now_;
+        candidate.pins[name] = value;
+        if (value.empty() || advance({candidate})) break;
+      }
     }
   }
 
@@ -416,6 +443,9 @@ class Minimiser {
   // Between two lines of progress().
   void show_progress() const {
     if (tick_) return tick_(struck_.size());
+    if (!console::shows_progress() && !class_.empty() &&
+        WallClock::now() - last_line_ > std::chrono::seconds(10))
+      progress("searching");
     if (!pace_.due()) return;
     console::show_progress(
         fmt::format("{} runs, {} faults and {} operations are left; {:.0f} of at most {:.0f} s",
@@ -423,8 +453,9 @@ class Minimiser {
                     double(options_.minimize_limit.nanos()) / 1e9));
   }
 
-  void progress(const char* step) {
+  void progress(const char* step) const {
     if (tick_) return;
+    last_line_ = WallClock::now();
     double wall = std::chrono::duration<double>(WallClock::now() - started_).count();
     console::print("{:<18} faults={}+{} ops={} nodes={} groups={} time={} ({} runs, {:.0f} s)\n",
                    step, struck_.size(), rates(), issued_.size(), value_of("nodes"),
@@ -433,9 +464,9 @@ class Minimiser {
   }
 
   int finish() {
-    std::string path = options_.write_plan_file.empty()
-                           ? fmt::format("seed-{}.plan", options_.run.seed)
-                           : options_.write_plan_file;
+    const std::string path = plan_path();
+    if (!in_time())
+      console::print("--minimize-limit is over; to go on: kahuna sim --plan {} --minimize\n", path);
     std::vector<std::string> more = {"--write-plan", path};
     bool died = report_.last_line.empty();
     if (died && until_ > 0) more.insert(more.end(), {"--until", std::to_string(until_)});
@@ -467,6 +498,7 @@ class Minimiser {
   std::set<std::string> tried_;
   size_t tries_ = 0;
   WallClock::time_point started_ = WallClock::now(), deadline_;
+  mutable WallClock::time_point last_line_ = started_;  // of progress()
   mutable console::Pace pace_;
 };
 

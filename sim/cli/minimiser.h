@@ -3,7 +3,8 @@
 //
 //   M1 every step keeps a violation of the same class: the same judge, the same Raft invariant, the
 //      same CHECK (class_of);
-//   M2 it ends: after --minimize-limit of wall time, or when nothing can be taken out any more.
+//   M2 it ends: after --minimize-limit of wall time, or when nothing can be taken out any more;
+//   M3 the plan file has the best result so far, so a signal loses nothing.
 //
 // In turn, until nothing helps: less time, fewer features (kinds of faults and operations, nodes,
 // partitions, loops, …: whatever has a plainest value), fewer faults, fewer operations. Sets are

@@ -133,11 +133,9 @@ Result<PlanFile> parse_plan(std::string_view text) {
   return PlanParser().parse(text);
 }
 
-std::string write_plan(const RunOptions& run, const RunReport& report) {
-  std::string text(kTitle);
-  text += "\n# " + report.last_line(run.seed) + "\n";
-  if (!report.reason.empty()) text += "# " + report.reason + "\n";
-  text += fmt::format("# Replay: kahuna sim --plan FILE\n\nseed {}\n", run.seed);
+// All but the faults and the operations.
+static std::string option_lines(const RunOptions& run) {
+  std::string text = fmt::format("# Replay: kahuna sim --plan FILE\n\nseed {}\n", run.seed);
   if (!run.mutant.empty()) text += "mutant " + run.mutant + "\n";
   if (!run.scenario.empty()) text += "scenario " + run.scenario + "\n";
   if (!run.faults.empty()) text += "faults " + run.faults + "\n";
@@ -146,6 +144,24 @@ std::string write_plan(const RunOptions& run, const RunReport& report) {
   for (const auto& [name, value] : run.pins) pins[name] = value;
   for (const auto& [name, value] : pins)
     if (name != kFaults && name != kOperations) text += fmt::format("spec {}={}\n", name, value);
+  return text;
+}
+
+std::string write_plan(const RunOptions& run, std::string_view reason) {
+  std::string text = fmt::format("{}\n# {}\n{}", kTitle, reason, option_lines(run));
+  std::map<std::string_view, std::string> selections;
+  for (const auto& [name, value] : run.pins)
+    if (name == kFaults || name == kOperations) selections[name == kFaults ? "fault" : "operation"] = value;
+  for (const auto& [keyword, selection] : selections)
+    for (const std::string& item : split_list(selection, '+')) text += fmt::format("{} {}\n", keyword, item);
+  return text;
+}
+
+std::string write_plan(const RunOptions& run, const RunReport& report) {
+  std::string text(kTitle);
+  text += "\n# " + report.last_line(run.seed) + "\n";
+  if (!report.reason.empty()) text += "# " + report.reason + "\n";
+  text += option_lines(run);
   text += fmt::format("\n# {}\n{}", report.plan, fault_lines(report));
   if (chooses_operations(run)) text += "\n" + operation_lines(report);
   return text + fmt::format("\nhash {}\n", to_string(report.hash));

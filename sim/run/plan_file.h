@@ -34,6 +34,8 @@ Result<PlanFile> parse_plan(std::string_view text);
 // The plan of a run that ended: the run's options and, of its faults, those that struck. Its
 // operations are listed only when the options already chose among them.
 std::string write_plan(const RunOptions& run, const RunReport& report);
+// Without a report: the plan lacks times and the hash. `reason` is one line.
+std::string write_plan(const RunOptions& run, std::string_view reason);
 
 // Faults and operations that the run was told to have (as a plan tells it) and that it had not.
 Selection not_met(const RunOptions& run, const RunReport& report);
