@@ -21,7 +21,7 @@ header { padding:14px 18px 10px; border-bottom:1px solid var(--line) } h1 { font
 .verdict { padding:1px 8px; border-radius:4px; color:#fff; background:var(--fault); margin-right:8px }
 .verdict.PASS { background:var(--lead) } .verdict.UNKNOWN { background:var(--info) }
 .reason { font-weight:600; overflow-wrap:anywhere } code, pre { font:12px/1.5 ui-monospace,monospace }
-pre { white-space:pre-wrap; overflow-wrap:anywhere; margin:6px 0; color:var(--dim) }
+pre { white-space:pre-wrap; overflow-wrap:anywhere; margin:6px 0; color:var(--dim) } #details { max-height:40vh; overflow-y:auto }
 .replay { display:flex; gap:8px; align-items:center; margin-top:6px } .replay code { background:var(--panel); border:1px solid var(--line);
   padding:3px 8px; border-radius:4px; overflow-x:auto; max-width:100%; max-height:5em }
 .bar { display:flex; flex-wrap:wrap; gap:14px; align-items:center; padding:8px 18px; color:var(--dim); position:sticky; top:0;
@@ -42,13 +42,13 @@ constexpr std::string_view kBody = R"html(</head><body>
 <div class="replay"><button id="copy">Copy</button><code id="replay"></code></div></header>
 <div class="bar"><label>partition <select id="group"></select></label>
 <label><input type="checkbox" id="hb"> heartbeats</label><label><input type="checkbox" id="msgs" checked> messages</label>
-<label><input type="checkbox" id="wit"> only the witness</label>
+<label><input type="checkbox" id="wit"> only the witness</label><label><input type="checkbox" id="kinds"> faults by kind</label>
 <button id="all">whole run</button><button id="near">the failure</button>
 <span id="span"></span><span>wheel: zoom · drag: move</span><span class="key" id="key"></span></div>
 <div id="wrap"><canvas id="view"></canvas><div id="tip"></div></div>
 <details id="calls" open><summary>Calls, notes and faults, in order</summary><table id="atable"></table></details>
 <details id="witnesses"><summary>Witness: the operations that the checker names</summary><table id="wtable"></table></details>
-<details><summary>Faults, in order</summary><table id="ftable"></table></details>
+<details id="faults"><summary id="fsum"></summary><pre id="fkinds"></pre><table id="ftable"></table></details>
 <details><summary>Choices of this run</summary><pre id="spec"></pre></details>
 <details><summary>Hash checkpoints (event, hash so far)</summary><table id="ctable"></table></details>
 <script>
@@ -70,6 +70,8 @@ function pack(items, start, end, gap = D.end / 4000) { const ends = [], rows = [
     if (row < 0) row = ends.length; if (row > 11) row = 11; ends[row] = Math.max(end(item), start(item) + gap); (rows[row] = rows[row] || []).push(item); }
   return rows.filter(Boolean); }
 
+const faultEnd = f => Math.min(f[0] + f[1], Math.max(f[0], D.healedFrom || D.end));
+
 function layout() {
   const group = +$("group").value, only = $("wit").checked; lanes = []; let y = AXIS + 4;
   const lane = (label, h, spans) => { lanes.push({label, y, h, spans}); y += h + 5; };
@@ -85,8 +87,10 @@ function layout() {
     close(D.end); lane(name, ROW, spans); lanes[lanes.length - 1].node = node; });
   if (D.steps.length) lane("script", ROW, D.steps.map((s, i) => ({from: s[0], to: s[0], next: (D.steps[i + 1] || [1e18])[0], colour: "step", text: s[1], label: s[1]})));
   pack(D.ops.filter(o => o[4]), o => o[0], o => o[1]).forEach((row, i) => lane(i ? "" : "witness", 13, row.map(o => ({from: o[0], to: o[1], colour: "wit", text: o[5], label: "", wit: 1}))));
-  const kinds = [...new Set(D.faults.map(f => f[2]))].sort();
-  for (const kind of kinds) lane(kind, 13, D.faults.filter(f => f[2] === kind).map(f => ({from: f[0], to: Math.min(f[0] + f[1], Math.max(f[0], D.healedFrom || D.end)), colour: "fault", text: kind + "#" + f[3] + " " + f[4], label: ""})));
+  // With many kinds, a fault lies in the lane of the node that it names.
+  const laneOf = f => $("kinds").checked ? f[2] : (names => names.length === 1 ? "faults of " + names[0] : "other faults")(D.nodes.filter(n => f[4].split(/[ ,:]/).includes(n)));
+  for (const label of [...new Set(D.faults.map(laneOf))].sort()) lane(label, 13, D.faults.filter(f => laneOf(f) === label).sort((a, b) => b[1] - a[1])
+    .map(f => ({from: f[0], to: faultEnd(f), colour: "fault", text: f[2] + "#" + f[3] + " " + f[4], label: $("kinds").checked ? "" : f[2]})));
   D.machines.forEach((name, machine) => { const own = D.calls.filter(c => c[2] === machine);
     const span = c => ({from: c[0], to: c[1], colour: c[3] === 4 ? "msg" : outcomeColour[c[3]], text: name + ": " + c[4], label: c[3] === 4 ? "" : c[4], wit: 1});
     const calls = pack(own.filter(c => c[3] !== 4), c => c[0], c => c[1], 0), notes = own.filter(c => c[3] === 4);
@@ -111,6 +115,7 @@ function draw() {
   for (const lane of lanes) { g.save(); g.beginPath(); g.rect(LABEL, lane.y, w - LABEL, lane.h); g.clip();
     for (const s of lane.spans) { if (s.to < from || s.from > to) continue;
       const a = Math.max(x(s.from), LABEL - 2), b = Math.min(Math.max(x(s.to), a + (s.wit ? 5 : 2)), w);
+      if (s.colour === "fault") { g.fillStyle = C.bg; g.fillRect(a - 1, lane.y, b - a + 2, lane.h); }
       g.fillStyle = C[s.colour]; g.fillRect(a, lane.y, b - a, lane.h); marks.push([a, lane.y, b, lane.y + lane.h, s.text + "\n" + time(s.from) + (s.to > s.from ? " .. " + time(s.to) : "")]);
       const room = s.next === undefined ? b - a : Math.min(x(s.next), w) - a;  // a step's text goes on until the next step
       if (s.label && room > (s.colour === "step" ? s.label.length * 5.5 : 18)) { g.fillStyle = s.colour === "step" ? C.fg : C.bg; g.fillText(s.label.slice(0, room / 5.6), a + 4, lane.y + lane.h / 2 + 1); } }
@@ -123,7 +128,7 @@ function draw() {
       marks.push([px - 2, Math.min(y1, y2), px + 5, Math.max(y1, y2), D.nodes[m[1]] + " → " + D.nodes[m[2]] + " " + m[5] + "\n" + time(m[0])]); }); }
   for (const [at, text] of [[D.faultsFrom, "faults begin"], [D.healedFrom, "healed"]]) { if (!at || at < from || at > to) continue; const px = x(at);
     g.strokeStyle = C.fg; g.setLineDash([4, 3]); g.beginPath(); g.moveTo(px, AXIS - 8); g.lineTo(px, height); g.stroke(); g.setLineDash([]); g.fillStyle = C.fg; g.fillText(text, px + 4, AXIS - 4); }
-  $("span").textContent = time(from) + " .. " + time(to);
+  $("span").textContent = time(from) + " .. " + time(to); listFaults();
 }
 
 function zoom(centre, factor) { const length = Math.min(Math.max((to - from) * factor, 1e4), D.end * 1.1 + 1e6), share = (centre - from) / (to - from);
@@ -155,7 +160,12 @@ for (const group of groups) $("group").add(new Option(group ? String(group) : "0
 for (const [colour, text] of [["lead", "leads"], ["cand", "campaigns"], ["follow", "follows"], ["down", "down"], ["fault", "fault"], ["ok", "ok"], ["info", "outcome unknown"], ["fail", "refused"], ["wit", "witness"], ["msg", "message"]]) {
   const i = document.createElement("i"); i.style.background = "var(--" + colour + ")"; $("key").append(i, text); }
 rows($("wtable"), D.ops.filter(o => o[4]), o => [time(o[0], 1), outcome[o[3]], o[5]], o => [o[0], o[1]]);
-rows($("ftable"), D.faults, f => [time(f[0], 1), f[2] + "#" + f[3], f[4]], f => [f[0], f[0] + f[1]]);
+function listFaults() { const seen = D.faults.filter(f => f[0] <= to && faultEnd(f) >= from), counts = new Map(), MOST = 60;
+  for (const f of seen) counts.set(f[2], (counts.get(f[2]) || 0) + 1);
+  $("fsum").textContent = "Faults in view: " + seen.length + " of " + D.faults.length + (seen.length > MOST ? "; the last " + MOST + " are listed, zoom in for others" : "");
+  $("fkinds").textContent = [...counts].sort((a, b) => b[1] - a[1]).map(c => c[1] + " " + c[0]).join(", "); $("ftable").replaceChildren();
+  rows($("ftable"), seen.slice(-MOST), f => [time(f[0], 1), f[2] + "#" + f[3], f[4]], f => [f[0], faultEnd(f)]); }
+$("kinds").checked = new Set(D.faults.map(f => f[2])).size <= 6; $("faults").open = D.verdict === "FAIL" && !D.machines.length;
 rows($("ctable"), D.checkpoints, c => [c[0], c[1]]);
 rows($("atable"), D.calls.map(c => [c[0], c[1], D.machines[c[2]], (c[3] === 4 ? "# " : "") + c[4]])
   .concat(D.machines.length ? D.faults.map(f => [f[0], f[0] + f[1], "FAULT", f[2] + ": " + f[4]]) : []).sort((a, b) => a[0] - b[0]),
@@ -163,7 +173,7 @@ rows($("atable"), D.calls.map(c => [c[0], c[1], D.machines[c[2]], (c[3] === 4 ? 
 if (D.machines.length) { $("details").textContent = D.details.split("\nSeconds since")[0].trim(); $("msgs").checked = false; $("witnesses").hidden = $("wit").parentNode.hidden = true; }
 else $("calls").hidden = true;
 $("witnesses").open = D.ops.some(o => o[4]);
-for (const id of ["group", "wit"]) $(id).onchange = () => { layout(); draw(); };
+for (const id of ["group", "wit", "kinds"]) $(id).onchange = () => { layout(); draw(); };
 for (const id of ["hb", "msgs"]) $(id).onchange = draw;
 $("all").onclick = () => show(0, D.end); $("near").onclick = () => show(D.from, D.to);
 layout(); draw();
