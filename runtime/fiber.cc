@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "runtime/counted.h"
+#include "runtime/fiber_id.h"
 #include "runtime/fiber_stack.h"
 #include "runtime/fiber_switch.h"
 #include "runtime/probe.h"
@@ -14,6 +15,7 @@ struct Cancelled {};
 
 // The fiber that runs on this thread; null on the loop's own stack.
 thread_local Fiber* running_fiber_ = nullptr;
+thread_local uint64_t last_fiber_id_ = 0;
 
 // Most delays lie between 50 us and 25 ms, so that other requests overtake the fiber. One in 64
 // lasts up to 3.3 s, which is longer than an election and than the timeout of an intent.
@@ -67,6 +69,8 @@ class Fiber final : public Counted {
   std::string name_;
   Callback<void(Suspend)> body_;
   uint64_t number_;  // order of spawning in its home
+  uint64_t id_ = 0;  // given by the first running_fiber_id()
+  friend uint64_t running_fiber_id();
   uint64_t resumed_ = 0;
   FiberStack stack_;  // none before the first resumption
   FiberContext context_;
@@ -241,6 +245,12 @@ const std::shared_ptr<MemoryCharge>& Suspend::charge() const {
 
 void Suspend::set_charge(std::shared_ptr<MemoryCharge> charge) const {
   fiber_->charge = std::move(charge);
+}
+
+uint64_t running_fiber_id() {
+  if (!running_fiber_) return 0;
+  if (running_fiber_->id_ == 0) running_fiber_->id_ = ++last_fiber_id_;
+  return running_fiber_->id_;
 }
 
 std::string_view Suspend::fiber_name() const {

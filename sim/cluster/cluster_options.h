@@ -75,6 +75,7 @@ struct ClusterOptions {
   // Each machine's first so many starts are of the program of the first release, as far as the
   // cluster can tell.
   uint64_t older_programs = 0;
+  SemanticLevel older_level = kFirstSemanticLevel;  // the highest that the older program knows
   // Older members serve only registers, so a run with other workloads upgrades them. A lost member
   // would hold the cluster's level down, so no disk is harmed until the level has risen.
   bool upgrades = false;

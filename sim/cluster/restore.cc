@@ -344,7 +344,7 @@ Restore::~Restore() {
 }
 
 bool Restore::begin_backup() {
-  if (operator_ || workload_.workload.has_older_members) return false;
+  if (operator_ || workload_.workload.may_lack(kLargeValuesLevel)) return false;
   operator_ = std::make_unique<Operator>(world_.start(machine_), cluster_, workload_);
   world_.in_turn(machine_, [this] {
     operator_->fibers.spawn("backup", [this](Suspend s) { operator_->back_up(s); });

@@ -170,7 +170,8 @@ void prepare(const Spec& spec, WorkloadState& state, bool is_healthy) {
   if (!limit_arrivals(workload, family(), kArrivalsMax, spec)) return;
   workload.request_bytes_min = std::max(workload.request_bytes_min, kValueBytes);
   workload.opens_all_ports = true;
-  state.history.attach(std::make_shared<Transcript>(is_healthy, is_alone || is_healthy ? 30 : 4));
+  state.history.attach(std::make_shared<Transcript>(
+      is_healthy, is_alone || is_healthy || workload.is_directed ? 30 : 4));
 }
 
 }  // namespace kahuna::sim::contention

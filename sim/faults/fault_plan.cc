@@ -228,6 +228,7 @@ WorldOptions draw_world(Spec& spec, const FaultSet& faults, const FaultLimits& l
 // A burst of mean length m begins at a share p of the hits outside of bursts, so that f of all hits
 // fire: f = pm / (pm + 1 - p).
 bool FaultPoints::fires(Site& site) const {
+  if (site.is_favoured) return site.random.chance(1, 2);
   if (site.left > 0) {
     --site.left;
     return true;
@@ -248,10 +249,12 @@ FaultPoints::Site& FaultPoints::find(const FaultSite& point) {
   if (found == sites_.end()) {
     RandomStream random(seed_, stream_name(point.name), 0x706f696e74);
     bool active = happens(random, active_);
+    const bool is_favoured = contains_any(point.name, favoured_) && random.chance(2, 3);
+    active = active || is_favoured;
     if (point.name == kBetweenBatches) active = false;  // a place to pass only
     if (!only_.empty())
       active = std::ranges::count(only_, std::string_view(point.name), current_name) > 0;
-    found = sites_.emplace(point.name, Site{active, random}).first;
+    found = sites_.emplace(point.name, Site{.active = active, .random = random, .is_favoured = is_favoured}).first;
   }
   if (by_number_.size() <= point.number) by_number_.resize(point.number + 1);
   by_number_[point.number] = &found->second;

@@ -171,6 +171,9 @@ class FaultPoints final : public FaultInjector {
   bool fires(const FaultSite& point) override;
   // Only these are active, and always.
   void restrict_to(std::vector<std::string> points) { only_ = std::move(points); }
+  // Two of three points whose names contain one of these words are active, and fire at half of their hits.
+  void favour(std::vector<std::string> words) { favoured_ = std::move(words); }
+  void halve_rate() { firing_ /= 2; }
   // Counted, so that holds may overlap; needs the world.
   void hold(std::string_view point, uint32_t node) { held_.insert({std::string(point), node}); }
   void let_go(std::string_view point, uint32_t node) {
@@ -190,6 +193,7 @@ class FaultPoints final : public FaultInjector {
     RandomStream random;
     uint64_t left = 0;  // of the burst
     uint64_t hits = 0;
+    bool is_favoured = false;
   };
   bool fires(Site& site) const;
   Site& find(const FaultSite& point);
@@ -199,6 +203,7 @@ class FaultPoints final : public FaultInjector {
   uint32_t burst_max_;
   const World* world_;
   std::vector<std::string> only_;  // empty: drawn
+  std::vector<std::string> favoured_;
   std::multiset<std::pair<std::string, uint32_t>> held_;
   std::map<std::pair<std::string, uint32_t>, Callback<void()>> passes_;
   bool enabled_ = true;
@@ -232,6 +237,10 @@ class FaultPlan {
   void strike(FaultKind kind, uint64_t number);
   // ... of a kind of the caller, whose `name` outlives the log. `apply` returns what it did, or "".
   void strike(std::string_view name, uint64_t number, const std::function<std::string()>& apply);
+  // For such an `apply`: kStall, kIsolate, kCrash and kPower hit that node for that time. Other kinds
+  // draw both. Returns "" if the fault cannot happen now.
+  std::string hit(FaultKind kind, size_t node, Duration length, RandomStream& random);
+  bool has_ended() const { return frozen_; }
   // For a fault whose length was not known when it struck.
   void rewrite(size_t record, std::string text) {
     if (record < log_.size()) log_[record].text = std::move(text);
@@ -243,6 +252,8 @@ class FaultPlan {
   void begin_liveness(const std::vector<size_t>& core, bool keeps_cut = false);
   // The faults of the time line come at a quarter longer distances from now on.
   void thin_out();
+  // Ends the faults that would end by themselves, and halves the rates of later ones.
+  void ease();
   bool has_cut_link() const { return cut_link_ != 0; }
   // Begins a rolling restart, in place of one that is under way.
   void restart_all(RandomStream random);
@@ -303,6 +314,7 @@ class FaultPlan {
   Links shape(FaultKind kind, RandomStream& random, std::string& text) const;
   // The links that a division of the nodes cuts: side[node] is 0 or 1, 2 = touches nothing.
   Links across(const std::vector<int>& side, bool one_way) const;
+  Links around(size_t node) const;  // between it and all other nodes
   void flap(Links links, uint32_t times, Duration on, Duration off);
   void block_for(Links links, Duration span);
   Duration span(RandomStream& random) const;
@@ -310,6 +322,10 @@ class FaultPlan {
   std::string node_name(size_t node) const { return world_.name(target_.handle(node)); }
   // Runs `task` then, unless the second phase begins before.
   void later(TrueTime at, Callback<void()> task);
+  // Likewise for a task that ends a fault, which ease() runs at once.
+  void end_after(Duration length, Callback<void()> task);
+  void resume_after(NodeHandle handle, Duration length);
+  void end_disk_delays(size_t node);
   void heal_device(size_t node);
   void thaw(size_t node);
 
@@ -328,6 +344,7 @@ class FaultPlan {
   std::map<size_t, int64_t> frozen_clocks_;  // nodes, and the rates to go on at
   std::map<uint64_t, Links> blocks_;         // in force
   std::map<uint64_t, EventId> pending_;
+  std::map<uint64_t, Callback<void()>> endings_;  // of end_after()
   uint64_t next_id_ = 1;
   std::optional<size_t> wrong_clock_;  // the node of kWrongClock
   Duration wrong_by_;

@@ -25,6 +25,12 @@ FaultPlan::Links FaultPlan::across(const std::vector<int>& side, bool one_way) c
   return links;
 }
 
+FaultPlan::Links FaultPlan::around(size_t node) const {
+  std::vector<int> side(world_.nodes(), 2);
+  for (size_t i = 0; i < target_.nodes(); ++i) side[target_.handle(i).index] = i == node ? 0 : 1;
+  return across(side, /*one_way=*/false);
+}
+
 FaultPlan::Links FaultPlan::shape(FaultKind kind, RandomStream& random, std::string& text) const {
   size_t n = target_.nodes();
   std::vector<size_t> order = shuffled(n, random);
@@ -88,7 +94,7 @@ void FaultPlan::block_for(Links links, Duration length) {
   uint64_t id = next_id_++;
   for (const auto& link : links) world_.block({link.first}, {link.second});
   blocks_[id] = std::move(links);
-  later(world_.now() + length, [this, id] {
+  end_after(length, [this, id] {
     auto found = blocks_.find(id);
     Links healed = std::move(found->second);
     blocks_.erase(found);
@@ -153,8 +159,7 @@ bool FaultPlan::apply_to_network(FaultKind kind, RandomStream& random, std::stri
       }
       for (auto [from, to] : both ? Links{{a, b}, {b, a}} : Links{{a, b}}) {
         world_.network().set_slowness(from, to, factor);
-        later(world_.now() + length,
-              [this, from = from, to = to] { world_.network().set_slowness(from, to, 1); });
+        end_after(length, [this, from = from, to = to] { world_.network().set_slowness(from, to, 1); });
       }
       return true;
     }
@@ -179,10 +184,8 @@ bool FaultPlan::apply_to_network(FaultKind kind, RandomStream& random, std::stri
     case FaultKind::kCutOff: {
       if (n < 3 || timelines_[static_cast<size_t>(kind)].fired > 0) return false;
       const size_t alone = random.below(n);
-      std::vector<int> side(world_.nodes(), 2);
-      for (size_t i = 0; i < n; ++i) side[target_.handle(i).index] = i == alone ? 0 : 1;
       text = node_name(alone);
-      block_for(across(side, /*one_way=*/false), Duration::seconds(30));
+      block_for(around(alone), Duration::seconds(30));
       return true;
     }
     case FaultKind::kFlap: {

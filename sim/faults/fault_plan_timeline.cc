@@ -76,6 +76,8 @@ FaultPlan::FaultPlan(World& world, Spec& spec, FaultSet faults, FaultTarget& tar
   if (!faults.has(FaultKind::kPoints)) active = 0;
   points_ = std::make_unique<FaultPoints>(world.seed(), active, fires, burst, &world);
   if (auto only = spec.text("fault.points.only")) points_->restrict_to(split_list(*only, '+'));
+  if (auto words = spec.text("fault.points.favoured"); words && faults.has(FaultKind::kPoints))
+    points_->favour(split_list(*words, '+'));
 }
 
 FaultPlan::~FaultPlan() {
@@ -91,10 +93,6 @@ void FaultPlan::begin() {
   if (points_) set_fault_injector(points_.get());
   for (size_t i = 0; i < kTimelineKinds; ++i)
     if (timelines_[i].exists) arm(static_cast<FaultKind>(i));
-}
-
-void FaultPlan::thin_out() {
-  for (Timeline& line : timelines_) line.slowdown = std::min<int64_t>(line.slowdown * 5 / 4, 100'000);
 }
 
 FaultPoints& FaultPlan::points() {
@@ -207,10 +205,32 @@ bool FaultPlan::apply_to_process(FaultKind kind, RandomStream& random, std::stri
   } else {
     world_.pause(handle);
   }
-  later(world_.now() + length, [this, handle, incarnation = world_.incarnation(handle)] {
+  resume_after(handle, length);
+  return true;
+}
+
+void FaultPlan::resume_after(NodeHandle handle, Duration length) {
+  end_after(length, [this, handle, incarnation = world_.incarnation(handle)] {
     if (world_.incarnation(handle) == incarnation) world_.resume(handle);
   });
-  return true;
+}
+
+std::string FaultPlan::hit(FaultKind kind, size_t node, Duration length, RandomStream& random) {
+  const NodeHandle handle = target_.handle(node);
+  std::string text = node_name(node) + " for " + to_string(length);
+  if (kind == FaultKind::kStall) {
+    if (!target_.up(node) || world_.paused(handle)) return "";
+    world_.pause(handle);
+    resume_after(handle, length);
+  } else if (kind == FaultKind::kIsolate) {
+    block_for(around(node), length);
+  } else if (kind == FaultKind::kCrash || kind == FaultKind::kPower) {
+    const CrashKind how = kind == FaultKind::kPower ? CrashKind::kPower : CrashKind::kProcess;
+    if (!crash_now(node, world_.incarnation(handle), how, length)) return "";
+  } else if (!apply(kind, random, text.erase())) {
+    return "";
+  }
+  return std::string(name_of(kind)) + " " + text;
 }
 
 bool FaultPlan::crash(FaultKind kind, RandomStream& random, std::string& text) {
@@ -266,7 +286,7 @@ bool FaultPlan::crash_now(size_t node, uint64_t incarnation, CrashKind kind, Dur
     return false;
   down_.insert(node);
   target_.crash(node, kind);
-  later(world_.now() + down, [this, node] { bring_back(node); });
+  end_after(down, [this, node] { bring_back(node); });
   return true;
 }
 
@@ -288,7 +308,7 @@ void FaultPlan::stopped(size_t node, uint64_t incarnation, Duration down) {
   target_.crash(node, CrashKind::kProcess);
   if (frozen_ || down_.size() >= down_max_) return target_.restart(node);
   down_.insert(node);
-  later(world_.now() + down, [this, node] { bring_back(node); });
+  end_after(down, [this, node] { bring_back(node); });
 }
 
 void FaultPlan::restart_all(RandomStream random) {
@@ -367,17 +387,15 @@ bool FaultPlan::apply_to_device(FaultKind kind, RandomStream& random, std::strin
     case FaultKind::kStallDisk: disk.stall_until(world_.now() + length); break;
     case FaultKind::kStallEngine:
       points_->hold(kEngineRefuses, handle.index);
-      later(world_.now() + length,
-            [this, handle] { points_->let_go(kEngineRefuses, handle.index); });
+      end_after(length, [this, handle] { points_->let_go(kEngineRefuses, handle.index); });
       break;
     case FaultKind::kDeaf:
       points_->hold(kHearsNothing, handle.index);
-      later(world_.now() + length,
-            [this, handle] { points_->let_go(kHearsNothing, handle.index); });
+      end_after(length, [this, handle] { points_->let_go(kHearsNothing, handle.index); });
       break;
     case FaultKind::kFullDisk:
       random.chance(1, 2) ? disk.set_full(true) : disk.fill(true);
-      later(world_.now() + length, [&disk] { disk.set_full(false), disk.fill(false); });
+      end_after(length, [&disk] { disk.set_full(false), disk.fill(false); });
       break;
     case FaultKind::kSyncError: disk.fail_next_sync(); return true;
     case FaultKind::kClockStep:
@@ -423,12 +441,12 @@ bool FaultPlan::apply_to_clock(FaultKind kind, size_t node, RandomStream& random
       text += (both ? " both for " : " wall for ") + to_string(length);
       if (!both) {
         world_.clock(handle).freeze_wall(world_.now());
-        later(world_.now() + length, [this, handle] { world_.clock(handle).thaw_wall(); });
+        end_after(length, [this, handle] { world_.clock(handle).thaw_wall(); });
         return true;
       }
       if (!frozen_clocks_.emplace(node, world_.clock(handle).rate_ppb()).second) return false;
       world_.set_clock_rate(handle, kFrozenPpb);
-      later(world_.now() + length, [this, node] { thaw(node); });
+      end_after(length, [this, node] { thaw(node); });
       return true;
     }
     case FaultKind::kClockLeap: {
@@ -461,57 +479,6 @@ void FaultPlan::thaw(size_t node) {
   if (frozen == frozen_clocks_.end()) return;
   world_.set_clock_rate(target_.handle(node), frozen->second);
   frozen_clocks_.erase(frozen);
-}
-
-void FaultPlan::heal_device(size_t node) {
-  thaw(node);
-  world_.clock(target_.handle(node)).thaw_wall();
-  SimDisk& disk = world_.disk(target_.handle(node));
-  disk.slow_until(TrueTime(), 1);
-  disk.throttle_until(TrueTime(), Duration());
-  disk.stall_until(TrueTime());
-  disk.set_full(false);
-  disk.fill(false);
-  disk.forgive_next_sync();
-  disk.misdirect_none();
-  disk.profile().read_error = disk.profile().write_error = disk.profile().sync_error = 0;
-}
-
-void FaultPlan::begin_liveness(const std::vector<size_t>& core, bool keeps_cut) {
-  frozen_ = true;
-  is_restarting_ = false;
-  for (Timeline& line : timelines_) world_.cancel(std::exchange(line.event, 0));
-  for (auto& [id, event] : pending_) world_.cancel(event);
-  pending_.clear();
-  if (points_) points_->disable();
-  std::set<uint32_t> whole;  // machines with nothing between them
-  for (size_t node : core) whole.insert(target_.handle(node).index);
-  std::set<uint32_t> servers;
-  for (size_t node = 0; node < target_.nodes(); ++node) servers.insert(target_.handle(node).index);
-  for (uint32_t i = 0; i < world_.nodes(); ++i)
-    if (!servers.contains(i)) whole.insert(i);
-  for (auto& [id, links] : blocks_) {
-    if (keeps_cut && id == cut_link_) continue;
-    std::erase_if(links, [&](const auto& link) {
-      if (!whole.contains(link.first) || !whole.contains(link.second)) return false;
-      world_.unblock({link.first}, {link.second});
-      return true;
-    });
-  }
-  NetworkProfile& net = world_.network().profile();
-  net.random_reset = 0;
-  net.short_write = 0;  // each one stalls its writer for a link's latency
-  net.frames = {};
-  net.tail = std::min<PerMillion>(net.tail, 500);
-  for (uint32_t from : whole)
-    for (uint32_t to : whole) world_.network().set_slowness(from, to, 1);
-  for (size_t node : core) {
-    heal_device(node);
-    NodeHandle handle = target_.handle(node);
-    if (world_.paused(handle)) world_.resume(handle);
-    down_.erase(node);
-    if (!target_.up(node)) target_.restart(node);
-  }
 }
 
 std::map<std::string, uint64_t> FaultPlan::counts() const {

@@ -109,9 +109,13 @@ Result<> Spec::pin_all(std::string_view list) {
 
 std::optional<std::string_view> Spec::ask(std::string_view name) {
   CHECK(asked_.insert(std::string(name)).second);
-  auto found = pins_.find(name);
-  if (found == pins_.end()) return std::nullopt;
-  return found->second;
+  for (const auto* values : {&pins_, &presets_})
+    if (const auto found = values->find(name); found != values->end()) return found->second;
+  return std::nullopt;
+}
+
+bool contains_any(std::string_view name, const std::vector<std::string>& words) {
+  return std::ranges::any_of(words, [&](const std::string& word) { return name.contains(word); });
 }
 
 uint64_t Spec::drawn(std::string_view name, uint64_t value) {
@@ -214,7 +218,7 @@ Duration Spec::duration_log(std::string_view name, Duration low, Duration high) 
   return value;
 }
 
-std::string Spec::choice(std::string_view name, std::initializer_list<Weighted> choices) {
+std::string Spec::choice(std::string_view name, const std::vector<Weighted>& choices) {
   uint64_t total = 0;
   for (const Weighted& choice : choices) total += choice.weight;
   uint64_t dice = stream(name).below(total);

@@ -5,7 +5,6 @@
 #pragma once
 
 #include <cstdint>
-#include <initializer_list>
 #include <map>
 #include <optional>
 #include <set>
@@ -32,6 +31,8 @@ struct NumberRange {
 Result<NumberRange> parse_range(std::string_view text);
 // "a,b,c"; no empty elements.
 std::vector<std::string> split_list(std::string_view text, char separator = ',');
+// Whether `name` contains one of the words.
+bool contains_any(std::string_view name, const std::vector<std::string>& words);
 // Some choices, faults and fault points have an alias, which also keys their random draws. These
 // two translate from and to the alias, and return any other name unchanged.
 std::string_view current_name(std::string_view name);
@@ -47,6 +48,8 @@ class Spec {
   explicit Spec(uint64_t seed) : seed_(seed) {}
 
   void pin(std::string name, std::string value) { pins_[std::move(name)] = std::move(value); }
+  // Replaces the draw of a name, and an earlier preset. A pin overrides it, and no run must ask for it.
+  void preset(std::string name, std::string value) { presets_[std::move(name)] = std::move(value); }
   // "KEY=VALUE,KEY=VALUE".
   Result<> pin_all(std::string_view list);
   // The value it is pinned to, if it is.
@@ -65,7 +68,7 @@ class Spec {
   // Uniform in the logarithm: each power of two between is as likely.
   Duration duration_log(std::string_view name, Duration low, Duration high);
   uint64_t number_log(std::string_view name, uint64_t low, uint64_t high);
-  std::string choice(std::string_view name, std::initializer_list<Weighted> choices);
+  std::string choice(std::string_view name, const std::vector<Weighted>& choices);
   // The text of a pin, if any; counts as asked for.
   std::optional<std::string> text(std::string_view name);
   // ... a selection; only names of the list may be selected from (any, when it is empty).
@@ -87,7 +90,7 @@ class Spec {
   void bad(std::string_view name, std::string_view value, std::string_view expected);
 
   uint64_t seed_;
-  std::map<std::string, std::string, std::less<>> pins_;
+  std::map<std::string, std::string, std::less<>> pins_, presets_;
   std::set<std::string, std::less<>> asked_;
   std::vector<std::pair<std::string, std::string>> drawn_;
   std::string first_error_;

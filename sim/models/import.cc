@@ -184,7 +184,7 @@ class ImportModel final : importer::Scratch, collections::Storage {
 }  // namespace
 
 void test_import(ModelTest& test) {
-  if (!test.state().workload.has_older_members) ImportModel(test).run();
+  if (!test.state().workload.may_lack(kLargeValuesLevel)) ImportModel(test).run();
 }
 
 }  // namespace kahuna::sim

@@ -212,7 +212,7 @@ class LockModel {
 
   // With the token of a holder, of the newest hold, or of one just before or after it.
   void write_fenced() {
-    if (test_.is_ephemeral() || test_.state().workload.has_older_members) return;
+    if (test_.is_ephemeral() || test_.state().workload.may_lack(kFenceLevel)) return;
     RandomStream& random = test_.random();
     int64_t token = std::max<int64_t>(newest_token_ + 1 - static_cast<int64_t>(random.below(3)), 0);
     if (!holders_.empty() && random.chance(1, 2)) token = holders_[draw_owner(1, 1)].token;

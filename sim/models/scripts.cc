@@ -94,7 +94,7 @@ class ScriptModel {
   // Statements without a result. All but the short loop make a node use a fiber.
   Command draw_statement() {
     RandomStream& random = test_.random();
-    const bool has_locks = !test_.is_ephemeral() && !test_.state().workload.has_older_members;
+    const bool has_locks = !test_.is_ephemeral() && !test_.state().workload.may_lack(kFenceLevel);
     const std::string& name = test_.name();
     const uint64_t dice = random.below(has_locks ? 4 : 2);
     if (dice == 0) return {fmt::format("sleep {}", random.below(30))};
@@ -318,7 +318,7 @@ void KeyModel::read_after_script(const std::string& name, const std::optional<st
 
 void test_scripts(ModelTest& test) {
   const bool keeps_ephemeral_keys =
-      !test.limits().evicts_ephemeral_keys && !test.state().workload.has_older_members;
+      !test.limits().evicts_ephemeral_keys && !test.state().workload.may_lack(kFenceLevel);
   KeyModel keys(test, keeps_ephemeral_keys && test.random().chance(1, 3));
   ScriptModel model(test, keys);
   for (int step = 0; step < 16 && test.going(); ++step) {

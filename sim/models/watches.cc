@@ -42,8 +42,8 @@ class EventStream {
                            "a watch reports a change promptly");
     if (!test_.wait_for(is_over, kEventUnderFaultsMax)) test_.abandon();
     if (!error_) return;
-    const bool is_kept = !test_.state().workload.has_older_members && !may_have_lost_events() &&
-                         test_.fastest_clock() < kEventsKept;
+    const bool is_kept = !test_.state().workload.may_lack(kBodiesLevel) &&
+                         !may_have_lost_events() && test_.fastest_clock() < kEventsKept;
     test_.expect(error_->code != ErrorCode::kInvalid, "a watch is accepted", error_->text);
     test_.expect(error_->code != ErrorCode::kTooOld || !is_kept,
                  "a watch does not end as compacted within the retention");

@@ -50,7 +50,8 @@ class ModelsGenerator final : public Generator {
       if (test.going()) SOMETIMES(sim_model_test_ends_under_faults);
       end_open(false);
       const auto hosts = static_cast<int64_t>(issuer_.state().workload.clients);
-      next_test_ = issuer_.state().now() + kModelPause * hosts;
+      next_test_ = issuer_.state().now();
+      if (!issuer_.state().workload.is_directed) next_test_ = next_test_ + kModelPause * hosts;
     });
   }
 

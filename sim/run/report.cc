@@ -7,6 +7,7 @@
 #include <set>
 
 #include "kahuna/text/writer.h"
+#include "sim/run/witnesses.h"
 
 namespace kahuna::sim {
 namespace {
@@ -30,21 +31,6 @@ const char* name_of_message(raft::MessageKind kind) {
 }
 bool is_heartbeat(raft::MessageKind kind) {
   return kind == raft::MessageKind::kHeartbeat || kind == raft::MessageKind::kHeartbeatReply;
-}
-
-// The operations that the judge names: "#12 p3 set …" in its text.
-std::set<OperationNumber> witnesses(const RunReport& report) {
-  std::set<OperationNumber> found;
-  if (report.verdict != Verdict::kFail) return found;
-  std::string text = report.reason + "\n" + report.details;
-  for (size_t at = text.find('#'); at != text.npos; at = text.find('#', at + 1)) {
-    size_t end = text.find_first_not_of("0123456789", at + 1);
-    if (end == at + 1 || end == text.npos || text[end] != ' ') continue;
-    uint64_t number = std::strtoull(text.c_str() + at + 1, nullptr, 10);
-    if (number < report.history.operations().size())
-      found.insert(static_cast<OperationNumber>(number));
-  }
-  return found;
 }
 
 // "in group 7", "partition 2", in the text of a violation; 1 when it names none.
@@ -72,7 +58,8 @@ Duration length_of(std::string_view text) {
 class ReportPage {
  public:
   ReportPage(const RunOptions& run, const RunReport& report) : run_(run), report_(report) {
-    witnesses_ = witnesses(report);
+    if (report.verdict == Verdict::kFail)
+      witnesses_ = witnesses_in(report.reason + "\n" + report.details, report.history);
     end_ = report.simulated.nanos();
     // Where to look first: at the end of a run that a violation stopped, or at the witness.
     from_ = to_ = end_;

@@ -1,7 +1,6 @@
 #include "sim/run/runner.h"
 
 #include <fmt/core.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <memory>
@@ -26,7 +25,9 @@
 #include "sim/frontends/http/workload.h"
 #include "sim/frontends/redis/workload.h"
 #include "sim/records/workload.h"
+#include "sim/run/pacing.h"
 #include "sim/run/runner_liveness.h"
+#include "sim/run/witnesses.h"
 #include "sim/scenarios/scenario.h"
 #include "sim/workloads/family.h"
 #include "sim/workloads/focus.h"
@@ -88,8 +89,8 @@ namespace {
 
 constexpr Duration kPeaceMax = Duration::seconds(60);
 constexpr uint64_t kPeaceWrites = 3;
-// Clients go on for so long while a workload has no success: under faults, and then after healing.
-constexpr Duration kOvertime = Duration::seconds(60), kHealedOvertime = Duration::seconds(120);
+// Clients go on for so long while a workload has no success after healing.
+constexpr Duration kHealedOvertime = Duration::seconds(120);
 
 // What a cluster can have of it.
 struct Bound {
@@ -101,7 +102,8 @@ constexpr Bound kBounds[] = {{"nodes", 1, node::kNodesMax, true},
                              {"vacancies", 0, node::kNodesMax - 1, true},
                              {"replicas", 0, raft::kVotersMax, false},
                              {"groups", 1, node::kPartitionsMax, true},
-                             {"loops", 1, kLoopsMax, false}};
+                             {"loops", 1, kLoopsMax, false},
+                             {"older-level", kFirstSemanticLevel.value(), kCurrentSemanticLevel.value() - 1, false}};
 
 class Run {
  public:
@@ -156,10 +158,17 @@ class Run {
     apply_focus(focus, state_.workload);
     if (!options_.workload.empty())
       RETURN_IF_ERROR(restrict_workload(state_.workload, options_.workload));
-    if (options_.workload.empty() && !scenario_) drop_workloads_beyond_rate(state_.workload, spec_);
+    if (options_.workload.empty() && !scenario_ && focus != Focus::kDirected)
+      drop_workloads_beyond_rate(state_.workload, spec_);
     if (options_.workload.empty() && scenario_)
       for (const Family* family : {records::family(), contention::family()})
         state_.workload.share_of(family) = 0;
+    if (spec_.pinned("older-level")) spec_.preset("older-programs", "2");
+    RETURN_IF_ERROR(require_level(etcd::family(), {5, 8, 11}));
+    // Their checkers describe no earlier release.
+    for (const Family* family : {records::family(), contention::family()})
+      RETURN_IF_ERROR(require_level(family, {11}));
+    if (!scenario_) raise_small_shares(state_.workload);
     etcd::prepare(spec_, state_);
     // For a scenario's own clients.
     if (scenario_ && spec_.flag("all-ports", 0, 100)) {
@@ -167,7 +176,6 @@ class Run {
       if (!state_.workload.etcd)
         state_.workload.etcd = {.history_seconds = 3600, .progress_interval = Duration::seconds(600)};
     }
-    if (!scenario_) raise_small_shares(state_.workload);
     cluster_options_ = draw_cluster(spec_);
     if (faults == "off")
       cluster_options_.rots = cluster_options_.crashes_installing =
@@ -175,12 +183,8 @@ class Run {
               cluster_options_.founding_crashes = 0;
     time_ = spec_.duration("time", Duration::seconds(5), Duration::seconds(60));
     upgrade_after_ = spec_.duration_log("upgrade-after", Duration::millis(200), Duration::seconds(8));
-    if (const auto steps = spec_.text("overtime")) {
-      pinned_overtime_.emplace();
-      for (const std::string& step : split_list(*steps == "off" ? "" : *steps, '+')) {
-        ASSIGN_OR_RETURN(pinned_overtime_->emplace_back(), parse_number(step));
-      }
-    }
+    const bool is_default = !scenario_ && options_.workload.empty() && options_.faults.empty();
+    ASSIGN_OR_RETURN(pacing_options_, Pacing::draw(spec_, is_default));
     canary_ = spec_.selection("canary");
     if (auto peace = spec_.text("peace")) {
       ASSIGN_OR_RETURN(Duration length, parse_duration(*peace));
@@ -198,18 +202,16 @@ class Run {
       cluster_options_.compaction_lag = lag;
     early_ = spec_.flag("faults-while-founding", 2, 100);
     ASSIGN_OR_RETURN(faults_, draw_faults(spec_, faults, http::is_drawn(state_.workload)));
+    if (spec_.pinned("fault.aimed.steps")) spec_.preset("fault.aimed", "on");
+    aims_faults_ = spec_.flag("fault.aimed", is_default && !faults_.empty() ? 30 : 0, 100);
     const bool is_large = cluster_options_.nodes > raft::kVotersMax;
     cluster_options_.repartitions =
         draw_repartitions(spec_, is_large || faults_.has(FaultKind::kReshape));
     if (is_large && !cluster_options_.repartitions.on)
       return fail(ErrorCode::kInvalid,
                   fmt::format("more than {} nodes need repartitions=on", raft::kVotersMax));
-    if (is_large || state_.workload.etcd) cluster_options_.older_programs = 0;
+    if (is_large) cluster_options_.older_programs = 0;
     make_room_for_contention();
-    // The model of `records` describes the newest level alone.
-    uint32_t& records_share = state_.workload.share_of(records::family());
-    if (records_share > 0 && !options_.workload.empty()) cluster_options_.older_programs = 0;
-    if (cluster_options_.older_programs > 0) records_share = 0;
     cluster_options_.upgrades = !scenario_ && cluster_options_.older_programs > 0 &&
                                 state_.workload.total() > state_.workload.mix.total();
     if (!scenario_ && !cluster_options_.upgrades) cluster_options_.holds_level = false;
@@ -230,15 +232,26 @@ class Run {
     return {};
   }
 
-  // The checker of `contention` describes the newest level, and its many clients would shut out other
-  // workloads under small limits. A run that names the workload gets another cluster.
+  // Limits the level of an older program to those that allow the workload. A pinned one leaves it out.
+  Result<> require_level(const Family* family, const std::vector<uint64_t>& levels) {
+    uint32_t& share = state_.workload.share_of(family);
+    if (share == 0) return {};
+    spec_.preset("older-level", std::to_string(levels[spec_.stream("older-level").below(levels.size())]));
+    if (parse_number(spec_.pinned("older-level").value_or("")).value_or(levels[0]) >= levels[0]) return {};
+    share = 0;
+    if (options_.workload.empty()) return {};
+    return fail(ErrorCode::kInvalid,
+                fmt::format("the workload {} needs older-level={} or higher", family->name(), levels[0]));
+  }
+
+  // Its many clients would shut out other workloads under small limits. A run that names the workload
+  // gets another cluster.
   void make_room_for_contention() {
     uint32_t& share = state_.workload.share_of(contention::family());
     ClusterOptions& cluster = cluster_options_;
     if (share > 0 && !options_.workload.empty())
-      cluster.older_programs = cluster.sessions_spare = 0;
-    else if (cluster.older_programs > 0 || cluster.sessions_spare > 0 ||
-             cluster.requests_max < ClusterOptions().requests_max)
+      cluster.sessions_spare = 0;
+    else if (cluster.sessions_spare > 0 || cluster.requests_max < ClusterOptions().requests_max)
       share = 0;
   }
 
@@ -262,7 +275,11 @@ class Run {
     clock_watch_ = std::make_unique<ClockWatch>(*world_, *cluster_);
     leaderless_.emplace(*world_, *cluster_, state_.leaderless);
     if (options_.record) recorder_ = std::make_unique<Recorder>(*world_, *cluster_);
-    plan_ = std::make_unique<FaultPlan>(*world_, spec_, faults_, cluster_->target);
+    plan_ = std::make_unique<FaultPlan>(*world_, spec_, faults_, cluster_->target,
+                                        std::vector{std::string(AimedFaults::kName)});
+    if (aims_faults_) aimed_ = std::make_unique<AimedFaults>(*world_, spec_, *plan_, cluster_->target);
+    pacing_options_.owes_work = owes_work();
+    pacing_.emplace(pacing_options_, *world_, *cluster_, state_, *plan_, aimed_.get());
     cluster_->crashes.hold_points_by(
         [this](std::string_view point, size_t node, bool on) { plan_->hold(point, node, on); });
     if (faults_.has(FaultKind::kRestore)) {
@@ -276,6 +293,8 @@ class Run {
   }
 
   void tear_down() {
+    pacing_.reset();
+    aimed_.reset();
     plan_.reset();
     restore_.reset();
     recorder_.reset();
@@ -297,7 +316,7 @@ class Run {
     std::vector<size_t> all(cluster_->nodes.size());
     std::iota(all.begin(), all.end(), 0);
     was_founded_ = cluster_->inspector.all_booted(all);
-    plan_->begin();
+    pacing_->begin_faults();
     report_.faults_from = world_->now();
     if (scenario_) {
       Stage stage(*world_, *cluster_, state_, *plan_);
@@ -312,8 +331,7 @@ class Run {
     if (cluster_options_.upgrades) upgrade(std::min(upgrade_after_, time_));
     if (cluster_options_.upgrades && cluster_options_.holds_level) go_back_and_release();
     TrueTime end = world_->now() + time_;
-    run_until(end);
-    await_work(kOvertime);
+    pacing_->run_under_faults(time_);
     // Faults may keep a cluster from being founded, or from serving, for long: wait for some work.
     // The history does not list the writes of model tests.
     for (const Work& work : count_work(state_.workload, state_.history))
@@ -326,17 +344,17 @@ class Run {
   }
 
   void upgrade(Duration after) {
-    run_until(world_->now() + after);
+    pacing_->run_for(after);
     if (!going()) return;
     cluster_->upgrades.upgrade();
     plan_->restart_all(world_->random("upgrade"));
     // The rolling restart leaves out a node that is paused.
-    run_until(world_->now() + Duration::seconds(1) * static_cast<int64_t>(cluster_->nodes.size()));
+    pacing_->run_for(Duration::seconds(1) * static_cast<int64_t>(cluster_->nodes.size()));
     if (going()) cluster_->upgrades.finish_upgrade();
   }
 
   void go_back_and_release() {
-    run_until(world_->now() + Duration::seconds(2));
+    pacing_->run_for(Duration::seconds(2));
     if (going() && cluster_->upgrades.downgrade()) {
       plan_->restart_all(world_->random("downgrade"));
       upgrade(Duration::seconds(2) * static_cast<int64_t>(cluster_->nodes.size()));
@@ -346,39 +364,6 @@ class Run {
 
   // A scenario proves its own steps.
   bool owes_work() const { return !scenario_ && state_.workload.rate > 0; }
-  // A bit for each workload of count_work() that has no success, or the next step of a pinned overtime.
-  uint64_t lacking_work() const {
-    if (pinned_overtime_)
-      return overtime_.size() < pinned_overtime_->size() ? (*pinned_overtime_)[overtime_.size()] : 0;
-    if (!owes_work()) return 0;
-    // A selection of operations ends. Its size is no guide, since a plan lists only the issued ones.
-    const auto& operations = state_.history.operations();
-    if (state_.workload.only &&
-        (operations.empty() || operations.back().invoked_at + Duration::seconds(2) < state_.now()))
-      return 0;
-    const std::vector<Work> work = count_work(state_.workload, state_.history);
-    uint64_t lacking = 0;
-    for (size_t i = 0; i < work.size(); ++i) lacking |= uint64_t{work[i].successes == 0} << i;
-    return lacking;
-  }
-
-  void await_work(Duration timeout) {
-    for (const TrueTime end = world_->now() + timeout; going();) {
-      const uint64_t lacking = world_->now() < end ? lacking_work() : 0;
-      overtime_.push_back(lacking);
-      if (lacking == 0) return;
-      std::vector<Work> work = count_work(state_.workload, {});
-      for (size_t i = 0; i < work.size(); ++i) work[i].successes = ~lacking >> i & 1;
-      favour_those_without_success(state_.workload, work);
-      if (report_.faults_from != TrueTime()) plan_->thin_out();
-      run_until(world_->now() + Duration::seconds(1));
-    }
-  }
-
-  void run_until(TrueTime end) {
-    world_->run_until([&] { return cluster_->run.stuck(); }, end);
-    if (going()) world_->run_until(end);
-  }
 
   // A cluster that was never founded shows nothing: most runs let it begin in peace, until clients
   // have written a little. What goes wrong all the time (lost frames, slow disks) does so then,
@@ -409,7 +394,7 @@ class Run {
   // No workload might succeed after the first damage.
   void work_in_peace() {
     const Workload drawn = state_.workload;
-    await_work(kOvertime);
+    pacing_->await_first_successes(kPeaceMax);
     state_.workload.shares = drawn.shares;
     state_.workload.mix = drawn.mix;
   }
@@ -422,13 +407,13 @@ class Run {
                            cluster_options_.older_programs == 0 && !cluster_->members.changed() &&
                            !cluster_->inspector.is_harmed() && was_founded_;
     if (keeps_cut) SOMETIMES(sim_link_stays_cut);
-    whole_core_ = whole_core_ || keeps_cut || lacking_work() != 0;
+    whole_core_ = whole_core_ || keeps_cut || pacing_->lacks_a_success();
     std::vector<size_t> core = draw_core();
     for (size_t i = 0; i < cluster_->nodes.size(); ++i)
       if (!std::binary_search(core.begin(), core.end(), i)) cluster_->nodes.freeze(i);
     plan_->begin_liveness(core, keeps_cut);
     if (keeps_cut) spread_leaders();
-    await_work(kHealedOvertime);
+    pacing_->await_first_successes(kHealedOvertime);
     if (!going()) return;
     auto violation =
         run_liveness(*world_, *cluster_, state_, core, world_options_.network.give_up_max,
@@ -461,7 +446,7 @@ class Run {
 
   // Elections favour the nodes that reach all others, and then no request would cross the cut.
   void spread_leaders() {
-    run_until(world_->now() + Duration::seconds(15));
+    pacing_->run_for(Duration::seconds(15));
     size_t node = world_->random("leaders").below(cluster_->nodes.size());
     for (const PartitionId id : cluster_->observers.lineage().living())
       if (going()) cluster_->nodes.move_leader(id, node++ % cluster_->nodes.size());
@@ -503,8 +488,7 @@ class Run {
       report_.probes.emplace_back(site->name, site->hits.load());
     std::sort(report_.probes.begin(), report_.probes.end());
     collect_faults();
-    if (!pinned_overtime_ && !overtime_.empty())
-      report_.spec += fmt::format(" overtime={}", fmt::join(overtime_, "+"));
+    report_.spec += pacing_->decisions();
     report_.work = count_work(state_.workload, state_.history);
     report_.repartitions = cluster_->observers.lineage().counts();
     if (recorder_) {
@@ -532,6 +516,8 @@ class Run {
     for (const auto& [name, fired] : counts)
       if (name.starts_with("point:")) report_.faults.push_back({name, true, fired});
     report_.faults.push_back({"rot-journal", cluster_options_.rots > 0, cluster_->disks.rotten()});
+    const auto aimed = std::ranges::count(plan_->log(), AimedFaults::kName, &FaultRecord::name);
+    report_.faults.push_back({std::string(AimedFaults::kName), aims_faults_, uint64_t(aimed)});
     report_.plan = plan_->describe();
     report_.fault_log = plan_->log();
     report_.fault_log_whole = report_.fault_log.size() < FaultPlan::kLogMax;
@@ -547,7 +533,7 @@ class Run {
     CheckerOptions checker;
     // Below level 6 a page of a split bucket is only a snapshot.
     for (const auto& [id, life] : cluster_->observers.lineage().lives())
-      if (state_.workload.has_older_members) checker.boundaries.push_back(life.range().start);
+      if (state_.workload.may_lack(kConfirmLevel)) checker.boundaries.push_back(life.range().start);
     Judgement registers = state_.workload.door == Door::kRedis
                               ? check_values(state_.history)
                               : check_registers(state_.history, checker);
@@ -602,7 +588,8 @@ class Run {
     return song;
   }
 
-  void verdict(Verdict verdict, const std::string& kind, const std::string& text) {
+  void verdict(Verdict verdict, const std::string& kind, std::string text) {
+    text += requests_of_witnesses(text, state_.history, state_.requests);
     report_.verdict = verdict;
     size_t end = text.find('\n');
     report_.reason = kind + ": " + text.substr(0, end);
@@ -617,9 +604,7 @@ class Run {
   FaultSet faults_;
   WorldOptions world_options_;
   Duration time_, upgrade_after_;
-  // lacking_work() for each second of overtime, and a 0 at the end of each phase's overtime.
-  std::vector<uint64_t> overtime_;
-  std::optional<std::vector<uint64_t>> pinned_overtime_;
+  Pacing::Options pacing_options_;
   std::optional<TrueTime>
       peace_;  // when the faults begin; none: when clients have written a little
   std::optional<Selection> canary_;
@@ -630,6 +615,7 @@ class Run {
   bool has_silent_leader_ = false;  // likewise
   Duration slow_sync_;              // likewise, of every disk
   bool early_ = false;
+  bool aims_faults_ = false;
   bool was_founded_ = false;  // when the faults began
   uint64_t written_ = 0;
   std::unique_ptr<World> world_;
@@ -639,6 +625,8 @@ class Run {
   std::unique_ptr<Recorder> recorder_;
   std::unique_ptr<Restore> restore_;
   std::unique_ptr<FaultPlan> plan_;
+  std::unique_ptr<AimedFaults> aimed_;
+  std::optional<Pacing> pacing_;
 };
 
 }  // namespace

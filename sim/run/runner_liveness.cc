@@ -225,7 +225,7 @@ class Liveness {
   }
 
   bool is_upgraded() const {
-    return !workload_.workload.has_older_members || std::ranges::any_of(core_, [&](size_t node) {
+    return !workload_.workload.may_lack(kBodiesLevel) || std::ranges::any_of(core_, [&](size_t node) {
       const auto* meta = cluster_.nodes.state(node, PartitionId(0));
       return meta && meta->level() == kCurrentSemanticLevel;
     });

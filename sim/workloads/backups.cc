@@ -160,14 +160,14 @@ Judgement check_backups(const History& history, const Family* family) {
 }  // namespace
 
 const Family* backups_family() {
-  // A backup reads the keys of all families, so only runs with that focus have it (focus.h).
+  // A backup reads the keys of all families, so only runs with that focus have it (directed.h).
   static const FamilyOf<BackupsGenerator> family(
       {.name = "backups",
        .functions = {{"write-pair", Function::kWrite, true},
                      {"back-up", Function::kScan},
                      {"read-pair", Function::kRead}},
        .work = Function::kScan},
-      {}, check_backups);
+      {{0, 1}}, check_backups);
   return &family;
 }
 

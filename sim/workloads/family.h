@@ -103,6 +103,7 @@ class Family : public FamilyDescription {
   Family(Traits traits, Shares shares)
       : FamilyDescription(std::move(traits)), shares_(std::move(shares)) {}
 
+  bool is_drawn() const { return !shares_.empty(); }
   uint32_t draw_share(Spec& spec) const {
     return shares_.empty() ? 0 : static_cast<uint32_t>(spec.pick(name(), shares_));
   }

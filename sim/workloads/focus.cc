@@ -4,6 +4,7 @@
 #include <array>
 
 #include "sim/faults/fault_plan.h"
+#include "sim/workloads/directed.h"
 #include "sim/workloads/family.h"
 
 namespace kahuna::sim {
@@ -41,8 +42,7 @@ constexpr std::array kFocusPins{
               "request-timeout-ms=10000,client-stall-ms=30000,http-idle-ms=180000,sessions-spare=0,"
               "in-flight-max=65536,unsent-bytes-max=16777216,timeout=10s,attempt-timeout=2s,"
               "replace-clients=off,short-checks=off,secure=off,lulls=off,bursts=off,rate=10,"
-              "value-bytes-max=40,contention=60"},
-    FocusPins{Focus::kBackups, "backups", "rate=30,keys=5,value-bytes-max=40"}};
+              "value-bytes-max=40,contention=60"}};
 
 // Their checkers allow revisions that begin again, or their clients delete nothing.
 constexpr std::array<std::string_view, 11> kWorkloadsThatMayForget{
@@ -53,6 +53,7 @@ bool pins_a_fault(const Spec& spec) {
   for (size_t kind = 0; kind < kFaultKinds; ++kind)
     if (spec.pinned("fault." + std::string(name_of(static_cast<FaultKind>(kind)))) == "on")
       return true;
+  if (spec.pinned("fault.aimed") == "on") return true;
   return spec.pinned("faults.level") || spec.pinned("nodes");  // many nodes need splits and moves
 }
 
@@ -67,14 +68,16 @@ bool pins_another_workload(const Spec& spec, std::span<const std::string_view> a
 
 Focus draw_focus(Spec& spec, bool names_workloads, std::string& faults) {
   if ((names_workloads || !faults.empty()) && !spec.pinned("focus")) spec.pin("focus", "none");
-  const std::string name = spec.choice("focus", {{"none", 73},
-                                                 {"contention", 4},
-                                                 {"forgetting-splits", 7},
-                                                 {"forgetting", 5},
-                                                 {"single-replicas", 4},
-                                                 {"split-ranges", 3},
-                                                 {"no-faults", 2},
-                                                 {"backups", 2}});
+  std::vector<Spec::Weighted> names{
+      {"none", 33},           {"contention", 3},   {"forgetting-splits", 4}, {"forgetting", 3},
+      {"single-replicas", 2}, {"split-ranges", 2}, {"no-faults", 2}};
+  for (const DirectedFocus& each : directed_focuses()) names.push_back({each.name, each.percent});
+  const std::string name = spec.choice("focus", names);
+  for (const DirectedFocus& each : directed_focuses()) {
+    if (each.name != name) continue;
+    preset_choices(each, spec, faults.empty());
+    return Focus::kDirected;
+  }
   const auto* drawn = std::ranges::find(kFocusPins, name, &FocusPins::name);
   if (drawn == kFocusPins.end()) return Focus::kNone;
   std::vector<std::pair<std::string, std::string>> pins;
@@ -125,13 +128,13 @@ Result<> pin_prerequisites(Spec& spec, const std::string& workloads, std::string
 
 void apply_focus(Focus focus, Workload& workload) {
   constexpr uint32_t kFocusShare = 60;
+  workload.is_directed = focus == Focus::kDirected;
   for (size_t i = 0; i < workload.shares.size(); ++i) {
     const std::string_view name = families()[i]->name();
     if (focus == Focus::kForgetting && std::ranges::count(kWorkloadsThatMayForget, name) == 0)
       workload.shares[i] = 0;
     if (focus == Focus::kContention && name != "contention") workload.shares[i] = 0;
-    if ((focus == Focus::kNoFaults && (name == "in-memory" || name == "turns")) ||
-        (focus == Focus::kBackups && name == "backups"))
+    if (focus == Focus::kNoFaults && (name == "in-memory" || name == "turns"))
       workload.shares[i] = kFocusShare;
   }
 }

@@ -15,7 +15,7 @@ enum class Focus : uint8_t {
   kSingleReplicas,  // few messages pass between nodes, so leaders observe timestamps late
   kSplitRanges,     // transactions scan buckets that are split
   kNoFaults,        // no node is lost, so transactions over ephemeral keys can be checked
-  kBackups,         // little data, so that chains of backups are cheap
+  kDirected,        // one of directed.h
   kContention,      // no faults and no small limits, so every request on a hot key must succeed
 };
 

@@ -73,7 +73,7 @@ class UsageGenerator final : public Generator {
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
     const std::string key = used_key(draws.below(kUsedKeys));
-    const uint64_t kind = issuer_.state().workload.has_older_members ? 0 : draws.below(36);
+    const uint64_t kind = issuer_.state().workload.may_lack(kEvictionLevel) ? 0 : draws.below(36);
     if (kind >= 20) return use_cache(arrival);
     if (kind < 5) return put(key, arrival, draws.between(1, kUsedValueBytesMax));
     if (kind < 8) return transact(arrival);

@@ -45,9 +45,12 @@ std::string to_string(std::span<const Work> work) {
 void drop_workloads_beyond_rate(Workload& workload, const Spec& spec) {
   std::vector<size_t> drawn;
   for (size_t i = 0; i < workload.shares.size(); ++i)
-    if (workload.shares[i] > 0 && !spec.pinned(families()[i]->name())) drawn.push_back(i);
+    if (workload.shares[i] > 0 && families()[i]->is_drawn() && !spec.pinned(families()[i]->name()))
+      drawn.push_back(i);
   RandomStream random = spec.stream("dropped-workloads");
-  while (drawn.size() > workload.rate / 2) {
+  // Each workload needs about ten arrivals a second to meet a fault with work under way.
+  constexpr uint64_t kWorkloadsMax = 6;
+  while (drawn.size() > std::min((workload.rate + 9) / 10, kWorkloadsMax)) {
     std::swap(drawn[random.below(drawn.size())], drawn.back());
     workload.shares[drawn.back()] = 0;
     drawn.pop_back();
@@ -56,7 +59,8 @@ void drop_workloads_beyond_rate(Workload& workload, const Spec& spec) {
 
 void raise_small_shares(Workload& workload) {
   const auto drawn = static_cast<uint64_t>(std::ranges::count_if(workload.shares, std::identity()));
-  const auto least = static_cast<uint32_t>(workload.total() / std::max(workload.rate, drawn + 1));
+  const auto least =
+      static_cast<uint32_t>(workload.total() / std::max(workload.rate / 10, drawn + 1));
   for (uint32_t& share : workload.shares)
     if (share > 0) share = std::max(share, least);
   if (workload.mix.set > 0) workload.mix.set = std::max(workload.mix.set, least);

@@ -29,7 +29,7 @@ std::string to_string(std::span<const Work> work);
 
 // A run with a low rate keeps only some of the drawn workloads. Those that `spec` pins always stay.
 void drop_workloads_beyond_rate(Workload& workload, const Spec& spec);
-// Gives each workload one arrival a second, or an equal share of a lower rate.
+// Gives each workload about ten arrivals a second, or an equal share of a lower rate.
 void raise_small_shares(Workload& workload);
 // Gives nearly all arrivals to the workloads without a success. `work` is of count_work().
 void favour_those_without_success(Workload& workload, std::span<const Work> work);

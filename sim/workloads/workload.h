@@ -23,9 +23,11 @@
 #include "kahuna/client/client.h"
 #include "kahuna/partition/format/versions.h"
 #include "runtime/host.h"
+#include "runtime/levels.h"
 #include "sim/faults/spec.h"
 #include "sim/history/history.h"
 #include "sim/workloads/authority.h"
+#include "sim/workloads/request_log.h"
 
 namespace kahuna::sim {
 
@@ -99,7 +101,9 @@ struct Workload {
   Duration lull_every, lull_length;
   uint64_t value_bytes_max = 128;
   uint32_t blank_percent = 0;
-  bool has_older_members = false;  // the cluster: it knows no later kinds of requests
+  bool is_directed = false;  // it has few workloads, so each may cost more
+  SemanticLevel first_level = kCurrentSemanticLevel;  // of the cluster; lower with older members
+  bool may_lack(SemanticLevel level) const { return first_level < level; }
   ServerLimits limits;
   Duration timeout, attempt_timeout;
   Duration cut_off_detection;  // a node notices within this time that it reaches no other node
@@ -134,6 +138,7 @@ struct WorkloadState {
   Workload workload;
   std::shared_ptr<Authority> authority;  // null unless the workload is secure
   History history;
+  RequestLog requests{history};
   uint32_t clients = 0;  // client library instances so far
   // Revisions and values last seen, by key number: conditions aim at them, so that they often hold.
   struct Seen {

@@ -220,11 +220,11 @@ class ClientDriver::Impl final : public Issuer {
   }
   OperationNumber begin(Operation op) override {
     prepare(op);
-    return state_.history.invoke(op, state_.now());
+    return state_.requests.on_begin(state_.history.invoke(op, state_.now()));
   }
   OperationNumber begin_transaction(Operation op) override {
     prepare(op);
-    return state_.history.invoke_transaction(op, state_.now());
+    return state_.requests.on_begin(state_.history.invoke_transaction(op, state_.now()));
   }
   void end_transaction(OperationNumber number, Done& done) override {
     state_.history.complete_transaction(number, state_.now());

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "sim/world/event_observer.h"
 #include "sim/world/libc_guard.h"
 
 namespace kahuna::sim {
@@ -260,6 +261,12 @@ void World::cancel(EventId id) {
   free_tasks_.push_back(static_cast<uint32_t>(event.a));
 }
 
+static thread_local EventObserver* event_observer = nullptr;
+
+void set_event_observer(EventObserver* observer) {
+  event_observer = observer;
+}
+
 bool World::step() {
   if (stopped_ || queue.empty()) return false;
   auto popped = queue.pop();
@@ -270,6 +277,8 @@ bool World::step() {
   World* outer = std::exchange(current_world, this);
   LibcGuard guard;
   dispatch(event);
+  const uint32_t machine = std::exchange(running_node_, UINT32_MAX);
+  if (event_observer) event_observer->after_event(machine);
   current_world = outer;
   if (events() == stop_at_) stopped_ = true;
   return true;
@@ -311,7 +320,6 @@ void World::dispatch(const Event& event) {
     case EventKind::kOffload: deliver(event.node, event.b, event); break;
     default: network_.on_event(event);
   }
-  running_node_ = UINT32_MAX;
 }
 
 void World::deliver(uint32_t node, uint64_t incarnation, const Event& input) {

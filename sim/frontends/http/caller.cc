@@ -113,6 +113,30 @@ std::optional<Message> read_grpc_reply(const Call& call) {
   return joined;
 }
 
+std::string fields_text(const Fields& fields) {
+  std::string text;
+  for (const Message& field : fields)
+    text += fmt::format("{}{}: {}", text.empty() ? "" : ", ", field.name,
+                        !field.fields.empty() ? fields_text(field.fields)
+                        : !field.text.empty() ? '"' + field.text + '"'
+                                              : std::to_string(field.number));
+  return "{" + text + "}";
+}
+
+std::string response_text(const Call& call) {
+  const Exchange& exchange = *call.exchange;
+  if (exchange.end == Exchange::End::kNotSent) return "not sent";
+  if (exchange.end != Exchange::End::kComplete) return "no reply";
+  if (exchange.grpc_status >= 0)
+    return fmt::format("grpc-status {} {}", exchange.grpc_status,
+                       fields_text(read_grpc_reply(call).value_or(Message()).fields));
+  std::optional<Message> reply;
+  if (exchange.status == 200 && !call.route.uses_keys)
+    reply = (exchange.path == call.method->rpc ? from_protobuf : from_json)(
+        signature_of(call.method->rpc).reply, exchange.body);
+  return fmt::format("{} {}", exchange.status, reply ? fields_text(reply->fields) : exchange.body);
+}
+
 }  // namespace
 
 std::vector<std::pair<std::string, std::string>> grpc_headers() {
@@ -179,7 +203,7 @@ Call Caller::start(Route route, const Method& method, const Fields& request) {
   const Message message("", request);
   route.uses_batches &= method.batch_type != 0;
   route.uses_keys &= !method.keys_verb.empty() && message["CoordinatorKey"].name.empty();
-  Call call{&method, std::move(route), std::make_shared<Exchange>()};
+  Call call{&method, std::move(route), std::make_shared<Exchange>(), request};
   Exchange& exchange = *call.exchange;
   const std::string& type = signature_of(method.rpc).request;
   exchange.path = is_grpc_ ? method.rpc : method.route;
@@ -257,12 +281,30 @@ Result<> Caller::await_end(Suspend s, const Call& call, Time deadline) {
   deadline = std::min(deadline, now() + issuer_.client_options().timeout + Duration::seconds(2));
   while (call.exchange->end == Exchange::End::kOpen && now() < deadline)
     await_change(s, *call.exchange, deadline);
+  log(call);
   if (call.exchange->end != Exchange::End::kOpen) return {};
   call.route.link->is_retired = true;
   const OperationNumber number = overdue_.emplace_back(record(kOverdue, call.method->route));
   fibers_.spawn("overdue",
                 [this, call, number](Suspend its) { follow_overdue(its, call, number); });
   return fail(ErrorCode::kUnknown, "no reply came in time");
+}
+
+// The copy keeps neither the connection nor a fiber's waker alive.
+void Caller::log(const Call& call) const {
+  Call copy = call;
+  copy.route.link.reset();
+  copy.route.uses_batches &= call.method->batch_type != 0;
+  copy.route.uses_keys &= !call.method->keys_verb.empty();
+  copy.exchange = std::make_shared<Exchange>(*call.exchange);
+  copy.exchange->on_change = nullptr;
+  issuer_.state().requests.add([copy = std::move(copy), method = *call.method,
+                                host = call.route.link->connection->host_name()]() mutable {
+    copy.method = &method;
+    return std::vector{fmt::format("{}> {} {} {} -> {}", host, copy.exchange->method,
+                                   copy.exchange->path, fields_text(copy.request),
+                                   response_text(copy))};
+  });
 }
 
 Result<Message> Caller::read_reply(const Call& call) {

@@ -37,6 +37,7 @@ struct Call {
   const Method* method = nullptr;
   Route route;  // its flags say how this request travels
   std::shared_ptr<Exchange> exchange;
+  Fields request = {};  // for reports
 };
 
 class Caller {
@@ -87,6 +88,7 @@ class Caller {
 
  private:
   void send_in_batch(const Call& call, const Fields& request);
+  void log(const Call& call) const;
   Result<Message> read_reply(const Call& call);
   void follow_overdue(Suspend s, const Call& call, OperationNumber number);
   OperationNumber record(Function function, std::string_view key);

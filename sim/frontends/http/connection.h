@@ -54,6 +54,7 @@ class Connection : private StreamHandler {
   virtual void resume(Exchange& /*exchange*/) {}
   // Whether the exchange waits behind an earlier one of a pipeline.
   virtual bool is_queued(const Exchange& /*exchange*/) const { return false; }
+  const std::string& host_name() const { return host_name_; }
   bool is_closed() const { return is_closed_; }
   // The machine at the other end, if the connection truly still carries bytes both ways.
   std::optional<uint32_t> live_peer(SimNetwork& network) const;
@@ -64,7 +65,6 @@ class Connection : private StreamHandler {
   virtual bool receive(std::string_view bytes) = 0;
   virtual void end_all(Exchange::End how) = 0;
   void write(std::string_view bytes);
-  const std::string& host_name() const { return host_name_; }
 
  private:
   void on_data(ByteView bytes) override;

@@ -64,7 +64,7 @@ Result<Message> call_v1(Arrival& arrival, const Method& method, const Fields& re
   Caller& caller = arrival.caller;
   if (caller.is_stopped()) return fail(ErrorCode::kUnavailable, "the client has stopped");
   if (arrival.random.chance(1, 2)) arrival.route = caller.draw_route(arrival.random);
-  const Call call{&method, arrival.route, std::make_shared<Exchange>()};
+  const Call call{&method, arrival.route, std::make_shared<Exchange>(), request};
   Exchange& exchange = *call.exchange;
   exchange.path = method.rpc;
   exchange.output = to_protobuf(signature_of(method.rpc).request, request);

@@ -104,17 +104,18 @@ class HttpGenerator final : public Generator {
     return true;
   }
 
-  // All hosts together begin one comparison in two seconds at most. The models describe the newest level.
+  // All hosts together begin one comparison in two seconds, or three in a directed run. The models describe level 11 and later.
   void compare_if_due(uint64_t arrival, RandomStream random) {
     constexpr std::array kModels{compare_keys,     compare_keys,  compare_session,
                                  compare_session,  compare_locks, compare_leases,
                                  compare_sequence, compare_holds, compare_pages};
     constexpr uint64_t kUsersMax = 6;  // of all hosts; their record must fit into a small segment
     const Workload& workload = issuer_.state().workload;
-    if (workload.has_older_members || (next_comparison_ && caller().now() < *next_comparison_))
+    if (workload.may_lack(kLargeTransactionsLevel) ||
+        (next_comparison_ && caller().now() < *next_comparison_))
       return;
-    next_comparison_ =
-        caller().now() + Duration::seconds(2) * static_cast<int64_t>(workload.clients);
+    next_comparison_ = caller().now() + Duration::millis(workload.is_directed ? 700 : 2000) *
+                                            static_cast<int64_t>(workload.clients);
     auto* model = kModels.at(random.below(kModels.size()));
     if (workload.secure && users_++ * workload.clients < kUsersMax)
       model = workload.etcd && users_ % 3 == 0 ? compare_accounts : compare_rights;
@@ -204,7 +205,7 @@ void draw_users(Spec& spec) {
       "secure=on,rest=200,etcd=50,grpc=0,redis=0,records=0,models=0,older-programs=0,"
       "rate=10,clients=1,processes=10,nodes=3,time=35s,timeout=5s,lulls=off,bursts=off,"
       "replace-clients=off,sessions-spare=0,http-idle-ms=180000";
-  if (!spec.flag("users", 4, 100)) {
+  if (!spec.flag("users", 8, 100)) {
     if (!spec.pinned("secure")) spec.pin("secure", "off");
     return;
   }

@@ -35,7 +35,7 @@ void add_notification(Subscription& subscription, const std::string& channel, st
 }
 
 std::string draw_channel(const Caller& caller, RandomStream& random) {
-  const bool has_shards = !caller.issuer.state().workload.has_older_members;
+  const bool has_shards = !caller.issuer.state().workload.may_lack(kNotificationsLevel);
   return fmt::format("{}{}", Channels::kPrefix, random.below(has_shards ? 3 : 2));
 }
 
@@ -186,13 +186,13 @@ void Channels::unsubscribe(Suspend s, uint64_t arrival, RandomStream& random) {
 }
 
 void Channels::subscribe(Suspend s, uint64_t arrival, RandomStream& random) {
-  const bool has_older_members = caller_.issuer.state().workload.has_older_members;
-  const bool wants_events = !has_older_members && random.chance(1, 3);
+  const Workload& workload = caller_.issuer.state().workload;
+  const bool wants_events = !workload.may_lack(kNotificationsLevel) && random.chance(1, 3);
   const bool is_pattern = wants_events || random.chance(1, 2);
   const size_t messages_max = random.chance(1, 4) ? random.between(1, 20) : SIZE_MAX;
   Subscription& subscription = caller_.transcript().subscriptions.emplace_back(
       caller_.begin(kPrefix, arrival, false), is_pattern ? "" : draw_channel(caller_, random));
-  subscription.may_skip = has_older_members;
+  subscription.may_skip = workload.may_lack(kGapNoticeLevel);
   // Also runs when the fiber is cancelled.
   const auto disconnect = [](Subscription* its) { its->is_connected = false; };
   const std::unique_ptr<Subscription, decltype(disconnect)> guard(&subscription);

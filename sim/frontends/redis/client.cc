@@ -72,6 +72,16 @@ void Connection::connect(Suspend s) {
 }
 
 std::vector<Value> Connection::exchange(Suspend s, std::span<const Command> commands) {
+  // The fiber may end before the replies come.
+  const auto logged = std::make_shared<std::vector<Value>>(commands.size());
+  issuer_.state().requests.add(
+      [host = host_, sent = std::vector(commands.begin(), commands.end()), logged] {
+        std::vector<std::string> lines;
+        lines.reserve(sent.size());
+        for (size_t i = 0; i < sent.size(); ++i)
+          lines.push_back(host + "> " + describe(sent[i]) + " -> " + describe((*logged)[i]));
+        return lines;
+      });
   for (const Command& command : commands) unsent_ += encode(command);
   on_writable();
   wait(s, [&] { return replies_.size() >= commands.size(); });
@@ -81,7 +91,7 @@ std::vector<Value> Connection::exchange(Suspend s, std::span<const Command> comm
   const bool is_refused = !replies.empty() && replies[0].text.starts_with("ERR max number of");
   replies.resize(commands.size(), is_refused ? Value(replies[0]) : Value());
   if (is_refused) close();
-  return replies;
+  return *logged = std::move(replies);
 }
 
 void Connection::wait(Suspend s, const std::function<bool()>& is_done) {

@@ -63,7 +63,7 @@ int64_t Sessions::wall_ms() const {
 }
 
 DrawOptions Sessions::take_session(RandomStream& random) {
-  const bool has_older_members = issuer_.state().workload.has_older_members;
+  const bool has_older_members = issuer_.state().workload.may_lack(kDatabasesLevel);
   if (idle_.empty()) {
     idle_.push_back(transcript().sessions.size());
     Session& fresh = transcript().sessions.emplace_back();

@@ -32,7 +32,7 @@ class RedisGenerator final : public Generator {
       if (awaits_first_flush(caller_)) run_first_flush(s, caller_, arrival, random);
       if (pool_.is_stopped()) return;
       if ((percent < 42 || awaits_first_flush(caller_)) && skips_private_round(random)) return;
-      if (percent < 6 && !issuer_.state().workload.has_older_members)
+      if (percent < 6 && !issuer_.state().workload.may_lack(kDatabasesLevel))
         return run_database_round(s, caller_, arrival, random);
       if (percent < 42 || awaits_first_flush(caller_))
         return sessions_.send_pipelines(s, arrival, random);
@@ -82,8 +82,8 @@ class RedisGenerator final : public Generator {
  private:
   // These rounds grow the stores, and so the cost of all later events. They get rarer as a run goes on.
   bool skips_private_round(RandomStream& random) const {
-    constexpr uint64_t kSureRounds = 12;
-    return random.below(++caller_.transcript().private_rounds) >= kSureRounds;
+    const uint64_t sure_rounds = issuer_.state().workload.is_directed ? 40 : 12;
+    return random.below(++caller_.transcript().private_rounds) >= sure_rounds;
   }
 
   Pool pool_{issuer_};
