@@ -19,6 +19,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import Node, Process, run, until
 from operations import seaweed
 from operations.servers import PROGRAM, WithNodes, fetch
+from released.programs import released_program
 
 WEED = seaweed.find_weed()
 ZSTD_MAGIC = b"\x28\xb5\x2f\xfd"
@@ -27,17 +28,6 @@ ZSTD_MAGIC = b"\x28\xb5\x2f\xfd"
 def noise(mib: int) -> dict[str, str]:
     """Values that take so much room after compression."""
     return {f"noise/{i}": base64.b64encode(random.Random(i).randbytes(1 << 17)).decode() for i in range(8 * mib)}
-
-
-def released_program(name: str, scratch: pathlib.Path) -> pathlib.Path | None:
-    """Looks where tests/released/README.md says."""
-    cache = pathlib.Path(os.getenv("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
-    program = pathlib.Path(os.getenv("KAHUNA_RELEASED") or cache / "kahuna/released", name, "kahuna")
-    if not program.exists() and (packed := program.with_suffix(".zst")).exists():
-        run("zstd", "-dq", packed, "-o", program := scratch / name)
-        program.chmod(0o700)
-    assert program.exists() or not os.getenv("KAHUNA_RELEASED"), f"KAHUNA_RELEASED is set, but {program}[.zst] is missing"
-    return program if program.exists() else None
 
 
 class WithBackups(WithNodes):
