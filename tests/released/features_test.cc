@@ -121,6 +121,31 @@ class Features : public ::testing::TestWithParam<std::string> {
     EXPECT_TRUE(quotas.contains("team/")) << quotas;
     EXPECT_EQ(quotas.find("team/"), quotas.rfind("team/")) << quotas;
   }
+  static void expect_stream_and_group() {
+    std::string entries;
+    for (int i = 1; i <= 1000; ++i)
+      entries += std::to_string(i) + "-1\nn\n" + std::to_string(i) + "\n";
+    EXPECT_EQ(redis_cli({"xlen", "events"}), "1000\n");
+    EXPECT_EQ(redis_cli({"xrange", "events", "-", "+"}), entries);
+    EXPECT_EQ(redis_cli({"xrange", "events", "700", "700"}), "700-1\nn\n700\n");
+    EXPECT_EQ(redis_cli({"xpending", "events", "workers"}), "10\n1-1\n10-1\nw1\n10\n");
+    EXPECT_EQ(
+        redis_cli({"xreadgroup", "group", "workers", "w2", "count", "1", "streams", "events", ">"}),
+        "events\n11-1\nn\n11\n");
+  }
+  static void expect_large_writes() {
+    EXPECT_EQ(redis_cli({"strlen", "long"}), "3000003\n");
+    EXPECT_EQ(redis_cli({"getrange", "long", "3000000", "-1"}), "end\n");
+    // One transaction wrote all keys of this database.
+    EXPECT_EQ(redis_cli({"-n", "4", "dbsize"}), "6000\n");
+    EXPECT_EQ(redis_cli({"-n", "4", "get", "k5999"}), "5999\n");
+  }
+  static void expect_cache() {
+    const std::string quotas = kahuna({"quota", "list"});
+    const size_t row = quotas.find("allkeys-lru");
+    EXPECT_LT(quotas.find("pages:", row), quotas.find('\n', row)) << quotas;
+    EXPECT_EQ(redis_cli({"get", "pages:1"}), "one\n");
+  }
   static void expect_everything() {
     expect_keys();
     expect_deadlines();
@@ -129,6 +154,10 @@ class Features : public ::testing::TestWithParam<std::string> {
     if (GetParam() == "ec29909") return;
     expect_redis_collections();
     expect_database_script_and_quota();
+    if (GetParam() == "57fcf90") return;
+    expect_stream_and_group();
+    expect_large_writes();
+    expect_cache();
   }
   void expect_directory_to_open(const std::string& archive) {
     ASSERT_TRUE(start({"local", "--etcd", "--data", release_.unpack(archive)})) << read_file(log_);

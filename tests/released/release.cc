@@ -70,7 +70,8 @@ std::string Release::unpack(const std::string& archive, const std::string& top) 
 std::vector<std::string> releases() {
   std::vector<std::string> names;
   for (const auto& entry : fs::directory_iterator(kFolder))
-    if (entry.is_directory()) names.push_back(entry.path().filename().string());
+    if (fs::exists(entry.path() / "stopped.tar.zst"))
+      names.push_back(entry.path().filename().string());
   std::sort(names.begin(), names.end());
   return names;
 }
@@ -86,7 +87,7 @@ std::vector<std::string> recorded_releases() {
 }
 
 std::vector<std::string> releases_with_features() {
-  return {"ec29909", "57fcf90"};
+  return {"ec29909", "57fcf90", "c04ad0b"};
 }
 
 }  // namespace kahuna::testing

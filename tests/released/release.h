@@ -28,7 +28,7 @@ class Release {
   TemporaryDirectory unpacked_program_;  // /dev/shm may forbid programs
 };
 
-// Every release that has a folder.
+// Every release that has a folder with data.
 std::vector<std::string> releases();
 // Those whose servers cannot add to counters (kahuna/client/counters.h).
 std::vector<std::string> releases_without_counters();
