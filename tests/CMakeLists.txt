@@ -130,6 +130,13 @@ foreach(story rights certificates browsers entry)
                      COVERS kahuna/access kahuna/node/auth docs/security.md)
 endforeach()
 
+# The first release serves none of these loads.
+set(upgrade PACKAGES zstd COVERS schemas runtime/levels.h tests/etcd/caller.py)
+kahuna_script_test(released_mixed_ec29909 released/mixed_upgrade.py ${server} ec29909 5 ${upgrade})
+kahuna_script_test(released_mixed_57fcf90 released/mixed_upgrade.py ${server} 57fcf90 8 ${upgrade})
+kahuna_script_test(released_mixed_c04ad0b released/mixed_upgrade.py ${server} c04ad0b 11 --go-back ${upgrade})
+kahuna_script_test(released_loads released/loads_test.py ${server})
+
 set(packages_of_python ${pip} mypy)
 set(packages_of_typescript npm)
 foreach(language python typescript go)
