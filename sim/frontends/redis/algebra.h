@@ -5,11 +5,15 @@
 
 namespace kahuna::sim::redis {
 
-// Unions, intersections and differences of two keys. Those of sorted sets have only the STORE form.
+// Unions, intersections and differences.
 Value combine_collections(Store& store, const Command& command);
-// SMOVE and LMOVE. The source is absent or has the command's type.
+// SMOVE, LMOVE and their like. The source is absent or has the command's type.
 Value move_element(Store& store, const Command& command);
-// SORT key ALPHA ASC|DESC LIMIT offset count [STORE key]
+// ZRANGESTORE
+Value store_range(Store& store, const Command& command);
+// The pops that take several keys. One that blocks times out.
+Value pop_from_first(Store& store, const Command& command);
+// SORT and SORT_RO. Elements of equal weight sort by their own texts.
 Value sort_collection(Store& store, const Command& command);
 
 }  // namespace kahuna::sim::redis

@@ -12,11 +12,21 @@
 namespace kahuna::sim::redis {
 namespace {
 
+// RESP2 and RESP3 differ in whether they nest pairs.
+std::vector<Value> unpaired(const Value& reply) {
+  std::vector<Value> items;
+  for (const Value& pair : reply.items) {
+    if (pair.items.size() != 2) return reply.items;
+    items.insert(items.end(), pair.items.begin(), pair.items.end());
+  }
+  return items;
+}
+
 bool matches(const Value& expected, const Value& reply) {
   if (expected.type != reply.type) return false;
   if (expected.is_error()) return reply.text.starts_with(expected.text);
   if (expected.form == Value::Form::kUnordered || expected.form == Value::Form::kPairs) {
-    std::vector<Value> items = expected.form == Value::Form::kPairs ? flatten(reply) : reply.items;
+    std::vector<Value> items = expected.form == Value::Form::kPairs ? unpaired(reply) : reply.items;
     if (expected.form == Value::Form::kUnordered) std::ranges::sort(items, {}, &Value::text);
     return std::ranges::equal(expected.items, items, matches);
   }
@@ -50,6 +60,8 @@ Value apply_all(Store& store, const std::vector<Command>& commands, Moment& mome
 
 class SessionChecker {
  public:
+  explicit SessionChecker(bool has_right_clocks) : has_right_clocks_(has_right_clocks) {}
+
   // The first reply that no state explains, with the commands that led to it.
   std::optional<std::string> check(const Session& session) {
     for (const Pipeline& pipeline : session.pipelines)
@@ -81,9 +93,13 @@ class SessionChecker {
 
   bool check(const Pipeline& pipeline) {
     moment_ = {pipeline.sent, std::max(pipeline.answered, moment_.latest), pipeline.wall_ms};
+    if (has_right_clocks_)
+      moment_.wall = {
+          pipeline.wall_ms - kWallErrorMs,
+          pipeline.wall_ms + kWallErrorMs + (moment_.latest - moment_.earliest).millis()};
     queue_.reset();
     for (place_ = 0; place_ < pipeline.commands.size(); ++place_) {
-      if (unknown_.size() > kUnknownWritesMax) return true;
+      if (has_unknown_choice_ || unknown_.size() > kUnknownWritesMax) return true;
       const Command& command = pipeline.commands[place_];
       // EVALSHA follows its SCRIPT LOAD.
       if (command[0] == "EVALSHA" && pipeline.replies[place_ - 1].is_error() &&
@@ -122,8 +138,10 @@ class SessionChecker {
     }
     if (name == "WATCH") return watch(command, reply);
     if (is_open_listing(command)) return true;
-    return advance(reply,
-                   [&](Store& store, Moment& moment) { return apply(store, command, moment); });
+    return advance(reply, [&](Store& store, Moment& moment) {
+      moment.reply = &reply;
+      return apply(store, command, moment);
+    });
   }
 
   // An unknown write may take effect between two pages, or behind the snapshot of a listing.
@@ -165,6 +183,7 @@ class SessionChecker {
         const size_t i = replies.items.size();
         const bool is_skipped =
             i < reply.items.size() && (reply.items[i].needs_upgrade() || is_open_listing(command));
+        moment.reply = &item_of(reply, i);
         replies.items.push_back(is_skipped ? reply.items[i] : apply(store, command, moment));
       }
       return replies;
@@ -172,7 +191,10 @@ class SessionChecker {
   }
 
   void add_unknown(std::vector<Command> commands) {
-    if (std::ranges::any_of(commands, is_write)) unknown_.push_back({std::move(commands), moment_});
+    if (std::ranges::none_of(commands, is_write)) return;
+    has_unknown_choice_ |= std::ranges::any_of(commands, has_chosen_effect);
+    unknown_.push_back({std::move(commands), moment_});
+    unknown_.back().moment.wall.max_ms = TimeBounds::kEndMs;
   }
 
   void unwatch() {
@@ -270,6 +292,8 @@ class SessionChecker {
     return text;
   }
 
+  const bool has_right_clocks_;
+  bool has_unknown_choice_ = false;
   std::set<State> states_{State()};
   std::vector<UnknownWrite> unknown_;
   Moment moment_;               // of the current pipeline
@@ -285,7 +309,7 @@ class SessionChecker {
 Judgement check_replies(const Transcript& transcript) {
   Judgement result;
   for (const Session& session : transcript.sessions) {
-    SessionChecker checker;
+    SessionChecker checker(transcript.has_right_clocks);
     if (std::optional<std::string> text = checker.check(session))
       return {Finding::kViolation, "redis", *std::move(text)};
     result.checked += checker.compared();

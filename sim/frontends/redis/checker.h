@@ -8,7 +8,8 @@
 //   RK4 no EXEC runs behind a refused WATCH.
 //
 // It does not check that a key expires in time. It leaves a session when more than kUnknownWritesMax
-// writes have an unknown outcome, since their orders are too many.
+// writes have an unknown outcome, since their orders are too many. It also leaves at an unknown write whose
+// effect only its reply would show (has_chosen_effect()).
 #pragma once
 
 #include "sim/checkers/checker.h"

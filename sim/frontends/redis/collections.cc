@@ -1,6 +1,10 @@
 #include "sim/frontends/redis/collections.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
+
+#include "sim/frontends/redis/arguments.h"
 
 namespace kahuna::sim::redis {
 namespace {
@@ -8,27 +12,23 @@ namespace {
 // One command on a copy of a collection's elements.
 class CollectionEdit {
  public:
-  using Element = std::pair<std::string, std::string>;  // a member and its score
-  using Elements = std::vector<Element>;
-
   CollectionEdit(const Command& command, Elements& elements)
       : words_(command), name_(command[0]), all_(elements) {}
 
   Value read() {
     if (name_ == "LLEN" || name_.ends_with("CARD")) return size();
     if (name_ == "SMEMBERS")
-      return Value::list(reply_of(all_, false).items, Value::Form::kUnordered);
-    if (name_ == "ZCOUNT") return Value::integer(std::ssize(by_score()));
-    const bool with_scores = words_.back() == "WITHSCORES";
-    if (name_.ends_with("BYSCORE")) return reply_of(limited_by_score(), with_scores);
+      return Value::list(elements_reply(all_, false).items, Value::Form::kUnordered);
+    if (name_.ends_with("COUNT")) return Value::integer(std::ssize(range()));
     if (name_ == "LPOS") return position();
-    if (name_ == "ZREVRANGE") std::ranges::reverse(all_);
-    if (name_.ends_with("RANGE")) return reply_of(by_rank(), with_scores);
+    if (is_reversed()) std::ranges::reverse(all_);
+    if (name_.contains("RANGE"))
+      return elements_reply(words_.limited(range()), words_.has("WITHSCORES"));
     if (name_ == "LINDEX") return at_index() ? Value::bulk(at_index()->first) : Value::nil();
-    const auto found = find(words_[2]);
-    if (name_ == "SISMEMBER") return Value::integer(found != all_.end());
-    if (found == all_.end()) return Value::nil();
-    return name_ == "ZRANK" ? Value::integer(found - all_.begin()) : Value::bulk(found->second);
+    if (name_ != "SMISMEMBER" && name_ != "ZMSCORE") return look_up(words_[2]);
+    Value replies = Value::list({});
+    for (const std::string& member : words_.from(2)) replies.items.push_back(look_up(member));
+    return replies;
   }
 
   Value write() {
@@ -39,26 +39,37 @@ class CollectionEdit {
     if (name_ == "LREM") return remove_equal();
     if (name_ == "LTRIM") return trim();
     if (name_ == "SADD") return add_members();
-    if (name_ == "ZADD") return add_scores();
-    if (name_ == "ZINCRBY") return increment();
+    if (name_ == "ZADD" || name_ == "ZINCRBY") return add_scores();
     if (name_ == "SREM" || name_ == "ZREM") return remove_members();
-    const std::span<Element> range = name_ == "ZREMRANGEBYRANK" ? by_rank() : by_score();
-    const auto first = all_.begin() + (range.data() - all_.data());
-    all_.erase(first, first + std::ssize(range));
-    return Value::integer(std::ssize(range));
+    const std::span<Element> removed = range();
+    const auto first = all_.begin() + (removed.data() - all_.data());
+    all_.erase(first, first + std::ssize(removed));
+    return Value::integer(std::ssize(removed));
   }
 
  private:
+  Value look_up(const std::string& member) {
+    const auto found = find(member);
+    if (name_.ends_with("ISMEMBER")) return Value::integer(found != all_.end());
+    if (found == all_.end()) return Value::nil();
+    const Value rank = Value::integer(found - all_.begin()), score = Value::bulk(found->second);
+    if (words_.has("WITHSCORE")) return Value::list({rank, score});
+    return name_.ends_with("RANK") ? rank : score;
+  }
   Value position() {
-    int64_t left = std::abs(number(4));
-    for (int64_t i = 0; i < size().number; ++i) {
-      const int64_t place = number(4) < 0 ? size().number - 1 - i : i;
-      if (all_[place].first == words_[2] && --left == 0) return Value::integer(place);
+    const int64_t rank = words_.number_after("RANK", 1), count = words_.limit_after("COUNT", 1);
+    const int64_t compared = std::min(size().number, words_.limit_after("MAXLEN"));
+    std::vector<Value> places;
+    for (int64_t i = 0, found = 0; i < compared && std::ssize(places) < count; ++i) {
+      const int64_t place = rank < 0 ? size().number - 1 - i : i;
+      if (all_[place].first != words_[2]) continue;
+      if (++found >= std::abs(rank)) places.push_back(Value::integer(place));
     }
-    return Value::nil();
+    if (words_.has("COUNT")) return Value::list(std::move(places));
+    return places.empty() ? Value::nil() : places[0];
   }
   Value push() {
-    for (const std::string& word : std::span(words_).subspan(2))
+    for (const std::string& word : words_.from(2))
       all_.emplace(name_[0] == 'L' ? all_.begin() : all_.end(), word, "");
     return size();
   }
@@ -71,7 +82,8 @@ class CollectionEdit {
       taken.push_back(*end);
       all_.erase(end);
     }
-    return has_count || has_scores ? reply_of(taken, has_scores) : Value::bulk(taken[0].first);
+    return has_count || has_scores ? elements_reply(taken, has_scores)
+                                   : Value::bulk(taken[0].first);
   }
   Value set() {
     if (!at_index())
@@ -101,45 +113,41 @@ class CollectionEdit {
 
   Value add_members() {
     const int64_t before = std::ssize(all_);
-    for (const std::string& word : std::span(words_).subspan(2))
+    for (const std::string& word : words_.from(2))
       if (find(word) == all_.end()) all_.emplace_back(word, "");
     std::ranges::sort(all_);
     return Value::integer(std::ssize(all_) - before);
   }
   Value remove_members() {
     int64_t count = 0;
-    for (const std::string& word : std::span(words_).subspan(2)) count += erase(word) ? 1 : 0;
+    for (const std::string& word : words_.from(2)) count += erase(word) ? 1 : 0;
     return Value::integer(count);
   }
   Value add_scores() {
-    const int64_t before = std::ssize(all_);
-    for (size_t i = 2 + words_.size() % 2; i < words_.size(); i += 2) {
+    const bool increments = name_ == "ZINCRBY" || words_.has("INCR");
+    const bool only_new = words_.has("NX"), only_old = words_.has("XX"),
+               counts_changes = words_.has("CH");
+    const bool only_up = words_.has("GT"), only_down = words_.has("LT");
+    size_t i = 2;
+    while (words_[i][0] >= 'A' && words_[i][0] <= 'Z') ++i;
+    int64_t count = 0;
+    for (; i < words_.size(); i += 2) {
       const auto found = find(words_[i + 1]);
-      if (found != all_.end() && words_[2] == (number(i) < score_of(*found) ? "GT" : "LT"))
+      const bool is_new = found == all_.end();
+      const double before = is_new ? 0 : score_of(*found);
+      const double score = std::stod(words_[i]) + (increments ? before : 0);
+      if (is_new ? only_old
+                 : only_new || (only_up && score <= before) || (only_down && score >= before))
         continue;
-      if (words_[2] != (found == all_.end() ? "XX" : "NX")) set_score(words_[i + 1], number(i));
+      set_score(words_[i + 1], score);
+      if (increments) return Value::bulk(score_text(score));
+      if (is_new || (counts_changes && score != before)) ++count;
     }
-    return Value::integer(std::ssize(all_) - before);
-  }
-  Value increment() {
-    const auto found = find(words_[3]);
-    const int64_t score = number(2) + (found == all_.end() ? 0 : score_of(*found));
-    set_score(words_[3], score);
-    return Value::bulk(std::to_string(score));
-  }
-
-  static int64_t score_of(const Element& element) { return std::stoll(element.second); }
-  static Value reply_of(std::span<const Element> elements, bool with_scores) {
-    Value reply = Value::list({}, with_scores ? Value::Form::kPairs : Value::Form::kPlain);
-    for (const auto& [member, score] : elements) {
-      reply.items.push_back(Value::bulk(member));
-      if (with_scores) reply.items.push_back(Value::bulk(score));
-    }
-    return reply;
+    return increments ? Value::nil() : Value::integer(count);
   }
 
   Value size() const { return Value::integer(std::ssize(all_)); }
-  int64_t number(size_t place) const { return std::stoll(words_[place]); }
+  int64_t number(size_t place) const { return words_.number(place); }
   // Negative indexes count from the end.
   int64_t index(size_t place) const {
     return number(place) + (number(place) < 0 ? size().number : 0);
@@ -156,42 +164,76 @@ class CollectionEdit {
     all_.erase(found);
     return true;
   }
-  void set_score(const std::string& member, int64_t score) {
+  void set_score(const std::string& member, double score) {
     erase(member);
     const auto place = std::ranges::partition_point(all_, [&](const Element& each) {
       return score_of(each) != score ? score_of(each) < score : each.first < member;
     });
-    all_.emplace(place, member, std::to_string(score));
+    all_.emplace(place, member, score_text(score));
   }
-  // Both ranges include their bounds.
   std::span<Element> by_rank() {
     const int64_t first = std::clamp<int64_t>(index(2), 0, size().number);
     return {all_.begin() + first, all_.begin() + std::clamp(index(3) + 1, first, size().number)};
   }
-  std::span<Element> by_score(size_t low = 2, size_t high = 3) {
-    const auto first = std::ranges::lower_bound(all_, number(low), {}, score_of);
-    return {first, std::ranges::upper_bound(first, all_.end(), number(high), {}, score_of)};
+  bool is_reversed() const { return name_.contains("REV") || words_.has("REV"); }
+  // The elements are in the command's direction.
+  std::span<Element> range() {
+    const bool by_name = name_.contains("LEX") || words_.has("BYLEX");
+    if (!by_name && name_ != "ZCOUNT" && !name_.ends_with("SCORE") && !words_.has("BYSCORE"))
+      return by_rank();
+    const auto order = [&](const Element& element, const std::string& bound) {
+      const std::partial_ordering forward = compare(element, bound, by_name);
+      return is_reversed() ? std::is_lt(forward) <=> std::is_gt(forward) : forward;
+    };
+    const std::string &start = words_[2], &stop = words_[3];
+    const auto first = std::ranges::partition_point(all_, [&](const Element& each) {
+      return start[0] == '(' ? std::is_lteq(order(each, start)) : std::is_lt(order(each, start));
+    });
+    const auto end = std::partition_point(first, all_.end(), [&](const Element& each) {
+      return stop[0] == '(' ? std::is_lt(order(each, stop)) : std::is_lteq(order(each, stop));
+    });
+    return {first, end};
   }
-  std::span<Element> limited_by_score() {
-    const bool is_reversed = name_.contains("REV");
-    std::span<Element> range = is_reversed ? by_score(3, 2) : by_score();
-    if (is_reversed) std::ranges::reverse(range);
-    if (words_.size() < 7) return range;
-    range = range.subspan(std::min<size_t>(number(5), range.size()));
-    return range.first(std::min<size_t>(number(6), range.size()));
+  static std::partial_ordering compare(const Element& element, const std::string& bound,
+                                       bool by_name) {
+    if (!by_name) return score_of(element) <=> std::stod(bound.substr(bound[0] == '(' ? 1 : 0));
+    if (bound == "-") return std::partial_ordering::greater;
+    if (bound == "+") return std::partial_ordering::less;
+    return element.first <=> bound.substr(1);
   }
 
-  const Command& words_;
+  const Arguments words_;
   const std::string& name_;
   Elements& all_;
 };
 
 }  // namespace
 
+Elements elements_at(const Store& store, const std::string& key) {
+  return store.find(key) ? store.find(key)->fields : Elements();
+}
+
+Value elements_reply(std::span<const Element> elements, bool with_scores) {
+  Value reply = Value::list({}, with_scores ? Value::Form::kPairs : Value::Form::kPlain);
+  for (const auto& [member, score] : elements) {
+    reply.items.push_back(Value::bulk(member));
+    if (with_scores) reply.items.push_back(Value::bulk(score));
+  }
+  return reply;
+}
+
+double score_of(const Element& element) {
+  return element.second.empty() ? 1 : std::stod(element.second);
+}
+
+std::string score_text(double score) {
+  return score == 0 ? "0" : fmt::format("{}", score);
+}
+
 Value apply_to_collection(Store& store, const Command& command) {
   const std::string& key = command[1];
   const Entry* entry = store.find(key);
-  CollectionEdit::Elements elements = entry ? entry->fields : CollectionEdit::Elements();
+  Elements elements = elements_at(store, key);
   CollectionEdit edit(command, elements);
   if (!is_write(command)) return edit.read();
   Value reply = edit.write();

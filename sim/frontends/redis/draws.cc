@@ -6,6 +6,7 @@
 #include <charconv>
 
 #include "sim/faults/spec.h"
+#include "sim/frontends/redis/patterns.h"
 #include "sim/frontends/redis/scripts.h"
 
 namespace kahuna::sim::redis {
@@ -13,77 +14,7 @@ namespace {
 
 constexpr std::string_view kPrivatePrefix = "redis-own";
 
-// In these patterns Drawer::fill() replaces each word that begins with "$". A word with "|" is one of
-// its parts, and "_" is no word.
-// clang-format off
-constexpr std::string_view kStringPatterns[] = {
-    "SET $S $V", "SET $S $V _|NX|XX _|GET _|KEEPTTL", "SET $S $V _|NX|XX _|GET $X",
-    "SET $S $V IFEQ|IFNE $V _|_|GET _|KEEPTTL", "SET $S $V $X", "SETNX|GETSET|APPEND $S $V",
-    "APPEND $S $V", "SETEX $S $E $V", "PSETEX $S $P $V", "GETDEL $S", "GETEX $S _|PERSIST",
-    "GETEX $S $X", "DELEX $S", "DELEX $S IFEQ|IFNE $V", "MSET|MSETNX $S $V $S $V",
-    "MSET $0 $V $1 $V $2 $I", "GET|STRLEN $S"};
-constexpr std::string_view kNumberPatterns[] = {
-    "INCR|DECR $N", "INCRBY|DECRBY $N $I", "INCRBYFLOAT $N 1.5|-2.25|3", "SET $N $I _|KEEPTTL",
-    "SET $N 9223372036854775806|-9223372036854775807|07|1", "GET|DEL $N"};
-constexpr std::string_view kHashPatterns[] = {
-    "HSET|HSETNX $H $F $V", "HSET|HMSET $H $F $V $F $I", "HINCRBY $H $F $I", "HDEL $H $F _|$F",
-    "HDEL $H $F $F", "HGET|HEXISTS $H $F", "HMGET $H $F $F", "HGETALL|HKEYS|HVALS|HLEN $H"};
-constexpr std::string_view kKeyPatterns[] = {
-    "DEL|UNLINK $K _|_|$K", "EXPIRE $K $E _|_|NX|XX|GT|LT", "PEXPIRE $K $P _|_|NX|XX|GT|LT",
-    "EXPIRE|PEXPIRE $K 0|-1|7000000", "$A", "PERSIST $K", "TTL|PTTL $K"};
-constexpr std::string_view kReadPatterns[] = {
-    "GET $K", "TTL|PTTL $K", "PTTL $K", "TYPE $K", "EXISTS $K _|$K _|$K", "MGET $K $K _|$K",
-    "HGETALL $H"};
-constexpr std::string_view kLockPatterns[] = {"SET $L $T NX PX $P", "MSET $4 t1 $5 t1|t1|t2"};
-constexpr std::string_view kOddPatterns[] = {
-    "GET", "NOSUCH $S a", "SET $S", "SET $S $V NX XX", "SET $S $V EX|PX 0|-1",
-    "SET $S $V EX 10 KEEPTTL", "INCRBY $N x", "PING", "ECHO $V"};
-// $C is a large collection, $m an element, $i an index and $s a score. A run of elements is $r, with
-// values $h, with scores $z, and as names of fields $f.
-constexpr std::string_view kLargeHashPatterns[] = {
-    "HSET $C $h", "HSET $C $h", "HSET $C $h", "HDEL $C $f", "HDEL $C $f", "HSET|HSETNX $C $n $m",
-    "HGET|HEXISTS $C $n", "HINCRBY $C $F $I", "HGETALL|HKEYS|HLEN $C"};
-constexpr std::string_view kListPatterns[] = {
-    "LPUSH|RPUSH $C $r", "LPUSH|RPUSH $C $r", "LPUSH|RPUSH $C $r", "LPUSH|RPUSH $C $m",
-    "LPOP|RPOP $C _|1|3|30", "LSET $C $i $m", "LINSERT $C BEFORE|AFTER $m $m", "LREM $C -2|0|1 $m",
-    "LTRIM $C $i $i", "LRANGE $C $i $i", "LINDEX $C $i", "LLEN $C"};
-constexpr std::string_view kSetPatterns[] = {
-    "SADD $C $r", "SADD $C $r", "SADD $C $r", "SREM $C $r", "SREM $C $r", "SADD|SREM|SISMEMBER $C $m",
-    "SCARD|SMEMBERS $C"};
-constexpr std::string_view kSortedSetPatterns[] = {
-    "ZADD $C $z", "ZADD $C $z", "ZADD $C _|NX|XX $z", "ZINCRBY $C $I $m", "ZREM $C $r",
-    "ZPOPMIN|ZPOPMAX $C _|3|30", "ZREMRANGEBYRANK $C $i $i", "ZREMRANGEBYSCORE $C $s $s",
-    "ZRANGE $C $i $i _|WITHSCORES", "ZRANGEBYSCORE $C $s $s _|WITHSCORES", "ZCOUNT $C $s $s",
-    "ZSCORE|ZRANK $C $m", "ZCARD $C"};
-constexpr std::string_view kWholeKeyPatterns[] = {
-    "RENAME|RENAMENX $C $C", "RENAME $7 $6", "COPY $6 $7 _|REPLACE", "COPY $C $C REPLACE",
-    "RENAME|RENAMENX|COPY $S $S", "DEL|UNLINK $C", "PEXPIRE $C 1|30|300", "SET $C $V PX 200"};
-// A cluster with older members gets none of the following patterns. $b is a key of bits, $o an offset,
-// $d the spare database and $D that of the session.
-constexpr std::string_view kBitPatterns[] = {
-    "SETRANGE $b $s $V", "SETBIT $b $o $B", "SETBIT $b $o 1", "GETBIT $b $o", "BITCOUNT $b",
-    "BITOP AND|OR|XOR $b $8 $9", "BITFIELD $b INCRBY u8 $o $I", "SET $b $V $X", "PSETEX $b $P $V",
-    "APPEND $b $V", "GET|STRLEN|TYPE $b"};
-constexpr std::string_view kTransferPatterns[] = {
-    "MOVE $C|$S $d", "COPY $C $C DB $d _|REPLACE", "EVAL $e 1 $C $d MOVE $C $D",
-    "EVAL $u 2 $C $C 0|$P", "EVAL $u 2 $S $S 0|$P", "MSETEX 2 $S $V $S $V _|NX|XX $X",
-    "PEXPIRE $C $P"};
-// By Kind, from kHash on.
-constexpr std::string_view kFurtherPatterns[][6] = {
-    {"HGETDEL $C FIELDS 2 $n $n", "HGETDEL $H FIELDS 2 $F $F", "HMGET $C $f", "HVALS $C",
-     "HSET $7 $h", "RENAME $6 $7"},
-    {"LMOVE $C $C LEFT|RIGHT LEFT|RIGHT", "LMOVE $7 $6 LEFT|RIGHT LEFT|RIGHT", "LPUSHX|RPUSHX $C $m",
-     "LPOS $C $m RANK 1|2|-1", "SORT $C ALPHA ASC|DESC LIMIT 0|2 3|50",
-     "SORT $C ALPHA ASC|DESC LIMIT 0|2 3|50 STORE $6|$7"},
-    {"SUNION|SINTER|SDIFF $C $7", "SUNIONSTORE|SINTERSTORE|SDIFFSTORE $6|$7 $C $7",
-     "SUNIONSTORE|SDIFFSTORE $C $7 $6", "SINTERCARD 2 $C $7 LIMIT 2|500", "SMOVE $C $7 $m",
-     "SMOVE $7 $C $m"},
-    {"ZUNIONSTORE|ZINTERSTORE $6|$7 2 $C $7 WEIGHTS 1 1|2 AGGREGATE SUM|MIN|MAX",
-     "ZUNIONSTORE|ZDIFFSTORE $C 2 $7 $6", "ZADD $C GT|LT $z", "ZREVRANGE $C $i $i _|WITHSCORES",
-     "ZRANGEBYSCORE $C 3 $s LIMIT 0|2 1|9", "ZREVRANGEBYSCORE $C $s 3 LIMIT 0|2 1|9"}};
-// clang-format on
-
-// By Kind, from kHash on: the command that adds elements, and the pattern of their run.
+// By Kind, from kHash to kSortedSet: the command that adds elements, and the pattern of their run.
 constexpr std::pair<const char*, const char*> kAdditions[] = {
     {"HSET", "$h"}, {"RPUSH", "$r"}, {"SADD", "$r"}, {"ZADD", "$z"}};
 
@@ -94,10 +25,13 @@ class Drawer {
         session_(options.session),
         kind_(options.kind),
         database_(options.database),
+        id_ms_(1 + options.pipelines / 8),
         wall_ms_(options.wall_ms),
         has_older_members_(options.has_older_members) {}
 
-  void add(std::string_view pattern) { commands.push_back(fill(pattern)); }
+  void add(std::string_view pattern) {
+    for (const std::string& each : split_list(pattern, ';')) commands.push_back(fill(each));
+  }
 
   // A pipeline dwells on one kind of command, so that its commands meet on their keys.
   void add_commands(uint64_t least, uint64_t most, bool is_queued = false) {
@@ -132,16 +66,37 @@ class Drawer {
     if (key >= private_key(session_, kFirstLargeKey)) commands.push_back(read_of_all(kind_, key));
   }
 
-  void add_collection_command() { commands.push_back(collection_command()); }
+  void add_collection_command() {
+    if (kind_ == Kind::kStream)
+      return add_timed(random_.chance(1, 5) ? one_of(kRareStreamPatterns)
+                                            : one_of(kStreamPatterns));
+    if (!has_older_members_ && random_.chance(1, 6)) return add_rare_command();
+    commands.push_back(collection_command());
+  }
+
+  // Gives the key a group, entries and pending entries.
+  void add_stream(std::string_view key, uint64_t entries) {
+    add(fmt::format("XGROUP CREATE {} g 0 MKSTREAM", key));
+    for (; entries > 0; --entries) add(fmt::format("XADD {} $a f $m", key));
+    add_timed(fmt::format("XREADGROUP GROUP g $c _|COUNT,2 STREAMS {} >", key));
+  }
+
+  // Commands of groups mean little alone, so this pipeline has several.
+  void add_stream_commands() {
+    if (random_.chance(1, 2)) add_stream("$6", random_.between(1, 3));
+    for (uint64_t left = random_.between(2, 6); left > 0; --left) add_collection_command();
+    if (random_.chance(1, 12)) add(kTrimmingAddPattern);
+    commands.push_back(read_of_all(kind_, private_key(session_, kFirstLargeKey)));
+  }
 
   std::vector<Command> commands;
 
  private:
-  static constexpr uint64_t kShares = 184, kOlderShares = 160, kCounterKey = 2, kHashKey = 3,
+  static constexpr uint64_t kShares = 208, kOlderShares = 160, kCounterKey = 2, kHashKey = 3,
                             kFirstLockKey = 4;
 
   template <class Items>
-  auto one_of(const Items& items) {
+  std::ranges::range_value_t<Items> one_of(const Items& items) {
     return items[random_.below(std::size(items))];
   }
 
@@ -158,20 +113,31 @@ class Drawer {
     if (share < 144) return add_collection_command();
     if (share < 152) return add(one_of(kWholeKeyPatterns));
     if (share < kOlderShares) return add_collection_script();
-    if (share < 168) {
-      add(one_of(kBitPatterns));
+    if (share < 174) {
+      if (share < 168 || random_.chance(1, 2)) add(one_of(kBitPatterns));
+      if (share >= 168) add(one_of(kSubstringPatterns));
       return add(random_.chance(1, 2) ? "MGET $8 $9" : "PTTL $b");
     }
-    add(share < 177 ? one_of(kTransferPatterns) : one_of(kFurtherPatterns[size_t(kind_) - 1]));
+    if (share < 184) return add(one_of(kRareKeyPatterns));
+    if (share < 192) return add_rare_command();
+    add(share < 201 || kind_ == Kind::kStream ? one_of(kTransferPatterns)
+                                              : one_of(kFurtherPatterns[size_t(kind_) - 1]));
     add("PTTL $6|$7");
   }
 
+  void add_rare_command() { add(one_of(kRarePatterns[size_t(kind_) - 1])); }
+
+  // Most commands that use the clock run in kTimedScript.
+  void add_timed(std::string_view pattern) {
+    const bool uses_clock =
+        pattern.contains("$g") || pattern.contains("$c") || pattern.contains('*');
+    add(fmt::format("{}{}", uses_clock && random_.chance(2, 3) ? "EVAL $w 1 $6 " : "", pattern));
+  }
+
   Command collection_command() {
-    if (!has_older_members_ && random_.chance(1, 5))
+    if (!has_older_members_ && kind_ != Kind::kStream && random_.chance(1, 5))
       return fill(one_of(kFurtherPatterns[size_t(kind_) - 1]));
-    if (kind_ == Kind::kHash) return fill(one_of(kLargeHashPatterns));
-    if (kind_ == Kind::kList) return fill(one_of(kListPatterns));
-    return fill(kind_ == Kind::kSet ? one_of(kSetPatterns) : one_of(kSortedSetPatterns));
+    return fill(one_of(kCollectionPatterns[size_t(kind_) - 1]));
   }
 
   void add_collection_script() {
@@ -201,17 +167,30 @@ class Drawer {
 
   Command fill(std::string_view pattern) {
     Command command;
-    for (const std::string& choices : command_of(pattern)) {
-      const std::string word = one_of(split_list(choices, '|'));
-      if (word == "$X" || word == "$A") {
-        for (std::string& each : fill(expiry_pattern(word))) command.push_back(std::move(each));
-      } else if (word == "$r" || word == "$h" || word == "$z" || word == "$f") {
-        add_run(word[1], command);
-      } else if (word != "_") {
-        command.push_back(word[0] == '$' ? draw(word[1]) : word);
-      }
-    }
+    add_words(pattern, command);
     return command;
+  }
+  void add_words(std::string_view pattern, Command& command) {
+    for (const std::string& choices : command_of(pattern))
+      for (const std::string& word : split_list(one_of(split_list(choices, '|')), ','))
+        add_word(word, command);
+  }
+  void add_word(const std::string& word, Command& command) {
+    if (word == "_") return;
+    if (word.size() != 2 || word[0] != '$') return command.push_back(word);
+    switch (word[1]) {
+      case 'X':
+      case 'A': return add_words(expiry_pattern(word), command);
+      case 'Y': return add_words(wall_ms_ ? "0|$P|$M,ABSTTL" : "0|$P", command);
+      case 'Z':
+        command = {"EVAL", kTwoCommandsScript};
+        return add_words("1 $7 6 ZUNIONSTORE $7 1 $6 WEIGHTS 0", command);
+      case 'r':
+      case 'h':
+      case 'z':
+      case 'f': return add_run(word[1], command);
+      default: return command.push_back(draw(word[1]));
+    }
   }
 
   // Short runs take a collection across the size of one value, and long ones to dozens of pages.
@@ -235,7 +214,8 @@ class Drawer {
   std::string_view expiry_pattern(const std::string& word) {
     const bool in_seconds = random_.chance(1, 2);
     if (word == "$A" && !wall_ms_) return "EXPIRE $K $E";
-    if (word == "$A") return in_seconds ? "EXPIREAT $K $W _|GT|LT" : "PEXPIREAT $K $M";
+    if (word == "$A")
+      return in_seconds ? "EXPIREAT $K $W _|_|NX|XX|GT|LT" : "PEXPIREAT $K $M _|_|NX|XX|GT|LT";
     if (wall_ms_ && random_.chance(1, 3)) return in_seconds ? "EXAT $W" : "PXAT $M";
     return in_seconds ? "EX $E" : "PX $P";
   }
@@ -247,6 +227,19 @@ class Drawer {
   // Long times to live lie far apart, so that the model can tell them from each other.
   int64_t long_ms() { return int64_t(random_.between(1, 9)) * 1'000'000; }
   int64_t moment_ms() { return *wall_ms_ + (random_.chance(1, 6) ? -long_ms() : long_ms()); }
+
+  std::string key_prefix() const {
+    std::string prefix = private_key(session_, 0);
+    prefix.pop_back();
+    return prefix;
+  }
+  std::string entry_id() {
+    const uint64_t ms = id_ms_ - (id_ms_ > 1 && random_.chance(1, 3) ? 1 : 0);
+    return entry_id_text({ms, random_.below(random_.chance(2, 3) ? 3 : 10)});
+  }
+  std::string maybe_excluded(const std::string& bound) {
+    return random_.chance(1, 2) ? "(" + bound : bound;
+  }
 
   std::string draw(char kind) {
     switch (kind) {
@@ -280,11 +273,22 @@ class Drawer {
         return std::to_string(random_.chance(1, 4) ? int64_t(random_.between(1, 400)) : long_ms());
       case 'W': return std::to_string(moment_ms() / 1000);
       case 'M': return std::to_string(moment_ms());
-      case '*': {
-        std::string pattern = private_key(session_, 0);
-        pattern.pop_back();
-        return pattern + one_of(std::array{"*", "*", "?", "[0-2]", "[^13]", "3"});
-      }
+      case '*': return key_prefix() + one_of(std::array{"*", "*", "?", "[0-2]", "[^13]", "3"});
+      case 'p': return key_prefix() + "*";
+      case 'q': return key_prefix() + "*->f";
+      case 'w': return kTimedScript;
+      case 'R': return kReadingScript;
+      case 'G': return digest_of(draw('V'));
+      case 't': return one_of(std::array{"u2", "i3", "u8", "i8", "i13", "u63", "i64"});
+      case 'x': return maybe_excluded(random_.chance(1, 3) ? fill("-inf|+inf")[0] : draw('s'));
+      case 'l': return one_of(std::array{"-", "+", "[m3", "(m3", "[m11", "(m5"});
+      case 'g': return random_.chance(1, 8) ? "h" : "g";
+      case 'c': return one_of(std::array{"a", "a", "b", "c"});
+      case 'a': return fmt::format("{}-*", id_ms_);
+      case 'j': return entry_id();
+      case 'J': return maybe_excluded(random_.chance(1, 4) ? std::to_string(id_ms_) : entry_id());
+      case 'k': return entry_id_text({id_ms_, random_.between(5, 20)});
+      case 'y': return one_of(std::array{"1", "40", "500", "1000000", "3000000"});
       default: return private_key(session_, uint64_t(kind - '0'));
     }
   }
@@ -293,6 +297,7 @@ class Drawer {
   const size_t session_;
   const Kind kind_;
   const int database_;
+  const uint64_t id_ms_;  // of new entries of streams
   const std::optional<int64_t> wall_ms_;
   const bool has_older_members_;
   const uint64_t favourite_ = random_.below(kShares);
@@ -314,6 +319,7 @@ std::optional<size_t> session_of(std::string_view key) {
 }
 
 Command read_of_all(Kind kind, std::string key) {
+  if (kind == Kind::kStream) return {"XINFO", "STREAM", std::move(key), "FULL", "COUNT", "0"};
   if (kind == Kind::kList) return {"LRANGE", std::move(key), "0", "-1"};
   if (kind == Kind::kSortedSet) return {"ZRANGE", std::move(key), "0", "-1", "WITHSCORES"};
   return {kind == Kind::kSet ? "SMEMBERS" : "HGETALL", std::move(key)};
@@ -322,10 +328,12 @@ Command read_of_all(Kind kind, std::string key) {
 std::vector<Command> draw_pipeline(RandomStream& random, const DrawOptions& options) {
   Drawer drawer(random, options);
   const uint64_t share = random.below(100);
-  if (share < 3) {
+  if (options.kind == Kind::kStream && random.chance(1, 2)) {
+    drawer.add_stream_commands();
+  } else if (share < 3) {
     drawer.add("SCAN 0 MATCH $* COUNT 1|2|10");
   } else if (share < 5) {
-    drawer.add("SCAN 0 MATCH $* COUNT 2|10 TYPE string|string|hash|list|set|zset");
+    drawer.add("SCAN 0 MATCH $* COUNT 2|10 TYPE string|string|hash|list|set|zset|stream");
   } else if (share < 8) {
     drawer.add_commands(0, 1);
     drawer.add(random.chance(1, 8) ? "DBSIZE" : "KEYS $*");
@@ -344,8 +352,13 @@ std::vector<Command> draw_pipeline(RandomStream& random, const DrawOptions& opti
 
 std::vector<Command> draw_filling(RandomStream& random, const DrawOptions& options) {
   Drawer drawer(random, options);
-  const auto [name, run] = kAdditions[size_t(options.kind) - 1];
-  for (const char* key : {"$6", "$7"}) drawer.add(fmt::format("{0} {1} {2} {2}", name, key, run));
+  if (options.kind == Kind::kStream) {
+    drawer.add_stream("$6", random.between(3, 24));
+    drawer.add_stream("$7", 2);
+  } else {
+    const auto [name, run] = kAdditions[size_t(options.kind) - 1];
+    for (const char* key : {"$6", "$7"}) drawer.add(fmt::format("{0} {1} {2} {2}", name, key, run));
+  }
   if (random.chance(1, 2)) drawer.add("EXPIRE $6|$7 5000");
   return std::move(drawer.commands);
 }

@@ -22,13 +22,14 @@ struct DrawOptions {
   // checker cannot follow that without the reply, so transactions then keep to old commands.
   bool has_older_members = false;
   int database = 0;
+  uint64_t pipelines = 0;  // so far in the session; the ids of its streams rise with them
 };
 
 // It leaves no MULTI or WATCH open, and a SCAN is alone in it.
 std::vector<Command> draw_pipeline(RandomStream& random, const DrawOptions& options);
 // Adds elements to both large keys.
 std::vector<Command> draw_filling(RandomStream& random, const DrawOptions& options);
-// Adds about 16 pages to the first large key.
+// Adds about 16 pages to the first large key, which is no stream.
 Command batch_of_pages(const DrawOptions& options, uint64_t batch);
 // Changes and reads the first large key, and then drops its collection.
 std::vector<Command> draw_removal(RandomStream& random, const DrawOptions& options);

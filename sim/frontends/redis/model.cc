@@ -7,9 +7,14 @@
 #include <cmath>
 #include <cstdlib>
 
+#include "runtime/hash.h"
 #include "sim/frontends/redis/algebra.h"
+#include "sim/frontends/redis/arguments.h"
+#include "sim/frontends/redis/choices.h"
 #include "sim/frontends/redis/collections.h"
 #include "sim/frontends/redis/scripts.h"
+#include "sim/frontends/redis/stream_model.h"
+#include "sim/frontends/redis/substrings.h"
 
 namespace kahuna::sim::redis {
 namespace {
@@ -28,6 +33,22 @@ constexpr const char *kWrongType = "WRONGTYPE", *kSyntax = "ERR syntax error",
 std::optional<int64_t> integer_in(const std::string& text) {
   const int64_t number = std::strtoll(text.c_str(), nullptr, 10);
   return std::to_string(number) == text ? std::optional(number) : std::nullopt;
+}
+
+// None: `before` is no number.
+std::optional<std::string> float_sum(const std::string& before, const std::string& amount) {
+  char* end = nullptr;
+  // Redis on x86-64 computes with 64 binary digits.
+  const auto rounded = [](long double x) {
+    const int shift = x == 0 || !std::isfinite(x) ? 0 : 63 - std::ilogb(x);
+    return std::scalbn(std::rint(std::scalbn(x, shift)), -shift);
+  };
+  const long double sum = rounded(rounded(std::strtold(before.c_str(), &end)) + std::stold(amount));
+  if (before.empty() || *end != '\0') return std::nullopt;
+  std::string text = fmt::format("{:.17f}", sum);
+  text.erase(text.find_last_not_of('0') + 1);
+  if (text.ends_with('.')) text.pop_back();
+  return text;
 }
 
 // One command on the store.
@@ -49,6 +70,7 @@ class Execution {
 
   Value get() { return holds_string() ? Value::bulk(entry_->text) : Value::nil(); }
   Value strlen() { return Value::integer(entry_ ? std::ssize(entry_->text) : 0); }
+  Value digest() { return entry_ ? Value::bulk(digest_of(entry_->text)) : Value::nil(); }
   Value mget() {
     std::vector<Value> values;
     for (const std::string& key : rest(1)) values.push_back(run({"GET", key}, &Execution::get));
@@ -59,15 +81,10 @@ class Execution {
     const auto ttl = ttl_option(3);
     if ((has("NX", 3) && has("XX", 3)) || (ttl && has("KEEPTTL", 3))) return Value::error(kSyntax);
     if (ttl && std::stoll(arguments_[*ttl + 1]) <= 0) return Value::error(kBadExpiry);
-    const auto if_equal = has("IFEQ", 3), if_other = has("IFNE", 3);
-    if (holds_collection() && (has("GET", 3) || if_equal || if_other))
-      return Value::error(kWrongType);
+    const bool compares = arguments_.size() > 3 && arguments_[3].starts_with("IF");
+    if (holds_collection() && (has("GET", 3) || compares)) return Value::error(kWrongType);
     Value before = get();
-    const bool is_allowed = has("NX", 3)   ? !entry_
-                            : has("XX", 3) ? entry_ != nullptr
-                            : if_equal
-                                ? entry_ && entry_->text == arguments_[*if_equal + 1]
-                                : !if_other || !entry_ || entry_->text != arguments_[*if_other + 1];
+    const bool is_allowed = compares ? meets_condition(3) : !has(entry_ ? "NX" : "XX", 3);
     if (is_allowed) {
       const auto kept = entry_ && has("KEEPTTL", 3) ? entry_->expiry : std::nullopt;
       store_.write(key_) = {.text = arguments_[2], .expiry = kept};
@@ -108,53 +125,19 @@ class Execution {
   Value msetex() {
     const int64_t found = run({"EXISTS", arguments_[2], arguments_[4]}).number;
     if ((has("NX", 6) && found > 0) || (has("XX", 6) && found < 2)) return Value::integer(0);
-    for (const size_t i : {2, 4})
-      run({"SET", arguments_[i], arguments_[i + 1], arguments_[*ttl_option(6)], arguments_.back()});
+    const auto expiry = rest(has("NX", 6) || has("XX", 6) ? 7 : 6);
+    for (const size_t i : {2, 4}) {
+      Command step{"SET", arguments_[i], arguments_[i + 1]};
+      step.insert(step.end(), expiry.begin(), expiry.end());
+      run(step);
+    }
     return Value::integer(1);
   }
   Value append() { return Value::integer(std::ssize(store_.write(key_).text += arguments_[2])); }
   Value delex() {
     if (arguments_.size() == 2 || !entry_) return del_one();
     if (holds_collection()) return Value::error(kNoString);
-    return (entry_->text == arguments_[3]) == (arguments_[2] == "IFEQ") ? del_one()
-                                                                        : Value::integer(0);
-  }
-
-  // --- bits ---
-
-  Value setrange() {
-    if (arguments_[3].empty()) return strlen();
-    const size_t offset = std::stoul(arguments_[2]), size = arguments_[3].size();
-    return Value::integer(std::ssize(padded(offset + size).replace(offset, size, arguments_[3])));
-  }
-  Value getbit() { return Value::integer(bit(std::stoul(arguments_[2]))); }
-  Value setbit() {
-    Value before = getbit();
-    set_bit(std::stoul(arguments_[2]), std::stoi(arguments_[3]));
-    return before;
-  }
-  Value bitcount() {
-    int64_t count = 0;
-    for (int64_t i = 0; i < 8 * strlen().number; ++i) count += bit(i);
-    return Value::integer(count);
-  }
-  // INCRBY u8
-  Value bitfield() {
-    const size_t offset = std::stoul(arguments_[4]);
-    int sum = std::stoi(arguments_[5]);
-    for (size_t i = 0; i < 8; ++i) sum += bit(offset + i) << (7 - i);
-    for (size_t i = 0; i < 8; ++i) set_bit(offset + i, sum >> (7 - i) & 1);
-    return Value::list({Value::integer(sum & 0xff)});
-  }
-  Value bitop() {
-    std::string left = run({"GET", arguments_[3]}).text, right = run({"GET", arguments_[4]}).text;
-    left.resize(std::max(left.size(), right.size()));
-    right.resize(left.size());
-    std::ranges::transform(left, right, left.begin(), [&](char a, char b) {
-      return char(arguments_[1] == "AND" ? a & b : arguments_[1] == "OR" ? a | b : a ^ b);
-    });
-    run(left.empty() ? Command{"DEL", arguments_[2]} : Command{"SET", arguments_[2], left});
-    return Value::integer(std::ssize(left));
+    return meets_condition(2) ? del_one() : Value::integer(0);
   }
 
   // --- numbers ---
@@ -168,20 +151,8 @@ class Execution {
     return sum;
   }
   Value incrbyfloat() {
-    const std::string before = entry_ ? entry_->text : "0";
-    char* end = nullptr;
-    // Redis on x86-64 computes with 64 binary digits.
-    const auto rounded = [](long double x) {
-      const int shift = x == 0 || !std::isfinite(x) ? 0 : 63 - std::ilogb(x);
-      return std::scalbn(std::rint(std::scalbn(x, shift)), -shift);
-    };
-    const long double sum =
-        rounded(rounded(std::strtold(before.c_str(), &end)) + std::stold(arguments_[2]));
-    if (before.empty() || *end != '\0') return Value::error(kNoFloat);
-    std::string text = fmt::format("{:.17f}", sum);
-    text.erase(text.find_last_not_of('0') + 1);
-    if (text.ends_with('.')) text.pop_back();
-    return Value::bulk(store_.write(key_).text = text);
+    const auto sum = float_sum(entry_ ? entry_->text : "0", arguments_[2]);
+    return sum ? Value::bulk(store_.write(key_).text = *sum) : Value::error(kNoFloat);
   }
 
   // --- keys ---
@@ -195,7 +166,7 @@ class Execution {
         rest(1), [&](const std::string& key) { return store_.find(key) != nullptr; }));
   }
   Value type() {
-    constexpr const char* kNames[] = {"string", "hash", "list", "set", "zset"};
+    constexpr const char* kNames[] = {"string", "hash", "list", "set", "zset", "stream"};
     return Value::status(entry_ ? kNames[size_t(entry_->kind)] : "none");
   }
   Value rename() {
@@ -246,7 +217,8 @@ class Execution {
     if (!entry_ || !entry_->expiry) return Value::integer(entry_ ? -1 : -2);
     int64_t least = std::max<int64_t>(entry_->expiry->least_left_ms(moment_.latest), 0);
     int64_t most = entry_->expiry->max_ms;
-    if (name_ == "TTL") least = (least + 500) / 1000, most = (most + 500) / 1000;
+    if (name_.ends_with("TIME")) least += moment_.wall.min_ms, most += moment_.wall.max_ms;
+    if (name_[0] != 'P') least = (least + 500) / 1000, most = (most + 500) / 1000;
     return Value::integer(least, most - least);
   }
   Value persist() {
@@ -273,15 +245,16 @@ class Execution {
     return all;
   }
   Value hexists() { return Value::integer(hget().type == Value::Type::kBulk); }
+  Value hstrlen() { return Value::integer(std::ssize(full_text(hget().text))); }
   Value hlen() { return Value::integer(entry_ ? std::ssize(entry_->fields) : 0); }
   Value hset() {
     store_.write(key_).kind = Kind::kHash;
     auto& fields = store_.write(key_).fields;
     const int64_t before = std::ssize(fields);
     for (size_t i = 2; i < arguments_.size(); i += 2) {
-      const auto found = std::ranges::find(fields, arguments_[i], &Field::first);
+      const auto found = std::ranges::find(fields, arguments_[i], &Element::first);
       (found == fields.end() ? fields.emplace_back() : *found) =
-          Field(arguments_[i], arguments_[i + 1]);
+          Element(arguments_[i], arguments_[i + 1]);
     }
     return name_ == "HMSET" ? Value::status("OK") : Value::integer(std::ssize(fields) - before);
   }
@@ -291,12 +264,18 @@ class Execution {
     if (!sum.is_error()) run({"HSET", key_, arguments_[2], std::to_string(sum.number)});
     return sum;
   }
+  Value hincrbyfloat() {
+    const auto sum = float_sum(hexists().number == 1 ? hget().text : "0", arguments_[3]);
+    if (!sum) return Value::error("ERR hash value is not a float");
+    run({"HSET", key_, arguments_[2], *sum});
+    return Value::bulk(*sum);
+  }
   Value hdel() {
     int64_t count = 0;
     for (const std::string& name : rest(2))
       if (field(name).type == Value::Type::kBulk)
         count += int64_t(std::erase_if(store_.write(key_).fields,
-                                       [&](const Field& each) { return each.first == name; }));
+                                       [&](const Element& each) { return each.first == name; }));
     if (entry_ && entry_->fields.empty()) store_.erase(key_);
     return Value::integer(count);
   }
@@ -311,6 +290,17 @@ class Execution {
 
   // --- others ---
 
+  Value substring() { return apply_to_substring(store_, arguments_); }
+  Value bitop() { return combine_bits(store_, arguments_); }
+  Value lcs() { return common_subsequence(store_, arguments_); }
+  Value object() { return inspect_object(store_, arguments_, *moment_.reply); }
+  Value choose() {
+    return name_.ends_with("SCAN") ? scan_members(store_, arguments_, *moment_.reply)
+                                   : choose_members(store_, arguments_, *moment_.reply);
+  }
+  Value stream() { return apply_to_stream(store_, arguments_, moment_); }
+  Value pop() { return pop_from_first(store_, arguments_); }
+  Value zrangestore() { return store_range(store_, arguments_); }
   Value combine() { return combine_collections(store_, arguments_); }
   Value transfer() { return move_element(store_, arguments_); }
   Value sort() { return sort_collection(store_, arguments_); }
@@ -321,8 +311,6 @@ class Execution {
   Value echo() { return Value::bulk(arguments_[1]); }
 
  private:
-  using Field = std::pair<std::string, std::string>;
-
   std::span<const std::string> rest(size_t from) const {
     return std::span(arguments_).subspan(from);
   }
@@ -341,23 +329,17 @@ class Execution {
   Value run(const Command& command, Value (Execution::*body)()) {
     return (Execution(store_, command, moment_).*body)();
   }
-  std::string& padded(size_t size) {
-    std::string& text = store_.write(key_).text;
-    text.resize(std::max(text.size(), size));
-    return text;
-  }
-  int bit(size_t offset) const {
-    if (!entry_ || offset / 8 >= entry_->text.size()) return 0;
-    return uint8_t(entry_->text[offset / 8]) >> (7 - offset % 8) & 1;
-  }
-  void set_bit(size_t offset, int value) {
-    char& byte = padded(offset / 8 + 1)[offset / 8];
-    byte = char((byte & ~(0x80 >> offset % 8)) | value << (7 - offset % 8));
+  // IFEQ, IFNE, IFDEQ or IFDNE at that place.
+  bool meets_condition(size_t place) const {
+    const std::string &option = arguments_[place], &wanted = arguments_[place + 1];
+    const bool is_equal =
+        entry_ && wanted == (option[2] == 'D' ? digest_of(entry_->text) : entry_->text);
+    return is_equal == option.ends_with("EQ");
   }
   Value del_one() { return Value::integer(store_.erase(key_)); }
   Value field(const std::string& name) const {
     if (!entry_) return Value::nil();
-    const auto found = std::ranges::find(entry_->fields, name, &Field::first);
+    const auto found = std::ranges::find(entry_->fields, name, &Element::first);
     return found == entry_->fields.end() ? Value::nil() : Value::bulk(found->second);
   }
   static Value add(const Value& before, int64_t amount, const char* no_integer) {
@@ -416,19 +398,19 @@ const Definition* definition_of(const std::string& name) {
       {" GETEX ", 2, kString, true, &E::getex},
       {" MSET ", 3, kAnyType, true, &E::mset},
       {" MSETNX ", 3, kAnyType, true, &E::msetnx},
-      {" MSETEX ", 8, kAnyType, true, &E::msetex},
-      {" SETRANGE ", 4, kString, true, &E::setrange},
-      {" GETBIT ", 3, kString, false, &E::getbit},
-      {" SETBIT ", 4, kString, true, &E::setbit},
-      {" BITCOUNT ", 2, kString, false, &E::bitcount},
-      {" BITFIELD ", 6, kString, true, &E::bitfield},
-      {" BITOP ", 5, kAnyType, true, &E::bitop},
+      {" MSETEX ", 6, kAnyType, true, &E::msetex},
+      {" SETRANGE SETBIT BITFIELD ", 2, kString, true, &E::substring},
+      {" GETRANGE SUBSTR GETBIT BITCOUNT BITPOS BITFIELD_RO ", 2, kString, false, &E::substring},
+      {" BITOP ", 4, kAnyType, true, &E::bitop},
+      {" LCS ", 3, kAnyType, false, &E::lcs},
+      {" DIGEST ", 2, kString, false, &E::digest},
       {" APPEND ", 3, kString, true, &E::append},
       {" DELEX ", 2, kAnyType, true, &E::delex},
       {" INCR DECR INCRBY DECRBY ", 2, kAnyType, true, &E::incr},
       {" INCRBYFLOAT ", 3, kString, true, &E::incrbyfloat},
       {" DEL UNLINK ", 2, kAnyType, true, &E::del},
-      {" EXISTS ", 2, kAnyType, false, &E::exists},
+      {" OBJECT MEMORY ", 3, kAnyType, false, &E::object},
+      {" EXISTS TOUCH ", 2, kAnyType, false, &E::exists},
       {" TYPE ", 2, kAnyType, false, &E::type},
       {" RENAME RENAMENX ", 3, kAnyType, true, &E::rename},
       {" MOVE ", 3, kAnyType, true, &E::move},
@@ -436,7 +418,7 @@ const Definition* definition_of(const std::string& name) {
       {" KEYS SCAN ", 2, kAnyType, false, &E::keys},
       {" DBSIZE ", 1, kAnyType, false, &E::dbsize},
       {" EXPIRE PEXPIRE EXPIREAT PEXPIREAT ", 3, kAnyType, true, &E::expire},
-      {" TTL PTTL ", 2, kAnyType, false, &E::ttl},
+      {" TTL PTTL EXPIRETIME PEXPIRETIME ", 2, kAnyType, false, &E::ttl},
       {" PERSIST ", 2, kAnyType, true, &E::persist},
       {" HGET ", 3, kHash, false, &E::hget},
       {" HMGET ", 3, kHash, false, &E::hmget},
@@ -446,23 +428,39 @@ const Definition* definition_of(const std::string& name) {
       {" HSET HMSET ", 4, kHash, true, &E::hset},
       {" HSETNX ", 4, kHash, true, &E::hsetnx},
       {" HINCRBY ", 4, kHash, true, &E::hincrby},
+      {" HINCRBYFLOAT ", 4, kHash, true, &E::hincrbyfloat},
+      {" HSTRLEN ", 3, kHash, false, &E::hstrlen},
+      {" HRANDFIELD HSCAN ", 2, kHash, false, &E::choose},
       {" HDEL ", 3, kHash, true, &E::hdel},
       {" HGETDEL ", 5, kHash, true, &E::hgetdel},
       {" LPUSHX RPUSHX ", 3, kList, true, &E::collection},
       {" LPUSH RPUSH LPOP RPOP LSET LINSERT LREM LTRIM ", 2, kList, true, &E::collection},
       {" LLEN LPOS LINDEX LRANGE ", 2, kList, false, &E::collection},
       {" SADD SREM ", 3, kSet, true, &E::collection},
-      {" SCARD SISMEMBER SMEMBERS ", 2, kSet, false, &E::collection},
+      {" SPOP ", 2, kSet, true, &E::choose},
+      {" SRANDMEMBER SSCAN ", 2, kSet, false, &E::choose},
+      {" SCARD SISMEMBER SMISMEMBER SMEMBERS ", 2, kSet, false, &E::collection},
       {" ZADD ZINCRBY ZREM ZPOPMIN ZPOPMAX ", 2, kSortedSet, true, &E::collection},
-      {" ZREMRANGEBYRANK ZREMRANGEBYSCORE ", 4, kSortedSet, true, &E::collection},
+      {" ZREMRANGEBYRANK ZREMRANGEBYSCORE ZREMRANGEBYLEX ", 4, kSortedSet, true, &E::collection},
       {" ZCARD ZSCORE ZRANK ZCOUNT ZRANGE ZRANGEBYSCORE ", 2, kSortedSet, false, &E::collection},
       {" ZREVRANGE ZREVRANGEBYSCORE ", 4, kSortedSet, false, &E::collection},
-      {" SUNION SINTER SDIFF SINTERCARD ", 3, kAnyType, false, &E::combine},
-      {" SUNIONSTORE SINTERSTORE SDIFFSTORE ", 4, kAnyType, true, &E::combine},
-      {" ZUNIONSTORE ZINTERSTORE ZDIFFSTORE ", 5, kAnyType, true, &E::combine},
-      {" LMOVE ", 5, kList, true, &E::transfer},
+      {" ZRANGEBYLEX ZREVRANGEBYLEX ZLEXCOUNT ", 4, kSortedSet, false, &E::collection},
+      {" ZMSCORE ZREVRANK ", 3, kSortedSet, false, &E::collection},
+      {" ZRANDMEMBER ZSCAN ", 2, kSortedSet, false, &E::choose},
+      {" ZRANGESTORE ", 5, kAnyType, true, &E::zrangestore},
+      {" SUNION SINTER SDIFF SINTERCARD ", 2, kAnyType, false, &E::combine},
+      {" ZUNION ZINTER ZDIFF ZINTERCARD ", 3, kAnyType, false, &E::combine},
+      {" SUNIONSTORE SINTERSTORE SDIFFSTORE ", 3, kAnyType, true, &E::combine},
+      {" ZUNIONSTORE ZINTERSTORE ZDIFFSTORE ", 4, kAnyType, true, &E::combine},
+      {" LMPOP ZMPOP BLMPOP BZMPOP BLPOP BRPOP BZPOPMIN BZPOPMAX ", 3, kAnyType, true, &E::pop},
+      {" LMOVE BLMOVE RPOPLPUSH BRPOPLPUSH ", 3, kList, true, &E::transfer},
       {" SMOVE ", 4, kSet, true, &E::transfer},
-      {" SORT ", 7, kAnyType, true, &E::sort},
+      {" SORT ", 2, kAnyType, true, &E::sort},
+      {" SORT_RO ", 2, kAnyType, false, &E::sort},
+      {" XADD XTRIM XDEL XSETID ", 3, kAnyType, true, &E::stream},
+      {" XGROUP XREADGROUP XACK XCLAIM XAUTOCLAIM ", 4, kAnyType, true, &E::stream},
+      {" XLEN XRANGE XREVRANGE XREAD XPENDING XINFO ", 2, kAnyType, false, &E::stream},
+      {" EVAL_RO ", 3, kAnyType, false, &E::eval},
       {" EVAL EVALSHA ", 3, kAnyType, true, &E::eval},
       {" SCRIPT ", 3, kAnyType, false, &E::script_load},
       {" PING ", 1, kAnyType, false, &E::ping},
@@ -506,6 +504,18 @@ bool is_write(const Command& command) {
   return is_well_formed(command) && definition_of(command[0])->writes;
 }
 
+bool has_chosen_effect(const Command& command) {
+  const Arguments words(command);
+  if (words[0] == "EVAL" && words[1] == kTimedScript)
+    return has_chosen_effect({command.begin() + 4, command.end()});
+  if (words[0] == "XADD" || words[0] == "XTRIM") return words.has("*") || words.has("~");
+  return words[0] == "SPOP" || (words[0].ends_with("CLAIM") && words[4] != "0");
+}
+
+std::string digest_of(std::string_view text) {
+  return fmt::format("{:016x}", hash64(as_bytes(text)));
+}
+
 Value apply(Store& store, const Command& command, Moment& moment) {
   const Definition* definition = definition_of(command[0]);
   if (!is_well_formed(command)) return Value::error(definition ? kArity : kUnknownName);
@@ -528,6 +538,17 @@ bool is_command_error(const Value& reply) {
                             kArity,
                             "EXECABORT",
                             "NOSCRIPT",
+                            "NOGROUP",
+                            "BUSYGROUP",
+                            "BUSYKEY",
+                            kReadOnly,
+                            "ERR The ",
+                            "ERR Invalid ",
+                            "ERR unknown subcommand",
+                            "ERR One or more scores",
+                            "ERR hash value is not a float",
+                            "ERR Bad data format",
+                            "ERR DUMP payload",
                             kNoKey,
                             kSameKey,
                             kNoString,

@@ -7,7 +7,7 @@
 #include <span>
 
 #include "runtime/time.h"
-#include "sim/frontends/redis/transcript.h"
+#include "sim/frontends/redis/stream_state.h"
 
 namespace kahuna::sim::redis {
 
@@ -20,11 +20,14 @@ struct Expiry {
   auto operator<=>(const Expiry&) const = default;
 };
 
+using Element = std::pair<std::string, std::string>;  // a name with its value, its score or nothing
+using Elements = std::vector<Element>;
+
 struct Entry {
   Kind kind = Kind::kString;
   std::string text;
-  // The elements of a collection in their order, each with its value, its score or nothing.
-  std::vector<std::pair<std::string, std::string>> fields;
+  Elements fields;  // of a collection, in their order
+  StreamState stream;
   std::optional<Expiry> expiry;
   auto operator<=>(const Entry&) const = default;
 };
@@ -56,7 +59,10 @@ inline std::string spare_key(const std::string& key) {
 // The bounds of the time at which a command runs.
 struct Moment {
   Duration earliest, latest;  // by World::fastest_clock()
-  int64_t wall_ms = 0;
+  int64_t wall_ms = 0;        // by the client's clock
+  TimeBounds wall;
+  // The server's reply to the command. The model reads from it only the choices that a server may make.
+  const Value* reply = &kMissingReply;
   // The bounds of a time to live may leave a comparison open. Bit i decides the i-th of these.
   uint32_t guesses = 0, guesses_used = 0;
   bool guess() { return (guesses >> guesses_used++ & 1) != 0; }
@@ -65,6 +71,10 @@ struct Moment {
 // False: the name is unknown or arguments are missing, so a transaction with it must abort.
 bool is_well_formed(const Command& command);
 bool is_write(const Command& command);
+// The effect of this write is a choice of the server, such as a random member or an id from its clock.
+bool has_chosen_effect(const Command& command);
+// As DIGEST answers it.
+std::string digest_of(std::string_view text);
 // Runs any command but those that control transactions. An error has only the start of its text.
 Value apply(Store& store, const Command& command, Moment& moment);
 // The error is one that the model gives. Others are refusals of the cluster.

@@ -42,6 +42,14 @@ std::string long_word(std::string_view name, size_t bytes) {
   return fmt::format("{}*{}*", name, bytes);
 }
 
+std::string full_text(const std::string& word) {
+  return leading_word(word).empty() ? word : lengthen(word);
+}
+
+const Value& item_of(const Value& list, size_t place) {
+  return place < list.items.size() ? list.items[place] : kMissingReply;
+}
+
 std::vector<Value> flatten(const Value& value) {
   if (value.type != Value::Type::kList) return {value};
   std::vector<Value> values;
@@ -57,7 +65,7 @@ Command command_of(std::string_view text) {
 std::string encode(const Command& command) {
   std::string bytes = fmt::format("*{}\r\n", command.size());
   for (const std::string& word : command) {
-    const std::string argument = leading_word(word).empty() ? word : lengthen(word);
+    const std::string argument = full_text(word);
     bytes += fmt::format("${}\r\n{}\r\n", argument.size(), argument);
   }
   return bytes;

@@ -45,6 +45,9 @@ struct Value {
   bool needs_upgrade() const { return is_error() && text.contains("this cluster does not know"); }
 };
 
+inline const Value kMissingReply;
+// kMissingReply: the list has no such item.
+const Value& item_of(const Value& list, size_t place);
 // The items of nested lists in one list. A value that is no list is its only item.
 std::vector<Value> flatten(const Value& value);
 
@@ -52,6 +55,8 @@ std::vector<Value> flatten(const Value& value);
 // that size and decode() shortens it again, so transcripts and states of the model stay small. Words
 // sort as their elements do. `name` has no "*", and at most eight letters.
 std::string long_word(std::string_view name, size_t bytes);
+// The bytes that a word stands for.
+std::string full_text(const std::string& word);
 
 // Splits "SET a 1" at its blanks.
 Command command_of(std::string_view text);

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <cstdlib>
 
 #include "kahuna/text/encoding.h"
 #include "runtime/check.h"
@@ -106,14 +107,46 @@ class ScriptRun {
   }
   Value restore() {
     if (!exists(keys[0])) return Value::nil();
-    store_.write(keys[1]) = Entry(*store_.find(keys[0]));
-    call(args[0] == "0" ? Command{"PERSIST", keys[1]} : Command{"PEXPIRE", keys[1], args[0]});
+    const auto has = [&](const char* option) { return std::ranges::count(args, option) > 0; };
+    if (exists(keys[1]) && !has("REPLACE")) return Value::error("BUSYKEY");
+    Entry copy = *store_.find(keys[0]);
+    // A dump has the form of Redis 7.0, in which a consumer has only one time.
+    for (auto& [name, group] : copy.stream.groups)
+      for (auto& [its_name, consumer] : group.consumers) consumer.active = consumer.seen;
+    copy.expiry.reset();
+    store_.write(keys[1]) = std::move(copy);
+    if (args[0] != "0") call({has("ABSTTL") ? "PEXPIREAT" : "PEXPIRE", keys[1], args[0]});
     return Value::status("OK");
+  }
+  Value read_only() {
+    const Command command(args.begin(), args.end());
+    return is_write(command) ? Value::error(kReadOnly) : call(command);
+  }
+  Value timed() {
+    const Value& answered = *moment_.reply;
+    const Value &before = item_of(answered, 0), &after = item_of(answered, 2);
+    const TimeBounds wall = moment_.wall;
+    if (!after.items.empty()) {
+      const auto [min_ms, max_ms] = std::minmax({millis_of(before), millis_of(after)});
+      if (min_ms < wall.min_ms || max_ms > wall.max_ms)
+        return Value::list({Value::status("a time in ms of"), wall.reply()});
+      moment_.wall = {min_ms, max_ms};
+    }
+    moment_.reply = &item_of(answered, 1);
+    const Value reply = call({args.begin(), args.end()});
+    moment_.wall = wall;
+    moment_.reply = &answered;
+    return reply.is_error() ? reply : Value::list({before, reply, after});
   }
 
   const std::span<const std::string> keys, args;
 
  private:
+  static int64_t millis_of(const Value& time) {
+    return std::atoll(item_of(time, 0).text.c_str()) * 1000 +
+           std::atoll(item_of(time, 1).text.c_str()) / 1000;
+  }
+
   Store& store_;
   Moment& moment_;
 };
@@ -204,6 +237,8 @@ Value run_script(Store& store, const Command& command, Moment& moment) {
   if (command[1] == kFailingScript) return run.fail_halfway();
   if (command[1] == kSpareDatabaseScript) return run.move_back();
   if (command[1] == kRestoreScript) return run.restore();
+  if (command[1] == kTimedScript) return run.timed();
+  if (command[1] == kReadingScript) return run.read_only();
   for (const Script& each : scripts())
     if (command[1] == (command[0] == "EVAL" ? each.text : sha_of(each.text))) return each.body(run);
   UNREACHABLE("the workload sends only its own scripts");

@@ -41,8 +41,11 @@ bool has_failed(const Value& reply) {
 bool is_used_up(const Session& session) {
   constexpr size_t kPipelinesMax = 40;
   size_t unknown = 0;
-  for (const Pipeline& pipeline : session.pipelines)
-    unknown += std::ranges::count_if(pipeline.replies, &Value::is_unknown);
+  for (const Pipeline& pipeline : session.pipelines) {
+    const size_t count = std::ranges::count_if(pipeline.replies, &Value::is_unknown);
+    if (count > 0 && std::ranges::any_of(pipeline.commands, has_chosen_effect)) return true;
+    unknown += count;
+  }
   return session.pipelines.size() >= kPipelinesMax || unknown >= kUnknownWritesMax;
 }
 
@@ -68,14 +71,18 @@ DrawOptions Sessions::take_session(RandomStream& random) {
     idle_.push_back(transcript().sessions.size());
     Session& fresh = transcript().sessions.emplace_back();
     fresh.kind = Kind(random.between(uint64_t(Kind::kHash), uint64_t(Kind::kSortedSet)));
+    if (!has_older_members && random.chance(1, 4)) fresh.kind = Kind::kStream;
     if (awaits_first_flush(caller_) || (!has_older_members && random.chance(1, 3)))
       fresh.database = int(random.between(kSpareDatabase + 1, 15));
   }
   const size_t session = idle_.back();
   idle_.pop_back();
-  return {session, transcript().sessions[session].kind,
+  return {session,
+          transcript().sessions[session].kind,
           transcript().has_right_clocks ? std::optional(wall_ms()) : std::nullopt,
-          has_older_members, transcript().sessions[session].database};
+          has_older_members,
+          transcript().sessions[session].database,
+          transcript().sessions[session].pipelines.size()};
 }
 
 void Sessions::send_pipelines(Suspend s, uint64_t arrival, RandomStream& random) {
@@ -103,7 +110,8 @@ void Sessions::fill(Suspend s, const DrawOptions& options, uint64_t arrival, Ran
     return !has_failed(session.pipelines.back().replies.back());
   };
   if (!send(draw_filling(random, options))) return;
-  const bool is_huge = random.chance(1, 5) && std::exchange(transcript().affords_many_pages, false);
+  const bool is_huge = options.kind != Kind::kStream && random.chance(1, 5) &&
+                       std::exchange(transcript().affords_many_pages, false);
   for (uint64_t batch = 0; is_huge && batch < kManyBatches; ++batch)
     send({batch_of_pages(options, batch)});
   if (pool_.is_stopped()) return;

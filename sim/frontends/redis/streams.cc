@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include <array>
-#include <charconv>
 
 #include "sim/frontends/redis/model.h"
 
@@ -15,17 +14,6 @@ constexpr const char* kStreamStateScript = R"(
 if redis.call('EXISTS', KEYS[1]) == 0 then return {{}, {}} end
 local function pending(...) return redis.call('XPENDING', KEYS[1], 'g', '-', '+', 100000, ...) end
 return {redis.call('XRANGE', KEYS[1], '-', '+'), pending(), pending('a'), pending('b')})";
-
-EntryId entry_id_of(std::string_view text) {
-  EntryId id;
-  const char* dash = std::from_chars(text.begin(), text.end(), id.first).ptr;
-  if (dash != text.end()) std::from_chars(dash + 1, text.end(), id.second);
-  return id;
-}
-
-std::string entry_id_text(EntryId id) {
-  return fmt::format("{}-{}", id.first, id.second);
-}
 
 // After `skipped` texts, each entry has three: its id, its field and its value.
 StreamEntries stream_entries_in(const Value& reply, size_t skipped) {

@@ -21,7 +21,7 @@ struct Pipeline {
   int64_t wall_ms = 0;         // the client's time of day when it was sent
 };
 
-enum class Kind : uint8_t { kString, kHash, kList, kSet, kSortedSet };
+enum class Kind : uint8_t { kString, kHash, kList, kSet, kSortedSet, kStream };
 
 // Rounds of databases.h own the databases from 1 up to this one. Sessions use 0 and those above.
 inline constexpr int kSpareDatabase = 9;
