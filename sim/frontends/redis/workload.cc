@@ -6,6 +6,7 @@
 #include "sim/frontends/redis/channels.h"
 #include "sim/frontends/redis/checker.h"
 #include "sim/frontends/redis/databases.h"
+#include "sim/frontends/redis/dialogues.h"
 #include "sim/frontends/redis/draws.h"
 #include "sim/frontends/redis/limiter.h"
 #include "sim/frontends/redis/lists.h"
@@ -39,6 +40,8 @@ class RedisGenerator final : public Generator {
       if (RandomStream its = random.split("streams", 0); its.chance(1, 6))
         streams_.round(s, arrival, its);
       if (pool_.is_stopped()) return;
+      if (percent >= 98 && !issuer_.state().workload.has_older_members)
+        return run_dialogue(s, caller_, arrival, random);
       if (percent < 51) return lists_.send_pipeline(s, arrival, random);
       if (percent < 57) return lists_.check_and_set(s, arrival, random);
       if (percent < 63) return lists_.race(s, arrival, random);
