@@ -27,7 +27,7 @@ class Drawer {
         database_(options.database),
         id_ms_(1 + options.pipelines / 8),
         wall_ms_(options.wall_ms),
-        has_older_members_(options.has_older_members) {}
+        is_below_level_8_(options.is_below_level_8) {}
 
   void add(std::string_view pattern) {
     for (const std::string& each : split_list(pattern, ';')) commands.push_back(fill(each));
@@ -53,7 +53,7 @@ class Drawer {
     }
     add("MULTI");
     add_commands(1, 4, /*is_queued=*/true);
-    if (!has_older_members_ && random_.chance(1, 16)) add("KEYS $*");
+    if (!is_below_level_8_ && random_.chance(1, 16)) add("KEYS $*");
     add("EXEC|EXEC|EXEC|EXEC|DISCARD");
     add_commands(0, 2);
   }
@@ -70,7 +70,7 @@ class Drawer {
     if (kind_ == Kind::kStream)
       return add_timed(random_.chance(1, 5) ? one_of(kRareStreamPatterns)
                                             : one_of(kStreamPatterns));
-    if (!has_older_members_ && random_.chance(1, 6)) return add_rare_command();
+    if (!is_below_level_8_ && random_.chance(1, 6)) return add_rare_command();
     commands.push_back(collection_command());
   }
 
@@ -101,7 +101,7 @@ class Drawer {
   }
 
   void add_command(uint64_t share, bool is_queued) {
-    if (has_older_members_) share %= is_queued ? 86 : kOlderShares;
+    if (is_below_level_8_) share %= is_queued ? 86 : kOlderShares;
     if (share < 25) return add(one_of(kStringPatterns));
     if (share < 37) return add(one_of(kNumberPatterns));
     if (share < 52) return add(one_of(kHashPatterns));
@@ -135,13 +135,13 @@ class Drawer {
   }
 
   Command collection_command() {
-    if (!has_older_members_ && kind_ != Kind::kStream && random_.chance(1, 5))
+    if (!is_below_level_8_ && kind_ != Kind::kStream && random_.chance(1, 5))
       return fill(one_of(kFurtherPatterns[size_t(kind_) - 1]));
     return fill(one_of(kCollectionPatterns[size_t(kind_) - 1]));
   }
 
   void add_collection_script() {
-    const bool fails = has_older_members_ || random_.chance(1, 4);
+    const bool fails = is_below_level_8_ || random_.chance(1, 4);
     const Command first = collection_command();
     Command command{"EVAL", fails ? kFailingScript : kTwoCommandsScript};
     const auto append = [&](const Command& words) {
@@ -299,7 +299,7 @@ class Drawer {
   const int database_;
   const uint64_t id_ms_;  // of new entries of streams
   const std::optional<int64_t> wall_ms_;
-  const bool has_older_members_;
+  const bool is_below_level_8_;
   const uint64_t favourite_ = random_.below(kShares);
 };
 

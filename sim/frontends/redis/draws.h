@@ -20,7 +20,7 @@ struct DrawOptions {
   std::optional<int64_t> wall_ms;  // none: no command names a time of day
   // A cluster with older members may refuse one command of a transaction and run the others. The
   // checker cannot follow that without the reply, so transactions then keep to old commands.
-  bool has_older_members = false;
+  bool is_below_level_8 = false;
   int database = 0;
   uint64_t pipelines = 0;  // so far in the session; the ids of its streams rise with them
 };

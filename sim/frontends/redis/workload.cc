@@ -40,7 +40,7 @@ class RedisGenerator final : public Generator {
       if (RandomStream its = random.split("streams", 0); its.chance(1, 6))
         streams_.round(s, arrival, its);
       if (pool_.is_stopped()) return;
-      if (percent >= 98 && !issuer_.state().workload.has_older_members)
+      if (percent >= 98 && !issuer_.state().workload.may_lack(kDatabasesLevel))
         return run_dialogue(s, caller_, arrival, random);
       if (percent < 51) return lists_.send_pipeline(s, arrival, random);
       if (percent < 57) return lists_.check_and_set(s, arrival, random);
