@@ -125,7 +125,7 @@ class Session {
     std::string key;  // by which the partition is found; a bucket has its slash
     bool is_exclusive = false;
   };
-  std::map<std::string, Locked> locked_;  // by position
+  std::map<std::string, Locked> locked_;  // by position; that of a range is followed by its end
   std::shared_ptr<node::Caller> caller_;  // null: the node has no users, or the session has ended
   node::Caller::Monitor monitor_;
   std::string first_read_;  // of its persistent keys; a bucket with its slash

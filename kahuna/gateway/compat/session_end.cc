@@ -60,7 +60,7 @@ Held Session::lock(Suspend s, const LockKeys& lock) {
 Type Session::unlock(Suspend s, const LockKeys& lock) {
   const auto area = area_of(lock);
   if (!area) return Type::kInvalidInput;
-  if (locked_.erase(area->from) == 0) return Type::kUnlocked;
+  if (locked_.erase(area->from + area->to) == 0) return Type::kUnlocked;
   txn::Request request{.kind = kUnlockAtEnd, .writes = true, .key = area->key};
   request.body = make_body([&](auto& builder) {
     const auto first = bytes_in(builder, area->from), last = bytes_in(builder, area->to);
@@ -92,7 +92,7 @@ Held Session::lock_positions(Suspend s, const std::string& key, std::string from
     return {.type = Type::kAlreadyLocked,
             .holder = holder ? session_of((*holder)->session(), (*holder)->client()) : Moment()};
   }
-  locked_.try_emplace(std::move(from), key).first->second.is_exclusive |= exclusive;
+  locked_.try_emplace(std::move(from) + to, key).first->second.is_exclusive |= exclusive;
   durable_->took_lock(number_);
   return {};
 }
