@@ -15,6 +15,8 @@
 
 namespace kahuna::sim {
 
+class AttemptModel;
+
 class KeyModel {
  public:
   // One change of a key. A row without an event changes only the time to live.
@@ -31,7 +33,7 @@ class KeyModel {
     bool alive = false;
     std::string value;
     int64_t revision = -1, created_revision = -1;
-    Timestamp version, created;
+    Timestamp version, created;  // may be unusable, so compare them by version_of()
     std::optional<ModelTest::Deadline> deadline;
     uint64_t lease = 0;
     Duration ended;  // by the fastest clock, no later than the deletion or expiry
@@ -43,11 +45,15 @@ class KeyModel {
 
   const Keys& keys() const { return keys_; }
   const std::string& draw_key();
+  std::string draw_value();
+  bool is_in_bucket(const std::string& name) const;
 
   // --- keys.cc ---
   void put(const std::string& name);
   void put() { put(draw_key()); }
-  void extend();
+  void extend(const std::string& name);
+  void extend() { extend(draw_key()); }
+  void add();
   void remove(const std::string& name);
   void remove() { remove(draw_key()); }
   void expire();
@@ -61,6 +67,9 @@ class KeyModel {
   Timestamp list();
   void split_or_merge();
 
+  // --- versions.cc ---
+  void read_at_a_write();
+
   // --- leases.cc ---
   void grant_lease();
   void renew_lease();
@@ -70,10 +79,14 @@ class KeyModel {
   void end_lease();
 
   // --- scripts.cc ---
-  // Reads a key that the script of `call` has written. No `value`: it is deleted. No `ttl`: its
-  // time to live stays.
-  void read_after_script(const std::string& name, const std::optional<std::string>& value,
-                         bool writes_value, std::optional<Duration> ttl, ModelTest::Deadline call);
+  struct ScriptWrite {
+    std::optional<std::string> value;  // none: it is deleted
+    bool writes_value = false, keeps_lease = false;
+    std::optional<Duration> ttl;  // none: its time to live stays
+  };
+  // Reads a key that the script of `call` has written.
+  void read_after_script(const std::string& name, const ScriptWrite& write,
+                         ModelTest::Deadline call);
 
   // --- transactions.cc ---
   void run_plan();
@@ -93,11 +106,8 @@ class KeyModel {
     Timestamp version;
     std::optional<int64_t> revision;  // none: a transaction's reply names none
   };
-  using Reads = std::set<std::string>;  // with the absent keys of scanned ranges
 
   const std::string& bucket() const { return test_.name(); }
-  bool is_in_bucket(const std::string& name) const;
-  std::string draw_value();
   bool may_be_forgotten(const Key& key) const;
   // Returns whether the conditions hold, and appends them to `call`.
   bool draw_conditions(const Key& key, client::SetOptions& conditions, std::string& call);
@@ -112,7 +122,9 @@ class KeyModel {
   client::Condition draw_condition(bool& holds);
   std::vector<client::Step> draw_steps();
   void apply_steps(const std::vector<client::Step>& steps, const client::PlanReply& reply);
-  void read_in(client::Transaction& txn, const Keys& expected, bool in_bucket, Reads& reads);
+  void expect_step_read(const client::PlanReply::Found& found, const Key& key, bool is_own);
+  void apply_writes(const AttemptModel& attempt, Timestamp version);
+  void expect_unusable(const std::string& name, Timestamp version);
 
   ModelTest& test_;
   Keys keys_;

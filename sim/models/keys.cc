@@ -1,6 +1,7 @@
 // Writes with conditions and times to live, reads of the present and the past, ranges and listings.
 #include <algorithm>
 
+#include "kahuna/client/counters.h"
 #include "runtime/probe.h"
 #include "sim/models/key_model.h"
 
@@ -40,7 +41,8 @@ bool KeyModel::is_in_bucket(const std::string& name) const {
 }
 
 std::string KeyModel::draw_value() {
-  return test_.random().chance(1, 10) ? "" : fmt::format("v{}", ++values_);
+  const uint64_t dice = test_.random().below(10);
+  return dice == 0 ? "" : fmt::format("{}{}", dice < 6 ? "" : "v", ++values_);
 }
 
 bool KeyModel::may_be_forgotten(const Key& key) const {
@@ -91,9 +93,8 @@ void KeyModel::note_put(const std::string& name, Put put) {
     SOMETIMES(sim_model_meets_a_forgotten_key);
   else
     test_.expect_equal(revision, key.revision + 1, "the revision of a write");
-  // The workload `records` follows the keys whose version is not known.
-  if (partition::is_unusable_version(Timestamp(version_of(put.version)))) test_.abandon();
-  test_.expect(put.version >= key.version, "the version of a key never goes back");
+  test_.expect(put.version >= key.version || version_of(put.version) == version_of(key.version),
+               "the version of a key never goes back");
   if (!key.alive) {
     key.created = put.version;
     key.created_revision = revision;
@@ -109,7 +110,6 @@ void KeyModel::note_put(const std::string& name, Put put) {
 
 void KeyModel::note_extension(Key& key, std::optional<Duration> ttl, Timestamp version) {
   key.deadline = ttl ? std::optional(test_.deadline(*ttl)) : std::nullopt;
-  if (partition::is_unusable_version(Timestamp(version_of(version)))) test_.abandon();
   key.version = version;
   key.rows.push_back({std::nullopt, key.revision, key.value, version});
 }
@@ -149,8 +149,24 @@ void KeyModel::put(const std::string& name) {
   if (test_.random().chance(1, 2)) read(name);
 }
 
-void KeyModel::extend() {
+void KeyModel::add() {
   const std::string& name = draw_key();
+  const Key& key = keys_.at(name);
+  const int64_t amount = static_cast<int64_t>(test_.random().below(20)) - 5;
+  const auto reply = test_.attempt<client::AddReply>(
+      fmt::format("add {} {}", name, amount),
+      [&](auto done) { client::add(test_.client(), name, amount, {}, std::move(done)); });
+  const std::string before = key.alive ? key.value : "0";
+  test_.expect_equal(reply.has_value(), !before.empty() && !before.starts_with('v'),
+                     "whether a key takes an addition");
+  if (!reply || !test_.going()) return;
+  test_.expect_equal(reply->value, std::stoll(before) + amount, "the sum of an addition");
+  note_put(name, {std::to_string(reply->value), key.deadline, key.lease, reply->version,
+                  reply->revision.value()});
+  read(name);
+}
+
+void KeyModel::extend(const std::string& name) {
   Key& key = keys_.at(name);
   const auto ttl =
       test_.random().chance(2, 3) ? std::optional(test_.draw_long_ttl()) : std::nullopt;
@@ -220,8 +236,10 @@ void KeyModel::expect_found(const std::optional<client::Found>& found, const Key
   if (!found) return;
   test_.expect_equal(found->value.value, key.value, "the value of a key");
   test_.expect_equal(found->value.revision.value(), key.revision, "the revision of a key");
-  test_.expect_equal(found->value.version.value(), key.version.value(), "the version of a key");
-  test_.expect_equal(found->created.value(), key.created.value(), "the version of a creation");
+  test_.expect_equal(version_of(found->value.version), version_of(key.version),
+                     "the version of a key");
+  test_.expect_equal(version_of(found->created), version_of(key.created),
+                     "the version of a creation");
   test_.expect_equal(found->created_revision.value(), key.created_revision,
                      "the revision of a creation");
   test_.expect_equal(found->lease, key.lease, "the lease of a key");
@@ -233,6 +251,7 @@ void KeyModel::read(const std::string& name) {
   const auto found = get(name);
   expect_found(found, key);
   if (found && found->ttl && key.deadline) test_.expect_left(*found->ttl, *key.deadline);
+  if (partition::is_unusable_version(key.version)) expect_unusable(name, key.version);
 }
 
 void KeyModel::read_all() {
@@ -321,8 +340,11 @@ void KeyModel::read_range() {
     for (const client::Item& item : range.page.items) {
       actual += fmt::format("{}={} r{} ", item.key, item.value.value, item.value.revision.value());
       const auto key = keys.find(item.key);
-      if (key != keys.end() && key->second.deadline && !is_past)
-        test_.expect_left(item.ttl, *key->second.deadline);
+      if (key == keys.end()) continue;
+      test_.expect(version_of(item.value.version) == version_of(key->second.version) &&
+                       (item.ttl > Duration()) == key->second.deadline.has_value(),
+                   "the versions and times to live of a range", item.key);
+      if (key->second.deadline && !is_past) test_.expect_left(item.ttl, *key->second.deadline);
     }
     count += range.count;
     options.cursor = range.page.cursor;
@@ -341,7 +363,7 @@ Timestamp KeyModel::list() {
     if (!key.alive || !name.starts_with(prefix)) continue;
     expected += options.folders && !is_in_bucket(name)
                     ? fmt::format("{}/ ", History::bucket_of(name))
-                    : fmt::format("{} r{} ", name, key.revision);
+                    : fmt::format("{} r{} @{} ", name, key.revision, version_of(key.version));
   }
   for (size_t pages = 0; test_.going() && (pages == 0 || !options.from.empty()); ++pages) {
     test_.expect(pages < 10, "a listing ends");
@@ -351,8 +373,9 @@ Timestamp KeyModel::list() {
         [&](auto done) { client::list(test_.client(), prefix, options, std::move(done)); });
     test_.expect(listing.items.size() <= options.limit, "a page keeps to its limit");
     for (const client::Listed& item : listing.items)
-      actual +=
-          item.folder ? item.key + " " : fmt::format("{} r{} ", item.key, item.revision.value());
+      actual += item.folder ? item.key + " "
+                            : fmt::format("{} r{} @{} ", item.key, item.revision.value(),
+                                          version_of(item.version));
     options.from = listing.next;
     options.at = listing.at;
   }
@@ -363,7 +386,7 @@ Timestamp KeyModel::list() {
 void test_keys(ModelTest& test) {
   KeyModel model(test, !test.limits().evicts_ephemeral_keys && test.random().chance(1, 5));
   for (int step = 0; step < 26 && test.going(); ++step) {
-    const uint64_t dice = step < 3 ? 0 : test.random().below(20);
+    const uint64_t dice = step < 3 ? 0 : test.random().below(23);
     if (dice < 7)
       model.put();
     else if (dice < 9)
@@ -380,6 +403,8 @@ void test_keys(ModelTest& test) {
       model.read_range();
     else if (dice < 19)
       model.list();
+    else if (dice < 22)
+      test.random().chance(1, 2) ? model.add() : model.read_at_a_write();
     else
       model.split_or_merge();
   }
@@ -388,6 +413,7 @@ void test_keys(ModelTest& test) {
     test.sleep(Duration::seconds(3));
     for (int step = 0; step < 6; ++step) model.put();
   }
+  model.read_at_a_write();
   model.read_all();
 }
 

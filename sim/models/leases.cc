@@ -186,9 +186,9 @@ void test_leases(ModelTest& test) {
     else if (dice < 19)
       test.random().chance(1, 2) ? model.remove() : model.extend();
     else if (dice < 20)
-      model.run_plan();
+      test.random().chance(1, 2) ? model.run_plan() : model.run_transaction();
     else if (dice < 21)
-      model.read(model.draw_key());
+      test.random().chance(1, 2) ? model.read(model.draw_key()) : model.add();
     else
       model.split_or_merge();
   }

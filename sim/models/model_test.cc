@@ -53,8 +53,9 @@ client::Client& ModelTest::client() {
   return *client_;
 }
 
-std::unique_ptr<client::Client> ModelTest::connect() {
+std::unique_ptr<client::Client> ModelTest::connect(Duration attempt_timeout_min) {
   client::Options options = setup_.options;
+  options.attempt_timeout = std::max(options.attempt_timeout, attempt_timeout_min);
   options.entity = kModelEntities + (setup_.serial * kClientsOfATest) + clients_++;
   return client::Client::create(host(), std::move(options));
 }

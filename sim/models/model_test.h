@@ -72,7 +72,7 @@ class ModelTest {
   bool is_ephemeral() const { return setup_.options.ephemeral; }
   client::Client& client();
   // A client with connections of its own, which has seen no timestamp.
-  std::unique_ptr<client::Client> connect();
+  std::unique_ptr<client::Client> connect(Duration attempt_timeout_min = {});
 
   // --- calls ---
 
@@ -90,6 +90,15 @@ class ModelTest {
     Result<T> reply = attempt<T>(std::move(call), std::move(start));
     expect(reply.has_value(), "a valid request is accepted");
     if constexpr (!std::is_void_v<T>) return reply ? *std::move(reply) : T();
+  }
+  // Likewise, for a call that suspends: `run(suspend)` returns its result.
+  template <class T, class Run>
+  T call_in_fiber(std::string call, Run run) {
+    if (!begin_call(std::move(call))) return T();
+    Result<T> reply = run(suspend_);
+    end_call(reply ? nullptr : &reply.error());
+    expect(reply.has_value(), "a valid request is accepted");
+    return std::move(reply).value_or(T());
   }
   // From now on a refusal as too large counts like one as invalid, unless the run has lowered that limit.
   void check_sizes() { checks_sizes_ = true; }
@@ -176,6 +185,7 @@ void test_queue(ModelTest& test);
 void test_scripts(ModelTest& test);
 void test_sequences(ModelTest& test);
 void test_skew(ModelTest& test);
+void test_transaction_locks(ModelTest& test);
 void test_transactions(ModelTest& test);
 void test_undo(ModelTest& test);
 void test_watches(ModelTest& test);

@@ -67,9 +67,11 @@ ScriptDraft::Command ScriptDraft::set(const std::string& name, View& view) {
   }
   const Duration ttl = random.chance(2, 5) ? test_.draw_long_ttl() : Duration();
   if (ttl > Duration()) text += fmt::format(" ex {}", ttl.millis());
+  if (random.chance(1, 10)) text += " norev";
   if (!holds)
     return {text, Kind::kNotSet, {{.revision = view.value ? view.revision : std::nullopt}}};
   write_view(view, value);
+  view.keeps_lease = false;
   extend_view(view, ttl);
   return {text, Kind::kSet, {{.revision = view.revision}}};
 }
@@ -81,10 +83,11 @@ ScriptDraft::Command ScriptDraft::draw_write() {
   if (dice < 4) {
     const bool deletes = dice < 2;
     const Duration ttl = deletes || random.chance(1, 3) ? Duration() : test_.draw_long_ttl();
-    const std::string text = deletes ? text_of("delete", name)
+    const std::string text = deletes ? text_of(dice == 0 ? "del" : "delete", name)
                                      : fmt::format("{} {}", text_of("extend", name), ttl.millis());
     if (!view.value) return {text, Kind::kDoesNotExist, {Item()}};
     if (deletes) write_view(view, std::nullopt);
+    view.keeps_lease &= !deletes;
     extend_view(view, ttl);
     return {text, deletes ? Kind::kDeleted : Kind::kExtended, {{.revision = view.revision}}};
   }
@@ -110,11 +113,16 @@ ScriptDraft::Command ScriptDraft::draw_read(bool may_scan) {
 // A read by revision ignores the script's own writes.
 ScriptDraft::Command ScriptDraft::read_revision(const std::string& name) {
   const std::vector<KeyModel::Row>& rows = stored_.at(name).rows;
-  const std::string text = text_of("get", name) + " at ";
+  const bool gets = test_.random().chance(3, 4);
+  const std::string text = text_of(gets ? "get" : "exists", name) + " at ";
   auto row = rows.rbegin();
   if (test_.random().chance(1, 4))
-    return {text + std::to_string(row->revision + 100), Kind::kDoesNotExist, {item_of({})}};
+    return {text + std::to_string(row->revision + 100),
+            Kind::kDoesNotExist,
+            {gets ? item_of({}) : Item()}};
   if (rows.size() > 1 && test_.limits().revisions > 1 && row[1].is_alive()) ++row;
+  if (!gets)
+    return {text + std::to_string(row->revision), Kind::kExists, {{.revision = row->revision}}};
   return {text + std::to_string(row->revision), Kind::kGet, {{row->value, row->revision}}};
 }
 

@@ -32,7 +32,7 @@ class ScriptDraft {
     std::optional<std::string> value;
     std::optional<int64_t> revision;  // none: the store may have forgotten the last one
     Duration ttl;
-    bool writes_value = false, writes_ttl = false;
+    bool writes_value = false, writes_ttl = false, keeps_lease = true;
   };
   using Views = std::map<std::string, View>;
 

@@ -76,7 +76,7 @@ class ScriptModel {
   }
 
   // Appends the command, and statements that add its result to `out`.
-  void collect(Command& script, Command command) const {
+  void collect(Command& script, Command command) {
     const std::string text = command.text, verb = text.substr(test_.is_ephemeral() ? 1 : 0, 3);
     const bool has_missed = command.kind == Kind::kNotSet || command.kind == Kind::kDoesNotExist;
     command.text = fmt::format("let r = {} let out = append(out, r)", text);
@@ -88,7 +88,29 @@ class ScriptModel {
       command.text = fmt::format("{} let out = append(out, not {})", text, flag);
       command.items = {{has_missed ? "true" : "false"}};
     }
+    if (verb == "get" && !text.contains(" by ") && test_.random().chance(1, 2)) inspect(command);
+    if (test_.random().chance(1, 3)) command.text = nest(command.text);
     append(script, command);
+  }
+
+  // Adds the revision and the expiry of the value that the command has read.
+  static void inspect(Command& get) {
+    const auto [value, revision, ttl] = get.items[0];
+    if (!revision || !ttl) return;
+    get.text += " let out = append(append(out, revision(r)), expires(r) > 0)";
+    get.items.push_back({std::to_string(*revision)});
+    get.items.push_back({*ttl > Duration() ? "true" : "false"});
+  }
+
+  // Control flow that runs the statements once. A command may suspend the script inside it.
+  std::string nest(const std::string& statements) {
+    constexpr std::array kForms{"if count(out) > 0 then {0} else throw 'else' end",
+                                "if count(out) = 0 then throw 'then' else if true then {0} end",
+                                "while true do {0} break end",
+                                "for k in 1..3 do if k <> 2 then continue end {0} end",
+                                "function f{1}(out) {0} return out end let out = f{1}(out)"};
+    const char* form = kForms.at(test_.random().below(kForms.size()));
+    return fmt::format(fmt::runtime(form), statements, ++nestings_);
   }
 
   // Statements without a result. All but the short loop make a node use a fiber.
@@ -120,6 +142,8 @@ class ScriptModel {
 
   void draw_end(Command& script, std::string options) {
     const uint64_t dice = test_.random().below(24);
+    const bool returns = dice >= 18 && script.text.ends_with("let out = out");
+    if (returns) script.text += " return out throw 'after return'";
     if (dice >= 7 && options.empty()) return;
     if (options.empty()) options = "locking=optimistic";
     const std::string set =
@@ -141,7 +165,7 @@ class ScriptModel {
     }
     if (dice == 4)
       append(script, {"", Kind::kAborted});  // it lacks a commit
-    else if (test_.random().chance(1, 2))
+    else if (!returns && test_.random().chance(1, 2))
       script.text += " commit";
     else
       options += ", autoCommit=true";
@@ -189,8 +213,10 @@ class ScriptModel {
       if (!outcome.ok())
         keys_.read(name);
       else
-        keys_.read_after_script(name, view.value, view.writes_value,
-                                view.writes_ttl ? std::optional(view.ttl) : std::nullopt, call);
+        keys_.read_after_script(name,
+                                {view.value, view.writes_value, view.keeps_lease,
+                                 view.writes_ttl ? std::optional(view.ttl) : std::nullopt},
+                                call);
     }
   }
 
@@ -215,6 +241,7 @@ class ScriptModel {
   ModelTest& test_;
   KeyModel& keys_;
   std::optional<Past> past_;
+  uint64_t nestings_ = 0;
 };
 
 // Ephemeral keys of several buckets are written after the commit, and only a crash prevents that.
@@ -296,9 +323,9 @@ ScriptOutcome run_model_script(ModelTest& test, const std::string& text) {
   return outcome;
 }
 
-void KeyModel::read_after_script(const std::string& name, const std::optional<std::string>& value,
-                                 bool writes_value, std::optional<Duration> ttl,
+void KeyModel::read_after_script(const std::string& name, const ScriptWrite& write,
                                  ModelTest::Deadline call) {
+  const auto& [value, writes_value, keeps_lease, ttl] = write;
   Key& key = keys_.at(name);
   const auto found = get(name);
   const client::Value shown = found.value_or(client::Found()).value;
@@ -306,7 +333,8 @@ void KeyModel::read_after_script(const std::string& name, const std::optional<st
   call.ttl = ttl.value_or(Duration());
   if (ttl) deadline = *ttl > Duration() ? std::optional(call) : std::nullopt;
   if (value && writes_value)
-    note_put(name, {*value, deadline, 0, shown.version, shown.revision.value()});
+    note_put(name, {*value, deadline, keeps_lease ? key.lease : 0, shown.version,
+                    shown.revision.value()});
   else if (value)
     note_extension(key, {}, shown.version);
   else if (key.alive)
@@ -321,9 +349,12 @@ void test_scripts(ModelTest& test) {
       !test.limits().evicts_ephemeral_keys && !test.state().workload.may_lack(kFenceLevel);
   KeyModel keys(test, keeps_ephemeral_keys && test.random().chance(1, 3));
   ScriptModel model(test, keys);
+  const bool has_leases = !test.is_ephemeral() && !test.state().workload.has_older_members &&
+                          test.random().chance(1, 2);
   for (int step = 0; step < 16 && test.going(); ++step) {
     if (step == 5) model.take_snapshot();
     if (test.random().chance(1, 10)) keys.put();
+    if (has_leases && test.random().chance(1, 3)) keys.put_under_lease();
     if (test.random().chance(1, 20)) keys.split_or_merge();
     model.run();
   }

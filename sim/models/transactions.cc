@@ -3,7 +3,7 @@
 #include <array>
 
 #include "runtime/probe.h"
-#include "sim/models/key_model.h"
+#include "sim/models/attempt_model.h"
 
 namespace kahuna::sim {
 namespace {
@@ -61,6 +61,12 @@ client::Condition KeyModel::draw_condition(bool& holds) {
     holds = holds && key.alive && relation_holds(key.value, condition.relation, condition.value);
     return condition;
   }
+  // The stored version may differ from an unusable one that a reply has shown.
+  const Timestamp version = condition.of == client::Condition::Of::kVersion   ? key.version
+                            : condition.of == client::Condition::Of::kCreated ? key.created
+                                                                              : Timestamp();
+  if (version && partition::is_unusable_version(Timestamp(version_of(version))))
+    condition.of = client::Condition::Of::kRevision;
   const int64_t number = compared_number(key, condition.of);
   condition.number = number + static_cast<int64_t>((random.below(4) + 1) % 3) - 1;
   if (number <= 0) condition.number = std::max(condition.number, number);
@@ -83,6 +89,20 @@ std::vector<client::Step> KeyModel::draw_steps() {
   return steps;
 }
 
+void KeyModel::expect_step_read(const client::PlanReply::Found& found, const Key& key,
+                                bool is_own) {
+  test_.expect_equal(found.value.value, key.value, "the value that a step reads");
+  test_.expect_equal(found.lease, key.lease, "the lease that a step reads");
+  test_.expect_equal(found.ttl > Duration(), key.deadline.has_value(),
+                     "whether a step reads a time to live");
+  if (key.deadline) test_.expect_left(found.ttl, *key.deadline);
+  test_.expect(is_own || (found.value.revision.value() == key.revision &&
+                          version_of(found.value.version) == version_of(key.version) &&
+                          version_of(found.created) == version_of(key.created) &&
+                          found.created_revision.value() == key.created_revision),
+               "the revisions and versions that a step reads");
+}
+
 void KeyModel::apply_steps(const std::vector<client::Step>& steps, const client::PlanReply& reply) {
   const ModelTest::Deadline call = test_.deadline({});
   test_.expect_equal(reply.results.size(), steps.size(), "a result each step");
@@ -92,15 +112,8 @@ void KeyModel::apply_steps(const std::vector<client::Step>& steps, const client:
     Key& key = keys_.at(step.key);
     if (i < reply.results.size() && step.what != StepKind::kPut)
       test_.expect_equal(reply.results[i].done, key.alive, "whether a step finds its key");
-    if (i < reply.results.size() && step.what == StepKind::kGet && key.alive) {
-      const client::PlanReply::Found& found = reply.results[i];
-      test_.expect_equal(found.value.value, key.value, "the value that a step reads");
-      test_.expect(written.contains(step.key) ||
-                       (found.value.revision.value() == key.revision &&
-                        found.value.version == key.version && found.created == key.created &&
-                        found.created_revision.value() == key.created_revision),
-                   "the revisions and versions that a step reads");
-    }
+    if (i < reply.results.size() && step.what == StepKind::kGet && key.alive)
+      expect_step_read(reply.results[i], key, written.contains(step.key));
     if (step.what != StepKind::kGet) written.insert(step.key);
     if (step.what == StepKind::kDelete && key.alive)
       note_end(key, client::Event::What::kDelete, call.sent_at, /*of_transaction=*/true);
@@ -132,32 +145,22 @@ void KeyModel::run_plan() {
 
 // --- interactive ---
 
-void KeyModel::read_in(client::Transaction& txn, const Keys& expected, bool in_bucket,
-                       Reads& reads) {
-  const std::string& name = draw_key();
-  if (test_.random().chance(1, 2) && (!in_bucket || is_in_bucket(name))) {
-    const auto found = test_.call<std::optional<client::Value>>(
-        "txn: get " + name, [&](auto done) { txn.get(name, std::move(done)); });
-    const Key& key = expected.at(name);
-    test_.expect_equal(found ? found->value : "nothing", key.alive ? key.value : "nothing",
-                       "the value that a transaction reads");
-    reads.insert(name);
-    return;
+void KeyModel::apply_writes(const AttemptModel& attempt, Timestamp version) {
+  ModelTest::Deadline call = test_.deadline({});
+  for (const auto& [name, write] : attempt.writes()) {
+    Key& key = keys_.at(name);
+    call.ttl = write.ttl.value_or(Duration());
+    auto deadline = write.keeps_ttl ? key.deadline : std::nullopt;
+    if (write.ttl) deadline = call;
+    if (write.keeps_value)
+      note_extension(key, {}, version);
+    else if (write.value)
+      note_put(name, {*write.value, deadline, write.keeps_lease ? key.lease : 0, version});
+    else if (key.alive)
+      note_end(key, client::Event::What::kDelete, call.sent_at, /*of_transaction=*/true);
+    key.deadline = deadline;
+    if (write.keeps_ttl || write.keeps_lease) read(name);
   }
-  const client::Transaction::ScanOptions range{
-      .from = test_.random().chance(1, 3) ? bucket() + "/b" : "",
-      .to = bucket() + (test_.random().chance(1, 3) ? "/d" : "/e")};
-  const auto items = test_.call<std::vector<client::Item>>(
-      fmt::format("txn: scan [{}, {})", range.from, range.to),
-      [&](auto done) { txn.scan(bucket(), range, std::move(done)); });
-  std::string actual, wanted;
-  for (const client::Item& item : items) actual += item.key + "=" + item.value.value + " ";
-  for (const auto& [each, key] : expected) {
-    if (!is_in_bucket(each) || each < range.from || each >= range.to) continue;
-    reads.insert(each);
-    if (key.alive) wanted += each + "=" + key.value + " ";
-  }
-  test_.expect_equal(actual, wanted, "the keys that a transaction scans");
 }
 
 void KeyModel::run_transaction() {
@@ -168,47 +171,36 @@ void KeyModel::run_transaction() {
   if (in_bucket) options.bucket = bucket();
   if (is_snapshot) options.isolation = client::Isolation::kSnapshot;
   test_.log(fmt::format("txn: begin, bucket={} snapshot={}", in_bucket, is_snapshot));
-  client::Transaction txn(test_.client(), options);
-  Keys seen = keys_;
-  Reads reads;
-  read_in(txn, seen, in_bucket, reads);
+  AttemptModel attempt(test_, *this, options);
+  attempt.read();
+  const std::set<std::string> reads = attempt.reads();
   if (random.chance(reads.size() > 1 ? 3 : 1, 4)) split_or_merge();
 
   const auto place = static_cast<ptrdiff_t>(random.below(reads.size()));
   const std::string other = random.chance(2, 3) ? *std::next(reads.begin(), place) : draw_key();
-  if (random.chance(3, 4)) random.chance(3, 4) ? put(other) : remove(other);
-  std::string changed;
-  for (const auto& [name, key] : keys_)
-    if (key.rows.size() != seen.at(name).rows.size()) changed = name;
+  const uint64_t dice = random.below(8);
+  if (dice < 4) put(other);
+  if (dice == 4) remove(other);
+  const auto ttl_of = [&] { return keys_.at(other).deadline.value_or(ModelTest::Deadline()).ttl; };
+  // An extension by the same time may leave the deadline as it is.
+  if (dice == 5 && keys_.at(other).alive && !test_.state().workload.has_older_members)
+    for (const Duration before = ttl_of(); test_.going() && ttl_of() == before;) extend(other);
+  const bool has_changed = attempt.has_changed(other);
 
-  std::map<std::string, std::optional<std::string>> writes;
-  const auto ttl = random.chance(1, 3) ? std::optional(test_.draw_long_ttl()) : std::nullopt;
-  for (uint64_t left = random.between(1, 3); left > 0 || writes.empty(); left -= left > 0 ? 1 : 0) {
-    const std::string& name = draw_key();
-    if (in_bucket && !is_in_bucket(name)) continue;
-    Key& key = seen.at(name);
-    key.alive = random.chance(3, 4);
-    key.value = key.alive ? draw_value() : "";
-    test_.log(fmt::format("txn: {} {} '{}'", key.alive ? "put" : "delete", name, key.value));
-    key.alive ? txn.put(name, key.value, ttl) : txn.remove(name);
-    writes[name] = key.alive ? std::optional(key.value) : std::nullopt;
-  }
-  const bool conflicts = is_snapshot ? writes.contains(changed) : reads.contains(changed);
+  for (uint64_t left = random.between(1, 3); left > 0; --left) attempt.write();
   // In a bucket the reads have no snapshot.
-  if (Reads later; !in_bucket || changed.empty()) read_in(txn, seen, in_bucket, later);
+  if (!in_bucket || !has_changed) attempt.read();
+  const bool overwrites = attempt.writes().contains(other);
+  const bool conflicts = has_changed && (is_snapshot ? overwrites : reads.contains(other));
+  const bool may_conflict =
+      has_changed && (overwrites || (!is_snapshot && attempt.may_have_read(other)));
 
-  const CommitReply committed = commit_of(test_, txn);
-  const ModelTest::Deadline call = test_.deadline(ttl.value_or(Duration()));
+  const CommitReply committed = commit_of(test_, attempt.txn());
   if (conflicts) SOMETIMES(sim_model_transaction_must_conflict);
   test_.expect(!conflicts || !committed, "a transaction with a conflict is not committed");
-  test_.expect_when_calm(committed || !changed.empty(), "a transaction alone is committed");
-  if (!committed) return read(writes.begin()->first);
-  for (const auto& [name, value] : writes) {
-    if (value)
-      note_put(name, {*value, ttl ? std::optional(call) : std::nullopt, 0, committed->version});
-    else if (Key& key = keys_.at(name); key.alive)
-      note_end(key, client::Event::What::kDelete, call.sent_at, /*of_transaction=*/true);
-  }
+  test_.expect_when_calm(committed || may_conflict,
+                         "a transaction without a conflict is committed");
+  committed ? apply_writes(attempt, committed->version) : read(attempt.writes().begin()->first);
 }
 
 void KeyModel::write_behind_a_lock() {
@@ -243,9 +235,9 @@ void KeyModel::write_behind_a_lock() {
 void test_transactions(ModelTest& test) {
   KeyModel model(test, !test.limits().evicts_ephemeral_keys && test.random().chance(1, 6));
   for (int step = 0; step < 14 && test.going(); ++step) {
-    const uint64_t dice = step < 2 ? 0 : test.random().below(10);
-    if (dice < 1)
-      model.put();
+    const uint64_t dice = step < 2 ? 0 : test.random().below(11);
+    if (dice < 2)
+      test.is_ephemeral() || test.random().chance(1, 2) ? model.put() : model.put_under_lease();
     else if (dice < 6)
       model.run_plan();
     else

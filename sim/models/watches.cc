@@ -64,7 +64,7 @@ class EventStream {
 std::string event_text(client::Event::What what, int64_t revision, const std::string& value,
                        Timestamp version) {
   if (what == client::Event::What::kPut)
-    return fmt::format("put r{} {} @{}; ", revision, value, version.value());
+    return fmt::format("put r{} {} @{}; ", revision, value, version_of(version));
   return fmt::format("{} r{}; ", what == client::Event::What::kDelete ? "delete" : "expire",
                      revision);
 }
@@ -158,7 +158,7 @@ void test_watches(ModelTest& test) {
     else if (dice < 9)
       model.expire();
     else if (dice < 12)
-      model.run_plan();
+      test.random().chance(2, 3) ? model.run_plan() : model.run_transaction();
     else if (dice < 14)
       model.put_under_lease();
     else if (dice < 15)

@@ -15,14 +15,21 @@ struct ModelSubject {
   void (*test)(ModelTest&);
 };
 // The last one runs only after healing.
-constexpr std::array kModelSubjects{
-    ModelSubject{"keys", test_keys},       ModelSubject{"leases", test_leases},
-    ModelSubject{"limits", test_limits},   ModelSubject{"locks", test_locks},
-    ModelSubject{"order", test_order},     ModelSubject{"queue", test_queue},
-    ModelSubject{"scripts", test_scripts}, ModelSubject{"sequences", test_sequences},
-    ModelSubject{"skew", test_skew},       ModelSubject{"transactions", test_transactions},
-    ModelSubject{"undo", test_undo},       ModelSubject{"watches", test_watches},
-    ModelSubject{"import", test_import},   ModelSubject{"old events", test_old_events}};
+constexpr std::array kModelSubjects{ModelSubject{"keys", test_keys},
+                                    ModelSubject{"leases", test_leases},
+                                    ModelSubject{"limits", test_limits},
+                                    ModelSubject{"locks", test_locks},
+                                    ModelSubject{"order", test_order},
+                                    ModelSubject{"queue", test_queue},
+                                    ModelSubject{"scripts", test_scripts},
+                                    ModelSubject{"sequences", test_sequences},
+                                    ModelSubject{"skew", test_skew},
+                                    ModelSubject{"transactions", test_transactions},
+                                    ModelSubject{"undo", test_undo},
+                                    ModelSubject{"watches", test_watches},
+                                    ModelSubject{"import", test_import},
+                                    ModelSubject{"transaction locks", test_transaction_locks},
+                                    ModelSubject{"old events", test_old_events}};
 
 constexpr Duration kModelPause = Duration::seconds(2);       // between tests, for each client host
 constexpr Duration kHealedTestsMax = Duration::seconds(45);  // below the timeout of the last reads
