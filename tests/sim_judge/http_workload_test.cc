@@ -53,7 +53,8 @@ TEST_P(HttpWorkload, EachModelReachesItsEndWithoutFaults) {
   std::map<std::string, uint64_t> hits;
   for (const ProbeSite* site = first_probe_site(); site; site = site->next)
     hits[site->name] += site->hits;
-  for (const char* model : {"keys", "sessions", "locks", "leases", "sequences", "holds", "pages"})
+  for (const char* model : {"keys", "sessions", "locks", "leases", "sequences", "holds", "pages",
+                            "session_locks", "transactions"})
     EXPECT_GT(hits[std::string("sim_http_") + model + "_match"], 0U) << model;
 }
 

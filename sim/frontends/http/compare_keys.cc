@@ -10,6 +10,7 @@ namespace {
 
 constexpr Method kDeleteMany{"/KeyValuer/TryDeleteManyKeyValue", "/v1/kv/try-delete-many"};
 constexpr Method kExistsMany{"/KeyValuer/TryExistsManyValues", "/v1/kv/try-exists-many"};
+constexpr Method kSetUnderUsedId{kSetKey.rpc, kSetKey.route, 0, {kErrored, kSet, kNotSet}};
 
 using Contents = std::map<std::string, std::string>;
 
@@ -42,21 +43,6 @@ void expect_range(Comparison& test, Fields first, const Contents& contents) {
     listing += listing_of(page);
   }
   test.expect_equal(listing, listing_of(contents, has_cursor ? SIZE_MAX : limit), "the range");
-}
-
-// Returns the fields that name the session.
-Fields begin_session(Comparison& test, Fields options) {
-  Fields id{{"CoordinatorKey", test.name}};
-  options.insert(options.end(), {id[0], {"Timeout", 3'000}});
-  const Message begun = test.compat(kBegin, options);
-  for (const char* part : {"TransactionIdNode", "TransactionIdPhysical", "TransactionIdCounter"})
-    id.emplace_back(part, begun[part].number);
-  return id;
-}
-
-Fields joined(Fields first, const Fields& second) {
-  first.insert(first.end(), second.begin(), second.end());
-  return first;
 }
 
 // Three keys in a bucket, and the key with the bucket's name.
@@ -271,7 +257,8 @@ class SessionBucket {
   void step(const Fields& session) {
     const std::string key = prefix_ + std::to_string(test_.arrival.draw(0, 2));
     const int64_t dice = test_.arrival.draw(0, 5);
-    if (dice < 2) return set(key, session);
+    if (dice == 0) return set(key, session);
+    if (dice == 1) return set_if(key, session);
     if (dice == 2) return list(session);
     Fields request = joined({{"Key", key}, durability_}, session);
     if (dice == 3) request.emplace_back("Revision", -1);
@@ -299,6 +286,27 @@ class SessionBucket {
   void set(const std::string& key, const Fields& session) {
     keys_[key] = std::to_string(test_.arrival.draw(1, 99'999));
     test_.compat(kSetKey, joined({{"Key", key}, {"Value", keys_[key]}, durability_}, session));
+  }
+
+  void set_if(const std::string& key, const Fields& session) {
+    constexpr int64_t kIfExists = 4, kIfValue = 16;
+    const std::string value = std::to_string(test_.arrival.draw(1, 99'999));
+    const bool exists = keys_.contains(key), holds = !test_.chance(3), expires = test_.chance(2);
+    Fields request = joined({{"Key", key}, {"Value", value}, durability_}, session);
+    if (expires) request.emplace_back("ExpiresMs", test_.draw_ttl_ms());
+    if (exists && test_.chance(2)) {
+      const std::string before = keys_[key].substr(0, keys_[key].find('!'));
+      request = joined(request, {{"Flags", kIfValue}, {"CompareValue", holds ? before : "other"}});
+    } else {
+      request.emplace_back("Flags", exists == holds ? kIfExists : kIfAbsent);
+    }
+    expect_equal(test_.compat(kSetKey, request).type() == kSet, holds);
+    if (holds) keys_[key] = value + (expires ? "!" : "");
+    if (!test_.chance(3)) return;
+    test_.reuse_operation_id();
+    request = joined({{"Key", key}, {"Value", "another"}, durability_}, session);
+    test_.expect_equal(test_.compat(kSetUnderUsedId, request).type(), kErrored,
+                       "the type of another write under a used operation id");
   }
 
   void list(const Fields& session) {

@@ -94,7 +94,7 @@ Json Comparison::get_json(const std::string& path) {
   return json.value_or(Json());
 }
 
-Message Comparison::v1(std::string_view method, const Fields& request) {
+Message Comparison::v1(std::string_view method, const Fields& request, bool may_abort) {
   constexpr int kUnavailable = 14;
   const bool is_grpc = arrival.caller.is_grpc();
   Exchange sent{.path = fmt::format("/kahuna.v1.{}", method), .headers = grpc_headers()};
@@ -111,15 +111,17 @@ Message Comparison::v1(std::string_view method, const Fields& request) {
       break;
   }
   std::optional<Message> reply;
-  for (const auto& [status, code] :
-       {std::pair(5, "not_found"), {6, "already_exists"}, {9, "failed_precondition"}})
+  for (const auto& [status, code] : {std::pair(5, "not_found"),
+                                     {6, "already_exists"},
+                                     {9, "failed_precondition"},
+                                     {10, "aborted"}})
     if (response.grpc_status == status ||
         response.body.starts_with(fmt::format(R"({{"code":"{}")", code)))
       reply = Message("", Fields{{"error", code}});
   const auto body = is_grpc ? take_message(response.body) : response.body;
   if (body && response.status == 200 && response.grpc_status <= 0)
     reply = from_protobuf(signature.reply, *body);
-  if (!reply) return abandon(), Message();
+  if (!reply || (!may_abort && (*reply)["error"].text == "aborted")) return abandon(), Message();
   calls_ += text_of_fields(request) + " ->" + text_of_fields(reply->fields);
   return *std::move(reply);
 }
@@ -140,7 +142,8 @@ Message Comparison::compat(const Method& method, Fields request) {
   if (!method.rpc.ends_with("Transaction") &&
       std::ranges::count(request, "CoordinatorKey", &Message::name) > 0)
     request.emplace_back("OperationIdLow", ++operations_);
-  if (!arrival.route.link || chance(8)) arrival.route = arrival.caller.draw_route(arrival.random);
+  if (!arrival.route.link || (!keeps_route && chance(8)))
+    arrival.route = arrival.caller.draw_route(arrival.random);
   arrival.route.uses_keys = false;
   const Result<Message> reply = arrival.call(method, request);
   if (!reply || std::ranges::any_of(reply->all("Items"), is_transient) ||
@@ -168,6 +171,20 @@ bool Comparison::expect_error(const Message& reply, const std::string& error) {
 void Comparison::expect_left(int64_t left_ms, int64_t ttl_ms) {
   expect(std::abs(ttl_ms - left_ms) < 30'000,
          fmt::format("about {} ms are left, not {}", ttl_ms, left_ms));
+}
+
+Fields begin_session(Comparison& test, Fields options) {
+  Fields id{{"CoordinatorKey", test.name}};
+  options.insert(options.end(), {id[0], {"Timeout", kSessionTimeout.millis()}});
+  const Message begun = test.compat(kBegin, options);
+  for (const char* part : {"TransactionIdNode", "TransactionIdPhysical", "TransactionIdCounter"})
+    id.emplace_back(part, begun[part].number);
+  return id;
+}
+
+Fields joined(Fields first, const Fields& second) {
+  first.insert(first.end(), second.begin(), second.end());
+  return first;
 }
 
 const Json& member(const Json& object, std::string_view name) {

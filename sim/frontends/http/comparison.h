@@ -20,11 +20,13 @@ class Comparison {
   explicit Comparison(Arrival& its);
 
   // `method` is like "Keys/Get". A final refusal has its Connect code in the field "error".
-  Message v1(std::string_view method, const Fields& request);
+  // "aborted" abandons the comparison, unless `may_abort`.
+  Message v1(std::string_view method, const Fields& request, bool may_abort = false);
   // Some writes get a request id, and some of those are repeated after their answer.
   Message write_v1(std::string_view method, Fields request);
   // Numbers the operations of a session.
   Message compat(const Method& method, Fields request);
+  void reuse_operation_id() { --operations_; }
   // Sends the request to `node`. Null: the comparison has stopped.
   std::shared_ptr<Exchange> start(Exchange request, uint16_t port = kHttpPort);
   // False: the exchange has ended, or stays silent.
@@ -61,6 +63,7 @@ class Comparison {
   const std::string name;  // no other comparison's name begins with it
   size_t node = 0;
   Duration timeout = Duration::seconds(25);
+  bool keeps_route = false;  // all calls of compat() reach one node
 
  private:
   const Duration begun_;
@@ -72,6 +75,10 @@ class Comparison {
   std::map<std::pair<size_t, uint16_t>, std::unique_ptr<Connection>> connections_;
 };
 
+inline constexpr Duration kSessionTimeout = Duration::seconds(3);
+// Returns the fields that name the session, the coordinator key first.
+Fields begin_session(Comparison& test, Fields options);
+Fields joined(Fields first, const Fields& second);
 // Null if the object has no such member.
 const Json& member(const Json& object, std::string_view name);
 
@@ -84,6 +91,9 @@ void compare_pages(Comparison& test);
 // compare_keys.cc
 void compare_keys(Comparison& test);
 void compare_session(Comparison& test);
+// Each in the file of its name.
+void compare_session_locks(Comparison& test);
+void compare_transactions(Comparison& test);
 // compare_rights.cc. Both need a run with TLS, and accounts need etcd's port.
 void compare_rights(Comparison& test);
 void compare_accounts(Comparison& test);

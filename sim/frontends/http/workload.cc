@@ -106,9 +106,10 @@ class HttpGenerator final : public Generator {
 
   // All hosts together begin one comparison in two seconds, or three in a directed run. The models describe level 11 and later.
   void compare_if_due(uint64_t arrival, RandomStream random) {
-    constexpr std::array kModels{compare_keys,     compare_keys,  compare_session,
-                                 compare_session,  compare_locks, compare_leases,
-                                 compare_sequence, compare_holds, compare_pages};
+    constexpr std::array kModels{compare_keys,          compare_keys,         compare_session,
+                                 compare_session,       compare_locks,        compare_leases,
+                                 compare_sequence,      compare_holds,        compare_pages,
+                                 compare_session_locks, compare_transactions, compare_transactions};
     constexpr uint64_t kUsersMax = 6;  // of all hosts; their record must fit into a small segment
     const Workload& workload = issuer_.state().workload;
     if (workload.may_lack(kLargeTransactionsLevel) ||
