@@ -349,7 +349,8 @@ void test_scripts(ModelTest& test) {
       !test.limits().evicts_ephemeral_keys && !test.state().workload.may_lack(kFenceLevel);
   KeyModel keys(test, keeps_ephemeral_keys && test.random().chance(1, 3));
   ScriptModel model(test, keys);
-  const bool has_leases = !test.is_ephemeral() && !test.state().workload.has_older_members &&
+  const bool has_leases = !test.is_ephemeral() &&
+                          !test.state().workload.may_lack(kKeptFieldsLevel) &&
                           test.random().chance(1, 2);
   for (int step = 0; step < 16 && test.going(); ++step) {
     if (step == 5) model.take_snapshot();

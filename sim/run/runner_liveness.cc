@@ -168,7 +168,8 @@ class Liveness {
         keys.insert(text);
     };
     for (const Operation& op : workload_.history.operations()) {
-      if (op.family != family) continue;
+      // The key of a violation is its text.
+      if (op.family != family || family->function_of(op).ends_with("-violation")) continue;
       if (!op.is_transaction()) {
         add(op.key);
         continue;

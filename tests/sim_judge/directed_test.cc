@@ -20,8 +20,8 @@ RunOptions small_run_with(const std::string& pins) {
 }
 
 bool has_reached(const RunReport& report, std::string_view probe) {
-  return std::ranges::any_of(report.probes,
-                             [&](const auto& each) { return each.first == probe && each.second > 0; });
+  return std::ranges::any_of(
+      report.probes, [&](const auto& each) { return each.first == probe && each.second > 0; });
 }
 
 TEST(DirectedRun, HasFewWorkloadsAndFaultsAndYieldsToPins) {
@@ -59,8 +59,8 @@ TEST(DirectedRun, LetsAPieceOfALargeCommitMeetASplit) {
 }
 
 TEST(AimedFaults, StrikeAtTheNamedStepAndReplayFromAPlan) {
-  const RunOptions options =
-      small_run_with("focus=transactions bank=100 time=4s fault.aimed.steps=transaction_is_prepared");
+  const RunOptions options = small_run_with(
+      "focus=transactions bank=100 time=4s fault.aimed.steps=transaction_is_prepared");
   const RunReport report = run_seed(options).value();
   size_t aimed = 0;
   for (const FaultRecord& fault : report.fault_log) {
@@ -69,14 +69,16 @@ TEST(AimedFaults, StrikeAtTheNamedStepAndReplayFromAPlan) {
     EXPECT_TRUE(fault.text.starts_with("at transaction_is_prepared: ")) << fault.text;
   }
   EXPECT_GT(aimed, 0);
-  EXPECT_EQ(run_seed(parse_plan(write_plan(options, report)).value().run).value().hash, report.hash);
+  EXPECT_EQ(run_seed(parse_plan(write_plan(options, report)).value().run).value().hash,
+            report.hash);
 }
 
 TEST(Pacing, EndsAStormInWhichNothingSucceeds) {
   const auto run = [](const std::string& more) {
     RunOptions options = small_run_with(
         "focus=reads time=20s overtime=off fault.crash.every=100ms fault.span_max=1000s "
-        "fault.down_max=3 " + more);
+        "fault.down_max=3 " +
+        more);
     options.faults = "crash";
     options.workload = "set";
     return run_seed(options).value();

@@ -71,7 +71,8 @@ DrawOptions Sessions::take_session(RandomStream& random) {
     idle_.push_back(transcript().sessions.size());
     Session& fresh = transcript().sessions.emplace_back();
     fresh.kind = Kind(random.between(uint64_t(Kind::kHash), uint64_t(Kind::kSortedSet)));
-    if (!issuer_.state().workload.may_lack(kStreamsLevel) && random.chance(1, 4)) fresh.kind = Kind::kStream;
+    if (!issuer_.state().workload.may_lack(kStreamsLevel) && random.chance(1, 4))
+      fresh.kind = Kind::kStream;
     if (awaits_first_flush(caller_) || (!is_below_level_8 && random.chance(1, 3)))
       fresh.database = int(random.between(kSpareDatabase + 1, 15));
   }
