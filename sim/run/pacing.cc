@@ -27,15 +27,21 @@ Result<std::optional<std::vector<uint64_t>>> pinned_numbers(Spec& spec, std::str
 
 }  // namespace
 
-Result<Pacing::Options> Pacing::draw(Spec& spec, bool is_default) {
+Result<Pacing::Options> Pacing::draw(Spec& spec, const RunOptions& run) {
+  const bool is_default = run.scenario.empty() && run.workload.empty() && run.faults.empty();
+  // A focus pins choices too, but only the user's are binding here.
+  const auto is_free = [&](std::string_view name) {
+    return is_default &&
+           std::ranges::none_of(run.pins, [&](const auto& pin) { return pin.first == name; });
+  };
   Options options;
   if (!is_default) spec.preset("storm-max-seconds", "0");
   // A few storms outlast leases, timeouts and the retention.
   options.storm_max = Duration::seconds(
       static_cast<int64_t>(spec.pick("storm-max-seconds", {{2, 50}, {5, 35}, {20, 15}})));
-  const bool has_own_length = is_default && !spec.pinned("time");
-  options.events_max = spec.pick("events-max", {{has_own_length ? 80'000 : 0, 1}});
-  options.successes = spec.pick("successes", {{has_own_length ? 50 : 1, 1}});
+  options.rate_min = is_free("rate") ? 40 : 0;
+  options.events_max = spec.pick("events-max", {{is_free("time") ? 80'000 : 0, 1}});
+  options.successes = spec.pick("successes", {{is_free("time") ? 50 : 1, 1}});
   ASSIGN_OR_RETURN(options.storms, pinned_numbers(spec, "storms"));
   ASSIGN_OR_RETURN(options.overtime, pinned_numbers(spec, "overtime"));
   return options;
@@ -62,6 +68,8 @@ void Pacing::run_under_faults(Duration length) {
   const TrueTime least = world_.now() + Duration::seconds(4), end = world_.now() + length;
   while (going() && world_.now() < end && (world_.now() < least || !has_many_events(100)))
     run_slice(std::min(kSlice, end - world_.now()));
+  uint64_t& rate = state_.workload.rate;
+  if (rate > 0) rate = std::max(rate, options_.rate_min);
   if (options_.successes > 1) await_successes(options_.successes, Duration::seconds(20));
   await_first_successes(Duration::seconds(60));
 }
@@ -93,7 +101,7 @@ void Pacing::run_slice(Duration length) {
 uint64_t Pacing::workloads_below(uint64_t successes) const {
   if (const auto& pinned = options_.overtime)
     return overtime_.size() < pinned->size() ? (*pinned)[overtime_.size()] : 0;
-  if (!options_.owes_work || (successes > 1 && has_many_events(130))) return 0;
+  if (!options_.owes_work || (successes > 1 && has_many_events(150))) return 0;
   // A selection of operations ends. Its size is no guide, since a plan lists only the issued ones.
   const auto& operations = state_.history.operations();
   if (state_.workload.only &&

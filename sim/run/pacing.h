@@ -13,6 +13,7 @@
 
 #include "sim/cluster/cluster.h"
 #include "sim/faults/aimed_faults.h"
+#include "sim/run/runner.h"
 
 namespace kahuna::sim {
 
@@ -23,11 +24,11 @@ class Pacing {
     Duration storm_max;       // zero: no limit
     uint64_t events_max = 0;  // zero: no limit
     uint64_t successes = 1;   // that each workload should have
+    uint64_t rate_min = 0;    // of arrivals in overtime
     // Pinned decisions, in the form of storms_ and overtime_.
     std::optional<std::vector<uint64_t>> storms, overtime;
   };
-  // `is_default`: the user has named no scenario, workloads or faults.
-  static Result<Options> draw(Spec& spec, bool is_default);
+  static Result<Options> draw(Spec& spec, const RunOptions& run);
 
   // All outlive it. `aimed` may be null.
   Pacing(Options options, World& world, Cluster& cluster, WorkloadState& state, FaultPlan& plan,

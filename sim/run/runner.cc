@@ -183,8 +183,7 @@ class Run {
               cluster_options_.founding_crashes = 0;
     time_ = spec_.duration("time", Duration::seconds(5), Duration::seconds(60));
     upgrade_after_ = spec_.duration_log("upgrade-after", Duration::millis(200), Duration::seconds(8));
-    const bool is_default = !scenario_ && options_.workload.empty() && options_.faults.empty();
-    ASSIGN_OR_RETURN(pacing_options_, Pacing::draw(spec_, is_default));
+    ASSIGN_OR_RETURN(pacing_options_, Pacing::draw(spec_, options_));
     canary_ = spec_.selection("canary");
     if (auto peace = spec_.text("peace")) {
       ASSIGN_OR_RETURN(Duration length, parse_duration(*peace));
@@ -203,7 +202,7 @@ class Run {
     early_ = spec_.flag("faults-while-founding", 2, 100);
     ASSIGN_OR_RETURN(faults_, draw_faults(spec_, faults, http::is_drawn(state_.workload)));
     if (spec_.pinned("fault.aimed.steps")) spec_.preset("fault.aimed", "on");
-    aims_faults_ = spec_.flag("fault.aimed", is_default && !faults_.empty() ? 30 : 0, 100);
+    aims_faults_ = spec_.flag("fault.aimed", faults.empty() && !faults_.empty() ? 30 : 0, 100);
     const bool is_large = cluster_options_.nodes > raft::kVotersMax;
     cluster_options_.repartitions =
         draw_repartitions(spec_, is_large || faults_.has(FaultKind::kReshape));

@@ -15,7 +15,9 @@ std::string readable_part(std::string text) {
   if (text.size() > 2 * kEndBytes) text.replace(kEndBytes, text.size() - (2 * kEndBytes), " ... ");
   std::string shown;
   for (const char c : text)
-    shown += c >= ' ' && c <= '~' ? std::string(1, c) : fmt::format("\\x{:02x}", uint8_t(c));
+    shown += c == '\n'              ? "\\n"
+             : c >= ' ' && c <= '~' ? std::string(1, c)
+                                    : fmt::format("\\x{:02x}", uint8_t(c));
   return shown;
 }
 

@@ -33,7 +33,7 @@ constexpr std::string_view kTransactionSteps =
     "transaction+intent+_commit+batch_is+reservation+automatic_lock+script_+snapshot_moves";
 
 constexpr std::array kDirectedFocuses{
-    DirectedFocus{"transactions", 7, kTransactionWorkloads, kTransactionSteps, "transaction_page"},
+    DirectedFocus{"transactions", 6, kTransactionWorkloads, kTransactionSteps, "transaction_page"},
     DirectedFocus{.name = "large-commits",
                   .percent = 3,
                   .workloads = "bank append append-si scripts inserts",
@@ -44,20 +44,20 @@ constexpr std::array kDirectedFocuses{
     DirectedFocus{"shared-keys", 3, "records contention", kTransactionSteps, "piece+no_version",
                   "rate=10"},
     DirectedFocus{"locks", 3, "locks locks sequences ephemerals",
-                  "lock+waiter+sequence+ephemeral+hand_over", "ephemeral"},
+                  "lock+waiter+sequence+ephemeral+hand_over", "ephemeral", "rate=150|300"},
     DirectedFocus{"deadlines", 3, "leases expiry watches",
                   "lease+expir+detached+log_time+watch+events", "lease_+event_batch"},
-    DirectedFocus{"reads", 3, "snapshots listings order watches counters",
+    DirectedFocus{"reads", 2, "snapshots listings order watches counters",
                   "read_+snapshot_is+timeline+timestamp+horizon+listing", "scan_+names_are",
                   "mix.set=60 mix.get=60 mix.delete=15 mix.scan=15 mix.if-revision=30"},
     DirectedFocus{"hot-key", 1, "counters snapshots watches", "version+timeline", "version",
                   "mix.set=1500 mix.get=50 keys=1 rate=4000 processes=40 time=2s bursts=on "
                   "save-entries=4096 save-bytes=16777216 protocol=native older-programs=0"},
-    DirectedFocus{"models", 4, "models", "transaction+lock+lease+script_+watch",
-                  "is_short+piece+lease_", "rate=40 clients=3 time=8s"},
-    DirectedFocus{"redis", 5, "redis", "redis_+sentinel+units_+batch_is",
+    DirectedFocus{"models", 3, "models", "transaction+lock+lease+script_+watch",
+                  "is_short+piece+lease_", "rate=60 clients=8 time=12s"},
+    DirectedFocus{"redis", 4, "redis", "redis_+sentinel+units_+batch_is",
                   "lies_in+_parts+redis_page+redis_read+redis_peeked+seem", "rate=15"},
-    DirectedFocus{"etcd", 3, "etcd", "", "etcd_+keyspace_", "rate=25 time=16s|24s"},
+    DirectedFocus{"etcd", 3, "etcd", "", "etcd_+keyspace_", "rate=25 time=24s"},
     DirectedFocus{"sessions", 4, "rest grpc", "transaction+intent+lock+http",
                   "listing_page+v1_response", "rate=40 time=16s"},
     DirectedFocus{"caches", 3, "usage", "evict+quota+backup", "evict+candidates+quota+usage_",
@@ -72,17 +72,56 @@ constexpr std::array kDirectedFocuses{
                                "etcd records contention usage",
                   .steps = "level+hand",
                   .choices = "older-programs=1|2 upgrade-after=2s|5s time=4s rate=40 nodes=3"},
-    DirectedFocus{.name = "damage",
-                  .percent = 3,
-                  .workloads = "counters",
-                  .steps = "journal_+faulty+stateless+repair+salvage+snapshot_install",
-                  .points = "journal_memory",
-                  .choices = "rot-journal=on|on|off rot-journal-crashes=3|1000 older-programs=0 "
-                             "atlas=nodes|places|places|off distrust-tears=on|off fault.power=on "
-                             "fault.power.every=1s fault.down_max=1|3 deposed-lose-state=on|off "
-                             "scrub-interval-ms=0|3000 segment-bytes=81920 rate=40 "
-                             "engine=memory|rocks journal-batch-bytes=512|4194304",
-                  .faults = "rot rot latent misdirect roll-back wipe full-disk sync-error"}};
+    DirectedFocus{
+        .name = "damage",
+        .percent = 3,
+        .workloads = "counters",
+        .steps = "journal_+faulty+stateless+repair+salvage+snapshot_install",
+        .points = "journal_memory",
+        .choices =
+            "rot-journal=on|on|off rot-journal-crashes=3|1000 older-programs=0 "
+            "atlas=nodes|places|places|off distrust-tears=on|off fault.power=on "
+            "fault.power.every=1s fault.down_max=1|3 deposed-lose-state=on|off "
+            "scrub-interval-ms=0|3000 segment-bytes=81920 rate=60 time=40s loops=1|2|3 "
+            "loops-vary=on rot-journal-crash=0 rot-engine-bits=0|0|1|3 salvage-batch-bytes=1|1000 "
+            "engine=memory|rocks journal-batch-bytes=512|4194304",
+        .faults = "rot rot latent misdirect isolate sync-error"},
+    DirectedFocus{.name = "full-disks",
+                  .percent = 1,
+                  .workloads = "counters expiry watches",
+                  .steps = "disk+journal_+flush+salvage",
+                  .choices =
+                      "fault.full-disk=on fault.full-disk.every=1s fault.span_max=8s time=25s "
+                      "engine=rocks value-bytes-max=4000|70000 segment-bytes=81920 bad-disk=on "
+                      "mix.set=100 mix.delete=40 keys=40 rate=60 retention=500ms revisions=1 "
+                      "flush-bytes=4096 event-bytes=20000",
+                  .faults = "stop stop crash stall-disk stall-engine rot"},
+    DirectedFocus{.name = "members",
+                  .percent = 2,
+                  .workloads = "counters locks",
+                  .steps = "member+joint+node_+stranger",
+                  .points = "member_list",
+                  .choices = "fault.members=on fault.members.every=300ms nodes=4|5 vacancies=0|1|1 "
+                             "time=30s rate=20 groups=1|2 founding-disturbed=on|off",
+                  .faults = "crash power isolate partition"},
+    DirectedFocus{
+        .name = "copies",
+        .percent = 1,
+        .workloads = "counters locks",
+        .steps = "copy+boot+clone",
+        .choices = "fault.crash=on fault.crash.every=1s time=30s rate=20 founding-disturbed=on|off",
+        .faults = "clone clone roll-back wipe"},
+    DirectedFocus{.name = "overload",
+                  .percent = 2,
+                  .workloads = "redis grpc rest watches ephemerals",
+                  .steps = "memory+full+room",
+                  .choices =
+                      "value-bytes-max=4000 request-memory-bytes=262144 processes=40 bursts=on "
+                      "mix.set=200 mix.get=200 mix.scan=40 rate=600 time=4s loops=3 "
+                      "protocol=native|redis|grpc|http loop-frame-bytes=1000|20000 "
+                      "unsent-bytes-max=0|16777216 answer-bytes-max=20000 client-stall-ms=500 "
+                      "event-bytes=20000 net.window_bytes=16384 net.ns_per_kib=80000",
+                  .faults = "stall clog slow-link black-hole stall-disk"}};
 
 void preset_each(Spec& spec, std::string_view choices) {
   for (const std::string& choice : split_list(choices, ' ')) {

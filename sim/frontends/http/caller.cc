@@ -113,13 +113,15 @@ std::optional<Message> read_grpc_reply(const Call& call) {
   return joined;
 }
 
+// Leaves out defaults, as both encodings do.
 std::string fields_text(const Fields& fields) {
   std::string text;
   for (const Message& field : fields)
-    text += fmt::format("{}{}: {}", text.empty() ? "" : ", ", field.name,
-                        !field.fields.empty() ? fields_text(field.fields)
-                        : !field.text.empty() ? '"' + field.text + '"'
-                                              : std::to_string(field.number));
+    if (field.number != 0 || !field.text.empty() || !field.fields.empty() || field.name == "Type")
+      text += fmt::format("{}{}: {}", text.empty() ? "" : ", ", field.name,
+                          !field.fields.empty() ? fields_text(field.fields)
+                          : !field.text.empty() ? '"' + field.text + '"'
+                                                : std::to_string(field.number));
   return "{" + text + "}";
 }
 

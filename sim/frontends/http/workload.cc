@@ -204,9 +204,9 @@ void draw_users(Spec& spec) {
   // Each connection costs a handshake, so these runs are small.
   constexpr std::string_view kPins =
       "secure=on,rest=200,etcd=50,grpc=0,redis=0,records=0,models=0,older-programs=0,"
-      "rate=10,clients=1,processes=10,nodes=3,time=35s,timeout=5s,lulls=off,bursts=off,"
+      "rate=10,clients=1,processes=10,nodes=3,time=25s,timeout=5s,lulls=off,bursts=off,"
       "replace-clients=off,sessions-spare=0,http-idle-ms=180000";
-  if (!spec.flag("users", 8, 100)) {
+  if (!spec.flag("users", 7, 100)) {
     if (!spec.pinned("secure")) spec.pin("secure", "off");
     return;
   }
