@@ -14,6 +14,7 @@
 #include "sim/cli/command_campaign.h"
 #include "sim/cli/command_check.h"
 #include "sim/cli/command_options.h"
+#include "sim/cli/coverage.h"
 #include "sim/cli/minimiser.h"
 #include "sim/run/plan_file.h"
 #include "sim/run/report.h"
@@ -116,6 +117,17 @@ int run_one(const CommandOptions& options) {
     console::print("This one run passes. A token fits only the code that made it, so run all seeds too.\n");
   if (const Selection none = not_met(options.run, report); !none.empty() && !options.machine)
     console::print("note: these faults or operations did not occur: {}\n", none.text());
+  for (const FaultCount& fault : report.faults)
+    if (fault.kind == "aimed" && fault.declared && fault.fired == 0 && !options.machine)
+      console::print("note: no aimed fault has struck, since the run has hardly passed their steps\n");
+  if (options.coverage && !options.machine) {
+    Coverage coverage;
+    ChildReport seed;
+    seed.faults = report.faults;
+    seed.probes = report.probes;
+    coverage.add(seed);
+    console::print("{}", coverage.text());
+  }
   if (!options.plan_hash.empty() && options.plan_hash != to_string(report.hash))
     console::print("note: the plan records another hash, {}: the build or the options differ\n",
                    options.plan_hash);
@@ -151,6 +163,7 @@ int run_command(int argc, char** argv) {
     return kExitPass;
   }
   if (!options->check_file.empty()) return check_file(options->check_file);
+  if (auto known = check_probe_words(options->run); !known) return usage_error(known.error().text);
   if (options->mutants) return run_mutants(*options);
   if (options->seeds && !options->run.drive.empty()) return search_application(*options).status;
   if (options->twin) return run_twins(*options);

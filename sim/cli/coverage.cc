@@ -18,7 +18,8 @@ constexpr std::pair<std::string_view, std::string_view> kExemptProbes[] = {
     {"a client must break its protocol, or stop reading",
      "slow_http_request_refused slow_http2_request_refused unread_http2_answer_reset "
      "http2_client_resets_too_many_requests redis_request_is_too_large "
-     "redis_read_waits_for_its_client"}};
+     "redis_read_waits_for_its_client stalled_native_client_closed"},
+    {"an operator must start a program below the cluster's level", "older_program_refused"}};
 
 // Empty: it has none.
 std::string exemption_of(const std::string& probe) {
@@ -30,6 +31,22 @@ std::string exemption_of(const std::string& probe) {
 }
 
 }  // namespace
+
+Result<> check_probe_words(const RunOptions& run) {
+  for (const auto& [choice, words] : run.pins) {
+    const bool is_point = choice == "fault.points.only" || choice == "fault.points.favoured";
+    if (!is_point && choice != "fault.aimed.steps") continue;
+    for (const std::string& word : split_list(words, '+'))
+      if (std::ranges::none_of(kProbeNames, [&](std::string_view name) {
+            return name.starts_with("point:") == is_point && name.contains(current_name(word));
+          }))
+        return fail(
+            ErrorCode::kInvalid,
+            fmt::format("{}: no {} has '{}' in its name; --seeds 1..1 --coverage lists them",
+                        choice, is_point ? "fault point" : "probe", word));
+  }
+  return {};
+}
 
 Coverage::Coverage() {
   for (const std::string_view name : kProbeNames) counts_[std::string(name)];
@@ -64,6 +81,7 @@ std::string Coverage::text() const {
       missed += count.hits > 0 ? "RARE " + line + "\n" : "NEVER probe " + name + "\n";
     }
   }
+  if (seeds_ < 1000) missed += "note: some probes need about 1,000 seeds\n";
   return fmt::format("{}{}probes={} exempt={} rare={} never={}\n", reached, missed, counts_.size(),
                      exempt, rare, never);
 }

@@ -8,6 +8,9 @@
 
 namespace kahuna::sim {
 
+// kInvalid: the run selects probes or fault points by a word that none has in its name.
+Result<> check_probe_words(const RunOptions& run);
+
 class Coverage {
  public:
   Coverage();

@@ -117,7 +117,7 @@ class Minimiser {
   int run() {
     if (!begin()) return status_;
     if (!keep_best()) return kExitUsage;
-    console::print("failing in this way: {}\n{} always has the smallest run so far, so you can stop at any time\n",
+    console::print("failing in this way: {}\nyou can stop at any time, and go on with: kahuna sim --plan {} --minimize\n",
                    class_, plan_path());
     progress("as drawn");
     pin_pacing();
@@ -310,6 +310,12 @@ class Minimiser {
                     with_time(length / 4 * 3)}))
         break;
     }
+    while (in_time() && now_.pins.contains("overtime") && now_.pins["overtime"].contains('+')) {
+      Candidate shorter = now_;
+      std::string& steps = shorter.pins["overtime"];
+      steps.resize(std::min(steps.find('+', steps.size() / 2), steps.rfind('+')));
+      if (!advance({shorter})) break;
+    }
     progress("less time");
   }
   int64_t phase_ns() const {
@@ -332,6 +338,7 @@ class Minimiser {
   }
 
   void fewer_features() {
+    if (!in_time()) return;
     std::vector<Feature> features;
     for (size_t kind = 0; kind < kFaultKinds; ++kind) {
       std::string key = "fault." + std::string(name_of(static_cast<FaultKind>(kind)));
@@ -356,6 +363,7 @@ class Minimiser {
   }
 
   void fewer_faults() {
+    if (!in_time()) return;
     reduce<Selection::Item>(struck_.items(), [&](const std::vector<Selection::Item>& kept) {
       Candidate candidate = now_;
       candidate.faults = selection_of(kept);

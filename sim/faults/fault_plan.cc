@@ -96,10 +96,10 @@ Result<FaultSet> draw_faults(Spec& spec, std::string_view faults, bool has_http_
   bool drawn = faults.empty() || faults == "on";
   if (!drawn && faults != "off") {
     for (const std::string& name : split_list(faults)) {
-      if (name == "rot-journal") continue;  // a choice of the cluster: pin_prerequisites()
+      if (name == "rot-journal" || name == "aimed") continue;  // settings of the run: pin_prerequisites()
       auto found = std::find(std::begin(kNames), std::end(kNames), current_name(name));
       if (found == std::end(kNames)) {
-        std::string known = "rot-journal";
+        std::string known = "rot-journal, aimed";
         for (std::string_view n : kNames) known += ", " + std::string(n);
         return fail(ErrorCode::kInvalid, "--faults: no kind '" + name + "'; there are: " + known);
       }

@@ -112,9 +112,12 @@ class ReportPage {
 
   // The host whose operations no arrival names.
   int64_t judge() const {
-    for (const Operation& operation : report_.history.operations())
-      if (operation.arrival == kNoArrival) return operation.host;
-    return -1;
+    int64_t last = -1, last_client = -1;
+    for (const Operation& operation : report_.history.operations()) {
+      last = std::max<int64_t>(last, operation.host);
+      if (operation.arrival != kNoArrival) last_client = std::max<int64_t>(last_client, operation.host);
+    }
+    return last > last_client ? last : -1;
   }
 
   std::string roles() const {

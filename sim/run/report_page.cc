@@ -70,6 +70,7 @@ function pack(items, start, end, gap = D.end / 4000) { const ends = [], rows = [
     if (row < 0) row = ends.length; if (row > 11) row = 11; ends[row] = Math.max(end(item), start(item) + gap); (rows[row] = rows[row] || []).push(item); }
   return rows.filter(Boolean); }
 
+for (const f of D.faults) f[4] = f[4].replace(/\b(\d{4,})([nu])s\b/g, (_, n, unit) => +(n / (unit === "n" ? 1e6 : 1e3)).toPrecision(3) + "ms");
 const faultEnd = f => Math.min(f[0] + f[1], Math.max(f[0], D.healedFrom || D.end));
 
 function layout() {
@@ -157,13 +158,13 @@ $("line").textContent = D.line; $("work").textContent = D.work; $("details").tex
 $("copy").onclick = () => navigator.clipboard ? navigator.clipboard.writeText(D.replay) : getSelection().selectAllChildren($("replay"));
 const groups = [...new Set(D.roles.map(r => r[2]))].sort((a, b) => a - b);
 for (const group of groups) $("group").add(new Option(group ? String(group) : "0 (meta)", group, false, group === D.group));
-for (const [colour, text] of [["lead", "leads"], ["cand", "campaigns"], ["follow", "follows"], ["down", "down"], ["fault", "fault"], ["ok", "ok"], ["info", "outcome unknown"], ["fail", "refused"], ["wit", "witness"], ["msg", "message"]]) {
+for (const [colour, text] of [["lead", "leads"], ["cand", "campaigns"], ["follow", "follows"], ["line", "boots, or has no replica"], ["down", "down"], ["fault", "fault"], ["ok", "ok"], ["info", "outcome unknown"], ["fail", "refused"], ["wit", "witness"], ["msg", "message"]]) {
   const i = document.createElement("i"); i.style.background = "var(--" + colour + ")"; $("key").append(i, text); }
 rows($("wtable"), D.ops.filter(o => o[4]), o => [time(o[0], 1), outcome[o[3]], o[5]], o => [o[0], o[1]]);
 function listFaults() { const seen = D.faults.filter(f => f[0] <= to && faultEnd(f) >= from), counts = new Map(), MOST = 60;
   for (const f of seen) counts.set(f[2], (counts.get(f[2]) || 0) + 1);
   $("fsum").textContent = "Faults in view: " + seen.length + " of " + D.faults.length + (seen.length > MOST ? "; the last " + MOST + " are listed, zoom in for others" : "");
-  $("fkinds").textContent = [...counts].sort((a, b) => b[1] - a[1]).map(c => c[1] + " " + c[0]).join(", "); $("ftable").replaceChildren();
+  $("fkinds").textContent = [...counts].sort((a, b) => b[1] - a[1]).map(c => c[1] + " " + c[0]).join(", ") + (D.machines.length ? "" : "\nFaults at a rate, such as lost frames, and the crashes of settings such as crash-flushing are not listed."); $("ftable").replaceChildren();
   rows($("ftable"), seen.slice(-MOST), f => [time(f[0], 1), f[2] + "#" + f[3], f[4]], f => [f[0], faultEnd(f)]); }
 $("kinds").checked = new Set(D.faults.map(f => f[2])).size <= 6; $("faults").open = D.verdict === "FAIL" && !D.machines.length;
 rows($("ctable"), D.checkpoints, c => [c[0], c[1]]);

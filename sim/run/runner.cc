@@ -238,7 +238,8 @@ class Run {
     spec_.preset("older-level", std::to_string(levels[spec_.stream("older-level").below(levels.size())]));
     if (parse_number(spec_.pinned("older-level").value_or("")).value_or(levels[0]) >= levels[0]) return {};
     share = 0;
-    if (options_.workload.empty()) return {};
+    const auto focus = spec_.pinned("focus");
+    if (options_.workload.empty() && focus != family->name() && focus != "shared-keys") return {};
     return fail(ErrorCode::kInvalid,
                 fmt::format("the workload {} needs older-level={} or higher", family->name(), levels[0]));
   }

@@ -38,6 +38,9 @@ class LocksGenerator final : public Generator {
                                     Duration::millis(draws.between(kLockTtlMsMin, kLockTtlMsMax))};
     options.shared = draws.chance(1, 4);
     if (draws.chance(2, 3)) options.wait = Duration::millis(draws.between(1, kWaitMsMax));
+    // Most holds are short, so that a lock changes hands often.
+    if (draws.chance(3, 4))
+      return take(name, arrival, options, Duration::millis(draws.between(0, 50)), false, {});
     // Some owners let it expire; some do not renew it in time.
     const Duration hold = Duration::millis(draws.between(0, 2 * kLockTtlMsMax));
     take(name, arrival, options, hold, draws.chance(1, 4), {});

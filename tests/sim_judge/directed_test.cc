@@ -117,6 +117,16 @@ TEST(Failure, ShowsTheRequestsOfItsProtocol) {
   }
 }
 
+TEST(Coverage, RefusesAWordThatNoProbeHas) {
+  EXPECT_FALSE(check_probe_words({.pins = {{"fault.aimed.steps", "commit+comit"}}}));
+  for (const DirectedFocus& focus : directed_focuses()) {
+    const Result<> known =
+        check_probe_words({.pins = {{"fault.aimed.steps", std::string(focus.steps)},
+                                    {"fault.points.favoured", std::string(focus.points)}}});
+    EXPECT_TRUE(known) << known.error().text;
+  }
+}
+
 TEST(Coverage, NamesRareAndMissedProbesAndFaultPoints) {
   Coverage coverage;
   ChildReport seed;

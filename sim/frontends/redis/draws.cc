@@ -49,6 +49,8 @@ class Drawer {
       // The node refuses a reserved key.
       add(random_.chance(1, 4) ? "WATCH $K __kahuna:reserved" : "WATCH $K _|$K _|$K");
       add_commands(0, 2);
+      if (random_.chance(1, 6))
+        for (const char* again : {"WATCH $0", "SET $0 $V", "WATCH $0"}) add(again);
       if (random_.chance(1, 8)) add("UNWATCH");
     }
     add("MULTI");
