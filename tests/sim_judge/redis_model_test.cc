@@ -5,7 +5,7 @@
 #include "sim/frontends/redis/checker.h"
 #include "sim/frontends/redis/dialogues.h"
 #include "sim/frontends/redis/draws.h"
-#include "sim/frontends/redis/scripts.h"
+#include "sim/frontends/redis/model/scripts.h"
 #include "tests/runtime/manual_loop.h"
 
 namespace kahuna::sim::redis {

@@ -2,7 +2,7 @@
 
 #include "sim/frontends/redis/checker.h"
 #include "sim/frontends/redis/lists.h"
-#include "sim/frontends/redis/scripts.h"
+#include "sim/frontends/redis/model/scripts.h"
 #include "sim/frontends/redis/workload.h"
 
 namespace kahuna::sim::redis {

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <array>
 
-#include "sim/frontends/redis/model.h"
+#include "sim/frontends/redis/model/model.h"
 #include "sim/frontends/redis/workload.h"
 #include "sim/workloads/workload.h"
 

@@ -7,7 +7,7 @@
 #include <set>
 #include <utility>
 
-#include "sim/frontends/redis/model.h"
+#include "sim/frontends/redis/model/model.h"
 
 namespace kahuna::sim::redis {
 namespace {

@@ -7,7 +7,7 @@
 #include <array>
 #include <set>
 
-#include "sim/frontends/redis/model.h"
+#include "sim/frontends/redis/model/model.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim::redis {

@@ -8,7 +8,7 @@
 
 #include "sim/faults/spec.h"
 #include "sim/frontends/redis/databases.h"
-#include "sim/frontends/redis/scripts.h"
+#include "sim/frontends/redis/model/scripts.h"
 
 namespace kahuna::sim::redis {
 namespace {

@@ -6,8 +6,8 @@
 #include <charconv>
 
 #include "sim/faults/spec.h"
+#include "sim/frontends/redis/model/scripts.h"
 #include "sim/frontends/redis/patterns.h"
-#include "sim/frontends/redis/scripts.h"
 
 namespace kahuna::sim::redis {
 namespace {

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <array>
 
-#include "sim/frontends/redis/scripts.h"
+#include "sim/frontends/redis/model/scripts.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim::redis {

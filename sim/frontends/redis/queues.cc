@@ -7,7 +7,7 @@
 #include <charconv>
 
 #include "sim/frontends/redis/draws.h"
-#include "sim/frontends/redis/model.h"
+#include "sim/frontends/redis/model/model.h"
 
 namespace kahuna::sim::redis {
 namespace {

@@ -8,7 +8,7 @@
 #include "sim/frontends/redis/checker.h"
 #include "sim/frontends/redis/databases.h"
 #include "sim/frontends/redis/draws.h"
-#include "sim/frontends/redis/model.h"
+#include "sim/frontends/redis/model/model.h"
 #include "sim/frontends/redis/pages.h"
 #include "sim/frontends/redis/workload.h"
 #include "sim/workloads/workload.h"

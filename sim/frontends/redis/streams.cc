@@ -4,7 +4,7 @@
 
 #include <array>
 
-#include "sim/frontends/redis/model.h"
+#include "sim/frontends/redis/model/model.h"
 
 namespace kahuna::sim::redis {
 namespace {

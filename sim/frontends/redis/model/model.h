@@ -7,7 +7,7 @@
 #include <span>
 
 #include "runtime/time.h"
-#include "sim/frontends/redis/stream_state.h"
+#include "sim/frontends/redis/model/stream_state.h"
 
 namespace kahuna::sim::redis {
 

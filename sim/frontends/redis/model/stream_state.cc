@@ -1,4 +1,4 @@
-#include "sim/frontends/redis/stream_state.h"
+#include "sim/frontends/redis/model/stream_state.h"
 
 #include <fmt/core.h>
 

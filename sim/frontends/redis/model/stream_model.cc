@@ -1,8 +1,8 @@
-#include "sim/frontends/redis/stream_model.h"
+#include "sim/frontends/redis/model/stream_model.h"
 
-#include "sim/frontends/redis/arguments.h"
-#include "sim/frontends/redis/group_model.h"
-#include "sim/frontends/redis/stream_info.h"
+#include "sim/frontends/redis/model/arguments.h"
+#include "sim/frontends/redis/model/group_model.h"
+#include "sim/frontends/redis/model/stream_info.h"
 
 namespace kahuna::sim::redis {
 namespace {

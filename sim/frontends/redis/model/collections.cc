@@ -1,10 +1,10 @@
-#include "sim/frontends/redis/collections.h"
+#include "sim/frontends/redis/model/collections.h"
 
 #include <fmt/core.h>
 
 #include <algorithm>
 
-#include "sim/frontends/redis/arguments.h"
+#include "sim/frontends/redis/model/arguments.h"
 
 namespace kahuna::sim::redis {
 namespace {

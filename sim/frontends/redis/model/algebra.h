@@ -1,7 +1,7 @@
 // The model's commands that combine collections, or move elements between them (model.h).
 #pragma once
 
-#include "sim/frontends/redis/model.h"
+#include "sim/frontends/redis/model/model.h"
 
 namespace kahuna::sim::redis {
 

@@ -1,4 +1,4 @@
-#include "sim/frontends/redis/scripts.h"
+#include "sim/frontends/redis/model/scripts.h"
 
 #include <fmt/core.h>
 

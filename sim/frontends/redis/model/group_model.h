@@ -2,8 +2,8 @@
 // a minimum open, the server's reply decides.
 #pragma once
 
-#include "sim/frontends/redis/arguments.h"
-#include "sim/frontends/redis/model.h"
+#include "sim/frontends/redis/model/arguments.h"
+#include "sim/frontends/redis/model/model.h"
 
 namespace kahuna::sim::redis {
 

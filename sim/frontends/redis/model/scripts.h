@@ -1,7 +1,7 @@
 // The scripts on private keys: their Lua texts, and the same steps as commands of the model.
 #pragma once
 
-#include "sim/frontends/redis/model.h"
+#include "sim/frontends/redis/model/model.h"
 
 namespace kahuna::sim::redis {
 

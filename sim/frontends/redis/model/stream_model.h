@@ -1,7 +1,7 @@
 // The commands on streams in the model (model.h). No read blocks.
 #pragma once
 
-#include "sim/frontends/redis/model.h"
+#include "sim/frontends/redis/model/model.h"
 
 namespace kahuna::sim::redis {
 

@@ -2,7 +2,7 @@
 // that is allowed, and otherwise an allowed one.
 #pragma once
 
-#include "sim/frontends/redis/model.h"
+#include "sim/frontends/redis/model/model.h"
 
 namespace kahuna::sim::redis {
 

@@ -1,6 +1,6 @@
-#include "sim/frontends/redis/substrings.h"
+#include "sim/frontends/redis/model/substrings.h"
 
-#include "sim/frontends/redis/arguments.h"
+#include "sim/frontends/redis/model/arguments.h"
 
 namespace kahuna::sim::redis {
 namespace {

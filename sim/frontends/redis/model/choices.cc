@@ -1,9 +1,9 @@
-#include "sim/frontends/redis/choices.h"
+#include "sim/frontends/redis/model/choices.h"
 
 #include <fnmatch.h>
 
-#include "sim/frontends/redis/arguments.h"
-#include "sim/frontends/redis/collections.h"
+#include "sim/frontends/redis/model/arguments.h"
+#include "sim/frontends/redis/model/collections.h"
 
 namespace kahuna::sim::redis {
 namespace {

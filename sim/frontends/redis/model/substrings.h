@@ -1,7 +1,7 @@
 // The model's commands on parts of strings: ranges, bits and common subsequences (model.h).
 #pragma once
 
-#include "sim/frontends/redis/model.h"
+#include "sim/frontends/redis/model/model.h"
 
 namespace kahuna::sim::redis {
 

@@ -1,4 +1,4 @@
-#include "sim/frontends/redis/model.h"
+#include "sim/frontends/redis/model/model.h"
 
 #include <fmt/core.h>
 #include <fnmatch.h>
@@ -8,13 +8,13 @@
 #include <cstdlib>
 
 #include "runtime/hash.h"
-#include "sim/frontends/redis/algebra.h"
-#include "sim/frontends/redis/arguments.h"
-#include "sim/frontends/redis/choices.h"
-#include "sim/frontends/redis/collections.h"
-#include "sim/frontends/redis/scripts.h"
-#include "sim/frontends/redis/stream_model.h"
-#include "sim/frontends/redis/substrings.h"
+#include "sim/frontends/redis/model/algebra.h"
+#include "sim/frontends/redis/model/arguments.h"
+#include "sim/frontends/redis/model/choices.h"
+#include "sim/frontends/redis/model/collections.h"
+#include "sim/frontends/redis/model/scripts.h"
+#include "sim/frontends/redis/model/stream_model.h"
+#include "sim/frontends/redis/model/substrings.h"
 
 namespace kahuna::sim::redis {
 namespace {

@@ -1,8 +1,8 @@
 // XINFO in the model (model.h).
 #pragma once
 
-#include "sim/frontends/redis/arguments.h"
-#include "sim/frontends/redis/stream_state.h"
+#include "sim/frontends/redis/model/arguments.h"
+#include "sim/frontends/redis/model/stream_state.h"
 
 namespace kahuna::sim::redis {
 

@@ -1,11 +1,11 @@
-#include "sim/frontends/redis/algebra.h"
+#include "sim/frontends/redis/model/algebra.h"
 
 #include <algorithm>
 #include <cstdlib>
 #include <tuple>
 
-#include "sim/frontends/redis/arguments.h"
-#include "sim/frontends/redis/collections.h"
+#include "sim/frontends/redis/model/arguments.h"
+#include "sim/frontends/redis/model/collections.h"
 
 namespace kahuna::sim::redis {
 namespace {

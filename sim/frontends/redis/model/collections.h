@@ -1,7 +1,7 @@
 // The lists, sets and sorted sets of the model (model.h). Scores are multiples of 0.5, or inf.
 #pragma once
 
-#include "sim/frontends/redis/model.h"
+#include "sim/frontends/redis/model/model.h"
 
 namespace kahuna::sim::redis {
 

@@ -1,4 +1,4 @@
-#include "sim/frontends/redis/group_model.h"
+#include "sim/frontends/redis/model/group_model.h"
 
 namespace kahuna::sim::redis {
 namespace {

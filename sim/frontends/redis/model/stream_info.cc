@@ -1,4 +1,4 @@
-#include "sim/frontends/redis/stream_info.h"
+#include "sim/frontends/redis/model/stream_info.h"
 
 namespace kahuna::sim::redis {
 namespace {
