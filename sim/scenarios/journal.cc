@@ -1,4 +1,5 @@
 // Scenarios for the journal of one node: appends of several batches, segments that are read.
+#include <array>
 #include <optional>
 
 #include "sim/scenarios/scenario.h"
@@ -139,7 +140,7 @@ void dies_before_its_first_entries(Stage& s) {
   s.settle();
 }
 
-// The only node loses the last entry of one partition, which stops for good. The other partitions
+// The only node loses a recent entry of one partition, which stops for good. The other partitions
 // must serve the locks and sequences that they store, wherever keys of these names would lie.
 void one_partition_stops(Stage& s) {
   constexpr uint64_t kGroups = 3;
@@ -149,6 +150,16 @@ void one_partition_stops(Stage& s) {
     s.run(Duration::millis(100));
     const raft::Status before = s.status(0, group);
     if (before.durable != before.last.index) continue;
+    // A garbled last write passes for torn (docs/guarantees.md), so a later one must follow the entry.
+    // With one loop, all partitions share its journal.
+    std::array<Index, kGroups + 1> ends;
+    for (uint64_t each = 0; each <= kGroups; ++each) ends[each] = s.status(0, each).last.index;
+    const auto has_later_write = [&] {
+      for (uint64_t each = 0; each <= kGroups; ++each)
+        if (s.status(0, each).durable > ends[each]) return true;
+      return false;
+    };
+    if (!s.happens(has_later_write, Duration::seconds(5))) continue;
     s.crash(0, CrashKind::kProcess);
     s.lose_entry(0, group, before.last);
     s.start(0);
@@ -176,8 +187,8 @@ constexpr Scenario kJournalScenarios[] = {
      "batching", dies_before_its_first_entries, true},
     {"journal-lost-entry", "J-4",
      "a lone node loses an entry of one partition: the others serve locks and sequences",
-     "nodes=1,groups=3,locks=60,sequences=60,flush-interval=1000s,flush-bytes=100000000", "",
-     one_partition_stops},
+     "nodes=1,loops=1,groups=3,locks=60,sequences=60,flush-interval=1000s,flush-bytes=100000000",
+     "", one_partition_stops},
 };
 
 }  // namespace
