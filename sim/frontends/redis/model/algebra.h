@@ -11,7 +11,7 @@ Value combine_collections(Store& store, const Command& command);
 Value move_element(Store& store, const Command& command);
 // ZRANGESTORE
 Value store_range(Store& store, const Command& command);
-// The pops that take several keys. One that blocks times out.
+// The pops that take several keys. A blocking pop times out.
 Value pop_from_first(Store& store, const Command& command);
 // SORT and SORT_RO. Elements of equal weight sort by their own texts.
 Value sort_collection(Store& store, const Command& command);
