@@ -12,7 +12,7 @@ from typing import Any
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import Cluster, redis_server, until
-from harness.resp import Client, ErrorReply, encode
+from harness.resp import Client, ErrorReply, Unanswered, encode
 
 PROGRAM = sys.argv.pop(1)
 WRITES = [shlex.split(command) for command in """
@@ -77,10 +77,14 @@ class Messages(unittest.TestCase):
     def test_a_message_has_up_to_16_mib(self) -> None:
         text = random.Random(1).randbytes(16 << 20)
 
-        def delivered() -> Any:  # a node that a loaded machine stalls counts as cut off
+        # A node that stalls for 500 ms counts as cut off. It then disconnects its subscribers.
+        def delivered() -> Any:
             with Client(self.cluster.ports("redis")[2]) as subscriber:
                 subscriber("SUBSCRIBE", "a")
-                return self.writer("PUBLISH", "a", text) == 1 and subscriber.reply()
+                receivers = self.writer("PUBLISH", "a", text)
+                with contextlib.suppress(Unanswered):
+                    return receivers == 1 and subscriber.reply()
+            return None
 
         self.assertTrue(until("the message arrives", delivered) == [b"message", b"a", text])
         self.assertRaisesRegex(ErrorReply, "at most", self.writer, "PUBLISH", "a", text + b"x")
