@@ -210,6 +210,8 @@ Result<> Recoverer::drop_torn_seals() {
               .unwritten));
     if (!nothing_behind && !MUTANT(lost_seal_passed_over)) {
       SOMETIMES(journal_seal_without_end);
+      // With its header it counts like any batch whose body is lost, ahead of a garbled one.
+      if (seal.header_good) return {};
       return lost_without_trace(*last.segment, kBodyZone, last.batch_min);
     }
     // With nothing to fall back on it begins the log, and has lost the entries that were in it.
@@ -330,14 +332,16 @@ Result<> Recoverer::judge_last(const SegmentImage& image, const Segment& segment
     // It is the last only if nothing was ever written behind it.
     const uint64_t body_at = segment.body_next + last.body_bytes;
     const uint64_t header_end = segment.header_low - last.header_bytes;
+    may_be_torn_ = !misdirected;
     if (!torn && header_end >= body_at + 2 * kSectorBytes &&
         !image.judge(next_ + 1, body_at, header_end).unwritten) {
       SOMETIMES(journal_nothing_left_behind_a_faulty_body);
       RETURN_IF_ERROR(accept_garbled(image, segment, body_at, header_end, next_ + 1));
+      // A seal's header is written after its body is synced.
+      if (image.only_seals()) may_be_torn_ = false;
     }
     SOMETIMES(journal_faulty_body);
     faulty_ = last.items;
-    may_be_torn_ = !misdirected;
     return {};
   }
   // A disk that may lose a write has perhaps lost the header, and then the body rotted.

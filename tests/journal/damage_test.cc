@@ -188,6 +188,35 @@ void rot_batch(FakeDisk& disk, const Newest& batch) {
     for (uint64_t at : *zone) disk.rot(batch.file, at + 100, std::byte{1});
 }
 
+TEST(JournalDamage, ARottenSealAheadOfAGarbledBatchNeedsItsHeader) {
+  for (const bool loses_header : {false, true}) {
+    Harness h(37);
+    h.expect_faulty = h.lost_acknowledged = true;
+    open_ready(h);
+    add_and_settle(h, 1, 3);
+    add_and_settle(h, 1, 2);
+    h.kill();
+    open_ready(h);
+    const Newest seal = newest_batch(h.disk);
+    add_and_settle(h, 1, 1);
+    h.kill();
+    const Newest last = newest_batch(h.disk);
+    ASSERT_EQ(last.file, seal.file);
+    ASSERT_EQ(last.batch, seal.batch + 1);
+    rot_batch(h.disk, last);
+    rot(h.disk, seal.file, seal.body[0] + 60);
+    if (loses_header) {
+      rot(h.disk, seal.file, seal.header[0] + 60);
+      EXPECT_NE(h.open(), "");
+      continue;
+    }
+    ASSERT_EQ(h.open(), "");
+    EXPECT_TRUE(h.is_uncertain);
+    EXPECT_EQ(h.live[1].log.size(), 3u);
+    EXPECT_EQ(h.live[1].tail.size(), 2u);
+  }
+}
+
 bool keeps_a_vote_without_the_last_batch() {
   Harness h(22);
   h.expect_faulty = true;
