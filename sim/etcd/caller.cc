@@ -47,9 +47,12 @@ void Caller::post(Connection::Post post) {
   Address address{std::exchange(next_host_, {}), kEtcdPort};
   if (address.host.empty())
     address.host = nodes[node_.value_or(random_.below(nodes.size())) % nodes.size()].host;
+  const bool needs_grpc = post.path == kRangeStreamPath;
   for (const auto& each : connections_)
-    if (each->is_idle() && each->address() == address) return each->post(std::move(post));
-  const bool speaks_grpc = random_.chance(issuer_.state().workload.etcd->grpc_percent, 100);
+    if (each->is_idle() && each->address() == address && (each->is_grpc() || !needs_grpc))
+      return each->post(std::move(post));
+  const bool speaks_grpc =
+      needs_grpc || random_.chance(issuer_.state().workload.etcd->grpc_percent, 100);
   connections_.push_back(std::make_unique<Connection>(
       issuer_, address,
       speaks_grpc ? make_grpc_codec(address.host) : make_json_codec(address.host)));
@@ -90,6 +93,17 @@ void Caller::end(Call& call, Connection::End how, std::string_view body) {
                          : answer.outcome == Outcome::kFailed ? ErrorCode::kUnavailable
                                                               : ErrorCode::kUnknown;
   issuer_.fail(call.operation, {code, answer.error});
+}
+
+void Caller::ask(std::string_view path, std::string body,
+                 std::function<void(std::string_view reply)> on_reply) {
+  if (is_stopped_) return;
+  post({.path = "/v3/" + std::string(path),
+        .body = std::move(body),
+        .timeout = timeout_,
+        .on_end = [on_reply = std::move(on_reply)](Connection::End how, std::string_view reply) {
+          if (how == Connection::End::kAnswered) on_reply(reply);
+        }});
 }
 
 void Caller::observe(const std::string& name, Duration span) {

@@ -23,6 +23,9 @@ class Caller {
 
   // `done` may be empty.
   void call(Request request, uint64_t arrival, Done done = {});
+  // Sends a request that the history does not record. `path` is below /v3/.
+  void ask(std::string_view path, std::string body,
+           std::function<void(std::string_view reply)> on_reply);
   // The watch lasts `span` at most, or until `on_notice` returns false. `on_end` follows in any case.
   void watch(Watch watch, Duration span, std::function<bool(const Notice&)> on_notice,
              std::function<void()> on_end);

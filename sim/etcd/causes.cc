@@ -10,17 +10,18 @@ std::vector<Step> unreported_steps(const Call& call) {
   const Request& request = call.request;
   const bool is_unknown = call.answer.outcome == Outcome::kUnknown;
   const Step leave{.what = Step::What::kDelete, .keys = {contender(request.name, request.lease)}};
+  const Step put{Step::What::kPut, leave.keys, request.step.value, request.lease};
   switch (request.rpc) {
     case Rpc::kStep:
       if (is_unknown && request.step.what != Step::What::kRange) return {request.step};
       return {};
     case Rpc::kLock:
     case Rpc::kCampaign:
-      if (call.is_ok()) return {contend(request.name, request.lease)};
-      return {contend(request.name, request.lease), leave};
+      if (call.is_ok()) return {put};
+      return {put, leave};
     case Rpc::kProclaim:
       if (!is_unknown && !call.is_ok()) return {};
-      return {Step{Step::What::kPut, leave.keys, request.step.value, request.lease}};
+      return {put};
     case Rpc::kUnlock:
     case Rpc::kResign:
       if (is_unknown || call.is_ok()) return {leave};

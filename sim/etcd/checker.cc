@@ -6,6 +6,7 @@
 
 #include "kahuna/text/encoding.h"
 #include "sim/etcd/causes.h"
+#include "sim/etcd/saved_snapshots.h"
 #include "sim/etcd/wire.h"
 
 namespace kahuna::sim::etcd {
@@ -27,6 +28,12 @@ std::vector<Pair> keys_with_lease(const State& state, int64_t lease) {
   return keys;
 }
 
+// A delayed Campaign may create the key again, at a later revision.
+bool has_key_of_campaign(const State& state, const Request& request) {
+  const auto own = state.find(contender(request.name, request.lease));
+  return own != state.end() && own->second.created == request.revision;
+}
+
 class TranscriptChecker {
  public:
   explicit TranscriptChecker(const Transcript& transcript) : past_(transcript) {}
@@ -40,6 +47,9 @@ class TranscriptChecker {
     check_leased_keys();
     for (const Claim& claim : transcript.claims) check_claim(claim);
     for (const Observation& observation : transcript.observations) check_leaders(observation);
+    for (const SavedSnapshot& snapshot : transcript.snapshots)
+      if (std::string flaw = flaw_of_snapshot(snapshot, past_); !flaw.empty())
+        reject("reply", std::move(flaw));
     for (const std::string& mismatch : transcript.mismatches) reject("reply", mismatch);
     if (const auto revision = first_revision_without_cause(past_))
       reject("revision", fmt::format("no request and no due lease explains revision {}\n  {}",
@@ -89,9 +99,8 @@ class TranscriptChecker {
       case Rpc::kHash: return check_hash(call);
       case Rpc::kListLeases: return check_listed_leases(call);
       case Rpc::kProclaim:
-        if (const auto own = state->second.find(contender(request.name, request.lease));
-            own == state->second.end() || own->second.created != request.revision ||
-            own->second.value != request.step.value)
+        if (!has_key_of_campaign(state->second, request) ||
+            state->second.at(contender(request.name, request.lease)).value != request.step.value)
           reject("lock", "a proclamation is not in the key of its campaign" + line_of(call));
         break;
       case Rpc::kTimeToLive:
@@ -137,7 +146,7 @@ class TranscriptChecker {
     const Refusal refusal = call.answer.refusal;
     if (request.rpc == Rpc::kProclaim && refusal == Refusal::kKeyNotFound)
       return past_.at_some_revision(call.begun, call.ended, [&](int64_t revision) {
-        return !past_.states.at(revision).contains(contender(request.name, request.lease));
+        return !has_key_of_campaign(past_.states.at(revision), request);
       });
     // A hash is of the node's own replica, which may lag.
     if (request.rpc == Rpc::kHash && refusal == Refusal::kFutureRevision) return true;

@@ -8,6 +8,9 @@
 
 namespace kahuna::sim::etcd {
 
+// The JSON gateway lacks RangeStream. The codec of gRPC sends it for this path, and joins the chunks.
+inline constexpr std::string_view kRangeStreamPath = "/v3/kv/rangestream";
+
 class Codec {
  public:
   // kNotExecuted: the node says that it has not looked at the request.
@@ -22,6 +25,7 @@ class Codec {
   virtual Progress read(std::string_view bytes, std::string& body) = 0;
   // False: the node takes no further request on this connection.
   virtual bool is_reusable() const = 0;
+  virtual bool is_grpc() const = 0;
 };
 
 // JSON over HTTP/1.1.

@@ -28,6 +28,7 @@ class Connection final : private StreamHandler {
   const Address& address() const { return address_; }
   bool is_idle() const { return !is_closed_ && !post_; }
   bool is_closed() const { return is_closed_; }
+  bool is_grpc() const { return codec_->is_grpc(); }
   void post(Post post);
 
  private:

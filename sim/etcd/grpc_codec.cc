@@ -4,6 +4,7 @@
 #include "kahuna/gateway/etcd/methods.h"
 #include "kahuna/text/writer.h"
 #include "net/codec/grpc/frames.h"
+#include "net/codec/grpc/message.h"
 #include "net/codec/http/h2_client.h"
 #include "net/codec/http/url.h"
 #include "runtime/check.h"
@@ -19,7 +20,9 @@ class GrpcCodec final : public Codec, private gateway::http::H2Client {
   explicit GrpcCodec(std::string host) : host_(std::move(host)) {}
 
   void begin(std::string_view path, std::string_view json) override {
-    method_ = gateway::etcd::find_method(path, /*is_grpc=*/false);
+    const bool has_chunks = path == kRangeStreamPath;
+    method_ = gateway::etcd::find_method(has_chunks ? "/v3/kv/range" : path, /*is_grpc=*/false);
+    chunks_ = has_chunks ? std::optional(std::string()) : std::nullopt;
     closed_.reset();
     std::string body;
     gateway::etcd::JsonSplitter splitter;
@@ -29,7 +32,7 @@ class GrpcCodec final : public Codec, private gateway::http::H2Client {
       body += gateway::grpc::frame_head(message->size()) + *message;
     }
     // A watch keeps its sending side open, as etcd's Go client does.
-    start({.path = method_->grpc_path,
+    start({.path = has_chunks ? "/etcdserverpb.KV/RangeStream" : method_->grpc_path,
            .authority = host_,
            .is_grpc = true,
            .body = std::move(body),
@@ -44,7 +47,10 @@ class GrpcCodec final : public Codec, private gateway::http::H2Client {
     if (!closed_) return Progress::kIncomplete;
     if (closed_->grpc_status < 0)
       return closed_->is_refused() ? Progress::kNotExecuted : Progress::kBroken;
-    if (closed_->grpc_status == 0) return Progress::kComplete;
+    if (closed_->grpc_status == 0) {
+      if (chunks_) body += gateway::etcd::json_of(*chunks_, method_->reply);
+      return Progress::kComplete;
+    }
     const auto message = gateway::http::decoded(closed_->grpc_message, /*plus_is_blank=*/false);
     text::Object error;
     error.number("code", closed_->grpc_status).text("message", message.value_or(""));
@@ -53,12 +59,18 @@ class GrpcCodec final : public Codec, private gateway::http::H2Client {
   }
 
   bool is_reusable() const override { return accepts_requests(); }
+  bool is_grpc() const override { return true; }
 
  private:
   bool is_stream() const { return method_->span == gateway::etcd::Span::kStream; }
 
   void on_body(H2Reply& reply) override {
     while (const auto message = gateway::grpc::take_message(reply.body)) {
+      if (chunks_) {
+        constexpr gateway::grpc::Number kRangeResponse = 1;
+        *chunks_ += gateway::grpc::Fields(*message).text(kRangeResponse);
+        continue;
+      }
       const std::string json = gateway::etcd::json_of(*message, method_->reply);
       unread_ += is_stream() ? "{\"result\":" + json + "}\n" : json;
     }
@@ -67,7 +79,8 @@ class GrpcCodec final : public Codec, private gateway::http::H2Client {
 
   const std::string host_;
   const gateway::etcd::Method* method_ = nullptr;
-  std::string unread_;  // JSON
+  std::string unread_;                 // JSON
+  std::optional<std::string> chunks_;  // of a RangeStream, in protobuf
   std::optional<H2Reply> closed_;
 };
 

@@ -27,6 +27,7 @@ class JsonCodec final : public Codec {
     return head_.starts_with("http/1.1 408") ? Progress::kNotExecuted : Progress::kComplete;
   }
   bool is_reusable() const override { return !head_.contains("connection: close"); }
+  bool is_grpc() const override { return false; }
 
  private:
   // Each returns false while more bytes must come.

@@ -70,14 +70,22 @@ class Competitor : public std::enable_shared_from_this<Competitor> {
       call.is_ok() && next ? (*self.*next)(call) : self->done_();
     });
   }
+  // Some calls are repeated with the same lease, whatever the first one's outcome.
+  void acquire(Request request, void (Competitor::*next)(const Call&)) {
+    if (random_.chance(2, 3)) return send(std::move(request), next);
+    caller_.call(
+        std::move(request), arrival_,
+        [self = shared_from_this(), next](const Call& first) { self->send(first.request, next); });
+  }
   Keys own() const { return {contender(kLockName, lease_)}; }
 
   void on_granted(const Call& grant) {
     lease_ = grant.answer.lease;
     const uint64_t way = random_.below(3);
-    if (way == 0) return send({Rpc::kLock, {}, kLockName, lease_}, &Competitor::on_locked);
+    if (way == 0) return acquire({Rpc::kLock, {}, kLockName, lease_}, &Competitor::on_locked);
     if (way == 1 && random_.chance(1, 2)) caller_.observe(kElectionName, Duration::seconds(4));
-    if (way == 1) return send({Rpc::kCampaign, {}, kElectionName, lease_}, &Competitor::on_elected);
+    if (way == 1)
+      return acquire({Rpc::kCampaign, {}, kElectionName, lease_}, &Competitor::on_elected);
     send({.step = contend(kLockName, lease_)}, &Competitor::on_queued);
   }
   void on_locked(const Call&) { hold({Rpc::kUnlock, {}, kLockName, lease_}); }

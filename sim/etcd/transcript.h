@@ -53,7 +53,8 @@ struct Request {
   int64_t lease = 0;
   int64_t revision =
       0;  // kCompact, kHash; kResign, kProclaim: at which the leader's key was created
-  int64_t seconds = 0;  // kGrant
+  int64_t seconds = 0;       // kGrant
+  bool is_streamed = false;  // a range comes in chunks, by RangeStream
 };
 
 // A refused or failed request has had no effect, except for kLock and kCampaign.
@@ -116,6 +117,12 @@ struct Observation {
   std::vector<Notice> notices;
 };
 
+// The whole file of a call of Snapshot.
+struct SavedSnapshot {
+  std::string file;
+  Moment begun;
+};
+
 struct Transcript {
   int64_t history_seconds = 0;
   std::deque<Call> calls;  // in the order of their beginnings
@@ -123,7 +130,8 @@ struct Transcript {
   std::vector<Claim> claims;
   uint64_t moments = 0;
   std::deque<Observation> observations;
-  std::vector<std::string> mismatches;  // of lifecycle.h
+  std::vector<SavedSnapshot> snapshots;
+  std::vector<std::string> mismatches;  // of lifecycle.h and maintenance.h
 };
 
 Keys all_keys();

@@ -137,6 +137,7 @@ std::string_view path_of(const Request& request) {
                                           "kv/range",
                                           "maintenance/hashkv",
                                           "lease/leases"};
+  if (request.is_streamed) return "kv/rangestream";
   return request.rpc == Rpc::kStep ? kOfSteps[size_t(request.step.what)]
                                    : kOfRpcs[size_t(request.rpc)];
 }

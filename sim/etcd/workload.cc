@@ -6,7 +6,9 @@
 #include "sim/etcd/checker.h"
 #include "sim/etcd/draws.h"
 #include "sim/etcd/lifecycle.h"
+#include "sim/etcd/maintenance.h"
 #include "sim/etcd/recipes.h"
+#include "sim/etcd/saved_snapshots.h"
 #include "sim/workloads/arrivals.h"
 #include "sim/workloads/workload.h"
 
@@ -70,7 +72,9 @@ class EtcdGenerator final : public Generator {
         run_lifecycle(s, issuer_, "life" + std::to_string(fresh), its);
       });
     if (percent < 7) return caller_->call({Rpc::kListLeases}, arrival);
-    if (percent < 68) return caller_->call({.step = draws.step()}, arrival);
+    if (percent < 9) check_maintenance_call(*caller_, random);
+    if (percent == 9 && random.chance(1, 3)) save_snapshot(*caller_);
+    if (percent < 68) return send_step(draws.step(), arrival);
     if (percent < 70)
       return caller_->call({.rpc = Rpc::kCompact, .revision = draws.revision()}, arrival);
     if (percent < 73) return begin_watch(draws.watch(), arrival);
@@ -121,6 +125,11 @@ class EtcdGenerator final : public Generator {
     observer_.emplace(issuer_, timeout, random.split("observer"));
     follow(*observer_, {.keys = all_keys(), .start = 1, .wants_previous = random.chance(1, 2)},
            UINT64_MAX, random.split("spans"));
+  }
+
+  void send_step(Step step, uint64_t arrival) {
+    const bool is_streamed = step.what == Step::What::kRange && issuer_.draws().chance(1, 4);
+    caller_->call({.step = std::move(step), .is_streamed = is_streamed}, arrival);
   }
 
   // A list comes first, since a plan keeps only the arrivals that have an operation.

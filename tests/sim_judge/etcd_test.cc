@@ -269,6 +269,30 @@ TEST_F(EtcdChecker, RejectsAKeyThatOutlivesItsLease) {
   fails("outlives its lease");
 }
 
+TEST_F(EtcdChecker, RejectsASnapshotThatIsStaleOrLacksAKey) {
+  const auto file_of = [](char revision, const std::string& pairs) {
+    return "finishedCompactRev" + std::string(7, '\0') + revision + pairs;
+  };
+  const std::string a = "\n\1a\20\2\30\2 \1*\1v";  // in protobuf
+  std::string& file = transcript.snapshots.emplace_back(file_of(2, a), now()).file;
+  passes();
+  file = file_of(2, "");
+  fails("a snapshot of revision 2 lacks");
+  file = file_of(1, "");
+  fails("2 was known before it");
+}
+
+TEST_F(EtcdChecker, RejectsARepeatedLockThatLosesItsPlace) {
+  const Request lock{Rpc::kLock, {}, "lock", kLease};
+  call(lock, {});
+  call(lock, {});
+  show(all, {{"lock/7", "", 3, 3, 1, kLease}});
+  Pair& again = show(all, {{"lock/7", "", 3, 4, 2, kLease}}).events[0].pair;
+  passes();
+  again.created = 4;
+  fails("explains revision 4");
+}
+
 TEST_F(EtcdChecker, RejectsASecondHolderOfALock) {
   create("lock/2", 3);
   create("lock/1", 4);
