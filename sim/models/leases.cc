@@ -169,6 +169,12 @@ void KeyModel::end_lease() {
 void test_leases(ModelTest& test) {
   KeyModel model(test, /*is_ephemeral=*/false);
   model.grant_lease();
+  // Only a healed test checks that a time to live runs down, and only beyond its tolerance.
+  if (test.is_healed() && test.random().chance(1, 4)) {
+    test.sleep(Duration::seconds(1));
+    model.put_under_lease();
+    model.show_lease();
+  }
   for (int step = 0; step < 26 && test.going(); ++step) {
     const uint64_t dice = test.random().below(22);
     if (dice < 8)

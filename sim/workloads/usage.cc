@@ -9,6 +9,7 @@
 #include <array>
 #include <map>
 
+#include "kahuna/client/leases.h"
 #include "kahuna/client/transactions.h"
 #include "kahuna/node/api/backup_schedule.h"
 #include "kahuna/node/api/quotas.h"
@@ -31,12 +32,16 @@ constexpr ValueId kMayBeEvicted = 2, kReadsBytes = 2;
 
 struct CachedKeys {
   std::string_view prefix;
-  bool needs_ttl = false, is_kept = false;
+  bool needs_ttl = false, is_kept = false, has_lease = false;
 };
-constexpr std::array kCachedKeys{CachedKeys{.prefix = "cache-all-"},
-                                 CachedKeys{.prefix = "cache-all-kept-", .is_kept = true},
-                                 CachedKeys{.prefix = "cache-ttl-", .needs_ttl = true},
-                                 CachedKeys{.prefix = "roomy-", .is_kept = true}};
+constexpr std::array kCachedKeys{
+    CachedKeys{.prefix = "cache-all-"}, CachedKeys{.prefix = "cache-all-kept-", .is_kept = true},
+    CachedKeys{.prefix = "cache-all-leased-", .is_kept = true, .has_lease = true},
+    CachedKeys{.prefix = "cache-ttl-", .needs_ttl = true},
+    CachedKeys{.prefix = "roomy-", .is_kept = true}};
+// The ids of this workload's leases begin here. They outlast every run.
+constexpr uint64_t kUsageLeases = uint64_t{7} << 60;
+constexpr Duration kUsageLeaseTtl = Duration::seconds(int64_t{50} * 365 * 86'400);
 
 // The first is that of kUsedPrefix.
 node::Quotas draw_quotas(RandomStream& draws) {
@@ -107,8 +112,25 @@ class UsageGenerator final : public Generator {
     Operation op = operation(key, arrival, Function::kWrite);
     op.argument = std::ssize(value);
     if (!keys.is_kept && (options.ttl || !keys.needs_ttl)) op.value = kMayBeEvicted;
+    if (keys.has_lease) return put_with_lease(op, key, value);
     client::put(issuer_.client(), key, value, options,
                 record(issuer_.begin(op), unstamped_reply_of));
+  }
+
+  // The first arrivals only grant the lease.
+  void put_with_lease(const Operation& put, const std::string& key, const std::string& value) {
+    if (lease_ != 0)
+      return client::put_under_lease(issuer_.client(), key, value, lease_, {},
+                                     record(issuer_.begin(put), unstamped_reply_of));
+    const uint64_t lease = kUsageLeases + static_cast<uint64_t>(issuer_.fresh_value(put.arrival));
+    const OperationNumber number =
+        issuer_.begin(operation(kUsedSetting, put.arrival, Function::kScan));
+    client::grant_lease(issuer_.client(), lease, kUsageLeaseTtl, std::nullopt,
+                        [this, number, lease](Result<> granted) {
+                          if (!granted) return issuer_.fail(number, granted.error());
+                          lease_ = lease;
+                          issuer_.end(number, {.done = true});
+                        });
   }
 
   // Puts or deletes three keys. `du` follows at once, while some intents are still unresolved.
@@ -175,6 +197,7 @@ class UsageGenerator final : public Generator {
   }
 
   bool is_stopped_ = false;
+  uint64_t lease_ = 0;  // 0: none is granted yet
 };
 
 // The least and the most bytes that a key with these writes may have had during `report`.

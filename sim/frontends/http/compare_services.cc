@@ -309,6 +309,23 @@ void expect_metrics(Comparison& test, uint16_t port) {
   }
 }
 
+// A waiter without an owner hangs up, so nobody can release its lock but its node. A fault may keep
+// the node from that, and so only a repeated failure counts.
+void compare_abandoned_waits(Comparison& test) {
+  constexpr int kRepeats = 3;
+  const Duration leaderless = test.state().leaderless;
+  for (int round = 0; round < kRepeats; ++round) {
+    const Message name("name", fmt::format("{}-wait{}", test.name, round)), owner("owner", "a");
+    const Message ttl("ttl_ms", 60'000), wait("wait_ms", 3'000);
+    test.move();
+    test.expect_error(test.v1("Locks/Acquire", {name, owner, ttl}), "");
+    test.send_v1_and_hang_up("Locks/Acquire", {name, ttl, wait});
+    test.v1("Locks/Release", {name, owner});
+    if (test.v1("Locks/Acquire", {name, owner, wait})["error"].text.empty()) return;
+  }
+  test.expect(test.state().leaderless != leaderless, "a waiter that has hung up keeps no lock");
+}
+
 }  // namespace
 
 void compare_locks(Comparison& test) {
@@ -323,6 +340,7 @@ void compare_locks(Comparison& test) {
   } while (!token.empty());
   for (V1Lock& lock : locks) lock.expect_listed(listed);
   if (test.going()) SOMETIMES(sim_http_locks_match);
+  if (test.chance(2)) compare_abandoned_waits(test);
 }
 
 void compare_leases(Comparison& test) {

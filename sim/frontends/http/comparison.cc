@@ -94,14 +94,27 @@ Json Comparison::get_json(const std::string& path) {
   return json.value_or(Json());
 }
 
+Exchange Comparison::v1_request(std::string_view method, const Fields& request) const {
+  const bool is_grpc = arrival.caller.is_grpc();
+  Exchange sent{.path = fmt::format("/kahuna.v1.{}", method), .headers = grpc_headers()};
+  sent.output = to_protobuf(signature_of(sent.path).request, request);
+  if (is_grpc) sent.output = framed(sent.output);
+  if (!is_grpc) sent.headers = {{"content-type", "application/proto"}};
+  return sent;
+}
+
+void Comparison::send_v1_and_hang_up(std::string_view method, const Fields& request) {
+  if (!start(v1_request(method, request))) return;
+  calls_ += text_of_fields(request) + " -> the client hangs up";
+  arrival.s.sleep_until(arrival.caller.now() + Duration::millis(100));
+  connections_.erase({node, kHttpPort});
+}
+
 Message Comparison::v1(std::string_view method, const Fields& request, bool may_abort) {
   constexpr int kUnavailable = 14;
   const bool is_grpc = arrival.caller.is_grpc();
-  Exchange sent{.path = fmt::format("/kahuna.v1.{}", method), .headers = grpc_headers()};
+  const Exchange sent = v1_request(method, request);
   const Signature& signature = signature_of(sent.path);
-  sent.output = to_protobuf(signature.request, request);
-  if (is_grpc) sent.output = framed(sent.output);
-  if (!is_grpc) sent.headers = {{"content-type", "application/proto"}};
   Exchange response;
   for (int attempt = 0; attempt < 3; ++attempt) {
     if (attempt > 0 || chance(4)) move();

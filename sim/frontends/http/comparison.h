@@ -22,6 +22,8 @@ class Comparison {
   // `method` is like "Keys/Get". A final refusal has its Connect code in the field "error".
   // "aborted" abandons the comparison, unless `may_abort`.
   Message v1(std::string_view method, const Fields& request, bool may_abort = false);
+  // Closes the connection soon after it has sent the request.
+  void send_v1_and_hang_up(std::string_view method, const Fields& request);
   // Some writes get a request id, and some of those are repeated after their answer.
   Message write_v1(std::string_view method, Fields request);
   // Numbers the operations of a session.
@@ -66,6 +68,8 @@ class Comparison {
   bool keeps_route = false;  // all calls of compat() reach one node
 
  private:
+  Exchange v1_request(std::string_view method, const Fields& request) const;
+
   const Duration begun_;
   bool has_stopped_ = false;
   uint64_t connects_ = 0;
