@@ -119,6 +119,8 @@ InvariantChecker::Violation InvariantChecker::check(const Replica& replica, Grou
     } else if (now.commit < shadow.status.commit) {
       return violation(
           "R5", now, "commit fell to " + text(now.commit) + " from " + text(shadow.status.commit));
+    } else if (now.applied > std::max(shadow.status.applied, now.durable)) {
+      return violation("R16", now, "applied " + text(now.applied) + " before it was durable");
     }
   }
   Index commit_before = first_look || restarted ? now.base.index : shadow.status.commit;

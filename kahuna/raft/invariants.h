@@ -26,6 +26,7 @@
 //   its log
 //   R15 a candidate that asks for votes in a leader's name was told to take over by the leader of
 //       the term before
+//   R16 a replica applies an entry only after its own log has it durably
 //
 // A quorum is one of every configuration that is in force where it is counted.
 //

@@ -41,6 +41,7 @@ const Mutant kMutants[] = {
     {"confirmation_of_any_term", 1000},
     {"one_confirmation_is_enough", 5000},
     {"stateless_applies", 500},
+    {"apply_before_durable", 200},
     {"stateless_campaigns", 20000},
     {"restore_drops_the_log", 5000},
     {"faulty_counts_as_never_had", 5000},
