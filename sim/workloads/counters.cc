@@ -160,12 +160,21 @@ class CounterChecker {
     return true;
   }
 
+  // each_choice() would give up, after all its steps.
+  static bool has_too_many_choices(size_t size, size_t count) {
+    uint64_t choices = 1;
+    for (size_t i = 1; i <= count && choices <= kStepsMax; ++i)
+      choices = choices * (size - count + i) / i;
+    return choices > kStepsMax;
+  }
+
   // `count` of them that make the sum: halves that fit together. Empty: none do. nullopt: given up.
   std::optional<Operations> choose(const Operations& from, size_t count, int64_t sum) const {
     std::multimap<int64_t, Operations> halves;
     Operations chosen, answer;
     uint64_t steps = 0;
     const size_t half = count / 2;
+    if (has_too_many_choices(from.size(), half)) return std::nullopt;
     const auto keep = [&](const Operations& one, int64_t its) {
       halves.emplace(its, one);
       return true;
