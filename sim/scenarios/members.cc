@@ -421,6 +421,10 @@ void asked_in_the_past(Stage& s) {
   s.set_rate(kOld, 0);
   for (size_t node : s.others(kOld)) s.hold("member_list_is_lost", node, false);
   s.settle_members();
+  s.lead_all(gone);
+  const uint64_t last = s.last(gone);
+  s.must("the former leader takes the entries of the new member",
+         [&] { return s.last(kOld) >= last; });
 }
 
 // Who comes is lost while it is sent as many states as are sent at a time, and removed. The next
@@ -579,7 +583,7 @@ constexpr Scenario kMembersScenarios[] = {
     {"remove-two", "M-7", "two members are removed at the same time", "nodes=5", "drift",
      two_wishes},
     {"member-left-behind", "M-8", "all the others are replaced while a member is cut off",
-     "nodes=5,joins-elsewhere=on", "drift", all_others},
+     "nodes=5,joins-elsewhere=on", "drift", all_others, false, "stranger_brings_news_of_members"},
     {"remove-needed", "M-9", "a removed member keeps voting while another one is down", "", "drift",
      needed_until_then},
     {"join-lagging", "M-13", "a new member is cut off and lags far behind: it does not vote",
