@@ -27,6 +27,10 @@ bool runs_in_transaction(const Command& command) {
   return command.run || command.runs_at_leader;
 }
 
+Result<> budget_is_full() {
+  return fail(ErrorCode::kOverloaded, "this node has no memory for more requests; try again later");
+}
+
 }  // namespace
 
 Connection::Connection(http::Transport& transport, ServerContext& context, bool is_refused)
@@ -68,7 +72,9 @@ void Connection::take(ByteView bytes) {
   reader_.add(bytes);
   advance();
   reader_.keep();
-  if (const Result<> held = input_.hold(reader_.memory_bytes()); !held) {
+  Result<> held = input_.hold(reader_.memory_bytes());
+  if (reader_.is_midway() && FAULT_POINT(redis_input_finds_no_memory)) held = budget_is_full();
+  if (!held) {
     SOMETIMES(redis_half_a_command_refused_for_memory);
     if (wants_input()) reader_.refuse(reply_of(held.error()).text);
     advance();
@@ -174,8 +180,9 @@ void Connection::add(Reader::Found found) {
   if (reader_.blocks()) input_.set(reader_.kept_bytes());
   size_t bytes = 0;
   for (const std::string_view arg : reader_.args()) bytes += arg.size();
-  const Result<> admitted =
+  Result<> admitted =
       account() ? account()->admit(Entry::memory_for(bytes, reader_.args().size())) : Result<>();
+  if (FAULT_POINT(redis_command_finds_no_memory)) admitted = budget_is_full();
   entry->begin(this, admitted ? Args(reader_.args()) : Args(),
                admitted && found == Reader::Found::kRequest ? reader_.blocks() : nullptr);
   if (found == Reader::Found::kTooLarge) entry->refusal = reader_.refusal();

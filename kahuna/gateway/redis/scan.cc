@@ -91,7 +91,7 @@ uint64_t make_cursor(ServerContext& context, const std::string& key) {
   context.port->cursors.add(cursor, key);
   const std::string notice = make_notice(Notice::kCursor).number(cursor).text(key).bytes;
   for (const NodeId node : context.cluster.service.view().members())
-    if (node != context.cluster.service.view().self())
+    if (node != context.cluster.service.view().self() && !FAULT_POINT(redis_cursor_notice_is_lost))
       context.notices.send(node, notice, kRequestTimeout, [](auto&&) {});
   return cursor;
 }

@@ -46,7 +46,7 @@ void EventLog::load(PartitionId partition, engine::Engine& engine) {
     is_sound = row == head ? read_head_row(log, value) : read_event_row(log, value);
     return is_sound;
   });
-  if (!read || !is_sound) {
+  if (!read || !is_sound || FAULT_POINT(stored_events_are_damaged)) {
     SOMETIMES(stored_events_are_unreadable);
     bytes_ -= log.bytes;
     return other_rows_.remove_range(head, end);

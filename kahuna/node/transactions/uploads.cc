@@ -80,6 +80,7 @@ Result<std::optional<uint64_t>> Uploads::stage(Request piece) {
       piece.command.conditions.if_value)
     return fail(ErrorCode::kInvalid, "the transaction is malformed");
   const Name name{piece.command.key, upload->id()};
+  if (FAULT_POINT(upload_expires_early)) open_.erase(name);
   const auto [found, is_new] = open_.try_emplace(name, *host_.clock);
   Open& open = found->second;
   std::vector<Request>& pieces = open.uploaded.pieces;
