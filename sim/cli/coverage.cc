@@ -19,7 +19,19 @@ constexpr std::pair<std::string_view, std::string_view> kExemptProbes[] = {
      "slow_http_request_refused slow_http2_request_refused unread_http2_answer_reset "
      "http2_client_resets_too_many_requests redis_request_is_too_large "
      "redis_read_waits_for_its_client stalled_native_client_closed"},
-    {"an operator must start a program below the cluster's level", "older_program_refused"}};
+    {"an operator must start a program below the cluster's level", "older_program_refused"},
+    {"the other nodes must run a real earlier release", "redis_counts_by_listing"},
+    {"a client must send a request ahead of the handshake's answer",
+     "frame_follows_a_connection_to_its_loop"},
+    {"one turn of a loop must exceed its bound; frame-loss loses the same messages",
+     "shard_left_out_messages"},
+    {"RocksDB must compact on a thread of its own", "rocks_engine_sweep_follows_a_compaction"},
+    {"lost entries must meet two elections; the random tests of tests/raft reach it",
+     "raft_discards_what_no_quorum_had raft_drops_an_overruled_end "
+     "raft_leader_discards_lost_entries"},
+    {"it counts runs that a checker excuses, which should be few",
+     "sim_damage_beyond_repair sim_state_beyond_repair sim_stopped_for_damage_without_an_atlas "
+     "sim_founded_without_the_new_directory sim_model_test_is_repeated"}};
 
 // Empty: it has none.
 std::string exemption_of(const std::string& probe) {

@@ -249,7 +249,8 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
   options.flush_bytes = std::min<size_t>(options.flush_bytes, options.raft.log_bytes_max / 8);
   options.log_keep_bytes = std::min<size_t>(options.log_keep_bytes, options.raft.log_bytes_max / 8);
   // Small batches keep up with the clients.
-  const uint64_t largest = workload.rate * workload.value_bytes_max;  // a second
+  constexpr uint64_t kEntryBytes = 200;  // beside the value
+  const uint64_t largest = workload.rate * (workload.value_bytes_max + kEntryBytes);  // a second
   options.journal_batch_bytes = std::max<size_t>(options.journal_batch_bytes,
                                                  2 * largest * slow_sync.nanos() / 1'000'000'000);
   const uint64_t needed = 4 * (options.value_bytes_max + 16 * 1024);
@@ -298,6 +299,7 @@ node::Options Cluster::node_options(size_t node) {
   o.open_door = gateway::open_native;
   gateway::http::Limits limits;
   limits.idle_max = options_.http_idle_max;
+  limits.ping_timeout = std::clamp(limits.idle_max, Duration::seconds(5), limits.ping_timeout);
   if (options_.sessions_spare > 0) limits.connections_max = options_.sessions_spare;
   // Watches keep their connections busy, and would shut out all other requests.
   if (options_.sessions_spare > 0 && http::is_drawn(workload_.workload))

@@ -561,7 +561,7 @@ constexpr Scenario kDamageScenarios[] = {
      "all nodes restart, and only unapplied entries reveal a rolled-back node",
      "rate=300,save-entries=1000000,flush-interval=1000s,flush-bytes=100000000,log-keep-bytes="
      "100000000,log-keep-entries=1000000,log-keep-total-bytes=1000000000,log-bytes-max=1073741824",
-     "drift", rolled_back_and_all_restart},
+     "drift", rolled_back_and_all_restart, false, "unapplied_boot_contradicts"},
 };
 
 }  // namespace

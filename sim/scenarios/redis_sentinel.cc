@@ -95,7 +95,8 @@ void scan_meets_a_split(Stage& s) {
 
 constexpr Scenario kSentinelScenarios[] = {
     {"redis-sentinel", "R-sentinel", "the node that the Sentinels name is cut off",
-     "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast", "", master_is_cut_off},
+     "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast", "", master_is_cut_off, false,
+     "sentinel_replaces_master"},
     {"redis-event-lease", "R-8-lease", "a node misses the notice of a CONFIG SET, and then writes",
      "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast", "", writer_misses_the_setting},
     {"redis-removed-node", "", "a removed node still has subscribers and writers",

@@ -352,7 +352,7 @@ constexpr Scenario kSnapshotScenarios[] = {
      "parts of a snapshot are sent again after its rows have changed", kSuperseded, "", made_again},
     {"snapshot-stale-leader", "T-27-deposed",
      "a deposed leader meets a replica with part of a newer snapshot", kFive, "",
-     shown_to_the_deposed},
+     shown_to_the_deposed, false, "raft_commits_what_a_state_shows"},
     {"snapshot-vote", "T-35", "a replica whose state is being replaced votes", kSmallParts, "",
      votes_without_a_state},
     {"snapshot-new-member", "T-35-new", "a new member gets a snapshot although the log is complete",

@@ -35,7 +35,8 @@ TEST(DirectedRun, HasFewWorkloadsAndFaultsAndYieldsToPins) {
     EXPECT_GE(report.work.size(), 2) << focus.name;
     EXPECT_LE(std::ranges::count_if(report.faults, &FaultCount::declared), 6) << focus.name;
   }
-  EXPECT_NEAR(percent, 50, 3);
+  EXPECT_GE(percent, 50);
+  EXPECT_LE(percent, 60);
 }
 
 // A preset that no run asks for is no error, so a misspelt one would go unnoticed.

@@ -223,9 +223,10 @@ node::OpenEngine DiskFaults::fill_disk_of_a_salvage(size_t node, node::OpenEngin
                                               const std::string& dir) {
     auto engine = open(s, host, fibers, dir);
     SimDisk& disk = nodes_.disk(node);
-    if (!engine || run_.is_calm() || dir != "engine" || !disk.exists("engine.old") || disk_filled_)
+    if (!engine || run_.is_calm() || dir != "engine" || !disk.exists("engine.old") ||
+        salvages_to_fill_ == 0)
       return engine;
-    disk_filled_ = true;
+    --salvages_to_fill_;
     disk.set_full(true);
     world_.call_at(world_.now() + Duration::millis(300), [&disk] { disk.set_full(false); });
     return engine;

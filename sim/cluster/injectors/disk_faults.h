@@ -104,7 +104,7 @@ class DiskFaults {
   std::vector<Slot> slots_{options_.nodes};
   uint64_t rotten_ = 0;
   bool harmed_ = false, damaged_ = false, rolled_back_ = false;
-  bool disk_filled_ = false;  // of a node that sets up a new engine; once
+  int salvages_to_fill_ = 3;  // so many times the disk fills while a node sets up a new engine
 };
 
 }  // namespace kahuna::sim
