@@ -167,7 +167,7 @@ constexpr std::array kDirectedFocuses{
     DirectedFocus{.name = "stops",
                   .percent = 1,
                   .workloads = "counters watches locks",
-                  .steps = "stop+drain",
+                  .steps = "stop",
                   .choices =
                       "fault.stop=on fault.stop.every=1s fault.span_max=30s fault.down_max=3 "
                       "storm-max-seconds=0 time=60s rate=10",
