@@ -115,12 +115,23 @@ class WatchModel {
     return text;
   }
 
+  // Below that level the next write of a key may share its version. The reply shows that version,
+  // and a watch after the upgrade shows it as unusable.
+  Timestamp version_in(const client::Event& event) const {
+    if (!test_.state().workload.may_lack(kUniqueVersionsLevel)) return event.version;
+    for (const KeyModel::Row& row : model_.keys().at(event.key).rows)
+      if (row.revision == event.revision.value() && row.event == event.what &&
+          partition::unusable_version(row.version) == event.version)
+        return row.version;
+    return event.version;
+  }
+
   std::string actual(const std::string& name) const {
     std::string text, last;
     for (const client::Event& event : stream_.events) {
       if (event.key != name) continue;
       const int64_t revision = event.revision.value();
-      const std::string line = event_text(event.what, revision, event.value, event.version);
+      const std::string line = event_text(event.what, revision, event.value, version_in(event));
       const bool is_repeat =
           may_repeat_ && line == last &&
           std::ranges::any_of(model_.keys().at(name).rows, [&](const KeyModel::Row& row) {
