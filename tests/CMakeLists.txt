@@ -86,15 +86,15 @@ kahuna_command_test(api COMMAND gateway/api.py ${server} LABELS gateway WAITS SL
                     SECONDS 20)
 kahuna_script_test(protocols gateway/protocols.py ${server} PACKAGES openssl curl COVERS kahuna/gateway/server)
 kahuna_script_test(watches gateway/watches.py ${server} COVERS kahuna/gateway/routes)
-kahuna_script_test(conflicts gateway/conflicts.py ${server} COVERS kahuna/txn kahuna/node/memory kahuna/node/transactions)
-kahuna_script_test(results gateway/results.py ${server} COVERS kahuna/partition kahuna/node/memory kahuna/node/transactions)
+kahuna_script_test(conflicts gateway/conflicts.py ${server} COVERS kahuna/txn kahuna/node/ordering kahuna/node/ephemeral kahuna/node/transactions)
+kahuna_script_test(results gateway/results.py ${server} COVERS kahuna/partition kahuna/node/ordering kahuna/node/ephemeral kahuna/node/transactions)
 kahuna_script_test(operators gateway/operators.py ${server} ${PROJECT_SOURCE_DIR}/deploy COVERS kahuna/gateway/operators deploy)
 set(page ${PROJECT_SOURCE_DIR}/kahuna/gateway/operators/page)
 kahuna_command_test(dashboard_types COMMAND tsc --noEmit --strict --target es2021 --lib es2021,dom,dom.iterable --moduleResolution node
                     --baseUrl ${NODE_MODULES} ${page}/page.ts ${page}/lookup.ts
                     LABELS gateway release-only PACKAGES node-typescript COVERS kahuna/gateway/operators/page)
-kahuna_script_test(greedy_clients memory/greedy.py ${server} LABELS gateway COVERS kahuna/node/memory)
-kahuna_script_test(large_requests memory/large.py ${server} LABELS gateway COVERS kahuna/node/memory)
+kahuna_script_test(greedy_clients memory/greedy.py ${server} LABELS gateway COVERS kahuna/node/ephemeral)
+kahuna_script_test(large_requests memory/large.py ${server} LABELS gateway COVERS kahuna/node/ephemeral)
 kahuna_script_test(input input/stories.py ${server} LABELS gateway PACKAGES npm COVERS kahuna/gateway/routes kahuna/gateway/operators)
 
 set(redis COVERS kahuna/gateway/redis kahuna/collections)

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "kahuna/node/memory/fair_shares.h"
+#include "kahuna/node/ephemeral/fair_shares.h"
 #include "kahuna/node/node_impl.h"
 #include "kahuna/partition/indexes/read_times.h"
 

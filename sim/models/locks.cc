@@ -15,7 +15,7 @@ namespace kahuna::sim {
 namespace {
 
 constexpr int kEphemeralLossBits =
-    32;  // above them a token counts the losses (node/memory/ephemeral.h)
+    32;  // above them a token counts the losses (node/ephemeral/ephemeral.h)
 constexpr Duration kLongWait = Duration::seconds(60);
 
 class LockModel {

@@ -1,4 +1,4 @@
-#include "kahuna/node/memory/certain_versions.h"
+#include "kahuna/node/ordering/certain_versions.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // The ephemeral store of a partition in a bounded memory, and how the next leader takes it over.
-#include "kahuna/node/memory/ephemeral.h"
+#include "kahuna/node/ephemeral/ephemeral.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // The events that replicas report to watches.
-#include "kahuna/node/memory/event_log.h"
+#include "kahuna/node/events/event_log.h"
 
 #include <gtest/gtest.h>
 

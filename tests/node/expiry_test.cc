@@ -1,10 +1,10 @@
 // Keys whose time is over go, however many there are and whatever lies among them, and before the engine
 // has taken anything.
-#include "kahuna/node/memory/expiry.h"
+#include "kahuna/node/expiry/expiry.h"
 
 #include <gtest/gtest.h>
 
-#include "kahuna/node/memory/expiry_pace.h"
+#include "kahuna/node/expiry/expiry_pace.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/lease.h"
 #include "kahuna/partition/state/kinds.h"

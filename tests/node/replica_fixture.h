@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "kahuna/engine/memory_engine.h"
-#include "kahuna/node/memory/expiry_pace.h"
+#include "kahuna/node/expiry/expiry_pace.h"
 #include "kahuna/node/replica/disk/disk_watch.h"
 #include "kahuna/node/replica/options.h"
 #include "kahuna/node/replica/state/group_table.h"

@@ -1,9 +1,9 @@
-#include "kahuna/node/memory/shown_versions.h"
+#include "kahuna/node/ordering/shown_versions.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
 
-#include "kahuna/node/memory/last_writes.h"
+#include "kahuna/node/ordering/last_writes.h"
 #include "tests/partition/txn_commands.h"
 
 namespace kahuna::node {

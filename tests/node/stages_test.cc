@@ -1,4 +1,4 @@
-#include "kahuna/node/memory/stages.h"
+#include "kahuna/node/replica/state/stages.h"
 
 #include <gtest/gtest.h>
 

@@ -10,10 +10,10 @@
 #include <string>
 
 #include "kahuna/node/auth/gate.h"
+#include "kahuna/node/ephemeral/ephemeral.h"
 #include "kahuna/node/loops/status.h"
-#include "kahuna/node/memory/ephemeral.h"
-#include "kahuna/node/memory/script_turn.h"
 #include "kahuna/node/scripting/scripts.h"
+#include "kahuna/node/scripting/turn/script_turn.h"
 #include "kahuna/node/services/listing.h"
 #include "kahuna/node/serving/options.h"
 #include "kahuna/node/transactions/txn_service.h"

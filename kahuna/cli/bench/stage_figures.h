@@ -1,4 +1,4 @@
-// Computes when writes reached each stage (kahuna/node/memory/stages.h), from two readings of the
+// Computes when writes reached each stage (kahuna/node/replica/state/stages.h), from two readings of the
 // nodes' status.
 #pragma once
 

@@ -2,7 +2,7 @@
 
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/loops/shard.h"
-#include "kahuna/node/memory/script_turn.h"
+#include "kahuna/node/scripting/turn/script_turn.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "runtime/probe.h"
 

@@ -13,8 +13,8 @@
 #include "kahuna/node/api/conditions.h"
 #include "kahuna/node/api/meter.h"
 #include "kahuna/node/cluster/roster.h"
-#include "kahuna/node/memory/stages.h"
 #include "kahuna/node/replica/replica_status.h"
+#include "kahuna/node/replica/state/stages.h"
 
 namespace kahuna::node {
 

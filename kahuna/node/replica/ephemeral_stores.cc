@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/node/memory/fair_shares.h"
-#include "kahuna/node/memory/script_turn.h"
+#include "kahuna/node/ephemeral/fair_shares.h"
+#include "kahuna/node/scripting/turn/script_turn.h"
 #include "kahuna/partition/state/kinds.h"
 #include "runtime/probe.h"
 

@@ -1,4 +1,4 @@
-// Opens, serves and passes on the ephemeral stores (memory/ephemeral.h) of the partitions that a loop leads.
+// Opens, serves and passes on the ephemeral stores (ephemeral/ephemeral.h) of the partitions that a loop leads.
 //
 // A store opens with a log entry at the first request of a term. Before a transfer of leadership or a split, the
 // leader writes the store to the log for its successor.
@@ -39,7 +39,7 @@ class EphemeralStores {
   static EphemeralState& own(Group& group) { return group.leadership->ephemeral.own_; }
   // None: the request waits for a new version.
   std::optional<Result<ReadAnswer>> execute(Group& group, ReadRequest& request);
-  // Gives a write its version (memory/unique_versions.h). False: it waits for one.
+  // Gives a write its version (ordering/unique_versions.h). False: it waits for one.
   bool draw_version(Group& group, ReadRequest& request);
   void begin(Group& group, partition::EphemeralBegin how);
   void write_next_part(Group& group);

@@ -8,7 +8,7 @@
 
 #include "kahuna/engine/engine.h"
 #include "kahuna/node/api/options.h"
-#include "kahuna/node/memory/expiry_pace.h"
+#include "kahuna/node/expiry/expiry_pace.h"
 #include "kahuna/node/replica/disk/disk_reads.h"
 #include "kahuna/node/replica/proposer.h"
 #include "kahuna/node/replica/state/group_table.h"

@@ -7,7 +7,7 @@
 
 namespace kahuna::node {
 
-class FairShares;  // memory/fair_shares.h
+class FairShares;  // ephemeral/fair_shares.h
 
 struct ReplicaOptions : SnapshotOptions {
   journal::Options journal;

@@ -6,7 +6,7 @@
 
 #include <vector>
 
-#include "kahuna/node/memory/expiry_pace.h"
+#include "kahuna/node/expiry/expiry_pace.h"
 #include "kahuna/node/replica/disk/disk_watch.h"
 #include "kahuna/node/replica/state/group_table.h"
 #include "runtime/timer.h"
@@ -73,7 +73,7 @@ class Proposer {
   // True: a barrier stands, and a write of any keys must wait.
   bool waits_for_readers(Group& group);
 
-  // Marks the versions that the answer shows (memory/shown_versions.h). Unless the result is 0, the
+  // Marks the versions that the answer shows (ordering/shown_versions.h). Unless the result is 0, the
   // read is repeated once that entry is applied.
   Result<Index> mark_shown(const ReadRequest& request, const ReadAnswer& answer);
   // The highest timestamp or version that this loop knows.

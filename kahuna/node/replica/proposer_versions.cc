@@ -1,4 +1,4 @@
-// The leader's part in conditions on a version: memory/unique_versions.h and shown_versions.h.
+// The leader's part in conditions on a version: ordering/unique_versions.h and shown_versions.h.
 #include <algorithm>
 #include <utility>
 

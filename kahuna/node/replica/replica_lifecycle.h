@@ -10,7 +10,7 @@
 
 #include "kahuna/engine/engine.h"
 #include "kahuna/journal/journal.h"
-#include "kahuna/node/memory/event_log.h"
+#include "kahuna/node/events/event_log.h"
 #include "kahuna/node/replica/damage_reports.h"
 #include "kahuna/node/replica/log_writer.h"
 #include "kahuna/node/replica/maintenance.h"

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "kahuna/engine/engine.h"
-#include "kahuna/node/memory/event_log.h"
+#include "kahuna/node/events/event_log.h"
 #include "kahuna/node/replica/disk/disk_watch.h"
 #include "kahuna/node/replica/disk/stall_detector.h"
 #include "kahuna/node/replica/options.h"

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "kahuna/node/auth/rights.h"
-#include "kahuna/node/memory/script_answer.h"
 #include "kahuna/node/scripting/script_direct.h"
+#include "kahuna/node/scripting/turn/script_answer.h"
 #include "kahuna/node/transactions/note_room.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/indexes/transactions.h"

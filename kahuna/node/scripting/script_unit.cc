@@ -1,8 +1,8 @@
 // A script as a unit of the runner (SCR6 of scripts.h).
 #include <algorithm>
 
-#include "kahuna/node/memory/script_answer.h"
 #include "kahuna/node/scripting/scripts.h"
+#include "kahuna/node/scripting/turn/script_answer.h"
 #include "kahuna/node/transactions/runner.h"
 #include "runtime/probe.h"
 #include "runtime/sync.h"

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "kahuna/node/auth/rights.h"
-#include "kahuna/node/memory/script_answer.h"
-#include "kahuna/node/memory/script_turn.h"
+#include "kahuna/node/scripting/turn/script_answer.h"
+#include "kahuna/node/scripting/turn/script_turn.h"
 #include "kahuna/node/transactions/note_room.h"
 #include "kahuna/node/transactions/runner.h"
 #include "kahuna/node/transactions/write_locks.h"

@@ -24,7 +24,7 @@
 #include <vector>
 
 #include "kahuna/node/api/meta.h"
-#include "kahuna/node/memory/event_log.h"
+#include "kahuna/node/events/event_log.h"
 #include "kahuna/node/routing/service.h"
 #include "kahuna/partition/format/map.h"
 #include "runtime/timer.h"

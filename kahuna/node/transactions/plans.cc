@@ -4,7 +4,7 @@
 #include <set>
 #include <span>
 
-#include "kahuna/node/memory/shown_versions.h"
+#include "kahuna/node/ordering/shown_versions.h"
 #include "kahuna/node/transactions/txn_messages.h"
 #include "kahuna/node/transactions/uploads.h"
 #include "kahuna/partition/indexes/transactions.h"

@@ -4,7 +4,7 @@
 #include <map>
 #include <utility>
 
-#include "kahuna/node/memory/read_barriers.h"
+#include "kahuna/node/ordering/read_barriers.h"
 #include "kahuna/partition/state/kinds.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"

@@ -1,4 +1,4 @@
-// The replicated state of a partition's ephemeral store (node/memory/ephemeral.h): the number of
+// The replicated state of a partition's ephemeral store (node/ephemeral/ephemeral.h): the number of
 // lost stores, and the content that the next leader takes over.
 #include "kahuna/partition/commands/commands.h"
 #include "kahuna/partition/state/change.h"

@@ -163,7 +163,7 @@ Result<Answer> read_single_partition(StateMachine& state, const Query& query) {
   return answer;
 }
 
-// The barrier itself is in the leader's memory (node/memory/read_barriers.h).
+// The barrier itself is in the leader's memory (node/ordering/read_barriers.h).
 Result<Answer> read_barrier(StateMachine& state, const Query& query) {
   const auto body = Body<txn::Barrier>::read(query.body);
   if (!body) return malformed();

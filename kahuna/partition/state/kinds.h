@@ -73,7 +73,7 @@ struct Query {
   std::string body;                 // only the kind's own code reads it
   uint32_t waiting = 0;             // kLockShow: requests that wait for it
   Timestamp age;                    // of the transaction that reads; 0: there is none
-  bool shows_versions = false;      // to a client (node/memory/shown_versions.h)
+  bool shows_versions = false;      // to a client (node/ordering/shown_versions.h)
   Timestamp last_intent = kLatest;  // kUsage, kListPart: the newest intent at its first wait
   Timestamp open_version;           // a shared version that later writes may still get; 0: none
 
@@ -94,10 +94,10 @@ struct Answer {
   Revision revision;  // without a record: of the key's deletion, or of a lock, if it is known
   ScanPage page;
   std::string body;
-  std::optional<Reply> reply;  // of a command to an ephemeral store (node/memory/ephemeral.h)
+  std::optional<Reply> reply;  // of a command to an ephemeral store (node/ephemeral/ephemeral.h)
   std::unique_ptr<BlockedRead> blocked_read;  // if set, all other fields are empty
   Timestamp version;                          // of `read`: of the record, or of the key's deletion
-  bool uncertain = false;                     // set by the leader (node/memory/certain_versions.h)
+  bool uncertain = false;                     // set by the leader (node/ordering/certain_versions.h)
 };
 
 // Where a request names the user keys that it concerns.
@@ -189,7 +189,7 @@ Result<> validate_key(const Kind& kind, std::string_view key);
 // The body of an expiry that removes the records regardless of their deadlines, except for held locks.
 std::string dropping(const std::vector<std::string>& positions);
 
-// Ephemeral stores (node/memory/ephemeral.h): the command that begins the next store, and a part of a store
+// Ephemeral stores (node/ephemeral/ephemeral.h): the command that begins the next store, and a part of a store
 // that another leader takes over. The parts come in order, and the last one is marked.
 enum class EphemeralBegin : uint8_t { kStartsEmpty = 0, kTakesOver = 1, kGoesOn = 2 };
 std::string ephemeral_begin(EphemeralBegin how);

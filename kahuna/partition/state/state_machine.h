@@ -227,7 +227,7 @@ class StateMachine {
   Result<bool> derive(size_t records);
   // Of versions below it some may be missing, since another node has sent the state so.
   Timestamp horizon() const;
-  // The entry with which the newest ephemeral half began (node/memory/ephemeral.h), and how many were lost before.
+  // The entry with which the newest ephemeral half began (node/ephemeral/ephemeral.h), and how many were lost before.
   raft::LogPosition ephemeral_begin() const;
   uint64_t ephemeral_losses() const;
   // One that another leader has left: so many parts have come; `whole`: all of them, and this replica has

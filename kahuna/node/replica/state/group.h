@@ -6,8 +6,8 @@
 #include <set>
 
 #include "kahuna/node/api/replica_events.h"
-#include "kahuna/node/memory/load.h"
 #include "kahuna/node/replica/state/leadership.h"
+#include "kahuna/node/replica/state/load.h"
 #include "kahuna/raft/replica.h"
 
 namespace kahuna::node {

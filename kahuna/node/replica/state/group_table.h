@@ -105,7 +105,7 @@ class GroupTable : public Lifetime {
                      group.leadership ? group.leadership->log_level : SemanticLevel()});
   }
 
-  // These two measure a leader's writes (memory/stages.h).
+  // These two measure a leader's writes (replica/state/stages.h).
   void proposed(Group& group, Index at, Time received);
   void reached(Group& group, Stage stage, Index last, Time now) {
     if (group.leadership) group.leadership->stages.own_.reached(stage, last, now, counters_.stages);

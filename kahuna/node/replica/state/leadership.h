@@ -9,15 +9,15 @@
 #include <vector>
 
 #include "kahuna/node/api/waiting.h"
-#include "kahuna/node/memory/certain_versions.h"
-#include "kahuna/node/memory/ephemeral.h"
-#include "kahuna/node/memory/expiry.h"
-#include "kahuna/node/memory/last_writes.h"
-#include "kahuna/node/memory/read_barriers.h"
-#include "kahuna/node/memory/shown_versions.h"
-#include "kahuna/node/memory/stages.h"
-#include "kahuna/node/memory/unique_versions.h"
+#include "kahuna/node/ephemeral/ephemeral.h"
+#include "kahuna/node/expiry/expiry.h"
+#include "kahuna/node/ordering/certain_versions.h"
+#include "kahuna/node/ordering/last_writes.h"
+#include "kahuna/node/ordering/read_barriers.h"
+#include "kahuna/node/ordering/shown_versions.h"
+#include "kahuna/node/ordering/unique_versions.h"
 #include "kahuna/node/replica/state/owned.h"
+#include "kahuna/node/replica/state/stages.h"
 #include "kahuna/partition/format/log_time.h"
 
 namespace kahuna::node {

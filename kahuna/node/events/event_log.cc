@@ -1,4 +1,4 @@
-#include "kahuna/node/memory/event_log.h"
+#include "kahuna/node/events/event_log.h"
 
 #include <algorithm>
 #include <ranges>

@@ -1,4 +1,4 @@
-#include "kahuna/node/memory/read_barriers.h"
+#include "kahuna/node/ordering/read_barriers.h"
 
 #include <algorithm>
 #include <utility>

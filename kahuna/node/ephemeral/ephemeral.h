@@ -24,7 +24,7 @@
 
 #include "kahuna/engine/memory_engine.h"
 #include "kahuna/node/api/reading.h"
-#include "kahuna/node/memory/expiry.h"
+#include "kahuna/node/expiry/expiry.h"
 #include "kahuna/partition/indexes/forgotten_names.h"
 #include "runtime/timer.h"
 

@@ -1,8 +1,8 @@
-#include "kahuna/node/memory/expiry.h"
+#include "kahuna/node/expiry/expiry.h"
 
 #include <algorithm>
 
-#include "kahuna/node/memory/expiry_pace.h"
+#include "kahuna/node/expiry/expiry_pace.h"
 #include "kahuna/partition/format/lease.h"
 #include "kahuna/partition/format/lock.h"
 #include "kahuna/partition/format/position.h"

@@ -1,4 +1,4 @@
-#include "kahuna/node/memory/last_writes.h"
+#include "kahuna/node/ordering/last_writes.h"
 
 #include <algorithm>
 #include <optional>

@@ -1,4 +1,4 @@
-#include "kahuna/node/memory/expiry_pace.h"
+#include "kahuna/node/expiry/expiry_pace.h"
 
 #include <utility>
 

@@ -1,4 +1,4 @@
-#include "kahuna/node/memory/unique_versions.h"
+#include "kahuna/node/ordering/unique_versions.h"
 
 #include <algorithm>
 

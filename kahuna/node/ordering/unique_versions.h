@@ -10,7 +10,7 @@
 
 #include <bitset>
 
-#include "kahuna/node/memory/last_writes.h"
+#include "kahuna/node/ordering/last_writes.h"
 
 namespace kahuna::node {
 

@@ -1,4 +1,4 @@
-#include "kahuna/node/memory/script_answer.h"
+#include "kahuna/node/scripting/turn/script_answer.h"
 
 #include "kahuna/partition/format/notes.h"
 #include "schemas/body.h"

@@ -1,9 +1,9 @@
-#include "kahuna/node/memory/script_turn.h"
+#include "kahuna/node/scripting/turn/script_turn.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/node/memory/script_answer.h"
+#include "kahuna/node/scripting/turn/script_answer.h"
 #include "kahuna/partition/format/notes.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/indexes/transactions.h"

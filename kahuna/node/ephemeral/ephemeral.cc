@@ -1,11 +1,11 @@
-#include "kahuna/node/memory/ephemeral.h"
+#include "kahuna/node/ephemeral/ephemeral.h"
 
 #include <algorithm>
 #include <map>
 #include <set>
 #include <utility>
 
-#include "kahuna/node/memory/script_turn.h"
+#include "kahuna/node/scripting/turn/script_turn.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/format/restored.h"
 #include "kahuna/partition/format/rows.h"

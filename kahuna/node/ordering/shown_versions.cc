@@ -1,8 +1,8 @@
-#include "kahuna/node/memory/shown_versions.h"
+#include "kahuna/node/ordering/shown_versions.h"
 
 #include <algorithm>
 
-#include "kahuna/node/memory/last_writes.h"
+#include "kahuna/node/ordering/last_writes.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/partition/state/steps.h"
 #include "runtime/probe.h"

@@ -6,7 +6,7 @@
 #include <bit>
 #include <utility>
 
-#include "kahuna/node/memory/event_log.h"
+#include "kahuna/node/events/event_log.h"
 #include "kahuna/partition/state/split_merge.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"

@@ -1,4 +1,4 @@
-#include "kahuna/node/memory/fair_shares.h"
+#include "kahuna/node/ephemeral/fair_shares.h"
 
 #include <algorithm>
 
