@@ -42,12 +42,16 @@ Retry may_retry(ErrorCode code);
 Happened did_it_happen(ErrorCode code);
 std::string_view name_of(ErrorCode code);  // "kNoSpace" -> "no-space"; stable, used in --json
 
+enum class Reason : uint8_t;  // reason.h
+
 struct Error {
   ErrorCode code = ErrorCode::kInvalid;
+  Reason reason = {};
   std::string text;  // for people: what is wrong and what to do next; lower case, no full stop
 
   explicit Error(ErrorCode c) : code(c) {}
   Error(ErrorCode c, std::string t) : code(c), text(std::move(t)) {}
+  Error(ErrorCode c, Reason r, std::string t) : code(c), reason(r), text(std::move(t)) {}
 };
 
 // Status and values that can fail. We do not throw; a library's exceptions stop at its wrapper.
@@ -56,6 +60,9 @@ using Result = std::expected<T, Error>;
 
 inline std::unexpected<Error> fail(ErrorCode code, std::string text) {
   return std::unexpected<Error>(Error(code, std::move(text)));
+}
+inline std::unexpected<Error> fail(ErrorCode code, Reason reason, std::string text) {
+  return std::unexpected<Error>(Error(code, reason, std::move(text)));
 }
 inline std::unexpected<Error> fail(Error error) {
   return std::unexpected<Error>(std::move(error));

@@ -586,16 +586,17 @@ void Dispatcher::attempt_failed(Operation& operation, const wire::Response& resp
   std::string text = response.text() ? response.text()->str() : std::string(name_of(code));
   if (code == ErrorCode::kInvalid && text.starts_with(kUnknownKind)) code = ErrorCode::kVersion;
   if (text.size() > kErrorTextBytesMax) text.resize(kErrorTextBytesMax);
+  const Reason reason{response.reason()};
   const Next next = judge(operation, code);
   if (next == Next::kFinish || operation.asks_a_node()) {
     const bool known = response.error() <= static_cast<uint8_t>(ErrorCode::kDenied);
     Error error =
         operation.maybe_executed
             ? Error(ErrorCode::kUnknown, text + "; it may have happened: read before writing again")
-            : Error(known ? code : ErrorCode::kInvalid, std::move(text));
+            : Error(known ? code : ErrorCode::kInvalid, reason, std::move(text));
     return complete_with_error(release(operation), error);
   }
-  operation.last_error = Error(code, std::move(text));
+  operation.last_error = Error(code, reason, std::move(text));
   lengthen_attempts(operation, host_.clock->now());
   if (next == Next::kRefresh) {
     const bool advanced = watermark_ > *operation.birth;

@@ -45,6 +45,8 @@ struct TransactionOptions {
   // A loop of attempts sets these two. It calls claim() after a conflict, and give_up() at the end.
   bool restarts = false;
   bool queues = false;  // reads take the automatic locks of contended keys
+  // It takes no lock, and so delays no writer. A write makes its commit fail with kInvalid.
+  bool read_only = false;
 };
 
 struct Committed {

@@ -173,6 +173,7 @@ export interface Response {
   uncertain: boolean;
   age: bigint;
   queued: number;
+  reason: number;
 }
 export const Response = new Table<Response>([
   ['id', 0, 'Q', 0n],
@@ -195,6 +196,7 @@ export const Response = new Table<Response>([
   ['uncertain', 17, '?', false],
   ['age', 18, 'Q', 0n],
   ['queued', 19, 'B', 0],
+  ['reason', 20, 'B', 0],
 ]);
 
 export interface Put {
@@ -769,6 +771,9 @@ export interface Claims {
   hasLocks: boolean;
   isLast: boolean;
   noWait: boolean;
+  renews: boolean;
+  hasNoWrites: boolean;
+  hasLost: boolean;
 }
 export const Claims = new Table<Claims>([
   ['age', 0, 'Q', 0n],
@@ -778,6 +783,9 @@ export const Claims = new Table<Claims>([
   ['hasLocks', 4, '?', false],
   ['isLast', 5, '?', false],
   ['noWait', 6, '?', false],
+  ['renews', 7, '?', false],
+  ['hasNoWrites', 8, '?', false],
+  ['hasLost', 9, '?', false],
 ]);
 
 export interface Watch {

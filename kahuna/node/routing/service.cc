@@ -9,7 +9,9 @@
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/txn/timeline.h"
+#include "runtime/deadline.h"
 #include "runtime/probe.h"
+#include "runtime/reason.h"
 
 namespace kahuna::node {
 namespace {
@@ -25,7 +27,7 @@ Error starting() {
 }
 
 Error leaderless(PartitionId id) {
-  return {ErrorCode::kUnavailable,
+  return {ErrorCode::kUnavailable, Reason::kNoLeader,
           "partition " + std::to_string(id.value()) +
               " has no leader at the moment; "
               "if this lasts, a majority of its nodes is down or damaged; see 'kahuna status'"};
@@ -194,7 +196,7 @@ void Service::await_intent(Token token, std::string_view intent, Timestamp age, 
 
 
 Error Service::overloaded() const {
-  return {ErrorCode::kOverloaded,
+  return {ErrorCode::kOverloaded, Reason::kQueueFull,
           "this node has " + std::to_string(in_flight()) + " requests in flight; try again later"};
 }
 
@@ -431,6 +433,7 @@ void Service::serve(Request& request, PartitionId id, Origin&& origin) {
   if (request.age == kNoWait && links_.barrier->is_locked(id, command, request.ephemeral))
     return origin.answer({.answer = Answer::kNotSet, .body = std::string(txn::kLockedBody)});
   const Token token = add(request, id, std::move(origin));
+  if (request.age > kNoWait) pending_.find(token)->age = request.age;
   if (request.ephemeral || links_.time->is_fresh())
     return write(token, id, command, request.ephemeral);
   SOMETIMES(write_waits_for_the_time);
@@ -495,10 +498,9 @@ void Service::write(Token token, PartitionId id, partition::Command& command, bo
     };
     return ephemeral ? apply_ephemeral(id, command, done) : propose(id, command, done);
   }
-  // The wait ends early enough for a response that says that the write had no effect.
-  const Duration wait = pending.timeout - std::max(pending.timeout / 10, Duration::millis(20));
   const auto its = std::make_shared<WriteBarrier::Write>(
-      id, ephemeral, std::move(command), pending.age, pending.received + wait);
+      id, ephemeral, std::move(command), pending.age,
+      Deadline(pending.received, pending.timeout).end_of_wait());
   links_.barrier->admit(*its, [this, token, its](std::optional<Response> refusal) {
     const auto done = [this, token, its](Result<partition::Reply>&& reply) {
       if (its->on_reply) its->on_reply(reply);
@@ -506,6 +508,7 @@ void Service::write(Token token, PartitionId id, partition::Command& command, bo
     };
     Pending* admitted = pending_.find(token);
     if (!admitted) return done(fail(ErrorCode::kTimeout, "the request was abandoned"));
+    if (refusal && !refusal->ok()) refusal->age = its->age;
     if (refusal) return finish(token, *std::move(refusal));
     admitted->age = its->age;
     its->ephemeral ? apply_ephemeral(its->partition, its->command, done)

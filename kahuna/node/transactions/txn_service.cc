@@ -6,6 +6,7 @@
 #include "kahuna/node/transactions/plans.h"
 #include "kahuna/node/transactions/write_locks.h"
 #include "runtime/probe.h"
+#include "runtime/reason.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
@@ -165,7 +166,7 @@ void TxnService::await_reservation(Write& write, Callback<void(std::optional<Res
       write.partition, write.until, [this, &write, then = std::move(then)](bool has_ended) mutable {
         if (has_ended) return admit(write, std::move(then));
         then(
-            Response{.error = {ErrorCode::kOverloaded,
+            Response{.error = {ErrorCode::kOverloaded, Reason::kQueueTimeout,
                                "the write timed out in a queue: a large transaction has its key"}});
       });
 }
@@ -187,7 +188,7 @@ void TxnService::await_locks(Write& write, txn::LockRequest request,
         // Clients and frontends would take kTimeout for an outage.
         if (outcome.end == TxnLocks::End::kTimedOut)
           return then(
-              Response{.error = {ErrorCode::kOverloaded,
+              Response{.error = {ErrorCode::kOverloaded, Reason::kQueueTimeout,
                                  "the write timed out in a queue: " + outcome.error().text}});
         if (outcome.end != TxnLocks::End::kRefused) return then(Response{.error = outcome.error()});
         locks_.on_conflict(outcome.key, {{partition::position_of(outcome.key)}});

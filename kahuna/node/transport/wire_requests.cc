@@ -136,7 +136,8 @@ static constexpr uint8_t kHidesVersions = 16;  // of its flags
 
 Response to_response(const wire::Response& r) {
   Response response;
-  response.error = Error(static_cast<ErrorCode>(r.error()), r.text() ? r.text()->str() : "");
+  response.error =
+      Error(static_cast<ErrorCode>(r.error()), Reason{r.reason()}, r.text() ? r.text()->str() : "");
   response.answer = static_cast<Answer>(r.outcome());
   response.revision = Revision(r.revision());
   response.stamp = Watermark(r.stamp());
@@ -192,6 +193,7 @@ Response to_response(const wire::Response& r) {
   const auto cursor = table.link(Field::VT_CURSOR, r.page && !r.page->cursor.empty());
   const auto route = table.link(Field::VT_ROUTE, r.route.has_value());
   table.add(Field::VT_ERROR, r.error.code);
+  table.add(Field::VT_REASON, static_cast<uint8_t>(r.error.reason));
   table.add(Field::VT_OUTCOME, r.answer);
   table.add(Field::VT_REPLAYED, r.replayed);
   table.add(Field::VT_PROVISIONAL, r.provisional);

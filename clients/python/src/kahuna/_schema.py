@@ -183,6 +183,7 @@ class Response(Table):
     uncertain: bool = False
     age: int = 0
     queued: int = 0
+    reason: int = 0
     LAYOUT = (
         ("id", 0, "Q"),
         ("error", 1, "B"),
@@ -204,6 +205,7 @@ class Response(Table):
         ("uncertain", 17, "?"),
         ("age", 18, "Q"),
         ("queued", 19, "B"),
+        ("reason", 20, "B"),
     )
 
 
@@ -822,6 +824,9 @@ class Claims(Table):
     has_locks: bool = False
     is_last: bool = False
     no_wait: bool = False
+    renews: bool = False
+    has_no_writes: bool = False
+    has_lost: bool = False
     LAYOUT = (
         ("age", 0, "Q"),
         ("claims", 1, [Claim]),
@@ -830,6 +835,9 @@ class Claims(Table):
         ("has_locks", 4, "?"),
         ("is_last", 5, "?"),
         ("no_wait", 6, "?"),
+        ("renews", 7, "?"),
+        ("has_no_writes", 8, "?"),
+        ("has_lost", 9, "?"),
     )
 
 
