@@ -7,6 +7,7 @@
 #include "kahuna/client/internal/plan_requests.h"
 #include "kahuna/client/request.h"
 #include "kahuna/txn/lost_result.h"
+#include "runtime/timer.h"
 #include "schemas/body.h"
 #include "schemas/kinds_generated.h"
 #include "schemas/tables.h"
@@ -43,6 +44,7 @@ class Attempts : public std::enable_shared_from_this<Attempts> {
   void begin(Ready ready) {
     if (!attempt_) {
       replace();
+      renew_every(kLockRenewal);
       return ready({});
     }
     retries_.extend(attempt_->extra_time());
@@ -58,6 +60,7 @@ class Attempts : public std::enable_shared_from_this<Attempts> {
 
   // `ended` is the result of the body. nullopt: a conflict.
   void end(Result<> ended, Callback<void(Outcome)> done) {
+    renewal_.cancel();
     if (attempt_->is_overtaken()) {
       attempt_->unlock();
       return done(std::nullopt);
@@ -70,6 +73,18 @@ class Attempts : public std::enable_shared_from_this<Attempts> {
   }
 
  private:
+  // A claim lasts 250 ms or more, and an explicit lock 15 seconds.
+  static constexpr Duration kClaimRenewal = Duration::millis(100);
+  static constexpr Duration kLockRenewal = Duration::seconds(3);
+
+  void renew_every(Duration period) {
+    renewal_.start_after(period, [this, period, alive = client_.alive()] {
+      if (alive.expired() || retries_.left() <= Duration()) return;
+      attempt_->renew_claims();
+      renew_every(period);
+    });
+  }
+
   void replace() {
     options_.timeout = std::max(retries_.left(), Duration::millis(1));
     if (attempt_) earlier_.push_back(std::move(attempt_));
@@ -84,6 +99,7 @@ class Attempts : public std::enable_shared_from_this<Attempts> {
     replace();
     attempt_->claim([self = shared_from_this(), ready = std::move(ready)](
                         const Result<Transaction::ContendedKeys>& claimed) mutable {
+      if (claimed) self->renew_every(kClaimRenewal);
       if (claimed) return ready({});
       if (self->attempt_->is_overtaken()) return self->begin(std::move(ready));
       // Such as on a cluster that has no automatic locks yet.
@@ -97,7 +113,10 @@ class Attempts : public std::enable_shared_from_this<Attempts> {
     attempt_->give_up();
     host_.clock->call_at(*next, [self = shared_from_this(), alive = client_.alive(), claims,
                                  ready = std::move(ready)]() mutable {
-      if (!alive.expired()) claims ? self->claim(std::move(ready)) : ready({});
+      if (alive.expired()) return;
+      if (claims) return self->claim(std::move(ready));
+      self->renew_every(kLockRenewal);
+      ready({});
     });
   }
 
@@ -114,6 +133,7 @@ class Attempts : public std::enable_shared_from_this<Attempts> {
   // The callbacks of their reads may still refer to them.
   std::vector<std::unique_ptr<Transaction>> earlier_;
   int retries_made_ = 0;
+  Timer renewal_{*host_.clock};  // runs while the body does
 };
 
 struct Run : std::enable_shared_from_this<Run> {

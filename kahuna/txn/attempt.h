@@ -83,8 +83,9 @@ struct Restart {
   Timestamp at;  // 0: the next attempt requests such a timestamp before its first read
   std::set<std::pair<std::string, std::string>> certain;  // reads that need no confirmation at `at`
   ClaimSet claims;
-  std::string conflict;      // the key of the last conflict, if it is known
-  bool is_reserved = false;  // the leaders keep its keys, so it needs no claims
+  std::string conflict;        // the key of the last conflict, if it is known
+  bool is_reserved = false;    // the leaders keep its keys, so it needs no claims
+  bool has_no_writes = false;  // no attempt has written yet, so its claims are short
 };
 
 // The reads of an attempt without locks or a bucket. With them another Attempt continues it, such as on another node.
@@ -111,7 +112,7 @@ class Attempt {
   // transactions. After an error it holds none. It may still run then, unless is_overtaken().
   using ContendedKeys = std::vector<std::string>;
   void claim(Callback<void(Result<ContendedKeys>)> done);
-  // Keeps those locks through a long attempt.
+  // Keeps its explicit locks, and the claims of a transaction that has written, through a long attempt.
   void renew_claims();
 
   // The stored state of a key, ignoring this attempt's writes.

@@ -37,7 +37,7 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
   // Own deletions take their place in a page.
   size_t wanted = scan->options.limit;
   if (wanted > 0)
-    for (const auto& [key, write] : state_->writes) wanted += scan->covers(key) ? 1 : 0;
+    for (const auto& [key, write] : state_->writes.last()) wanted += scan->covers(key) ? 1 : 0;
   struct Next {
     static void page(const std::shared_ptr<State>& state, const std::shared_ptr<Scan>& scan,
                      size_t wanted) {
@@ -68,7 +68,7 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
         scan->cursor = reply->page.cursor;
         if (!scan->at) scan->at = reply->at;
         scan->uncertain |= reply->uncertain;
-        if (state->first_read.empty()) state->first_read = scan->bucket + "/";
+        state->reads.note_key(scan->bucket + "/");
         if (scan->cursor.empty() || (wanted > 0 && scan->found.size() >= wanted))
           return finish(state, scan);
         page(state, scan, wanted);
@@ -84,9 +84,8 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
       const auto position = [&](const std::string& key) {
         return partition::position_in(scan.bucket, key);
       };
-      State::Range range{
-          position(scan.options.from.empty() ? scan.bucket + "/" : scan.options.from),
-          position(scan.options.to.empty() ? scan.bucket + "0" : scan.options.to)};
+      Range range{position(scan.options.from.empty() ? scan.bucket + "/" : scan.options.from),
+                  position(scan.options.to.empty() ? scan.bucket + "0" : scan.options.to)};
       // Keys after the last one that was seen do not matter to it.
       const bool whole = scan.cursor.empty();
       const std::string last = scan.cursor;
@@ -100,12 +99,12 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
         for (const auto& [key, item] : scan.found)
           sum = partition::add_to_sum(sum, key, item.value.revision.value(),
                                       has_identities ? item.identity : 0);
-        read = {kLatest, {}, kAnyRevision, sum, has_identities ? 1U : 0U};
+        read = {kLatest, {}, AttemptReads::kAnyRevision, sum, has_identities ? 1U : 0U};
       }
       if (range.first < range.second)
         if (auto noted = state.note(std::move(range), read, scan.uncertain); !noted)
           return scan.done(fail(std::move(noted.error())));
-      for (const auto& [key, write] : state.writes) {
+      for (const auto& [key, write] : state.writes.last()) {
         if (!scan.covers(key) || (!whole && key > last)) continue;
         if (write.value)
           write.apply_to(scan.found.try_emplace(key, Item{.key = key}).first->second);
@@ -122,8 +121,7 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
       state.read_single_partition(
           scan.bucket + "/", true, [its_state, its_scan, items](Result<Reply> reply) {
             // With checks_at_commit only the limits of a check count here.
-            if (its_state->options.checks_at_commit &&
-                std::exchange(its_state->has_conflict, false))
+            if (its_state->options.checks_at_commit && its_state->forget_conflict())
               return its_scan->done(items);
             reply ? its_scan->done(items) : its_scan->done(fail(std::move(reply.error())));
           });
@@ -131,7 +129,7 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
   };
   if (auto sound = state_->check_bucket(scan->bucket + "/"); !sound)
     return scan->done(fail(std::move(sound.error())));
-  if (state_->reads.size() >= state_->options.keys_max)
+  if (state_->reads.all().size() >= state_->options.keys_max)
     return scan->done(too_much("reads", state_->options.keys_max, "keys and ranges"));
   Next::page(state_, scan, wanted);
 }

@@ -1,0 +1,75 @@
+// The timestamp at which an attempt reads, and the reads that wait for it.
+//
+//   AS1 one request at a time takes the timestamp. Only then do other reads wait, and its end always
+//       releases or drops them;
+//   AS2 after an explicit lock the next read takes a timestamp that is issued after the grant.
+#pragma once
+
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "runtime/callback.h"
+#include "runtime/check.h"
+#include "runtime/ids.h"
+
+namespace kahuna::txn {
+
+class AttemptSnapshot {
+ public:
+  // The right to set the timestamp. The waiting reads own the attempt, so a Request that is
+  // destroyed without finish() drops them.
+  class Request {
+   public:
+    Request() = default;
+    explicit Request(AttemptSnapshot& snapshot) : snapshot_(&snapshot), locks_(snapshot.locks_) {
+      snapshot.is_requested_ = true;
+    }
+    // `at` is 0 if the request has failed.
+    void finish(Timestamp at) {
+      AttemptSnapshot* snapshot = snapshot_.release();
+      if (snapshot == nullptr) return;
+      if (locks_ == snapshot->locks_) snapshot->at_ = at;  // AS2
+      snapshot->is_requested_ = false;
+      for (Callback<void()>& read : std::exchange(snapshot->waiting_, {})) read();
+    }
+
+   private:
+    struct DropWaiting {
+      void operator()(AttemptSnapshot* snapshot) const {
+        (void)std::exchange(snapshot->waiting_, {});
+      }
+    };
+    std::unique_ptr<AttemptSnapshot, DropWaiting> snapshot_;
+    uint64_t locks_ = 0;
+  };
+
+  explicit AttemptSnapshot(Timestamp at) : at_(at) {}
+
+  // 0: the next read takes a new one.
+  Timestamp at() const { return at_; }
+  bool is_requested() const { return is_requested_; }
+  bool has_followed_a_lock() const { return locks_ > 0; }
+  // The reads are no snapshot, since a lock came between two of them.
+  bool has_several_times() const { return has_several_times_; }
+
+  void set(Timestamp at) { at_ = at; }
+  void on_read() { has_read_ = true; }
+  void on_lock() {
+    has_several_times_ |= has_read_;
+    at_ = {};
+    ++locks_;
+  }
+  void wait(Callback<void()> read) {
+    CHECK(is_requested_);  // AS1
+    waiting_.push_back(std::move(read));
+  }
+
+ private:
+  Timestamp at_;
+  bool is_requested_ = false, has_read_ = false, has_several_times_ = false;
+  uint64_t locks_ = 0;
+  std::vector<Callback<void()>> waiting_;
+};
+
+}  // namespace kahuna::txn

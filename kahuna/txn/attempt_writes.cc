@@ -1,0 +1,52 @@
+#include "kahuna/txn/attempt_writes.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "runtime/check.h"
+
+namespace kahuna::txn {
+namespace {
+
+size_t bytes_of(std::string_view key, const AttemptWrites::Write& write) {
+  return key.size() + (write.value ? write.value->size() : 0);
+}
+
+}  // namespace
+
+uint64_t AttemptWrites::Write::ttl_ms() const {
+  return ttl ? static_cast<uint64_t>(std::max<int64_t>(ttl->nanos() / 1'000'000, 1)) : 0;
+}
+
+void AttemptWrites::Write::apply_to(Item& item) const {
+  item.value = {.value = keeps == Keeps::kValue ? item.value.value : value.value_or("")};
+  item.identity = 0;
+  if (ttl || (keeps != Keeps::kExpiry && keeps != Keeps::kDeadline))
+    item.ttl = Duration::millis(static_cast<int64_t>(ttl_ms()));
+  if (keeps == Keeps::kNothing || keeps == Keeps::kDeadline) item.lease = 0;
+}
+
+void AttemptWrites::add(std::string_view key, Write write) {
+  if (last_.empty()) first_key_ = key;
+  write.unit = unit_;
+  // Keys often come in ascending order.
+  const size_t count = last_.size();
+  Write& before = last_.try_emplace(last_.end(), std::string(key))->second;
+  const bool repeats = last_.size() == count;
+  if (repeats && before.unit < unit_) {
+    kept_.emplace(key, std::exchange(before, {}));  // AW1
+  } else if (repeats) {
+    CHECK_GE(bytes_, bytes_of(key, before));  // AW2
+    bytes_ -= bytes_of(key, before);
+  }
+  bytes_ += bytes_of(key, write);
+  before = std::move(write);
+}
+
+void AttemptWrites::set_events(std::string_view key, std::string events) {
+  const auto found = last_.find(key);
+  CHECK(found != last_.end());
+  found->second.events = std::move(events);
+}
+
+}  // namespace kahuna::txn
