@@ -11,13 +11,9 @@ bool is_older(const LockTerms& request, const LockTerms& held) {
   return MUTANT(younger_take_from_older) ? request.age > held.age : request.age < held.age;
 }
 
-// It would fail after any wait, and could not claim its keys then.
-bool is_optimistic(const LockTerms& write) {
-  return write.validates && !write.restarts;
-}
-
 LockVerdict explicit_meets(const LockTerms& request, const LockTerms& held) {
   if (held.kind == LockKind::kWrite) return kPass;  // its read waits for the write
+  if (request.yields) return is_automatic(held.kind) ? kPass : kWait;
   const bool is_firm = request.kind == LockKind::kFirm;
   if (is_automatic(held.kind) && (is_firm || request.no_wait)) return kPreempt;
   return !is_firm && held.kind != LockKind::kFirm && is_older(request, held) ? kPreempt : kWait;
@@ -43,6 +39,8 @@ LockVerdict write_meets(const LockTerms& write, bool exclusive, const LockTerms&
                         bool is_old) {
   const bool wounds = write.may_wound && is_older(write, held);
   const bool has_session = write.session.session != 0;
+  // The holders of automatic locks may be waiting for its reservation.
+  if (write.is_piece && (held.kind == LockKind::kWrite || is_automatic(held.kind))) return kPass;
   // The log orders it behind a commit. At an intent it aborts the younger transaction.
   if (held.kind == LockKind::kWrite)
     return !held.is_prepare || (wounds && (write.is_prepare || has_session)) ? kPass : kWait;
@@ -60,6 +58,10 @@ LockVerdict write_meets(const LockTerms& write, bool exclusive, const LockTerms&
 }  // namespace
 
 bool is_own_lock(const LockTerms& request, const LockTerms& held) {
+  if (held.kind == LockKind::kTurn)  // LR6
+    return request.kind == LockKind::kTurn ||
+           (request.kind == LockKind::kWrite && is_optimistic(request));
+  if (request.kind == LockKind::kTurn) return false;
   if (held.kind == LockKind::kWrite)
     return request.kind == LockKind::kWrite && held.owner == request.owner;
   if (is_automatic(held.kind) || is_automatic(request.kind)) return held.age == request.age;
@@ -68,20 +70,37 @@ bool is_own_lock(const LockTerms& request, const LockTerms& held) {
 
 LockVerdict meet_lock(const LockTerms& request, bool exclusive, const LockTerms& held,
                       bool is_old) {
+  if (held.yields && !request.yields) {
+    const bool takes_it =
+        request.kind == LockKind::kWrite ? exclusive : !is_automatic(request.kind);
+    return takes_it ? kPreempt : kPass;
+  }
   if (request.kind == LockKind::kWrite) return write_meets(request, exclusive, held, is_old);
   return is_automatic(request.kind) ? automatic_meets(request, exclusive, held, is_old)
                                     : explicit_meets(request, held);
 }
 
+bool waits_for_wide_lock(const LockTerms& request, LockKind kind, Timestamp age) {
+  if (request.kind != LockKind::kWrite || request.is_ephemeral) return false;
+  // A prepare writes no version of its own.
+  if (kind == LockKind::kBarrier) return !request.is_prepare;
+  // The large transaction may be waiting for the locks of a session.
+  return request.session.session == 0 && (!request.may_wound || age < request.age) &&
+         !MUTANT(writes_pass_reservations);
+}
+
 LockVerdict meet_waiter(const LockTerms& request) {
   switch (request.kind) {
+    case LockKind::kReservation:
+    case LockKind::kBarrier:
     case LockKind::kFirm: return kPass;
     case LockKind::kExplicit: return request.no_wait ? kPass : kWait;
     case LockKind::kRead: return request.depth > 0 ? kRestart : kWait;
+    case LockKind::kTurn:
     case LockKind::kClaim: return kWait;
     case LockKind::kWrite: break;
   }
-  if (is_optimistic(request) || request.session.session != 0) return kPass;
+  if (is_optimistic(request) || request.session.session != 0 || request.is_piece) return kPass;
   return request.is_prepare ? kRestart : kWait;
 }
 

@@ -6,7 +6,10 @@
 //   LR3 automatic locks form no cycle. Claims go in the order of partitions. A read waits only for a
 //       lock that is at least as deep in its transaction, and a write that waits holds none;
 //   LR4 an automatic lock causes no refusal: only a transaction that restarts by itself ends there;
-//   LR5 an automatic lock waits for an explicit one for kShortLock at most, and then lies beside it.
+//   LR5 an automatic lock waits for an explicit one for kShortLock at most, and then lies beside it;
+//   LR6 a conditional write passes a turn, whichever client has read under it;
+//   LR7 a reservation and a barrier are granted at once, and delay only writes. A write waits only for
+//       an older reservation, so there is no cycle.
 #pragma once
 
 #include <string>
@@ -37,11 +40,21 @@ enum class LockKind : uint8_t {
   kExplicit,
   kRead,   // automatic, in the order of a program's reads
   kClaim,  // automatic, before an attempt
-  kWrite   // a proposed commit or an intent. A plain write waits its turn, and holds nothing
+  kTurn,   // automatic, from a plain read to a conditional write
+  kWrite,  // a proposed commit or an intent. A plain write waits its turn, and holds nothing
+  // Wide locks (wide_locks.h):
+  kReservation,  // of a large transaction
+  kBarrier       // of a read-only transaction, while it takes its snapshot
 };
 constexpr bool is_automatic(LockKind kind) {
-  return kind == LockKind::kRead || kind == LockKind::kClaim;
+  return kind == LockKind::kRead || kind == LockKind::kClaim || kind == LockKind::kTurn;
 }
+constexpr bool is_wide(LockKind kind) {
+  return kind == LockKind::kReservation || kind == LockKind::kBarrier;
+}
+
+// All turns have this owner, since a pool sends the write on another connection than the read.
+inline constexpr LockOwner kTurnOwner{0, 1};
 
 // The depth of a transaction's last claim: every read may wait for it.
 inline constexpr uint32_t kLastClaimDepth = 1000;
@@ -54,13 +67,21 @@ struct LockTerms {
   uint32_t depth = 0;      // LR3. Of a read: the locks that its transaction held before
   bool has_locks = false;  // a claim: in earlier partitions
   bool no_wait = false;
+  bool yields = false;  // an explicit or firm lock that others take
   // Of a write:
   LockOwner session;       // whose explicit locks it ends
   bool may_wound = false;  // its age is that of a transaction
   bool validates = false;  // it fails after another write of its keys
   bool restarts = false;   // as in txn::Transaction
   bool is_prepare = false;
+  bool is_piece = false;  // of a large transaction, whose reservation stands for its locks
+  bool is_ephemeral = false;
 };
+
+// It would fail after any wait, and could not claim its keys then.
+inline bool is_optimistic(const LockTerms& write) {
+  return write.validates && !write.restarts;
+}
 
 struct LockRequest {
   LockTerms terms;
@@ -75,6 +96,8 @@ enum class LockVerdict : uint8_t { kPass, kPreempt, kWait, kRestart };
 bool is_own_lock(const LockTerms& request, const LockTerms& held);
 // For another's lock that overlaps, where one of the two is exclusive. `is_old`: it was granted kShortLock ago.
 LockVerdict meet_lock(const LockTerms& request, bool exclusive, const LockTerms& held, bool is_old);
+// Whether a wide lock on its keys delays the request.
+bool waits_for_wide_lock(const LockTerms& request, LockKind kind, Timestamp age);
 // For a free key that an older request waits for, together with another one.
 LockVerdict meet_waiter(const LockTerms& request);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "runtime/check.h"
 #include "runtime/probe.h"
 
 namespace kahuna::txn {
@@ -18,8 +19,7 @@ std::pair<uint64_t, uint64_t> place_of(const LockTerms& terms, uint64_t number) 
 }
 
 bool is_eager(const LockTerms& terms) {
-  if (terms.kind == LockKind::kWrite)
-    return terms.is_prepare || (terms.validates && !terms.restarts);
+  if (terms.kind == LockKind::kWrite) return terms.is_prepare || is_optimistic(terms);
   return terms.kind == LockKind::kRead ? terms.depth > 0
                                        : terms.has_locks || is_explicit(terms.kind);
 }
@@ -45,7 +45,7 @@ LockTable::Queue& LockTable::queue_at(const Name& name) {
 bool LockTable::covers(const std::string& position) const {
   bool found = false;
   for_overlapping(position, {}, [&](auto, const Queue&) { found = true; });
-  return found;
+  return found || wide_.covers(position);
 }
 
 bool LockTable::has_waiters(const std::string& position) const {
@@ -63,12 +63,11 @@ std::vector<std::pair<LockRange, LockKind>> LockTable::locks_of(const LockOwner&
   return locks;
 }
 
-std::vector<uint64_t> LockTable::reads_at(const std::string& position) const {
+std::vector<uint64_t> LockTable::waiters_at(const std::string& position, LockKind kind) const {
   std::vector<uint64_t> numbers;
   if (const auto queue = keys_.find(position); queue != keys_.end())
     for (const auto& [place, exclusive] : queue->second.waiting)
-      if (waiters_.at(place.second).request.terms.kind == LockKind::kRead)
-        numbers.push_back(place.second);
+      if (waiters_.at(place.second).request.terms.kind == kind) numbers.push_back(place.second);
   return numbers;
 }
 
@@ -85,28 +84,43 @@ LockTable::Decision LockTable::check(const LockRequest& request, Place place, Ti
     if ((!range.exclusive && !held.exclusive) || is_own_lock(request.terms, held.terms)) return;
     const bool is_old = now >= held.since + kShortLock || held.terms.kind == LockKind::kFirm;
     const LockVerdict verdict = meet_lock(request.terms, range.exclusive, held.terms, is_old);
-    if (verdict == LockVerdict::kWait && is_explicit(held.terms.kind)) {
-      decision.is_explicit = true;
-      decision.is_stalled |= is_old;
+    if (verdict == LockVerdict::kWait) {
+      decision.is_explicit |= is_explicit(held.terms.kind);
+      decision.is_stalled |= is_old && (is_explicit(held.terms.kind) || held.renewed_at);
     }
     aborts |= held.terms.is_prepare && request.terms.age < held.terms.age;
     if (verdict <= decision.verdict) return;
     decision.verdict = verdict;
     decision.position = range.from;
     decision.holder = held.terms.owner;
+    decision.kind = held.terms.kind;
   };
   for (const LockRange& range : request.ranges)
     for_overlapping(range.from, range.to, [&](auto, const Queue& queue) {
       for (const Held& held : queue.held) meet(range, held);
     });
+  if (!wide_.empty()) meet_wide_locks(request, decision);
   const LockVerdict behind = meet_waiter(request.terms);
   if (!decision.is_granted() || waiters_.empty() || aborts || behind == LockVerdict::kPass)
     return decision;
   std::set<uint64_t> passed;
   for (const LockRange& range : request.ranges)
-    if (!holds(request.terms, range) && is_reserved(request.terms, range, place, passed))
+    if (!holds(request.terms, range) && is_kept(request.terms, range, place, passed))
       return {.verdict = behind, .position = range.from};
   return decision;
+}
+
+// A write that must restart would only meet the wide lock again, so it waits first.
+void LockTable::meet_wide_locks(const LockRequest& request, Decision& decision) const {
+  for (const LockRange& range : request.ranges) {
+    const auto kind = range.exclusive ? wide_.blocker_of(request.terms, range.from) : std::nullopt;
+    if (!kind) continue;
+    decision.verdict = LockVerdict::kWait;
+    decision.position = range.from;
+    decision.kind = *kind;
+    decision.is_stalled |= kind == LockKind::kReservation;
+    return;
+  }
 }
 
 bool LockTable::holds(const LockTerms& terms, const LockRange& range) const {
@@ -118,8 +132,8 @@ bool LockTable::holds(const LockTerms& terms, const LockRange& range) const {
 }
 
 // TL2. A request passes the waiters that wait for its own transaction.
-bool LockTable::is_reserved(const LockTerms& terms, const LockRange& range, Place place,
-                            std::set<uint64_t>& passed) const {
+bool LockTable::is_kept(const LockTerms& terms, const LockRange& range, Place place,
+                        std::set<uint64_t>& passed) const {
   const auto is_held = [&](const LockRange& each) { return holds(terms, each); };
   bool found = false;
   for_overlapping(range.from, range.to, [&](auto, const Queue& queue) {
@@ -160,17 +174,54 @@ void LockTable::grant(const LockRequest& request, LockVerdict verdict, Time now)
       });
   }
   if (terms.kind == LockKind::kWrite) {
-    const LockOwner automatic = automatic_owner(terms.age);
-    for (const auto& [range, kind] : locks_of(automatic)) hold(request, range, now);
-    release(automatic);
-    if (terms.session.session != 0) release(terms.session);
+    take_over(request, now);
     if (!terms.is_prepare) return;
   }
   for (const LockRange& range : request.ranges) hold(request, range, now);
 }
 
+void LockTable::take_over(const LockRequest& write, Time now) {
+  const LockOwner automatic = automatic_owner(write.terms.age);
+  if (owned_.contains(automatic)) {
+    for (const LockRange& range : write.ranges)
+      if (range.exclusive) note_hold({range.from, range.to}, automatic, /*is_used=*/true);
+    for (const auto& [range, kind] : locks_of(automatic)) hold(write, range, now);
+    release(automatic);
+  }
+  if (write.terms.is_piece) return;
+  if (write.terms.session.session != 0) release(write.terms.session);
+  if (!wide_.empty()) end_wide(automatic, now, now);  // this attempt has become small
+}
+
+void LockTable::note_hold(const Name& name, const LockOwner& owner, bool is_used) {
+  const auto queue = name.second.empty() ? keys_.find(name.first) : keys_.end();
+  if (queue == keys_.end()) return;
+  for (const Held& held : queue->second.held)
+    if (held.terms.owner == owner && is_automatic(held.terms.kind))
+      holds_.push_back(
+          {name.first, held.terms.kind, held.since, is_used, !queue->second.waiting.empty()});
+}
+
+void LockTable::hold_wide(const LockOwner& owner, WideLock lock) {
+  wide_.hold(owner, std::move(lock));
+  expire_at(wide_.next_expiry());
+}
+
+void LockTable::end_wide(const LockOwner& owner, Time until, Time now) {
+  wide_.shorten(owner, until);
+  expire_wide(now);
+}
+
+void LockTable::expire_wide(Time now) {
+  if (wide_.expire(now))
+    for (const auto& [number, waiter] : waiters_)
+      if (is_wide(waiter.blocked.kind)) due_.insert(place_of(waiter.request.terms, number));
+  expire_at(wide_.next_expiry());
+}
+
 void LockTable::hold(const LockRequest& request, const LockRange& range, Time now) {
   const LockTerms& terms = request.terms;
+  CHECK(!is_wide(terms.kind));
   if (terms.lasts == Duration()) return;
   const Name name{range.from, range.to};
   Queue& queue = queue_at(name);
@@ -186,6 +237,7 @@ void LockTable::hold(const LockRequest& request, const LockRange& range, Time no
   for (Held& held : queue.held) {
     if (held.terms.owner != terms.owner) continue;
     held.until = std::max(held.until, until);
+    if (terms.kind == LockKind::kTurn) held.until = std::min(held.until, held.since + kShortLock);
     held.exclusive |= range.exclusive;
   }
 }
@@ -193,7 +245,9 @@ void LockTable::hold(const LockRequest& request, const LockRange& range, Time no
 void LockTable::remove(const Name& name, const std::function<bool(const Held&)>& matches) {
   std::erase_if(queue_at(name).held, [&](const Held& held) {
     if (!matches(held)) return false;
-    --(is_explicit(held.terms.kind) ? explicit_locks_ : other_locks_);
+    size_t& count = is_explicit(held.terms.kind) ? explicit_locks_ : other_locks_;
+    CHECK_GT(count, 0U);
+    --count;
     if (const auto names = owned_.find(held.terms.owner); names != owned_.end()) {
       names->second.erase(name);
       if (names->second.empty()) owned_.erase(names);
@@ -222,6 +276,17 @@ void LockTable::release(const LockOwner& owner) {
       remove(name, [&](const Held& held) { return held.terms.owner == owner; });
 }
 
+void LockTable::release_unused(const LockOwner& owner) {
+  if (const auto names = owned_.find(owner); names != owned_.end())
+    for (const Name& name : names->second) note_hold(name, owner, /*is_used=*/false);
+  release(owner);
+}
+
+void LockTable::end_turn(const std::string& position) {
+  note_hold({position, {}}, kTurnOwner, /*is_used=*/true);
+  release(kTurnOwner, {position});
+}
+
 void LockTable::release(const LockOwner& owner, const LockRange& range) {
   remove({range.from, range.to}, [&](const Held& held) { return held.terms.owner == owner; });
 }
@@ -235,26 +300,45 @@ void LockTable::release_if(const std::function<bool(const std::string&)>& is_gon
 }
 
 void LockTable::renew(const LockOwner& owner, Time now) {
-  if (const auto names = owned_.find(owner); names != owned_.end())
+  if (const auto names = owned_.find(owner); names != owned_.end() && owner != kTurnOwner)
     for (const Name& name : names->second)
       for (Held& held : queue_at(name).held)
         if (held.terms.owner == owner && held.terms.kind != LockKind::kFirm)
-          held.until = std::max(held.until, now + held.terms.lasts);
+          held.until = std::max(held.until,  // TL4
+                                std::min(now + held.terms.lasts, held.since + kRenewedMax));
 }
 
-std::vector<std::string> LockTable::expire(Time now) {
-  if (now < next_expiry_) return {};
+void LockTable::renew(Timestamp age, const LockRange& range, Time now) {
+  std::set<LockOwner> owners;
+  for_overlapping(range.from, range.to, [&](auto, const Queue& queue) {
+    for (const Held& held : queue.held)
+      if (held.terms.age == age && held.terms.kind != LockKind::kWrite && held.renewed_at != now)
+        owners.insert(held.terms.owner);
+  });
+  owners.erase(kTurnOwner);
+  for (const LockOwner& owner : owners) {
+    renew(owner, now);
+    for (const Name& name : owned_.at(owner)) {
+      for (Held& held : queue_at(name).held)
+        if (held.terms.owner == owner) held.renewed_at = now;
+      changed(name);
+    }
+  }
+}
+
+void LockTable::expire(Time now) {
+  if (now < next_expiry_) return;
   next_expiry_ = Time::max();
+  expire_wide(now);
   const auto is_over = [&](const Held& held) {
     return held.until <= now && !MUTANT(locks_never_end);
   };
   std::vector<Name> names;
-  std::vector<std::string> abandoned;
   const auto visit = [&](auto name, const Queue& queue) {
     if (!queue.waiting.empty() || std::ranges::any_of(queue.held, is_over))
       names.push_back(std::make_from_tuple<Name>(name));
     for (const Held& held : queue.held) {
-      if (is_over(held) && is_automatic(held.terms.kind)) abandoned.push_back(std::get<0>(name));
+      if (is_over(held)) note_hold(names.back(), held.terms.owner, /*is_used=*/false);
       if (held.until > now) expire_at(held.until);
       if (!waiters_.empty() && held.since + kShortLock > now) expire_at(held.since + kShortLock);
     }
@@ -269,12 +353,14 @@ std::vector<std::string> LockTable::expire(Time now) {
     else
       due_.insert(place_of(waiter.request.terms, number));
   }
-  return abandoned;
 }
 
 // --- waiters ---
 
 void LockTable::wait(uint64_t number, LockRequest request, Decision blocked, Time now) {
+  CHECK(blocked.verdict == LockVerdict::kWait);
+  CHECK(waiters_.empty() || waiters_.rbegin()->first != number);
+  if (blocked.kind == LockKind::kBarrier) wide_.on_write_waits(now);
   const Place place = place_of(request.terms, number);
   for (const LockRange& range : request.ranges) {
     Queue& queue = queue_at({range.from, range.to});
@@ -308,6 +394,7 @@ bool LockTable::try_waiter(Place place, Time now, Ended& ended) {
   if (decision.verdict == LockVerdict::kWait && now < waiter.request.until) {
     if (decision.is_stalled && !waiter.blocked.is_stalled)
       for (const LockRange& range : waiter.request.ranges) changed({range.from, range.to});
+    if (decision.kind == LockKind::kBarrier) wide_.on_write_waits(now);
     waiter.blocked = std::move(decision);
     return false;
   }
@@ -338,8 +425,11 @@ void LockTable::resolve(const Name& name, Time now, Ended& ended) {
 
 LockTable::Ended LockTable::resolve(Time now) {
   Ended ended;
-  for (const Place& place : std::exchange(due_, {})) try_waiter(place, now, ended);
-  while (!changed_.empty()) resolve(changed_.extract(changed_.begin()).value(), now, ended);
+  // A grant may end a reservation.
+  while (!due_.empty() || !changed_.empty()) {
+    for (const Place& place : std::exchange(due_, {})) try_waiter(place, now, ended);
+    while (!changed_.empty()) resolve(changed_.extract(changed_.begin()).value(), now, ended);
+  }
   return ended;
 }
 

@@ -2,42 +2,58 @@
 //
 //   TL1 a request gets all its ranges at once, or none;
 //   TL2 waiters are served by age, and a free key is kept for an older waiter. So none is overtaken
-//       without bound. A waiter behind a long explicit lock keeps no keys;
-//   TL3 a change looks only at the queues of its own positions.
+//       without bound. A waiter behind a long lock or a reservation keeps no keys;
+//   TL3 a change looks only at the queues of its own positions, unless a wide lock ends;
+//   TL4 every lock ends: a turn after kShortLock, and a renewed lock after kRenewedMax at the latest.
 //
 // A value without a clock. After any change the caller calls resolve().
 #pragma once
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "kahuna/txn/lock_rules.h"
+#include "kahuna/txn/wide_locks.h"
 
 namespace kahuna::txn {
 
 class LockTable {
  public:
+  static constexpr Duration kRenewedMax = Duration::seconds(300);
+
   struct Decision {
     LockVerdict verdict = LockVerdict::kPass;
     std::string position;  // where it was blocked
     LockOwner holder;
-    bool is_explicit = false;  // an explicit or firm lock blocks it
-    bool is_stalled = false;   // ... a long one
+    LockKind kind = LockKind::kWrite;  // of the holder's lock
+    bool is_explicit = false;          // an explicit or firm lock blocks it
+    bool is_stalled = false;           // a long lock or a reservation does
 
     bool is_granted() const { return verdict < LockVerdict::kWait; }
   };
   // A wait that has ended. kWait: its time is over.
   using Ended = std::vector<std::pair<uint64_t, Decision>>;
+  // An automatic lock of one key that has ended.
+  struct Hold {
+    std::string position;
+    LockKind kind = LockKind::kRead;
+    Time since;
+    bool is_used = false;  // a write of the key has ended it
+    bool has_waiters = false;
+  };
 
-  bool empty() const { return keys_.empty() && ranges_.empty(); }
+  bool empty() const { return keys_.empty() && ranges_.empty() && wide_.empty(); }
   size_t explicit_locks() const { return explicit_locks_; }
   size_t other_locks() const { return other_locks_; }
   size_t waiters() const { return waiters_.size(); }
   // Whether a lock or a waiter covers the position.
   bool covers(const std::string& position) const;
+  bool is_reserved(const std::string& position) const { return wide_.is_reserved(position); }
   bool has_waiters(const std::string& position) const;
   // The owner's locks, and the kind of each.
   std::vector<std::pair<LockRange, LockKind>> locks_of(const LockOwner& owner) const;
@@ -50,19 +66,30 @@ class LockTable {
   void drop(uint64_t number);
   // Ends the waits that can end, in order.
   Ended resolve(Time now);
-  // The waiting reads of a key.
-  std::vector<uint64_t> reads_at(const std::string& position) const;
+  // The waiters of that kind at a key.
+  std::vector<uint64_t> waiters_at(const std::string& position, LockKind kind) const;
+  // The automatic locks that were used, were released unused, or have expired since the last call.
+  std::vector<Hold> take_holds() { return std::exchange(holds_, {}); }
+
+  void hold_wide(const LockOwner& owner, WideLock lock);
+  // The owner's wide lock ends at `until`, or earlier.
+  void end_wide(const LockOwner& owner, Time until, Time now);
 
   void release(const LockOwner& owner);
+  // The owner has ended without writing the keys of its automatic locks.
+  void release_unused(const LockOwner& owner);
+  // A conditional write of the key has succeeded.
+  void end_turn(const std::string& position);
   // Releases one lock, named as it was requested.
   void release(const LockOwner& owner, const LockRange& range);
   void release_if(const std::function<bool(const std::string& piece)>& is_gone);
   void renew(const LockOwner& owner, Time now);
+  // Renews all locks of the transactions of that age that hold a part of the range.
+  void renew(Timestamp age, const LockRange& range, Time now);
 
   // Call expire() at that time; max: never.
   Time next_expiry() const { return next_expiry_; }
-  // Removes the expired locks, and returns the positions of the automatic ones.
-  std::vector<std::string> expire(Time now);
+  void expire(Time now);
 
  private:
   using Name = std::pair<std::string, std::string>;  // a LockRange
@@ -72,6 +99,7 @@ class LockTable {
     bool exclusive = false;
     std::string piece;
     Time since, until;
+    std::optional<Time> renewed_at = {};  // by its client, for a slow body
   };
   struct Queue {
     std::vector<Held> held;
@@ -88,10 +116,14 @@ class LockTable {
   void for_overlapping(const std::string& from, const std::string& to, Visit visit) const;
   Queue& queue_at(const Name& name);
   Decision check(const LockRequest& request, Place place, Time now) const;
-  bool is_reserved(const LockTerms& terms, const LockRange& range, Place place,
-                   std::set<uint64_t>& passed) const;
+  void meet_wide_locks(const LockRequest& request, Decision& decision) const;
+  bool is_kept(const LockTerms& terms, const LockRange& range, Place place,
+               std::set<uint64_t>& passed) const;
   bool holds(const LockTerms& terms, const LockRange& range) const;
   void grant(const LockRequest& request, LockVerdict verdict, Time now);
+  void take_over(const LockRequest& write, Time now);
+  void note_hold(const Name& name, const LockOwner& owner, bool is_used);
+  void expire_wide(Time now);
   void hold(const LockRequest& request, const LockRange& range, Time now);
   void remove(const Name& name, const std::function<bool(const Held&)>& matches);
   // Marks the waiters around it for resolve(), and removes an empty queue.
@@ -106,7 +138,9 @@ class LockTable {
   std::map<LockOwner, std::set<Name>> owned_;
   std::map<uint64_t, Waiter> waiters_;
   std::set<Name> changed_;
-  std::set<Place> due_;  // waiters whose time is over
+  std::set<Place> due_;  // waiters whose time is over, or whose wide lock may be
+  WideLocks wide_;
+  std::vector<Hold> holds_;
   size_t explicit_locks_ = 0, other_locks_ = 0;
   Time next_expiry_ = Time::max();
 };

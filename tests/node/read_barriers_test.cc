@@ -22,12 +22,9 @@ struct ReadBarrier : ::testing::Test {
   ReadBarriers barriers;
 };
 
-TEST_F(ReadBarrier, CoversItsKeysAndRangesAlone) {
+TEST_F(ReadBarrier, SurvivesOtherKeysAndResolutions) {
   raise(1, 5, start);
-  EXPECT_TRUE(barriers.covers(set_of("key")));
-  EXPECT_TRUE(barriers.covers(set_of("b/new")));
-  EXPECT_FALSE(barriers.covers(set_of("other")));
-  EXPECT_FALSE(barriers.covers({.kind = partition::kResolve, .key = "key"}));
+  barriers.proposed({.kind = partition::kResolve, .key = "key"});
   barriers.proposed(set_of("other"));
   EXPECT_TRUE(lower(1, 5));
   barriers.expire(start);

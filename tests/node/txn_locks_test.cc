@@ -213,10 +213,71 @@ TEST_F(TxnLocksTest, ReadersStopQueueingForAKeyWithoutWriters) {
   locks_.on_conflict("k", {{position_of("k")}});
   EXPECT_TRUE(locks_.is_contended(position_of("k")));
   for (uint64_t age = 1; age <= 20; ++age) read(age, "k");
-  for (uint64_t age = 1; age <= 3; ++age)
+  for (uint64_t age = 1; age <= 3; ++age) {
+    host_.advance(20_ms);
     locks_.release(kHere, txn::automatic_owner(Timestamp(age)), /*is_unused=*/true);
+  }
   EXPECT_EQ(std::ranges::count(ends_, End::kSkipped), 17);
   EXPECT_FALSE(locks_.is_contended(position_of("k")));
+}
+
+TEST_F(TxnLocksTest, RenewedLockOutlastsItsTimeAndDelaysNoRead) {
+  locks_.on_conflict("k", {{position_of("k")}});
+  read(5, "k");
+  read(6, "k");
+  write(partition::set_command("k", "v", 1));
+  for (int i = 0; i < 20; ++i) {
+    host_.advance(100_ms);
+    locks_.renew(kHere, Timestamp(5), {{position_of("k")}});
+  }
+  EXPECT_EQ(ends_, (std::vector{End::kGranted, End::kSkipped}));
+  host_.advance(txn::kShortLock);
+  EXPECT_EQ(ends_.size(), 3U) << "its client has paused";
+}
+
+TEST_F(TxnLocksTest, TurnDelaysOtherWritesUntilAConditionalOneHolds) {
+  const std::string position = position_of("k");
+  EXPECT_FALSE(locks_.take_turn(position));
+  locks_.on_conditional_write(kHere, position, Timestamp(7), host_.now(), /*has_held=*/false);
+  acquire({locks_.take_turn(position).value_or(txn::LockTerms()), {{position}}});
+  EXPECT_FALSE(locks_.has_turn(position)) << "one loss earns one turn";
+  partition::Command put = partition::set_command("k", "v", 1);
+  write(put);
+  EXPECT_EQ(ends_.size(), 1U);
+  put.conditions.if_revision = Revision(1);
+  write(put);
+  EXPECT_EQ(ends_.size(), 2U);
+  locks_.on_conditional_write(kHere, position, Timestamp(8), host_.now(), /*has_held=*/true);
+  EXPECT_EQ(ends_, std::vector(3, End::kGranted));
+}
+
+TEST_F(TxnLocksTest, WriteWaitsForAReservationInTheSameQueue) {
+  txn::WideLock lock{.age = Timestamp(5), .until = host_.now() + 1_s};
+  lock.positions.add(position_of("k"), {});
+  locks_.hold_wide(kHere, txn::automatic_owner(Timestamp(5)), lock);
+  write(commit(4, "k"));
+  write(partition::set_command("other", "v", 1));
+  EXPECT_EQ(ends_.size(), 2U);
+  write(commit(6, "k"));
+  write(partition::set_command("k", "v", 1));
+  EXPECT_EQ(activity_.contention.waits, 2U);
+  host_.advance(1_s);
+  EXPECT_EQ(ends_, std::vector(4, End::kGranted));
+}
+
+TEST_F(TxnLocksTest, LaterBarriersDoNotProlongTheWaitOfAWrite) {
+  const auto raise = [this](uint64_t number) {
+    txn::WideLock lock{.kind = txn::LockKind::kBarrier, .until = host_.now() + txn::kBarrierLasts};
+    lock.positions.add(position_of("k"), {});
+    locks_.hold_wide(kHere, {1, number}, lock);
+  };
+  raise(1);
+  write(partition::set_command("k", "v", 1));
+  host_.advance(txn::kBarrierLasts - 1_ms);
+  raise(2);
+  EXPECT_TRUE(ends_.empty());
+  host_.advance(1_ms);
+  EXPECT_EQ(ends_, std::vector{End::kGranted});
 }
 
 TEST_F(TxnLocksTest, RefusesABodyThatItDoesNotUnderstand) {

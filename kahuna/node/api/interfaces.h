@@ -48,7 +48,7 @@ class TimeSource {
   virtual void on_proposed() = 0;
 };
 
-// The locks and intents of transactions, which block other requests. TxnService implements it.
+// The locks and intents of transactions, which block other requests. WriteQueue implements it.
 class WriteBarrier {
  public:
   virtual ~WriteBarrier() = default;
@@ -68,12 +68,14 @@ class WriteBarrier {
   virtual bool concerns(PartitionId partition, const partition::Command& command,
                         bool ephemeral) const = 0;
   // `then` runs when it is the write's turn, perhaps inside this call, or with the write's refusal.
-  // `write` lives until then.
+  // `write` lives until then, and as long as its `on_reply`.
   virtual void admit(Write& write, Callback<void(std::optional<Response>)> then) = 0;
   // `retry` runs when the request may pass. False: too many requests wait already. `age` is that of
   // the waiting transaction, if any. `bytes` stay in memory meanwhile.
   virtual bool await_intent(std::string_view intent, Timestamp age, size_t bytes,
                             Callback<void()> retry) = 0;
+  // False: the outcome of an awaited intent cannot be learned now.
+  virtual bool is_in_progress(std::string_view intent) const = 0;
 };
 
 }  // namespace kahuna::node

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/partition/state/eviction.h"
 #include "kahuna/partition/state/kinds.h"
 
 namespace kahuna::node {
@@ -54,15 +53,6 @@ bool ReadBarriers::lower(const Name& name, Index applied, Time until) {
 
 void ReadBarriers::expire(Time now) {
   std::erase_if(barriers_, [now](const auto& each) { return each.second.until <= now; });
-}
-
-bool ReadBarriers::covers(const partition::Command& command) const {
-  // A stream of evictions would remove every barrier before its reader is done.
-  if (command.kind == partition::kEvict) return !empty();
-  if (partition::find_kind(command.kind)->is_inner) return false;
-  const std::vector<std::string> written = drawn_at(command);
-  return std::ranges::any_of(barriers_,
-                             [&](const auto& each) { return each.second.covers(written); });
 }
 
 void ReadBarriers::delay(Time now) {

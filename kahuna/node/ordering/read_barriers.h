@@ -1,9 +1,10 @@
-// Read barriers delay writes in a leader while a read-only transaction takes its snapshot, so that a reader of hot
-// keys cannot starve (read_confirmation.h). Each led partition has one set; its owner keeps the waiting writes.
+// A read barrier proves that some keys were not written while a read-only transaction took its snapshot
+// (transactions/read_confirmation.h). Each led partition has one set. The writes of clients wait in the
+// lock table meanwhile (txn/wide_locks.h), so that a reader of hot keys cannot starve.
 //
 //   RB1 no write to a barrier's positions has been proposed since it was raised: such a write removes the barrier;
-//   RB2 Prepare, Decide and Resolve pass, because they write commit timestamps only;
-//   RB3 a write waits for kLasts at most, however many barriers follow each other. It is never refused.
+//   RB2 Prepare, Decide and Resolve remove none, because they write commit timestamps only;
+//   RB3 an expiry or an eviction waits for kLasts at most, however many barriers follow each other.
 #pragma once
 
 #include <map>
@@ -12,14 +13,15 @@
 #include <vector>
 
 #include "kahuna/partition/indexes/transactions.h"
+#include "kahuna/txn/wide_locks.h"
 #include "runtime/time.h"
 
 namespace kahuna::node {
 
 class ReadBarriers {
  public:
-  static constexpr Duration kLasts = Duration::millis(500);
-  static constexpr size_t kMax = 256;
+  static constexpr Duration kLasts = txn::kBarrierLasts;
+  static constexpr size_t kMax = txn::WideLocks::kBarriersMax;
   using Name = partition::TransactionName;
 
   bool empty() const { return barriers_.empty(); }
@@ -31,8 +33,7 @@ class ReadBarriers {
   bool lower(const Name& name, Index applied, Time until);
   void expire(Time now);
 
-  bool covers(const partition::Command& command) const;
-  // A write waits from now on (RB3).
+  // The leader's own command waits from now on (RB3).
   void delay(Time now);
   // RB1.
   void proposed(const partition::Command& command);
@@ -47,7 +48,7 @@ class ReadBarriers {
     bool covers(const std::vector<std::string>& written) const;
   };
   std::map<Name, Barrier> barriers_;
-  Time deadline_ = Time::max();  // of all barriers, since a write waits
+  Time deadline_ = Time::max();  // of all barriers, since a command waits
 };
 
 }  // namespace kahuna::node

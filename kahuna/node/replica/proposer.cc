@@ -6,6 +6,7 @@
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/api/timeline_record.h"
 #include "kahuna/node/replica/state/load_meter.h"
+#include "kahuna/partition/state/eviction.h"
 #include "kahuna/partition/state/kinds.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
@@ -75,8 +76,9 @@ Result<> Proposer::propose(Group& group, partition::Command&& command, Token tok
   pace_.on_request(host_.clock->now());
   if (!has_timestamp(group)) return hold(own(group).held, command, token);
   propose_held(group);
-  const bool has_barriers = !own(group).barriers.empty() || !own(group).barred.empty();
-  if (has_barriers && waits_at_barrier(group, command, token)) return {};
+  // A stream of evictions would remove every barrier before its reader is done.
+  if (command.kind == partition::kEvict && waits_for_readers(group))
+    return fail(ErrorCode::kOverloaded, "a transaction takes its snapshot; try again in a moment");
   return propose_versioned(group, std::move(command), token);
 }
 
@@ -241,7 +243,7 @@ std::vector<Held> Proposer::take_held(std::vector<Held>& queue) {
 }
 
 void Proposer::fail_held(Group& group) {
-  for (std::vector<Held>* queue : {&own(group).held, &own(group).barred, &own(group).unversioned})
+  for (std::vector<Held>* queue : {&own(group).held, &own(group).unversioned})
     for (const Held& each : take_held(*queue))
       hooks_.on_write(each.token, fail(ErrorCode::kNotLeader,
                                        "leadership was lost before the write was proposed"));

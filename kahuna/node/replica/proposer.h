@@ -1,7 +1,7 @@
 // Proposes the commands of the groups that a loop leads, gives each its log time and version, and replies (G1 and G7 of groups.h).
 //
-// A command waits here while its leader has no timestamp of the present term, while a read barrier covers it,
-// or while it needs a new version and none is left.
+// A command waits here while its leader has no timestamp of the present term, or while it needs a new
+// version and none is left. It never waits here for another client.
 #pragma once
 
 #include <vector>
@@ -104,8 +104,6 @@ class Proposer {
   void certify_soon(Group& group);
   void request_certification();
   void certify(Timestamp issued);
-  // True: the command is proposed later.
-  bool waits_at_barrier(Group& group, const partition::Command& command, Token token);
   void propose_again(Group& group, std::vector<Held>& queue);
   Result<> propose_versioned(Group& group, partition::Command&& command, Token token);
   void retry_unversioned();

@@ -100,27 +100,11 @@ Result<> Proposer::serve_barrier(Group& group, const partition::Query& query) {
         until, own(group).barriers.raise(name, reads, group.replica.status().last.index, now));
   }
   host_.clock->call_at(until, groups_.guard([this, &group] {
-    if (!group.leadership) return;
-    own(group).barriers.expire(host_.clock->now());
-    if (!groups_.stopped()) propose_again(group, own(group).barred);
+    if (group.leadership) own(group).barriers.expire(host_.clock->now());
   }));
   if (stands) return {};
   SOMETIMES(read_barrier_is_lost);
   return fail(ErrorCode::kWrongPartition, "a write has passed the barrier");
-}
-
-bool Proposer::waits_at_barrier(Group& group, const partition::Command& command, Token token) {
-  if (own(group).barriers.covers(command)) {
-    if (hold(own(group).barred, command, token)) {
-      SOMETIMES(write_waits_for_a_reader);
-      own(group).barriers.delay(host_.clock->now());
-      return true;
-    }
-    own(group).barriers = {};  // too many wait, and none may be refused
-  }
-  // Earlier writes of the same key go first.
-  if (own(group).barriers.empty()) propose_again(group, own(group).barred);
-  return false;
 }
 
 void Proposer::propose_again(Group& group, std::vector<Held>& queue) {

@@ -177,21 +177,24 @@ void Service::release(PartitionId id) {
 // The wait ends before the deadline, so that a node that has forwarded the request gets the refusal.
 void Service::await_intent(Token token, std::string_view intent, Timestamp age, size_t bytes,
                            Callback<void()> retry) {
-  const auto refuse_with = [this, token](const char* text) {
-    if (pending_.find(token)) finish(token, {.error = {ErrorCode::kOverloaded, text}});
+  const auto refuse_with = [this, token](Reason reason, const char* text) {
+    if (const Pending* waiting = pending_.find(token))
+      finish(token, {.error = {ErrorCode::kOverloaded, reason, text}, .age = waiting->age});
   };
   const Pending& pending = *pending_.find(token);
+  const Time until = Deadline(pending.received, pending.timeout).end_of_wait();
   auto timer = std::make_unique<Timer>(*host_.clock);
-  timer->start_at(std::max(host_.clock->now(), pending.received + pending.timeout * 9 / 10), [=] {
+  timer->start_at(std::max(host_.clock->now(), until), [=, this, intent = std::string(intent)] {
     SOMETIMES(wait_for_an_intent_times_out);
-    refuse_with("another transaction is still committing this key; try again");
+    refuse_with(links_.barrier->is_in_progress(intent) ? Reason::kQueueTimeout : Reason::kNoLeader,
+                "another transaction is still committing this key; try again");
   });
   const bool waits = links_.barrier->await_intent(
       intent, age, bytes, [this, token, timer = std::move(timer), retry = std::move(retry)]() mutable {
         timer->cancel();
         if (pending_.find(token)) retry();
       });
-  if (!waits) refuse_with("too many requests wait for transactions that are under way");
+  if (!waits) refuse_with(Reason::kQueueFull, "too many requests wait for transactions that are under way");
 }
 
 

@@ -65,6 +65,7 @@ class AutomaticLocks::Claiming {
       : router_(owner.messages_.cluster()),
         age_(claims.age() != 0 ? Timestamp(claims.age()) : owner.locks_.new_age()),
         ephemeral_(ephemeral),
+        has_no_writes_(claims.has_no_writes()),
         deadline_(deadline) {
     std::map<std::string_view, Part> parts;  // by the partition's start
     std::set<std::string_view> exclusive;
@@ -93,6 +94,10 @@ class AutomaticLocks::Claiming {
                      [](Response&&) {});
   }
 
+  // Both lock nothing.
+  void renew() { notify_all(How::kRenew); }
+  void report_loss() { notify_all(How::kLost); }
+
   // kDone has the newest version of all ranges. After any other response nothing is held.
   Response take(Suspend s) {
     // Most partitions of a wide transaction are free, and need not be asked one by one.
@@ -110,7 +115,7 @@ class AutomaticLocks::Claiming {
   }
 
  private:
-  enum class How : uint8_t { kWait, kTry, kRelease, kEnd };
+  enum class How : uint8_t { kWait, kTry, kRenew, kLost, kRelease, kEnd };
   struct Part {
     PartitionId partition;
     std::vector<txn::LockRange> ranges;
@@ -119,18 +124,23 @@ class AutomaticLocks::Claiming {
 
   Request request(size_t place, How how) const {
     const Part& part = parts_[place];
-    Request its = txn_request(partition::kTxnAcquire, {}, {}, make_body([&](auto& builder) {
-                                const bool waits = how == How::kWait;
-                                return txn::CreateClaims(
-                                    builder, age_.value(),
-                                    how < How::kRelease ? put_claims(builder, part.ranges) : 0,
-                                    false, how == How::kEnd, waits && place > 0,
-                                    waits && place + 1 == parts_.size(), how == How::kTry);
-                              }));
+    Request its = txn_request(
+        partition::kTxnAcquire, {}, {}, make_body([&](auto& builder) {
+          const bool waits = how == How::kWait;
+          return txn::CreateClaims(
+              builder, age_.value(), how < How::kRelease ? put_claims(builder, part.ranges) : 0,
+              false, how == How::kEnd, waits && place > 0, waits && place + 1 == parts_.size(),
+              how == How::kTry, how == How::kRenew, has_no_writes_, how == How::kLost);
+        }));
     its.partition = part.partition;
     its.ephemeral = ephemeral_;
     its.regroups = true;
     return its;
+  }
+
+  void notify_all(How how) {
+    for (size_t i = 0; i < parts_.size(); ++i)
+      router_.send(request(i, how), deadline_, [](Response&&) {});
   }
 
   bool note(size_t place, const Response& response) {
@@ -156,7 +166,7 @@ class AutomaticLocks::Claiming {
 
   Router& router_;
   const Timestamp age_;
-  const bool ephemeral_;
+  const bool ephemeral_, has_no_writes_;
   const Time deadline_;
   std::vector<Part> parts_;
   Timestamp newest_;
@@ -176,10 +186,11 @@ Result<Response> AutomaticLocks::claim(Suspend s, Call& call, Time deadline) {
     return Response{.answer = Answer::kDone};
   }
   Claiming claiming(*this, *claims, request.ephemeral, deadline);
-  if (claims->releases()) {
-    claiming.release_from(0, /*has_ended=*/true);
+  if (claims->releases()) claiming.release_from(0, /*has_ended=*/true);
+  if (claims->renews()) claiming.renew();
+  if (claims->has_lost()) claiming.report_loss();
+  if (claims->releases() || claims->renews() || claims->has_lost())
     return Response{.answer = Answer::kDone};
-  }
   // The timestamp arrives during the wait, and not while the locks are held.
   const auto issued = std::make_shared<std::pair<Timestamp, Notify>>();
   if (claims->snapshot())
@@ -200,6 +211,20 @@ Result<Response> AutomaticLocks::claim(Suspend s, Call& call, Time deadline) {
   return response;
 }
 
+Duration AutomaticLocks::claim_lasts(const txn::Claims& claims,
+                                     const std::vector<txn::LockRange>& ranges) const {
+  Duration lasts;
+  if (claims.has_no_writes()) {
+    for (const txn::LockRange& range : ranges)
+      lasts = std::max(lasts, locks_.read_lock_lasts(range.from));
+    return lasts;
+  }
+  const uint64_t now_ms = txn::millis_of(service_.view().marks().version);
+  const uint64_t taken_ms = now_ms - std::min(now_ms, txn::millis_of(Timestamp(claims.age())));
+  lasts = Duration::millis(static_cast<int64_t>(std::min<uint64_t>(taken_ms, kClaimMax.millis())));
+  return std::min(txn::kShortLock + lasts, kClaimMax);
+}
+
 Result<Response> AutomaticLocks::acquire(Suspend s, Call& call, Time deadline) {
   const Request& request = call.request;
   ASSIGN_OR_RETURN(const auto claims, claims_in(request));
@@ -209,17 +234,13 @@ Result<Response> AutomaticLocks::acquire(Suspend s, Call& call, Time deadline) {
     locks_.release(request.partition, owner, /*is_unused=*/claims->releases());
     return Response{.answer = Answer::kDone};
   }
-  const uint64_t now_ms = txn::millis_of(service_.view().marks().version);
-  const uint64_t taken_ms = now_ms - std::min(now_ms, txn::millis_of(age));
-  const auto lasts_ms = std::min<uint64_t>(txn::kShortLock.millis() + taken_ms, kClaimMax.millis());
   txn::LockRequest wanted{.terms = {.kind = txn::LockKind::kClaim,
                                     .owner = owner,
                                     .age = age,
-                                    .lasts = Duration::millis(static_cast<int64_t>(lasts_ms)),
                                     .depth = claims->is_last() ? txn::kLastClaimDepth : 0,
                                     .has_locks = claims->has_locks(),
                                     .no_wait = claims->no_wait()},
-                          .until = end_of_wait(deadline)};
+                          .until = end_of_wait(request, deadline)};
   std::vector<CheckedRead> reads;
   std::vector<txn::LockRange> met;
   const txn::LockTable* table = locks_.table(request.partition);
@@ -231,6 +252,15 @@ Result<Response> AutomaticLocks::acquire(Suspend s, Call& call, Time deadline) {
     if (request.ephemeral) wanted.piece = partition::space_start(read.from);
     if (table && read.to.empty() && table->covers(read.from)) met.push_back({read.from});
   }
+  if (claims->renews()) {
+    SOMETIMES(slow_transaction_renews_its_locks);
+    locks_.renew(request.partition, age, wanted.ranges);
+  }
+  if (claims->has_lost())
+    for (const txn::LockRange& range : wanted.ranges)
+      locks_.on_conditional_write(request.partition, range.from, age, now(), /*has_held=*/false);
+  if (claims->renews() || claims->has_lost()) return Response{.answer = Answer::kDone};
+  wanted.terms.lasts = claim_lasts(*claims, wanted.ranges);
   TxnLocks::Outcome locked = lock(s, request.partition, std::move(wanted));
   if (locked.end == TxnLocks::End::kNotLeader) return fail(locked.error());
   if (locked.end > TxnLocks::End::kSkipped)

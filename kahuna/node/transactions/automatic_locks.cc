@@ -1,6 +1,7 @@
 #include "kahuna/node/transactions/automatic_locks.h"
 
 #include "kahuna/txn/timeline.h"
+#include "runtime/deadline.h"
 #include "schemas/body.h"
 #include "schemas/txn_generated.h"
 
@@ -14,10 +15,20 @@ AutomaticLocks::AutomaticLocks(Fibers& fibers, Service& service, Timestamps& tim
       messages_(messages),
       locks_(locks) {
   const auto by = [this](Step step) { return std::bind_front(&AutomaticLocks::spawn, this, step); };
-  const auto accepts = [this](const Request& request, PartitionId) { return queues(request); };
   Handlers& handlers = service.handlers();
+  handlers.add(
+      partition::CommandKind::kGet,
+      {.accepts = [this](const Request& request, PartitionId) { return has_turn(request); },
+       .serve = by(&AutomaticLocks::read_in_turn)});
   handlers.add(partition::kind_of(partition::RequestKind::Read),
-               {.accepts = accepts, .serve = by(&AutomaticLocks::read)});
+               {.accepts = [this](const Request& request,
+                                  PartitionId) { return queues(request) || has_turn(request); },
+                .serve =
+                    [this](Call&& call) {
+                      const Step step = queues(call.request) ? &AutomaticLocks::read
+                                                             : &AutomaticLocks::read_in_turn;
+                      spawn(step, std::move(call));
+                    }});
   handlers.add(partition::kTxnClaim, {.serve = by(&AutomaticLocks::claim)});
   handlers.add(partition::kTxnAcquire, {.serve = by(&AutomaticLocks::acquire)});
 }
@@ -34,9 +45,9 @@ void AutomaticLocks::spawn(Step step, Call&& call) {
       });
 }
 
-// The response must arrive before its sender gives up.
-Time AutomaticLocks::end_of_wait(Time deadline) const {
-  return now() + std::min(kWaitMax, (deadline - now()) * 9 / 10);
+Time AutomaticLocks::end_of_wait(const Request& request, Time deadline) {
+  const Time received = deadline - request.timeout;
+  return Deadline(received, request.timeout).end_of_wait(received, kWaitMax);
 }
 
 TxnLocks::Outcome AutomaticLocks::lock(Suspend s, PartitionId partition, txn::LockRequest request) {

@@ -1,5 +1,5 @@
-// Serves the requests that take automatic locks (README.md): reads that queue, `txn-claim` and
-// `txn-acquire`. Each loop has one.
+// Serves the requests that take automatic locks (README.md): reads that queue, reads with a turn,
+// `txn-claim` and `txn-acquire`. Each loop has one.
 #pragma once
 
 #include <optional>
@@ -9,12 +9,16 @@
 #include "kahuna/node/transactions/read_check.h"
 #include "kahuna/node/transactions/txn_locks.h"
 
+namespace kahuna::txn {
+struct Claims;  // schemas/txn.fbs
+}
+
 namespace kahuna::node {
 
 class AutomaticLocks {
  public:
   static constexpr Duration kWaitMax = Duration::seconds(1);
-  // A claim lasts as long as its transaction has taken so far, up to this.
+  // A claim lasts as long as its transaction has taken so far, up to this, unless it is renewed.
   static constexpr Duration kClaimMax = Duration::seconds(1);
 
   // All outlive it.
@@ -29,7 +33,7 @@ class AutomaticLocks {
   class Claiming;
 
   Time now() const { return fibers_.clock().now(); }
-  Time end_of_wait(Time deadline) const;
+  static Time end_of_wait(const Request& request, Time deadline);
   TxnLocks::Outcome lock(Suspend s, PartitionId partition, txn::LockRequest request);
   // Waits for the earlier writes of these positions, and returns their newest version.
   Result<Timestamp> newest_version(Suspend s, PartitionId partition,
@@ -48,9 +52,12 @@ class AutomaticLocks {
   Result<Response> read_locked(Suspend s, Request& request, PartitionId partition,
                                std::vector<CheckedRead> earlier, Time deadline);
   Response restart(std::string key);
+  bool has_turn(const Request& request) const;
+  Result<Response> read_in_turn(Suspend s, Call& call, Time deadline);
   // automatic_claims.cc
   Result<Response> claim(Suspend s, Call& call, Time deadline);
   Result<Response> acquire(Suspend s, Call& call, Time deadline);
+  Duration claim_lasts(const txn::Claims& claims, const std::vector<txn::LockRange>& ranges) const;
 
   Fibers& fibers_;
   Service& service_;

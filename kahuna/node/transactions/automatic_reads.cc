@@ -1,4 +1,4 @@
-// Reads that queue for a contended key.
+// Reads that queue for a contended key: those of transactions, and plain ones with a turn.
 #include "kahuna/node/transactions/automatic_locks.h"
 #include "kahuna/node/transactions/write_locks.h"
 #include "kahuna/txn/timeline.h"
@@ -60,7 +60,7 @@ Result<Response> AutomaticLocks::read(Suspend s, Call& call, Time deadline) {
   request.forwarded = false;
   if (value.empty()) {
     // Its snapshot cannot move, so it may need the lock for its next attempt.
-    txn::LockRequest wanted = read_lock(request, age, 0, end_of_wait(deadline));
+    txn::LockRequest wanted = read_lock(request, age, 0, end_of_wait(request, deadline));
     wanted.terms.validates = true;
     wanted.terms.lasts = txn::kShortLock / 4;  // it may wait in a cycle, and never releases
     (void)lock(s, partition, std::move(wanted));
@@ -79,10 +79,12 @@ Result<Response> AutomaticLocks::read(Suspend s, Call& call, Time deadline) {
   }
   age = (*queue)->age() != 0 ? Timestamp((*queue)->age()) : locks_.new_age();
   const uint32_t depth = (*queue)->locks() + ((*queue)->has_claimed() ? txn::kLastClaimDepth : 0);
-  TxnLocks::Outcome locked =
-      lock(s, partition, read_lock(request, age, depth, end_of_wait(deadline)));
+  txn::LockRequest wanted = read_lock(request, age, depth, end_of_wait(request, deadline));
+  if (!(*queue)->has_claimed()) wanted.terms.lasts = locks_.read_lock_lasts(wanted.ranges[0].from);
+  TxnLocks::Outcome locked = lock(s, partition, std::move(wanted));
   Result<Response> response = fail(locked.error());
-  if (locked.end == TxnLocks::End::kRefused || locked.end == TxnLocks::End::kTimedOut)
+  // After a timeout it reads without the lock: it may never write.
+  if (locked.end == TxnLocks::End::kRefused)
     response = restart(std::move(locked.key));
   else if (locked.end != TxnLocks::End::kNotLeader && call.responder->is_there())
     response = read_locked(s, request, partition, std::move(earlier), deadline);
@@ -122,6 +124,39 @@ Result<Response> AutomaticLocks::read_locked(Suspend s, Request& request, Partit
   if (!response.ok()) return fail(std::move(response.error));
   response.queued = txn::Queued::kLocked;
   return std::move(response);
+}
+
+// --- turns ---
+
+bool AutomaticLocks::has_turn(const Request& request) const {
+  return locks_.has_turns() && request.at == kLatest && !request.own && !request.is_local &&
+         locks_.has_turn(
+             lock_position(partition::position_of(request.command.key), request.ephemeral));
+}
+
+// The read is as valid without its turn, so no failure of the first steps ends it.
+Result<Response> AutomaticLocks::read_in_turn(Suspend s, Call& call, Time deadline) {
+  Request& request = call.request;
+  const PartitionId partition =
+      service_.view().partition_of(request.command.key, request.ephemeral);
+  const Time until = now() + std::min(kWaitMax, (deadline - now()) / 4);
+  txn::LockRequest wanted = read_lock(request, {}, 0, until);
+  if (const auto turn = locks_.take_turn(wanted.ranges[0].from)) {
+    SOMETIMES(read_gets_a_turn);
+    wanted.terms = *turn;
+    const CheckedRead key{partition::position_of(request.command.key), {}, kLatest};
+    const bool is_granted = lock(s, partition, std::move(wanted)).end == TxnLocks::End::kGranted;
+    if (is_granted && request.ephemeral) await_ephemeral_writes(s, request.command.key, until);
+    if (is_granted && !request.ephemeral) (void)newest_version(s, partition, {key}, {}, until);
+  }
+  request.own = true;
+  request.forwarded = false;
+  request.timeout = std::max(deadline - now(), Duration::millis(1));
+  // One attempt: the sender's own rules decide about another.
+  return await<Response>(s, [&](auto done) {
+    service_.ask(std::move(request),
+                 [done = std::move(done)](Response&& read) mutable { done(std::move(read)); });
+  });
 }
 
 }  // namespace kahuna::node

@@ -27,8 +27,14 @@ bool BlockingIntents::wait_for(std::string_view intent, Timestamp age, size_t by
   blocker.changed.all();
   if (!is_new) return true;
   blocker.txn = std::move(txn);
+  blocker.answered = host_.clock->now();
   fibers_.spawn("intent", [this, name](Suspend s) { run(s, name); });
   return true;
+}
+
+bool BlockingIntents::is_in_progress(std::string_view intent) const {
+  const auto found = blockers_.find(partition::name_of(TxnRef::read(intent).id));
+  return found == blockers_.end() || host_.clock->now() < found->second.answered + kSilence;
 }
 
 void BlockingIntents::run(Suspend s, const partition::TransactionName& name) {
@@ -84,6 +90,7 @@ std::optional<TxnOutcome> BlockingIntents::outcome_of(Suspend s, Blocker& blocke
     if (blocker.waiting.empty()) return std::nullopt;
     SOMETIMES(transaction_of_an_intent_is_queried);
     auto shown = messages_.show(s, blocker.txn, host_.clock->now() + kRequestTimeout);
+    if (shown) blocker.answered = host_.clock->now();
     if (shown && shown->is_decided()) return shown;
     yields = blocker.must_yield();
     const std::string state =

@@ -24,6 +24,7 @@ class BlockingIntents {
   static constexpr Duration kAbortAfter = Duration::seconds(3),
                             kRequestTimeout = Duration::seconds(5);
   static constexpr Duration kPause = Duration::millis(50);
+  static constexpr Duration kSilence = Duration::seconds(1);
   static constexpr Duration kResolveGrace = Duration::millis(3);
   static constexpr size_t kOutcomesMax = 1024, kWaitingMax = 65'536;
   static constexpr size_t kWaitingBytesMax = size_t{64} << 20;
@@ -35,6 +36,8 @@ class BlockingIntents {
   // `done` runs when the request should be retried, unless the node ends. `age` is that of the blocked transaction,
   // or 0. `bytes` is the size of the request. False: too many requests wait already, and `done` is dropped.
   bool wait_for(std::string_view intent, Timestamp age, size_t bytes, Callback<void()> done);
+  // False: the anchor of an awaited intent has not answered for kSilence.
+  bool is_in_progress(std::string_view intent) const;
   // A partition of this loop has resolved intents of that transaction.
   void on_resolved(const partition::TransactionName& name);
 
@@ -48,6 +51,7 @@ class BlockingIntents {
     std::vector<Callback<void()>> waiting;
     size_t bytes = 0;
     Timestamp oldest;  // of the waiters; 0: none has an age
+    Time answered;     // by the anchor; at first, when the wait began
     Notify changed;
 
     bool must_yield() const { return oldest && oldest < txn.age; }

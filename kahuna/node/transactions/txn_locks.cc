@@ -5,7 +5,10 @@
 #include "kahuna/access/users.h"
 #include "kahuna/node/transactions/write_locks.h"
 #include "kahuna/txn/timeline.h"
+#include "runtime/check.h"
+#include "runtime/deadline.h"
 #include "runtime/probe.h"
+#include "runtime/reason.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
@@ -29,7 +32,7 @@ Response lock_response(Answer answer, const txn::LockOwner& owner) {
 TxnLocks::Outcome outcome_of(const txn::LockTable::Decision& decision, TxnLocks::End if_blocked) {
   if (decision.is_granted()) return {};
   return {decision.verdict == LockVerdict::kRestart ? TxnLocks::End::kRefused : if_blocked,
-          key_of_lock(decision.position), decision.holder};
+          key_of_lock(decision.position), decision.holder, decision.kind};
 }
 
 }  // namespace
@@ -38,10 +41,13 @@ Error TxnLocks::Outcome::error() const {
   if (end == End::kNotLeader)
     return {ErrorCode::kNotLeader, "the partition's leader changed meanwhile"};
   if (end == End::kFull)
-    return {ErrorCode::kOverloaded,
+    return {ErrorCode::kOverloaded, Reason::kQueueFull,
             "transactions hold or wait for too many locks in this partition"};
-  return {ErrorCode::kTimeout,
-          "an older transaction holds the lock on the key " + access::shown(key)};
+  const std::string cause = kind == LockKind::kReservation ? "a large transaction has its key "
+                            : kind == LockKind::kBarrier
+                                ? "a transaction takes a snapshot of the key "
+                                : "an older transaction holds the lock on the key ";
+  return {ErrorCode::kTimeout, Reason::kQueueTimeout, cause + access::shown(key)};
 }
 
 // The random part tells the ages of different loops apart.
@@ -65,7 +71,7 @@ bool TxnLocks::is_locked(PartitionId partition, txn::LockRequest write) {
 void TxnLocks::acquire(PartitionId partition, txn::LockRequest request, Done done) {
   txn::LockTable& table = tables_[partition];
   txn::LockTerms& terms = request.terms;
-  expire(table);
+  table.expire(now());
   resolve(table);
   if (terms.kind == LockKind::kClaim) table.release(terms.owner);
   table.renew(terms.owner, now());
@@ -84,11 +90,7 @@ void TxnLocks::acquire(PartitionId partition, txn::LockRequest request, Done don
     const bool skips = txn::is_automatic(terms.kind) || (is_optional && !decision.is_explicit);
     ended_.emplace_back(std::move(done), outcome_of(decision, skips ? End::kSkipped : End::kFull));
   } else {
-    if (terms.kind == LockKind::kWrite) SOMETIMES(write_waits_for_a_lock);
-    if (terms.kind == LockKind::kExplicit) SOMETIMES(transaction_waits_for_a_lock);
-    ++activity_.contention.waits;
-    if (activity_.contended.is_due())
-      activity_.contended.add(now(), key_of_lock(decision.position), /*writes=*/false);
+    note_wait(terms, decision);
     const std::string& piece = request.piece.empty() ? decision.position : request.piece;
     waiters_.emplace(next_, Waiter{partition, piece, now(), std::move(done)});
     table.wait(next_++, std::move(request), std::move(decision), now());
@@ -97,14 +99,56 @@ void TxnLocks::acquire(PartitionId partition, txn::LockRequest request, Done don
   notify();
 }
 
-void TxnLocks::release(PartitionId partition, const txn::LockOwner& owner, bool is_unused) {
+void TxnLocks::note_wait(const txn::LockTerms& terms, const txn::LockTable::Decision& blocked) {
+  if (blocked.kind == LockKind::kReservation) SOMETIMES(write_waits_for_a_reservation);
+  if (blocked.kind == LockKind::kBarrier) SOMETIMES(write_waits_for_a_reader);
+  if (terms.kind == LockKind::kWrite) SOMETIMES(write_waits_for_a_lock);
+  if (terms.kind == LockKind::kExplicit) SOMETIMES(transaction_waits_for_a_lock);
+  ++activity_.contention.waits;
+  if (activity_.contended.is_due())
+    activity_.contended.add(now(), key_of_lock(blocked.position), /*writes=*/false);
+}
+
+void TxnLocks::update(PartitionId partition, const auto& change) {
   if (!table(partition)) return;
   txn::LockTable& its = tables_.at(partition);
-  if (is_unused)
-    for (const auto& [range, kind] : its.locks_of(owner)) cool(its, range.from, 1);
-  its.release(owner);
+  change(its);
   resolve(its);
   notify();
+}
+
+void TxnLocks::release(PartitionId partition, const txn::LockOwner& owner, bool is_unused) {
+  update(partition,
+         [&](txn::LockTable& its) { is_unused ? its.release_unused(owner) : its.release(owner); });
+}
+
+void TxnLocks::release(PartitionId partition, const txn::LockOwner& owner,
+                       const txn::LockRange& range) {
+  update(partition, [&](txn::LockTable& its) { its.release(owner, range); });
+}
+
+void TxnLocks::renew(PartitionId partition, Timestamp age,
+                     const std::vector<txn::LockRange>& ranges) {
+  update(partition, [&](txn::LockTable& its) {
+    for (const txn::LockRange& range : ranges) its.renew(age, range, now());
+    for (const auto& [range, kind] : its.locks_of(txn::automatic_owner(age))) {
+      reads_.pause(range.from, now() + txn::kShortLock);
+      turns_.pause(range.from, now() + txn::kShortLock);
+      dismiss(its, range.from, LockKind::kRead);
+      dismiss(its, range.from, LockKind::kTurn);
+    }
+  });
+}
+
+void TxnLocks::hold_wide(PartitionId partition, const txn::LockOwner& owner, txn::WideLock lock) {
+  txn::LockTable& its = tables_[partition];
+  its.hold_wide(owner, std::move(lock));
+  resolve(its);
+  notify();
+}
+
+void TxnLocks::end_wide(PartitionId partition, const txn::LockOwner& owner, Duration after) {
+  update(partition, [&](txn::LockTable& its) { its.end_wide(owner, now() + after, now()); });
 }
 
 void TxnLocks::serve(Request&& request, Callback<void(Response&&)> done) {
@@ -117,14 +161,12 @@ void TxnLocks::serve(Request&& request, Callback<void(Response&&)> done) {
   const PartitionId partition = leaders_.owner_of(piece);
   const OperationId& id = request.command.operation;
   const txn::LockOwner owner{id.client, lock.session() != 0 ? lock.session() : id.sequence};
-  txn::LockTable& table = tables_[partition];
   if (request.kind() == partition::kTxnUnlock) {
-    lock.firm() ? table.release(owner, range) : table.release(owner);
-    resolve(table);
-    notify();
+    lock.firm() ? release(partition, owner, range) : release(partition, owner);
     return done(lock_response(Answer::kDone, {0, owner.session}));
   }
-  if (table.explicit_locks() >= kMax) return done({.error = Outcome{End::kFull}.error()});
+  if (const txn::LockTable* its = table(partition); its && its->explicit_locks() >= kMax)
+    return done({.error = Outcome{End::kFull}.error()});
   const Timestamp age = lock.age() != 0 ? Timestamp(lock.age()) : kYoungest;
   // A client chooses the age, so only a plausible one counts.
   if (txn::millis_of(age) <= txn::millis_of(leaders_.now()) + 1000)
@@ -135,8 +177,9 @@ void TxnLocks::serve(Request&& request, Callback<void(Response&&)> done) {
                              .owner = owner,
                              .age = age,
                              .lasts = lasts_ms > 0 ? Duration::millis(lasts_ms) : kLasts,
-                             .no_wait = lock.firm() || request.age == kNoWait};
-  acquire(partition, {terms, {range}, piece, now() + request.timeout * 9 / 10},
+                             .no_wait = lock.firm() || request.age == kNoWait,
+                             .yields = lock.yields()};
+  acquire(partition, {terms, {range}, piece, Deadline(now(), request.timeout).end_of_wait()},
           [owner, done = std::move(done)](const Outcome& outcome) mutable {
             if (outcome.end == End::kGranted)
               return done(lock_response(Answer::kDone, {0, owner.session}));
@@ -176,41 +219,72 @@ void TxnLocks::on_conflict(std::string_view key, const std::vector<txn::LockRang
 void TxnLocks::mark(const std::vector<txn::LockRange>& written, bool is_queued) {
   if (written.size() > kMarkedKeysMax) return;
   for (const txn::LockRange& each : written) {
-    contended_.raise(each.from, 3, now());
+    reads_.on_conflict(each.from, now());
     if (is_queued) queued_.raise(each.from, 1, now());
   }
 }
 
-// Readers of a key that is seldom written must not wait for each other.
-void TxnLocks::cool(txn::LockTable& table, const std::string& position, int by) {
-  contended_.lower(position, by);
-  if (is_contended(position)) return;
-  for (const uint64_t number : table.reads_at(position)) {
+void TxnLocks::note_holds(txn::LockTable& table) {
+  for (const txn::LockTable::Hold& hold : table.take_holds()) {
+    const bool is_turn = hold.kind == LockKind::kTurn;
+    Speculation& its = is_turn ? turns_ : reads_;
+    if (hold.is_used) {
+      its.on_used(hold.position, now() - hold.since);
+      continue;
+    }
+    SOMETIMES(automatic_lock_is_unused);
+    its.on_unused(hold.position, hold.since, now(), hold.has_waiters);
+    if (!its.allows(hold.position, now()))
+      dismiss(table, hold.position, is_turn ? LockKind::kTurn : LockKind::kRead);
+  }
+}
+
+void TxnLocks::dismiss(txn::LockTable& table, const std::string& position, LockKind kind) {
+  for (const uint64_t number : table.waiters_at(position, kind)) {
     SOMETIMES(read_leaves_the_queue_of_a_cold_key);
     table.drop(number);
     end_wait(number, {End::kSkipped});
   }
 }
 
-// --- waiters ---
+// --- turns ---
 
-void TxnLocks::expire(txn::LockTable& table) {
-  for (const std::string& position : table.expire(now())) {
-    SOMETIMES(automatic_lock_expires);
-    cool(table, position, kScoreMax / 2);
-  }
+std::optional<txn::LockTerms> TxnLocks::take_turn(std::string_view position) {
+  const std::optional<Timestamp> age = turns_.take_turn(position, now());
+  if (!age) return std::nullopt;
+  return txn::LockTerms{.kind = LockKind::kTurn,
+                        .owner = txn::kTurnOwner,
+                        .age = *age,
+                        .lasts = turns_.lasts(position),
+                        .depth = txn::kLastClaimDepth};
 }
 
+void TxnLocks::on_conditional_write(PartitionId partition, const std::string& position,
+                                    Timestamp age, Time received, bool has_held) {
+  if (has_held)
+    update(partition, [&](txn::LockTable& its) { its.end_turn(position); });
+  else
+    turns_.on_conflict(position, now(), age);
+  // A turn must last until its write is applied.
+  turns_.on_late_write(position, has_held ? now() : received);
+}
+
+// --- waiters ---
+
 void TxnLocks::end_wait(uint64_t number, Outcome outcome) {
-  Waiter waiter = std::move(waiters_.extract(number).mapped());
+  auto found = waiters_.extract(number);
+  CHECK(!found.empty());  // TQ1
+  Waiter& waiter = found.mapped();
   activity_.contention.wait_nanos += static_cast<uint64_t>((now() - waiter.since).nanos());
   if (outcome.end == End::kTimedOut) ++activity_.contention.timeouts;
   ended_.emplace_back(std::move(waiter.done), std::move(outcome));
 }
 
 void TxnLocks::resolve(txn::LockTable& table) {
+  note_holds(table);
   for (const auto& [number, decision] : table.resolve(now()))
     end_wait(number, outcome_of(decision, End::kTimedOut));
+  note_holds(table);  // of the granted writes; these end no wait
   // The timer also removes empty tables.
   const Time next = table.empty() ? now() + txn::kShortLock : table.next_expiry();
   if (next < timer_.deadline() && !MUTANT(transaction_locks_outlast_their_time))
@@ -229,10 +303,13 @@ void TxnLocks::notify() {
 
 void TxnLocks::on_timer() {
   std::erase_if(tables_, [](const auto& table) { return table.second.empty(); });
+  size_t waiting = 0;
   for (auto& [partition, table] : tables_) {
-    expire(table);
+    table.expire(now());
     resolve(table);
+    waiting += table.waiters();
   }
+  CHECK_EQ(waiting, waiters_.size());  // TQ3
   notify();
 }
 

@@ -1,6 +1,10 @@
-// Holds the lock tables (txn/lock_table.h) of the partitions that this loop leads, notifies their
-// waiters, and marks contended keys. A table starts empty after a change of leader, and in the child
-// of a split.
+// Holds the lock tables (txn/lock_table.h) of the partitions that this loop leads, and notifies their
+// waiters. It is the only queue in which a write waits for another client. A table starts empty after
+// a change of leader, and in the child of a split.
+//
+//   TQ1 each request gets one outcome, by its deadline;
+//   TQ2 the outcomes of granted writes leave in the order of their grants;
+//   TQ3 a waiter stands in the table of its partition, and nowhere else.
 #pragma once
 
 #include <deque>
@@ -10,6 +14,7 @@
 #include "kahuna/node/api/activity.h"
 #include "kahuna/node/api/request.h"
 #include "kahuna/node/transactions/contended_keys.h"
+#include "kahuna/node/transactions/speculation.h"
 #include "kahuna/txn/lock_table.h"
 #include "runtime/host.h"
 #include "runtime/timer.h"
@@ -34,8 +39,9 @@ class TxnLocks {
     End end = End::kGranted;
     std::string key;  // where it was blocked
     txn::LockOwner holder;
+    txn::LockKind kind = txn::LockKind::kWrite;  // of the holder's lock
 
-    // Of the last three ends.
+    // For kTimedOut, kFull and kNotLeader.
     Error error() const;
   };
   using Done = Callback<void(const Outcome&)>;
@@ -54,11 +60,18 @@ class TxnLocks {
 
   // Younger than all that this loop has given out or seen in a lock.
   Timestamp new_age();
-  // `done` runs once, perhaps inside this call. Writes are notified in the order of their grants. A
-  // claim replaces the owner's locks in the partition.
+  // `done` runs once, perhaps inside this call. A claim
+  // replaces the owner's locks in the partition.
   void acquire(PartitionId partition, txn::LockRequest request, Done done);
   // `is_unused`: the owner has ended without writing them.
   void release(PartitionId partition, const txn::LockOwner& owner, bool is_unused = false);
+  // Releases one lock, named as it was requested.
+  void release(PartitionId partition, const txn::LockOwner& owner, const txn::LockRange& range);
+  // The client of a slow transaction lives. Reads that wait for its keys go on without a lock.
+  void renew(PartitionId partition, Timestamp age, const std::vector<txn::LockRange>& ranges);
+  void hold_wide(PartitionId partition, const txn::LockOwner& owner, txn::WideLock lock);
+  // The owner's wide lock lasts that much longer at most.
+  void end_wide(PartitionId partition, const txn::LockOwner& owner, Duration after = {});
   // Serves `txn-lock` and `txn-unlock`.
   void serve(Request&& request, Callback<void(Response&&)> done);
   // Ends the locks and waits at positions that have another leader or another partition now.
@@ -69,20 +82,27 @@ class TxnLocks {
   // Whether an explicit or firm lock blocks the write.
   bool is_locked(PartitionId partition, txn::LockRequest write);
 
-  bool has_contended_keys() const { return !contended_.empty(now()); }
-  bool is_contended(std::string_view position) const {
-    return contended_.score(position, now()) > 0;
-  }
+  bool has_contended_keys() const { return !reads_.empty(now()); }
+  // Whether a first attempt's read locks the key, and for how long.
+  bool is_contended(std::string_view position) const { return reads_.allows(position, now()); }
+  Duration read_lock_lasts(std::string_view position) const { return reads_.lasts(position); }
   // Whether transactions that restart have lately written it under a lock.
   bool has_queue(std::string_view position) const { return queued_.score(position, now()) > 0; }
   // Counts a conflict. If `written` has the key, all of them are contended.
   void on_conflict(std::string_view key, const std::vector<txn::LockRange>& written = {});
 
+  bool has_turns() const { return !turns_.empty(now()); }
+  bool has_turn(std::string_view position) const { return turns_.has_turn(position, now()); }
+  // The terms of a turn that a failed conditional write has earned.
+  std::optional<txn::LockTerms> take_turn(std::string_view position);
+  // A conditional write of that age has ended. It arrived at `received`.
+  void on_conditional_write(PartitionId partition, const std::string& position, Timestamp age,
+                            Time received, bool has_held);
+
   size_t tables() const { return tables_.size(); }
   size_t waiters() const { return waiters_.size(); }
 
  private:
-  static constexpr int kScoreMax = 8;
   struct Waiter {
     PartitionId partition;
     std::string piece;
@@ -92,8 +112,12 @@ class TxnLocks {
 
   Time now() const { return host_.clock->now(); }
   void mark(const std::vector<txn::LockRange>& written, bool is_queued);
-  void cool(txn::LockTable& table, const std::string& position, int by);
-  void expire(txn::LockTable& table);
+  void note_wait(const txn::LockTerms& terms, const txn::LockTable::Decision& blocked);
+  void note_holds(txn::LockTable& table);
+  // The waiters of that kind go on without a lock.
+  void dismiss(txn::LockTable& table, const std::string& position, txn::LockKind kind);
+  // Runs `change` on the partition's table, if it has one, and ends the waits that can end.
+  void update(PartitionId partition, const auto& change);
   void end_wait(uint64_t number, Outcome outcome);
   void resolve(txn::LockTable& table);
   // Runs the callbacks of ended requests, which may call this class again.
@@ -108,7 +132,8 @@ class TxnLocks {
   std::map<uint64_t, Waiter> waiters_;
   std::deque<std::pair<Done, Outcome>> ended_;
   bool is_notifying_ = false;
-  ContendedKeys contended_{kScoreMax}, queued_{1};  // by position
+  Speculation reads_, turns_;
+  ContendedKeys queued_{1};  // by position
   uint64_t next_ = 1;
   Timestamp last_age_;
   Timer timer_{*host_.clock};

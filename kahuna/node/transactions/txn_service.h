@@ -1,17 +1,17 @@
-// A node's part in transactions: it coordinates commits, keeps locks, and resolves the intents that block requests.
+// Puts the parts of this folder together for one loop, and registers their handlers.
 #pragma once
 
 #include "kahuna/node/transactions/automatic_locks.h"
 #include "kahuna/node/transactions/blocking_intents.h"
 #include "kahuna/node/transactions/coordinator.h"
-#include "kahuna/node/transactions/reservations.h"
 #include "kahuna/node/transactions/runner.h"
 #include "kahuna/node/transactions/txn_locks.h"
 #include "kahuna/node/transactions/uploads.h"
+#include "kahuna/node/transactions/write_queue.h"
 
 namespace kahuna::node {
 
-class TxnService final : public WriteBarrier {
+class TxnService {
  public:
   // All outlive it. `bytes_max` bounds a transaction over several partitions.
   TxnService(Host& host, Fibers& fibers, Service& service, Router& router, Timestamps& timestamps,
@@ -23,21 +23,6 @@ class TxnService final : public WriteBarrier {
   const BlockingIntents& intents() const { return intents_; }
 
  private:
-  bool is_locked(PartitionId partition, const partition::Command& command, bool ephemeral) override;
-  bool concerns(PartitionId partition, const partition::Command& command,
-                bool ephemeral) const override;
-  void admit(Write& write, Callback<void(std::optional<Response>)> then) override;
-  bool await_intent(std::string_view intent, Timestamp age, size_t bytes,
-                    Callback<void()> retry) override {
-    return intents_.wait_for(intent, age, bytes, std::move(retry));
-  }
-
-  void await_reservation(Write& write, Callback<void(std::optional<Response>)> then);
-  void await_locks(Write& write, txn::LockRequest request,
-                   Callback<void(std::optional<Response>)> then);
-  // These two set Write::on_reply.
-  std::vector<partition::TransactionName> await_resolution(Write& write);
-  void await_outcome(Write& write, const txn::LockRequest& request);
   // Whether all keys of a `commit` or a `txn-read` lie in that partition.
   bool is_single_partition(const Request& request, PartitionId partition) const;
   std::optional<Response> refuse_split_ephemeral(const Request& request,
@@ -50,7 +35,7 @@ class TxnService final : public WriteBarrier {
   Coordinator coordinator_;
   AutomaticLocks automatic_;
   Runner runner_;
-  Reservations reservations_;
+  WriteQueue writes_{locks_, intents_};
   Uploads uploads_;
 };
 

@@ -34,7 +34,8 @@ txn::LockRequest lock_request_of(const partition::Command& command, bool ephemer
   txn::LockRequest request{
       .terms = {.kind = txn::LockKind::kWrite,
                 .owner = {command.operation.client, command.operation.sequence},
-                .lasts = kWriteLasts}};
+                .lasts = kWriteLasts,
+                .is_ephemeral = ephemeral}};
   txn::LockTerms& terms = request.terms;
   const auto add = [&](std::string_view key, bool exclusive) {
     // A collection's root stands for its pages.
@@ -59,12 +60,13 @@ txn::LockRequest lock_request_of(const partition::Command& command, bool ephemer
     terms.is_prepare = true;
     if (const auto body = Body<txn::Prepare>::read(command.body)) {
       add_transaction(**body, (*body)->client());
-      if ((*body)->is_piece()) terms.lasts = {};
+      terms.is_piece = (*body)->is_piece();
+      if (terms.is_piece) terms.lasts = {};
     }
   } else if (command.kind != partition::kCommit) {
     const partition::Kind* kind = partition::find_kind(command.kind);
     if (kind && !kind->checks_itself) add(command.key, true);
-    terms.validates = command.conditions.if_revision || command.conditions.if_value;
+    terms.validates = is_compare_and_swap(command);
   } else if (const auto body = Body<txn::Transaction>::read(command.body)) {
     add_transaction(**body, command.operation.client);
     terms.validates |= !all((*body)->reads()).empty() || !all((*body)->conditions()).empty();

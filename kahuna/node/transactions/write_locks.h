@@ -12,6 +12,10 @@ namespace kahuna::node {
 std::string lock_position(std::string position, bool ephemeral);
 std::string key_of_lock(std::string position);
 
+inline bool is_compare_and_swap(const partition::Command& command) {
+  return command.conditions.if_revision || command.conditions.if_value;
+}
+
 // A write without a transaction has no age yet. Without ranges the command meets no lock. The piece
 // of a large transaction holds no locks, so its terms last no time.
 txn::LockRequest lock_request_of(const partition::Command& command, bool ephemeral);

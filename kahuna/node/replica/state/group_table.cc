@@ -59,7 +59,6 @@ void GroupTable::end_term(Group& group) {
   const Leadership& ended = *group.leadership;
   CHECK(ended.proposals->writes.empty());
   CHECK(ended.proposals->held.empty());
-  CHECK(ended.proposals->barred.empty());
   CHECK(ended.proposals->unversioned.empty());
   CHECK(ended.ephemeral->requests.empty());
   CHECK(!ended.ephemeral->transfer);

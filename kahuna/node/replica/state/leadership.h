@@ -43,8 +43,7 @@ struct Proposals {
 
   CertainVersions certain;      // reset by a change of the range
   bool is_uncertified = false;  // from certify_soon() until its timestamp is requested
-  ReadBarriers barriers;        // each until it expires or a command passes it; reset on overload
-  std::vector<Held> barred;     // wait behind the barriers, in order
+  ReadBarriers barriers;        // each until it expires or a command passes it
 
   ShownVersions shown;
   UniqueVersions versions;

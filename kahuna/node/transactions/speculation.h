@@ -1,0 +1,62 @@
+// Decides about *speculative* locks, whose holder has not shown that it writes: the lock of a first
+// attempt's read, and the turn of a conditional write. A value without a clock, by position.
+//
+//   SPC1 such a lock lasts a little longer than those that were used lately, and kShortLock at most;
+//   SPC2 unused ones delay the waiters of a key for a tenth of the time at most, after a burst of
+//        kBurst. Meanwhile the key gives none.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "runtime/time.h"
+
+namespace kahuna::node {
+
+class Speculation {
+ public:
+  // A key is forgotten this long after its last conflict.
+  static constexpr Duration kRemembered = Duration::seconds(2);
+  static constexpr Duration kBurst = Duration::millis(50), kLastsMin = Duration::millis(10);
+  static constexpr int64_t kWasteDivisor = 10;
+  static constexpr int kEarnedMax = 64;
+  static constexpr size_t kBytesMax = size_t{1} << 20;
+
+  // No key has had a conflict lately.
+  bool empty(Time now) const { return now >= until_; }
+  bool allows(std::string_view position, Time now) const;
+  Duration lasts(std::string_view position) const;
+
+  // A write of the key has met a conflict. It earns a turn with that age, if it has one.
+  void on_conflict(std::string_view position, Time now, Timestamp age = {});
+  // Takes a turn that was earned, and returns its age.
+  std::optional<Timestamp> take_turn(std::string_view position, Time now);
+  bool has_turn(std::string_view position, Time now) const;
+  void on_used(std::string_view position, Duration took);
+  // `delays`: others have waited for it.
+  void on_unused(std::string_view position, Time since, Time now, bool delays);
+  // A write arrived then. If a lock had just expired, the next ones last long enough for that write.
+  void on_late_write(std::string_view position, Time arrival);
+  // The key gives no lock before `until`.
+  void pause(std::string_view position, Time until);
+
+ private:
+  struct Key {
+    Time contended_until;
+    Duration usual;  // the longest of the recent used locks
+    Time paid_at;    // SPC2: the unused time so far is a tenth of the time until then
+    std::optional<Time> unused_since;
+    int turns = 0;
+    Timestamp turn_age;  // of the oldest loser
+  };
+  Key* find(std::string_view position);
+  const Key* find_open(std::string_view position, Time now) const;
+
+  std::map<std::string, Key, std::less<>> keys_;
+  size_t bytes_ = 0;
+  Time until_;
+};
+
+}  // namespace kahuna::node

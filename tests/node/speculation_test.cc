@@ -1,0 +1,50 @@
+#include "kahuna/node/transactions/speculation.h"
+
+#include <gtest/gtest.h>
+
+#include "kahuna/txn/lock_rules.h"
+
+namespace kahuna::node::speculation_test {
+namespace {
+
+using namespace literals;
+constexpr Time kStart = Time::from_nanos(1'000'000'000);
+
+TEST(Speculation, LockLastsAsLongAsRecentWritersNeeded) {
+  Speculation locks;
+  locks.on_conflict("k", kStart);
+  EXPECT_EQ(locks.lasts("k"), Speculation::kLastsMin);
+  locks.on_used("k", 30_ms);
+  EXPECT_EQ(locks.lasts("k"), 70_ms);
+  locks.on_used("k", 5_s);
+  EXPECT_EQ(locks.lasts("k"), txn::kShortLock);
+  for (int i = 0; i < 100; ++i) locks.on_used("k", 1_ms);
+  EXPECT_EQ(locks.lasts("k"), 12_ms);
+}
+
+TEST(Speculation, UnusedLocksTakeATenthOfTheTime) {
+  Speculation locks;
+  Duration wasted;
+  for (Time now = kStart; now < kStart + 100_s; now = now + 10_ms) {
+    locks.on_conflict("k", now);
+    if (!locks.allows("k", now)) continue;
+    locks.on_unused("k", now, now + 10_ms, /*delays=*/true);
+    wasted = wasted + 10_ms;
+  }
+  EXPECT_GT(wasted, 9_s);
+  EXPECT_LE(wasted, 10_s + Speculation::kBurst + 10_ms);
+}
+
+TEST(Speculation, TurnGrowsAfterItsWriteCameLate) {
+  Speculation turns;
+  turns.on_conflict("k", kStart, Timestamp(9));
+  turns.on_conflict("k", kStart, Timestamp(7));
+  EXPECT_EQ(turns.take_turn("k", kStart), Timestamp(7));
+  turns.on_unused("k", kStart, kStart + 10_ms, /*delays=*/true);
+  turns.on_late_write("k", kStart + 40_ms);
+  EXPECT_EQ(turns.lasts("k"), 90_ms);
+  EXPECT_FALSE(turns.take_turn("k", kStart + Speculation::kRemembered));
+}
+
+}  // namespace
+}  // namespace kahuna::node::speculation_test
