@@ -7,6 +7,7 @@
 #include "kahuna/partition/format/position.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
+#include "runtime/reason_texts.h"
 #include "runtime/retry_pause.h"
 #include "schemas/kinds_generated.h"
 #include "schemas/tables.h"
@@ -23,9 +24,8 @@ constexpr uint32_t kHopsMax = 4;
 constexpr size_t kRequestOverheadBytes = 1024;
 constexpr size_t kErrorTextBytesMax = 512;
 constexpr size_t kKeptStringBytes = 4096;
-// Servers of the first release (7ba4d46) refuse a later kind of request as kInvalid, with a text that
-// begins so. Later ones say kVersion.
-constexpr std::string_view kUnknownKind = "unknown kind of request ";
+// With less time left, a write could get its turn too late to learn its outcome.
+constexpr Duration kQueueAgainMin = Duration::seconds(1);
 constexpr Duration kTimerGrain = Duration::millis(1);
 
 uint64_t request_id(const Operation& operation) {
@@ -81,7 +81,8 @@ void Dispatcher::reject(Completion done, Error error) {
 Operation* Dispatcher::admit(wire::RequestKind kind, std::string_view key,
                              std::optional<Duration> timeout, Completion done, size_t extra_bytes) {
   if (closed_) {
-    reject(std::move(done), Error(ErrorCode::kClosed, "the client was closed"));
+    reject(std::move(done),
+           Error(ErrorCode::kClosed, Reason::kClientClosed, "the client was closed"));
     return nullptr;
   }
   if (options_.endpoints.empty()) {
@@ -99,7 +100,7 @@ Operation* Dispatcher::admit(wire::RequestKind kind, std::string_view key,
   }
   if (active_ >= options_.in_flight_max) {
     SOMETIMES(client_in_flight_max);
-    reject(std::move(done), Error(ErrorCode::kOverloaded,
+    reject(std::move(done), Error(ErrorCode::kOverloaded, Reason::kQueueFull,
                                   "too many operations in flight: " + std::to_string(active_)));
     return nullptr;
   }
@@ -276,7 +277,8 @@ void Dispatcher::close() {
   std::vector<std::pair<Completion, Error>> finished;
   for (const auto& operation : operations_) {
     if (operation->state == Operation::State::kFree) continue;
-    Error error = give_up(*operation, ErrorCode::kClosed, "the client was closed");
+    Error error =
+        give_up(*operation, ErrorCode::kClosed, "the client was closed", Reason::kClientClosed);
     finished.emplace_back(release(*operation), std::move(error));
   }
   for (const auto& session : sessions_) session->drop();
@@ -448,7 +450,7 @@ void Dispatcher::pause_until(Operation& operation, Time due) {
 }
 
 Error Dispatcher::unreachable(const Session& session, const Error& reason) {
-  return {ErrorCode::kUnavailable,
+  return {ErrorCode::kUnavailable, reason.reason,
           to_string(session.address()) + ": " + reason.text.substr(0, kErrorTextBytesMax)};
 }
 
@@ -465,7 +467,9 @@ void Dispatcher::scatter(Session& session, const Error& reason) {
       continue;
     }
     // A node that refuses the handshake says more about the cause than an endpoint where none runs.
-    const auto is_of_tls = [](const Error& error) { return error.text.contains("TLS"); };
+    const auto is_of_tls = [](const Error& error) {
+      return error.reason == Reason::kTls || error.reason == Reason::kTlsMismatch;
+    };
     if (is_of_tls(reason) || !operation.last_error || !is_of_tls(*operation.last_error))
       operation.last_error = unreachable(session, reason);
     elsewhere(operation);
@@ -584,20 +588,23 @@ void Dispatcher::attempt_failed(Operation& operation, const wire::Response& resp
                                 bool route_learned) {
   auto code = static_cast<ErrorCode>(response.error());
   std::string text = response.text() ? response.text()->str() : std::string(name_of(code));
-  if (code == ErrorCode::kInvalid && text.starts_with(kUnknownKind)) code = ErrorCode::kVersion;
+  const Reason reason = reason_or_of_text(Reason{response.reason()}, text);
+  // Servers of the first release (7ba4d46) refuse a later kind of request as kInvalid.
+  if (code == ErrorCode::kInvalid && reason == Reason::kUnknownKind) code = ErrorCode::kVersion;
   if (text.size() > kErrorTextBytesMax) text.resize(kErrorTextBytesMax);
-  const Reason reason{response.reason()};
   const Next next = judge(operation, code);
   if (next == Next::kFinish || operation.asks_a_node()) {
     const bool known = response.error() <= static_cast<uint8_t>(ErrorCode::kDenied);
-    Error error =
-        operation.maybe_executed
-            ? Error(ErrorCode::kUnknown, text + "; it may have happened: read before writing again")
-            : Error(known ? code : ErrorCode::kInvalid, reason, std::move(text));
+    Error error = operation.maybe_executed
+                      ? Error(ErrorCode::kUnknown, reason,
+                              text + "; it may have happened: read before writing again")
+                      : Error(known ? code : ErrorCode::kInvalid, reason, std::move(text));
     return complete_with_error(release(operation), error);
   }
   operation.last_error = Error(code, reason, std::move(text));
   lengthen_attempts(operation, host_.clock->now());
+  if (reason == Reason::kQueueTimeout && did_it_happen(code) == Happened::kNo && operation.writes())
+    return queue_again(operation, Timestamp(response.age()));
   if (next == Next::kRefresh) {
     const bool advanced = watermark_ > *operation.birth;
     operation.birth.reset();
@@ -613,6 +620,16 @@ void Dispatcher::attempt_failed(Operation& operation, const wire::Response& resp
   if (next == Next::kElsewhere) return elsewhere(operation);
   operation.avoid = operation.node;
   pause(operation);
+}
+
+void Dispatcher::queue_again(Operation& operation, Timestamp age) {
+  const Time now = host_.clock->now();
+  if (!operation.age) operation.age = age;
+  operation.avoid = kNoNode;
+  // After an attempt with an unknown outcome, only another one can give the result.
+  if (!operation.maybe_executed && operation.deadline - now < kQueueAgainMin)
+    operation.deadline = now;
+  pause_until(operation, now);
 }
 
 // --- time ------------------------------------------------------------------------------------

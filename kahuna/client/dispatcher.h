@@ -82,6 +82,8 @@ class Dispatcher final : public Client, public Session::Owner {
   void scatter(Session& session, const Error& reason);
   void lengthen_attempts(Operation& operation, Time now);
   void attempt_failed(Operation& operation, const wire::Response& response, bool route_learned);
+  // After Reason::kQueueTimeout: sends the write again in its place, or ends it without effect.
+  void queue_again(Operation& operation, Timestamp age);
 
   static Error unreachable(const Session& session, const Error& reason);
 

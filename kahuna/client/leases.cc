@@ -5,6 +5,7 @@
 
 #include "kahuna/client/request.h"
 #include "runtime/bytes.h"
+#include "runtime/reason.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "schemas/kinds_generated.h"
@@ -26,7 +27,8 @@ uint64_t lease_millis(Duration ttl) {
 }
 
 std::unexpected<Error> ended(uint64_t lease) {
-  return fail(ErrorCode::kInvalid, "lease " + lease_name(lease) + " has ended");
+  return fail(ErrorCode::kInvalid, Reason::kLeaseEnded,
+              "lease " + lease_name(lease) + " has ended");
 }
 
 Request request_for(uint8_t kind, uint64_t id, std::optional<Duration> timeout) {
@@ -105,35 +107,47 @@ void show_lease(Client& client, uint64_t id, std::optional<Duration> timeout,
   });
 }
 
-// The key's partition refuses an attachment that is older than its operation records, such as after a merge. The
-// put has no effect then, and a new attachment succeeds if the lease is alive.
-static void attach_and_put(Client& client, uint64_t lease, Request put, int attempts,
-                           Callback<void(Result<WriteReply>)> done) {
-  Request attach = request_for(kAttach, lease, put.timeout);
-  attach.body = make_body([&](auto& builder) {
-    return leases::CreateAttach(builder, present_bytes_in(builder, put.key));
-  });
-  client.ask(std::move(attach), [&client, lease, attempts, put = std::move(put),
-                                 done = std::move(done)](Result<Reply> reply) mutable {
+void attach_to_lease(Client& client, std::string_view key, uint64_t lease,
+                     std::optional<Duration> timeout,
+                     Callback<void(Result<txn::Attachment>)> done) {
+  Request attach = request_for(kAttach, lease, timeout);
+  attach.body = make_body(
+      [&](auto& builder) { return leases::CreateAttach(builder, present_bytes_in(builder, key)); });
+  client.ask(std::move(attach), [lease, done = std::move(done)](Result<Reply> reply) mutable {
     if (!reply) return done(fail(std::move(reply.error())));
     if (!reply->done) return done(ended(lease));
     const auto body = Body<leases::Attached>::read(reply->body);
     if (!body) return done(strange());
-    put.body = make_body([&](auto& builder) {
-      return keys::CreatePut(builder, 0, false, lease, (*body)->place(), (*body)->stamp());
-    });
-    client.ask(Request(put), [&client, lease, attempts, put,
-                              done = std::move(done)](Result<Reply> written) mutable {
-      if (!written && attempts > 1 && written.error().text.starts_with("its lease has ended"))
-        return attach_and_put(client, lease, std::move(put), attempts - 1, std::move(done));
-      if (!written) return done(fail(std::move(written.error())));
-      done(WriteReply{.done = written->done,
-                      .revision = written->revision,
-                      .stamp = written->stamp,
-                      .replayed = written->replayed,
-                      .version = written->version});
-    });
+    done(txn::Attachment{lease, (*body)->place(), (*body)->stamp()});
   });
+}
+
+// The key's partition refuses an attachment that is older than its operation records, such as after a merge. The
+// put has no effect then, and a new attachment succeeds if the lease is alive.
+static void attach_and_put(Client& client, uint64_t lease, Request put, int attempts,
+                           Callback<void(Result<WriteReply>)> done) {
+  const std::string key = put.key;
+  const std::optional<Duration> timeout = put.timeout;
+  attach_to_lease(
+      client, key, lease, timeout,
+      [&client, lease, attempts, put = std::move(put),
+       done = std::move(done)](Result<txn::Attachment> attached) mutable {
+        if (!attached) return done(fail(std::move(attached.error())));
+        put.body = make_body([&](auto& builder) {
+          return keys::CreatePut(builder, 0, false, lease, attached->place, attached->stamp);
+        });
+        client.ask(Request(put), [&client, lease, attempts, put,
+                                  done = std::move(done)](Result<Reply> written) mutable {
+          if (!written && attempts > 1 && written.error().reason == Reason::kLeaseEnded)
+            return attach_and_put(client, lease, std::move(put), attempts - 1, std::move(done));
+          if (!written) return done(fail(std::move(written.error())));
+          done(WriteReply{.done = written->done,
+                          .revision = written->revision,
+                          .stamp = written->stamp,
+                          .replayed = written->replayed,
+                          .version = written->version});
+        });
+      });
 }
 
 void put_under_lease(Client& client, std::string_view key, std::string_view value, uint64_t lease,

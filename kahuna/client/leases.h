@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "kahuna/client/client.h"
+#include "kahuna/txn/attachment.h"
 
 namespace kahuna::client {
 
@@ -35,6 +36,10 @@ struct LeaseInfo {
 };
 void show_lease(Client& client, uint64_t id, std::optional<Duration> timeout,
                 Callback<void(Result<std::optional<LeaseInfo>>)> done);
+
+// Prepares Transaction::put_under_lease(), in each attempt. kInvalid when the lease has ended.
+void attach_to_lease(Client& client, std::string_view key, uint64_t lease,
+                     std::optional<Duration> timeout, Callback<void(Result<txn::Attachment>)> done);
 
 // Writes a key that is deleted when the lease ends. kInvalid when it has ended.
 void put_under_lease(Client& client, std::string_view key, std::string_view value, uint64_t lease,

@@ -1,6 +1,7 @@
 #include "kahuna/client/operation.h"
 
 #include "runtime/probe.h"
+#include "runtime/reason.h"
 
 namespace kahuna::client {
 
@@ -52,14 +53,18 @@ Next judge(Operation& operation, ErrorCode code) {
   return Next::kFinish;
 }
 
-Error give_up(const Operation& operation, ErrorCode code, std::string_view why) {
+Error give_up(const Operation& operation, ErrorCode code, std::string_view why, Reason reason) {
+  if (reason == Reason::kNone && operation.last_error) reason = operation.last_error->reason;
   std::string text(why);
   if (operation.last_error) text += "; last: " + operation.last_error->text;
   if (operation.writes() &&
       (operation.maybe_executed || operation.state == Operation::State::kSent)) {
-    return Error(ErrorCode::kUnknown, text + "; it may have happened: read before writing again");
+    // That reason promises that nothing was done.
+    if (reason == Reason::kQueueTimeout) reason = Reason::kNone;
+    return Error(ErrorCode::kUnknown, reason,
+                 text + "; it may have happened: read before writing again");
   }
-  return Error(code, std::move(text));
+  return Error(code, reason, std::move(text));
 }
 
 }  // namespace kahuna::client

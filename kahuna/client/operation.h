@@ -46,7 +46,7 @@ struct Operation {
   std::string cursor;              // scan
   uint32_t limit = 0;              // scan
   Timestamp at = kLatest;          // reads
-  Timestamp age;                   // ... in a transaction
+  Timestamp age;                   // of a transaction, or a write's place in a queue
   SetOptions options;              // set: conditions
   std::string position;            // where it is routed to
   uint64_t sequence = 0;           // writes; of the operation id
@@ -88,6 +88,7 @@ enum class Next : uint8_t {
 Next judge(Operation& operation, ErrorCode code);
 
 // The error of an operation whose time is up or whose client closes; `code` when provably not done.
-Error give_up(const Operation& operation, ErrorCode code, std::string_view why);
+// Without `reason` it has that of the last attempt.
+Error give_up(const Operation& operation, ErrorCode code, std::string_view why, Reason reason = {});
 
 }  // namespace kahuna::client

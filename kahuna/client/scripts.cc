@@ -5,6 +5,7 @@
 #include "kahuna/client/conflict_retries.h"
 #include "kahuna/script/text.h"
 #include "kahuna/txn/lost_result.h"
+#include "runtime/reason_texts.h"
 #include "schemas/body.h"
 #include "schemas/kinds_generated.h"
 #include "schemas/scripts_generated.h"
@@ -31,13 +32,21 @@ std::string body_of(const Script& script, bool with_text, bool only_compiles,
   });
 }
 
+Reason cause_of(const scripts::Ran& ran) {
+  if (ran.conflict()) return Reason::kConflict;
+  if (ScriptOutcome::Kind(ran.kind()) != ScriptOutcome::Kind::kErrored) return Reason::kNone;
+  const Reason cause = reason_or_of_text(Reason{ran.cause()}, view_of(ran.reason()));
+  return cause == Reason::kSyntax ? cause : Reason::kScriptFailed;
+}
+
 ScriptOutcome outcome_of(const scripts::Ran& ran, const Reply& reply) {
   ScriptOutcome outcome{.kind = ScriptOutcome::Kind(ran.kind()),
                         .reason = std::string(view_of(ran.reason())),
                         .can_succeed = ran.conflict() || ran.timed_out(),
                         .replayed = reply.replayed,
                         .forgotten = ran.forgotten(),
-                        .warning = reply.value};
+                        .warning = reply.value,
+                        .cause = cause_of(ran)};
   for (const scripts::Value* value : all(ran.values())) {
     ScriptOutcome::Item item{.revision = value->revision(),
                              .expires_ms = static_cast<int64_t>(value->expires_ms()),
@@ -134,7 +143,7 @@ void prepare_script(Client& client, std::string_view text, std::optional<Duratio
     const auto ran = Body<scripts::Ran>::read(reply->body);
     if (!ran) return done(fail(ErrorCode::kVersion, "the server's answer is malformed"));
     if (!(*ran)->hash())
-      return done(fail(ErrorCode::kInvalid, std::string(view_of((*ran)->reason()))));
+      return done(fail(ErrorCode::kInvalid, cause_of(**ran), text_of((*ran)->reason())));
     if (on_warning && !reply->value.empty()) on_warning(reply->value);
     done(std::string(view_of((*ran)->hash())));
   });

@@ -58,6 +58,7 @@ struct ScriptOutcome {
   bool replayed = false;     // a reply was lost on the way
   bool forgotten = false;    // the items are lost; see Script::accepts_lost_result
   std::string warning;       // about the script's text, for its author
+  Reason cause = {};         // for programs: kSyntax, kScriptFailed, kConflict or none
 
   // False: nothing was changed.
   bool ok() const {

@@ -5,6 +5,7 @@
 #include "runtime/check.h"
 #include "runtime/levels.h"
 #include "runtime/probe.h"
+#include "runtime/reason_texts.h"
 
 namespace kahuna::client {
 namespace {
@@ -163,13 +164,13 @@ const wire::Hello* Session::verified_hello(ByteView payload) {
   const auto& hello = *flatbuffers::GetRoot<wire::Hello>(payload.data());
   const ClusterId expected = owner_.expected_cluster();
   if (expected && hello.cluster() != 0 && hello.cluster() != expected.value()) {
-    lose(Error(ErrorCode::kWrongCluster,
+    lose(Error(ErrorCode::kWrongCluster, Reason::kOtherCluster,
                to_string(address_) + kOtherClusterText +
                    "; check the endpoints, or restart this client if the cluster was restored"));
     return nullptr;
   }
   if (hello.refused() && hello.refused()->size() > 0) {
-    lose(Error(ErrorCode::kUnavailable,
+    lose(Error(ErrorCode::kUnavailable, reason_or_of_text({}, hello.refused()->string_view()),
                to_string(address_) + " refused us: " + hello.refused()->str()));
     return nullptr;
   }

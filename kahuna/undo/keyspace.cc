@@ -11,6 +11,7 @@
 #include "kahuna/undo/undo.h"
 #include "runtime/hash.h"
 #include "runtime/probe.h"
+#include "runtime/reason.h"
 
 namespace kahuna::undo {
 namespace {
@@ -206,8 +207,9 @@ class KeyspaceUndo {
     // Only the etcd frontend enforces this quota. Deletions come last, and always pass.
     if (bytes_max_ > 0 && std::cmp_greater_equal(stored_bytes_, bytes_max_) &&
         steps.front().then.front().what == Step::What::kPut)
-      return fail(ErrorCode::kTooLarge, "the quota of the keyspace '" + name_ +
-                                            "' is used up; raise it with 'kahuna quota set'");
+      return fail(
+          ErrorCode::kTooLarge, Reason::kQuota,
+          "the quota of the keyspace '" + name_ + "' is used up; raise it with 'kahuna quota set'");
     ASSIGN_OR_RETURN(
         const auto reply,
         send(name_, {.step = {.what = Step::What::kTxn, .then = steps}}, Refusal::kLeaseNotFound));

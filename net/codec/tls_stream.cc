@@ -10,6 +10,7 @@
 #include "net/codec/tls_openssl.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
+#include "runtime/reason.h"
 
 namespace kahuna::tls {
 namespace {
@@ -35,7 +36,8 @@ class SecuredStream final : public Stream, private StreamHandler {
     SSL_set_bio(ssl_.get(), buffers, buffers);
     X509_VERIFY_PARAM_set_time(SSL_get0_param(ssl_.get()), seconds_of(clock_.wall()));
     plain_->set_handler(this);
-    end_after(kHandshakeTimeout, {ErrorCode::kClosed, "the TLS handshake took too long"});
+    end_after(kHandshakeTimeout,
+              {ErrorCode::kClosed, Reason::kTlsMismatch, "the TLS handshake took too long"});
   }
   // An open connection without its plain stream.
   struct Moved {
@@ -198,8 +200,10 @@ class SecuredStream final : public Stream, private StreamHandler {
   }
   void on_closed(Error reason) override {
     if (state_ == State::kEnded) return;  // the timer reports the first reason
-    if (state_ == State::kHandshake)
+    if (state_ == State::kHandshake) {
+      reason.reason = Reason::kTlsMismatch;
       reason.text += " during the TLS handshake; does that port speak TLS?";
+    }
     end(std::move(reason));
   }
 
@@ -264,7 +268,7 @@ class SecuredStream final : public Stream, private StreamHandler {
   void refuse(const std::string& why) {
     state_ = State::kEnded;
     if (serving_ && serving_->on_refused) serving_->on_refused(peer(), why);
-    end_after(kRefusalLinger, {ErrorCode::kClosed, "TLS: " + why});
+    end_after(kRefusalLinger, {ErrorCode::kClosed, Reason::kTls, "TLS: " + why});
   }
   void end_after(Duration wait, Error reason) {
     clock_.cancel(timer_);

@@ -173,7 +173,8 @@ TEST(ShellStatements, CanBeDropped) {
 }
 
 TEST(ShellErrors, CountLinesOfTheInput) {
-  EXPECT_EQ(in_input("Syntax error at line 2, column 7: expected ' at line 9'", 10),
+  EXPECT_EQ(in_input("Syntax error at line 2, column 7: expected ' at line 9'", 10,
+                     /*is_syntax_error=*/true),
             "Syntax error at line 11, column 7: expected ' at line 9'");
   EXPECT_EQ(in_input("met at line 5 at line 1", 3), "met at line 5 at line 3");
   EXPECT_EQ(in_input("there is no such key", 3), "line 3: there is no such key");

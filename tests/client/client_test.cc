@@ -7,6 +7,7 @@
 #include <set>
 
 #include "kahuna/client/counters.h"
+#include "runtime/reason.h"
 #include "tests/client/fake_node.h"
 
 namespace kahuna::client {
@@ -127,6 +128,38 @@ TEST_F(ClientTest, ARequestThatTheFirstReleaseDoesNotKnowIsAMatterOfVersions) {
   world_.settle();
   ASSERT_TRUE(added && !*added);
   EXPECT_EQ(added->error().code, ErrorCode::kVersion);
+}
+
+TEST_F(ClientTest, AnErrorHasTheReasonOfItsNodeOrOfAReleasedText) {
+  start_on_one();
+  const auto reason_after = [&](Reason sent, std::string text) {
+    node(1).script = [&](const Asked&) {
+      return Told{.error = ErrorCode::kInvalid, .text = text, .reason = sent};
+    };
+    const auto done = set("k");
+    world_.settle();
+    return (**done).error().reason;
+  };
+  EXPECT_EQ(reason_after(Reason::kQuota, "the sequence has no more values"), Reason::kQuota);
+  EXPECT_EQ(reason_after({}, "the sequence has no more values"), Reason::kSequenceExhausted);
+  EXPECT_EQ(reason_after({}, "the key 'the sequence has no more values'"), Reason::kNone);
+}
+
+TEST_F(ClientTest, AWriteKeepsItsPlaceInAQueueAndGivesUpInTime) {
+  start_on_one();
+  node(1).script = [](const Asked&) { return std::nullopt; };
+  const auto done = set("k", "v", {.timeout = 2500_ms});
+  const Told timed_out{.error = ErrorCode::kOverloaded, .reason = Reason::kQueueTimeout, .age = 77};
+  world_.advance(1_s);
+  node(1).answer(node(1).asked.back(), timed_out);
+  world_.advance(1_s);
+  ASSERT_EQ(node(1).asked.size(), 2u);
+  EXPECT_EQ(node(1).asked[1].age, 77u);
+  node(1).answer(node(1).asked.back(), timed_out);
+  world_.advance(1_s);
+  EXPECT_EQ(node(1).asked.size(), 2u) << "sent with the last of its time";
+  ASSERT_EQ(code(done), ErrorCode::kOverloaded);
+  EXPECT_EQ((**done).error().reason, Reason::kQueueTimeout);
 }
 
 TEST_F(ClientTest, SendsConditions) {

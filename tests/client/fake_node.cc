@@ -71,7 +71,8 @@ void FakeNode::on_frame(codec::FrameConnection& connection, codec::FrameKind kin
                 .compare_revision = r.compare_revision(),
                 .limit = r.limit(),
                 .timeout_us = r.timeout_us(),
-                .body = text_of(r.body())};
+                .body = text_of(r.body()),
+                .age = r.age()};
   asked.push_back(request);
   std::optional<Told> told = script(request);
   if (!told) return;
@@ -107,7 +108,8 @@ void FakeNode::answer(const Asked& to, const Told& told) {
   const auto text = b.CreateString(told.text), status = b.CreateString(told.status);
   b.Finish(wire::CreateResponse(b, to.id, static_cast<uint8_t>(told.error), text, told.outcome,
                                 told.revision, value, 5, told.watermark, told.replayed, route,
-                                items, cursor, status, body));
+                                items, cursor, status, body, 0, 0, false, false, told.age, 0,
+                                static_cast<uint8_t>(told.reason)));
   (void)connection->second->send(codec::FrameKind::kResponse, finished(b));
 }
 

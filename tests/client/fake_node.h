@@ -27,6 +27,7 @@ struct Asked {
   uint32_t limit = 0;
   uint64_t timeout_us = 0;
   std::string body;
+  uint64_t age = 0;
 };
 
 struct Told {
@@ -42,6 +43,8 @@ struct Told {
   std::string text;
   std::vector<std::pair<std::string, std::string>> items;
   std::string cursor, status, body;
+  Reason reason = {};
+  uint64_t age = 0;
 };
 
 class FakeNode final : public codec::FrameConnection::Owner {

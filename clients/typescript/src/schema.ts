@@ -587,6 +587,9 @@ export interface Write {
   identity: bigint;
   follows: boolean;
   events: Buffer;
+  lease: bigint;
+  place: bigint;
+  attached: bigint;
 }
 export const Write = new Table<Write>([
   ['key', 0, 'bytes', EMPTY],
@@ -600,6 +603,9 @@ export const Write = new Table<Write>([
   ['identity', 8, 'Q', 0n],
   ['follows', 9, '?', false],
   ['events', 10, 'bytes', EMPTY],
+  ['lease', 11, 'Q', 0n],
+  ['place', 12, 'Q', 0n],
+  ['attached', 13, 'Q', 0n],
 ]);
 
 export interface Condition {
@@ -901,6 +907,7 @@ export interface Ran {
   timedOut: boolean;
   forgotten: boolean;
   needsMs: number;
+  cause: number;
 }
 export const Ran = new Table<Ran>([
   ['kind', 0, 'B', 0],
@@ -913,4 +920,5 @@ export const Ran = new Table<Ran>([
   ['timedOut', 8, '?', false],
   ['forgotten', 6, '?', false],
   ['needsMs', 9, 'I', 0],
+  ['cause', 10, 'B', 0],
 ]);

@@ -1,6 +1,7 @@
 #include "kahuna/cli/calls/calls.h"
 
 #include "kahuna/cli/output/text.h"
+#include "runtime/reason.h"
 
 namespace kahuna::cli {
 namespace {
@@ -8,14 +9,17 @@ namespace {
 // By Ctrl-C in a shell, which closes the client.
 constexpr std::string_view kClientClosed = "the client was closed";
 bool was_interrupted(const Error& error) {
-  return error.text.starts_with(kClientClosed);
+  return error.reason == Reason::kClientClosed;
 }
 
 }  // namespace
 
 Error with_advice(Error error, const ConnectOptions& connect) {
   if (was_interrupted(error)) {
-    error.text.replace(0, kClientClosed.size(), "interrupted");
+    // A verb may have put its own words first.
+    std::string& text = error.text;
+    if (const size_t at = text.find(kClientClosed); at != std::string::npos)
+      text.replace(at, kClientClosed.size(), "interrupted");
     return error;
   }
   if (error.code == ErrorCode::kUnauthenticated)
@@ -25,7 +29,7 @@ Error with_advice(Error error, const ConnectOptions& connect) {
   const bool is_local = error.code == ErrorCode::kNotFound || error.code == ErrorCode::kIo;
   const bool is_up = error.code == ErrorCode::kNoSpace || error.code == ErrorCode::kOverloaded;
   if (status_of(error.code) != kUnavailable || is_up || is_local) return error;
-  if (error.text.contains("TLS: ")) {
+  if (error.reason == Reason::kTls) {
     error.text +=
         "\n  a node answers, but TLS fails; check --tls-ca, --tls-cert and its certificate";
     return error;

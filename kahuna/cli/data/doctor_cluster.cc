@@ -11,6 +11,7 @@
 #include "kahuna/cli/output/expiry_text.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/node/api/conditions.h"
+#include "runtime/reason.h"
 
 namespace kahuna::cli {
 namespace {
@@ -23,9 +24,8 @@ std::string advice_for_failed_node(const RollCall& call, const RollCall::Node& n
   if (is_refused && call.members.empty()) return "give --user, --token-file or --tls-cert";
   if (is_refused)
     return "other nodes accept these credentials; give all the same --root-password-file";
-  if (error.text.contains(client::kOtherClusterText))
-    return "see 'Two clusters' in docs/membership.md";
-  if (error.text.contains("TLS: ")) return "check --tls-ca, --tls-cert and the node's certificate";
+  if (error.reason == Reason::kOtherCluster) return "see 'Two clusters' in docs/membership.md";
+  if (error.reason == Reason::kTls) return "check --tls-ca, --tls-cert and the node's certificate";
   if (!call.members.empty() && !call.member_at(node) && call.voters_down().empty())
     return "no member has this address; take it out of --endpoints";
   return "start the node, or check --endpoints and the network";
@@ -57,7 +57,7 @@ std::vector<Json> statuses_of_all_clusters(World& world, ConnectOptions connect,
   connect.cluster = nullptr;
   for (const RollCall::Node& node : call.nodes) {
     Json status = node.status;
-    if (!node.text && node.text.error().text.contains(client::kOtherClusterText)) {
+    if (!node.text && node.text.error().reason == Reason::kOtherCluster) {
       connect.endpoints = {node.address};
       const auto text =
           ask<std::string>(world, *client::Client::create(world.host(), client_options(connect)),
@@ -100,7 +100,7 @@ void examine_relayed(World& world, ConnectOptions connect, const RollCall::Node&
   connect.timeout = std::min(connect.timeout, Duration::seconds(1));
   const auto direct = ask<std::string>(world, *make_client(world, connect),
                                        [&](auto& c, auto done) { c.status(node.address, done); });
-  if (!direct && direct.error().text.contains("TLS: "))
+  if (!direct && direct.error().reason == Reason::kTls)
     findings.warn_if(true, "certificate", node.status["name"].text + ": " + direct.error().text,
                      "its certificate must name its advertised address, see docs/security.md");
 }

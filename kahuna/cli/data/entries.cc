@@ -280,7 +280,7 @@ std::string json_line(const KeyEntry& entry) {
 }
 
 Error stopped_in(std::span<const KeyEntry> entries, const Error& cause) {
-  return {cause.code,
+  return {cause.code, cause.reason,
           fmt::format("the import stopped in lines {} to {}, and all earlier lines are done: {}",
                       entries.front().line, entries.back().line, cause.text)};
 }

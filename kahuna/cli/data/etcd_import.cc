@@ -104,7 +104,7 @@ class SnapshotLoader {
 int import_etcd_snapshot(World& world, const ConnectOptions& connect, std::string_view file,
                          const std::string& keyspace, bool is_dry) {
   const auto refused = [&connect](const Error& error) {
-    return failed({error.code, "nothing was imported: " + error.text}, connect);
+    return failed({error.code, error.reason, "nothing was imported: " + error.text}, connect);
   };
   Result<EtcdSnapshot> snapshot = read_etcd_snapshot(file);
   if (!snapshot) return refused(snapshot.error());
@@ -138,7 +138,7 @@ int import_etcd_snapshot(World& world, const ConnectOptions& connect, std::strin
   const Result<int64_t> revision = loader.load();
   if (!revision)
     return failed(
-        {revision.error().code,
+        {revision.error().code, revision.error().reason,
          fmt::format(
              "the import is incomplete: {}; run 'kahuna keyspace delete {}', and import again",
              revision.error().text, keyspace)},

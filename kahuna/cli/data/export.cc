@@ -61,7 +61,7 @@ class Export final : public Verb {
 
  private:
   static Error incomplete(const Error& cause) {
-    return {cause.code, "the export is incomplete: " + cause.text};
+    return {cause.code, cause.reason, "the export is incomplete: " + cause.text};
   }
 
   Result<> print_all(World& world, client::Client& client) const {

@@ -6,6 +6,7 @@
 #include "kahuna/cli/output/json.h"
 #include "kahuna/console/output.h"
 #include "runtime/hash.h"
+#include "runtime/reason.h"
 
 namespace kahuna::cli {
 namespace {
@@ -121,9 +122,9 @@ Result<size_t> import_keyspace(KeyspaceClient& client, const std::string& name, 
   while (!entries.empty()) {
     const auto batch = entries.first(batch_size(entries));
     if (bytes_max > 0 && static_cast<uint64_t>(last->status.bytes) >= bytes_max)
-      return fail(stopped_in(
-          batch, {ErrorCode::kTooLarge, "the quota of the keyspace '" + name +
-                                            "' is used up; raise it with 'kahuna quota set'"}));
+      return fail(stopped_in(batch, {ErrorCode::kTooLarge, Reason::kQuota,
+                                     "the quota of the keyspace '" + name +
+                                         "' is used up; raise it with 'kahuna quota set'"}));
     last = put_batch(client, name, last->status.revision, batch, if_absent);
     if (!last) return fail(stopped_in(batch, last.error()));
     written += std::ranges::count(last->step.replies, true, &keyspace::StepReply::succeeded);

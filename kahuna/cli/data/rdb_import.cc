@@ -80,7 +80,7 @@ class RdbImport {
 
   static Error stopped(const importer::KeyWriter& writer, uint64_t total, const Error& cause) {
     const auto [database, key] = partition::split_database(writer.first_open());
-    return {cause.code,
+    return {cause.code, cause.reason,
             fmt::format("the import stopped after {} of {} keys{}; each later key is whole or "
                         "unchanged, and you can run it again: {}",
                         writer.done(), total,

@@ -14,6 +14,7 @@
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/undo/backup_source.h"
 #include "kahuna/undo/snapshot_source.h"
+#include "runtime/reason.h"
 #include "runtime/timer.h"
 
 namespace kahuna::cli {
@@ -177,10 +178,10 @@ class Undo final : public Verb {
     undo::SnapshotSource past(world.host(), client, at);
     return in_fiber(world, [&](Suspend s) -> Result<> {
       if (auto first = past.read(s, {{std::string(partition::user_positions()), {}}}); !first) {
-        if (!first.error().text.contains("not kept any more")) return fail(first.error());
-        return fail(ErrorCode::kInvalid, "the cluster no longer keeps the versions of " +
-                                             time_text(at) +
-                                             "; choose a later moment, or a backup with --from");
+        if (first.error().reason != Reason::kVersionsNotKept) return fail(first.error());
+        return fail(ErrorCode::kInvalid, Reason::kVersionsNotKept,
+                    "the cluster no longer keeps the versions of " + time_text(at) +
+                        "; choose a later moment, or a backup with --from");
       }
       // After a dry run or a failure, the hold keeps the moment for the next command.
       RETURN_IF_ERROR(compare(s, world.host(), client, past, connect.json));
@@ -207,8 +208,9 @@ class Undo final : public Verb {
       console::print_error("kahuna: warning: {}\n", warning);
     if (!done && job.counts.written == 0) return fail(done.error());
     if (!done)
-      return fail(done.error().code, fmt::format("the undo has stopped after {} keys: {}",
-                                                 job.counts.written, done.error().text));
+      return fail(done.error().code, done.error().reason,
+                  fmt::format("the undo has stopped after {} keys: {}", job.counts.written,
+                              done.error().text));
     report.finish();
     if (is_dry_ && !is_json)
       console::print("nothing was written; repeat the command without --dry-run{}\n",

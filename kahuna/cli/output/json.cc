@@ -4,6 +4,7 @@
 
 #include "kahuna/console/output.h"
 #include "kahuna/console/setting.h"
+#include "runtime/reason.h"
 
 namespace kahuna::cli {
 
@@ -16,7 +17,10 @@ void print_json(const Object& object) {
 }
 
 Object error_fields(const Error& error) {
-  return Object().text("error", name_of(error.code)).text("text", console::trimmed(error.text));
+  Object out;
+  out.text("error", name_of(error.code)).text("text", console::trimmed(error.text));
+  if (!name_of(error.reason).empty()) out.text("reason", name_of(error.reason));
+  return out;
 }
 
 }  // namespace kahuna::cli

@@ -17,7 +17,7 @@ using text::parse_json;
 uint64_t whole_number(const Json& field);
 // Writes one line to stdout.
 void print_json(const Object& object);
-// "error" and "text".
+// "error", "text", and "reason" if it has one.
 Object error_fields(const Error& error);
 
 }  // namespace kahuna::cli

@@ -6,6 +6,7 @@
 #include "kahuna/cli/output/text.h"
 #include "kahuna/console/output.h"
 #include "kahuna/text/encoding.h"
+#include "runtime/reason.h"
 
 namespace kahuna::cli {
 namespace {
@@ -29,6 +30,7 @@ Object to_json(const client::ScriptOutcome& outcome) {
   Object out;
   out.text("kind", name_of(outcome.kind)).list("values", std::move(values));
   reason.empty() ? out.null("reason") : out.text("reason", reason);
+  if (outcome.cause != Reason::kNone) out.text("cause", name_of(outcome.cause));
   return out.truth("replayed", outcome.replayed);
 }
 

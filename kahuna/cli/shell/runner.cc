@@ -12,11 +12,10 @@
 #include "kahuna/cli/output/text.h"
 #include "kahuna/cli/shell/help.h"
 #include "kahuna/console/output.h"
+#include "runtime/reason.h"
 
 namespace kahuna::cli {
 namespace {
-
-constexpr std::string_view kSyntaxError = "Syntax error";
 
 // These verbs need no cluster, or take over the terminal.
 constexpr std::array<std::string_view, 7> kOutside{"server", "local", "bench",     "sim",
@@ -48,17 +47,17 @@ Result<std::vector<std::string>> words_of(std::string_view text) {
 
 }  // namespace
 
-std::string in_input(std::string_view reason, size_t first_line) {
+std::string in_input(std::string_view reason, size_t first_line, bool is_syntax_error) {
   constexpr std::string_view kAt = " at line ";
   const std::string text(reason);
-  const size_t place = reason.starts_with(kSyntaxError) ? text.find(kAt) : text.rfind(kAt);
+  const size_t place = is_syntax_error ? text.find(kAt) : text.rfind(kAt);
   if (place != std::string::npos) {
     const char* begin = text.data() + place + kAt.size();
     const char* end = text.data() + text.size();
     size_t line = 0;
     const auto [stop, error] = std::from_chars(begin, end, line);
     // Elsewhere such words are those of the script's author.
-    if (error == std::errc() && (stop == end || reason.starts_with(kSyntaxError)))
+    if (error == std::errc() && (stop == end || is_syntax_error))
       return text.substr(0, place) + std::string(kAt) + std::to_string(line + first_line - 1) +
              std::string(stop, end);
   }
@@ -92,11 +91,12 @@ int Runner::run_script(const Statement& statement) {
   print_outcome(*outcome, connect.json ? Form::kJson : form);
   const std::string reason = one_message(reason_of(*outcome));
   if (!reason.empty()) {
-    const std::string advice =
-        reason.starts_with(kSyntaxError) ? advice_for(statement.text) : std::string();
-    console::print_error("kahuna: {}{}\n",
-                         place_ == Place::kPrompt ? reason : in_input(reason, statement.line),
-                         advice);
+    const bool is_syntax_error = outcome->cause == Reason::kSyntax;
+    const std::string advice = is_syntax_error ? advice_for(statement.text) : std::string();
+    console::print_error(
+        "kahuna: {}{}\n",
+        place_ == Place::kPrompt ? reason : in_input(reason, statement.line, is_syntax_error),
+        advice);
   }
   return status_of(*outcome);
 }

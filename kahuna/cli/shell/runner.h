@@ -43,6 +43,6 @@ class Runner {
 
 // A node's error counts lines from the start of the statement. This renumbers them from the start of
 // the input, and adds the statement's line if the error names none.
-std::string in_input(std::string_view reason, size_t first_line);
+std::string in_input(std::string_view reason, size_t first_line, bool is_syntax_error = false);
 
 }  // namespace kahuna::cli

@@ -51,7 +51,7 @@ int MoveWait::run(World& world, client::Client& client, const ConnectOptions& co
   for (;;) {
     const auto survey = survey_partitions(world, client);
     if (!survey)
-      return failed({survey.error().code,
+      return failed({survey.error().code, survey.error().reason,
                      survey.error().text + "; the change is recorded, and the moves go on"},
                     connect);
     left = 0;

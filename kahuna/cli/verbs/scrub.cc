@@ -93,8 +93,8 @@ std::string json_of(const Scrubbed& node) {
   if (node.last) return node.text;
   Object out;
   if (!node.name.empty()) out.text("name", node.name);
-  out.text("address", to_string(node.address)).text("error", name_of(node.last.error().code));
-  return out.text("text", node.last.error().text).take();
+  out.text("address", to_string(node.address));
+  return out.append(error_fields(node.last.error())).take();
 }
 
 double mib_of(const Json& bytes) {

@@ -59,8 +59,7 @@ std::string json_of(const RollCall& call, const RollCall::Node& node) {
   out.text("address", to_string(node.address));
   if (node.text) return out.raw("status", *node.text).take();
   if (const RollCall::Member* member = call.member_at(node)) out.text("name", member->name);
-  const Error& error = node.text.error();
-  return out.text("error", name_of(error.code)).text("text", error.text).take();
+  return out.append(error_fields(node.text.error())).take();
 }
 
 // Why the cluster cannot serve all keys; "": it can.

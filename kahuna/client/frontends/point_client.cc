@@ -211,7 +211,8 @@ void PointClient::break_off(const Error& reason) {
   auto waiting = std::exchange(waiting_, {});
   for (auto& [number, its] : waiting) {
     const bool may_have_happened = was_connected && its.writes;
-    its.done(fail(may_have_happened ? Error(ErrorCode::kUnknown, reason.text) : reason));
+    its.done(
+        fail(may_have_happened ? Error(ErrorCode::kUnknown, reason.reason, reason.text) : reason));
     if (!*alive) return;
   }
 }

@@ -70,7 +70,8 @@ backup::Call call_by(Requests& requests) {
     request.at = wanted.at;
     request.limit = wanted.limit;
     node::Response response = requests.call(its, std::move(request));
-    if (!response.ok()) return fail(ErrorCode::kUnavailable, std::move(response.error.text));
+    if (!response.ok())
+      return fail(ErrorCode::kUnavailable, response.error.reason, std::move(response.error.text));
     return txn::Reply{.body = std::move(response.body), .version = response.version};
   };
 }

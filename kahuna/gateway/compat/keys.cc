@@ -5,6 +5,7 @@
 #include "kahuna/gateway/compat/parts.h"
 #include "kahuna/partition/state/kinds.h"
 #include "runtime/probe.h"
+#include "runtime/reason.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 
@@ -61,6 +62,7 @@ Entry written(const std::string& key, bool ephemeral, const Response& response, 
   Entry entry{.key = key, .type = done, .ephemeral = ephemeral};
   if (!response.ok() || response.is_locked()) {
     entry.type = response.ok() ? Type::kRetry : type_of(response.error, /*writes=*/true);
+    entry.cause = response.ok() ? Reason::kLocked : response.error.reason;
     if (response.error.code == ErrorCode::kTooLarge || response.error.code == ErrorCode::kNoSpace)
       entry.reason = response.error.text;
     return entry;
@@ -82,6 +84,7 @@ Entry removed(const Key& key, const Response& response) {
 Entry found(const Cluster& cluster, const Read& read, Response&& response, bool exists_only) {
   Entry entry{.key = read.key, .type = Type::kDoesNotExist, .ephemeral = read.ephemeral};
   if (!response.ok()) entry.type = type_of(response.error, /*writes=*/false);
+  entry.cause = response.error.reason;
   if (!response.ok() || response.answer != Answer::kFound) return entry;
   entry.type = exists_only ? Type::kExists : Type::kGot;
   if (!exists_only) entry.value = std::move(response.value);

@@ -107,7 +107,8 @@ Result<Found> find(Cluster& cluster, Suspend s, const Wanted& wanted) {
 
 Page failed(const Error& error) {
   return {.type = type_of(error, /*writes=*/false),
-          .is_too_large = error.code == ErrorCode::kTooLarge};
+          .is_too_large = error.code == ErrorCode::kTooLarge,
+          .cause = error.reason};
 }
 
 constexpr std::string_view kCursorPrefix = "k1";
@@ -248,7 +249,8 @@ Page list_prefix(Cluster& cluster, Suspend s, const Read& prefix) {
                        .ephemeral = prefix.ephemeral});
     for (Entry& entry : read_keys(cluster, s, reads, /*exists_only=*/false)) {
       if (entry.type == Type::kDoesNotExist) continue;  // an ephemeral one may be gone by now
-      if (entry.type != Type::kGot) return {.type = entry.type, .is_too_large = entry.is_too_large};
+      if (entry.type != Type::kGot)
+        return {.type = entry.type, .is_too_large = entry.is_too_large, .cause = entry.cause};
       bytes += entry.key.size() + entry.value->size();
       page.items.push_back(std::move(entry));
     }

@@ -131,6 +131,7 @@ struct Entry {
   bool ephemeral = false;
   bool is_too_large = false;  // kInvalidInput, because all that was read together is too large
   std::string reason;         // kInvalidInput: the limit or quota that a write exceeds
+  Reason cause = {};          // of a failure outside of sessions
 };
 struct Bounds {  // of keys that begin with "prefix/"
   std::string prefix;
@@ -151,6 +152,7 @@ struct Page {
   std::optional<std::string> cursor;
   bool has_more = false;
   bool is_too_large = false;  // as in Entry
+  Reason cause = {};          // likewise
 };
 struct Script {
   std::optional<std::string> text;
@@ -171,8 +173,9 @@ struct Begin {
   std::string coordinator_key;
   int64_t timeout_ms = 0;
   bool is_optimistic = false, only_durable = false, validates_reads = false;
-  Moment at;         // it reads that moment, and writes nothing
-  std::string user;  // no other user finds the session
+  Moment at;            // it reads that moment, and writes nothing
+  std::string user;     // no other user finds the session
+  bool yields = false;  // other clients take its locks, and it is aborted then
 };
 struct Held {
   Type type = Type::kLocked;

@@ -7,6 +7,7 @@
 #include "kahuna/gateway/compat/parts.h"
 #include "kahuna/partition/format/sequence.h"
 #include "kahuna/partition/state/kinds.h"
+#include "runtime/reason.h"
 #include "schemas/body.h"
 #include "schemas/sequences_generated.h"
 
@@ -164,8 +165,7 @@ SequenceReply take_values(Cluster& cluster, Suspend s, const std::string& given,
       {.count = static_cast<uint64_t>(count), .idempotency = idempotency_key});
   const node::Response response = cluster.call(s, std::move(request));
   if (!response.ok()) {
-    // The texts of kahuna/partition/commands/sequences.cc.
-    if (response.error.text.find("no more values") != std::string::npos)
+    if (response.error.reason == Reason::kSequenceExhausted)
       return {.type = SequenceType::kMaxValueExceeded};
     return {.type = type_of_sequence(response.error)};
   }

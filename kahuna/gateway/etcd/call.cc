@@ -168,13 +168,13 @@ void Call::reply_without_term(std::string_view fields) {
 }
 
 void Call::fail(const Failure& failure) {
-  count(failure.text == kTimedOut.text ? node::Ending::kUnknown
-        : is_transient(failure)        ? node::Ending::kUnavailable
-                                       : node::Ending::kRefused);
+  count(failure.kind == Failure::Kind::kTimedOut ? node::Ending::kUnknown
+        : is_transient(failure)                  ? node::Ending::kUnavailable
+                                                 : node::Ending::kRefused);
   // A connection of HTTP/1.1 must read the rest of this request before the next.
   responder_->response().resume_body();
   const bool lacks_leader =
-      needs_leader && space->is_leaderless() && failure.text == kLeaderChanged.text;
+      needs_leader && space->is_leaderless() && failure.kind == Failure::Kind::kLeaderChanged;
   responder_->finish(failure.code, lacks_leader ? kNoLeader.text : failure.text);
 }
 

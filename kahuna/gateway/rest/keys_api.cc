@@ -11,6 +11,7 @@
 #include "kahuna/text/writer.h"
 #include "runtime/duration_text.h"
 #include "runtime/probe.h"
+#include "runtime/reason.h"
 
 namespace kahuna::gateway::rest {
 namespace {
@@ -40,7 +41,7 @@ void get(Suspend s, compat::Operations& operations, const KeysRequest& request) 
     read.revision = *number;
   }
   const Entry entry = operations.get(s, read);
-  if (entry.type != Type::kGot) return refuse_type(*request.response, entry.type);
+  if (entry.type != Type::kGot) return refuse_type(*request.response, entry.type, entry.cause);
   // A cache may otherwise serve the value for a time of its own choice (RFC 9111, 4.2.2).
   http::Headers headers{{"etag", etag_of(entry.revision)}, {"cache-control", "no-cache"}};
   if (entry.expires) headers.push_back({"x-kahuna-expires-ms", std::to_string(entry.expires.ms)});
@@ -61,10 +62,11 @@ void get(Suspend s, compat::Operations& operations, const KeysRequest& request) 
 void respond_to_write(http::Response& response, const Entry& entry) {
   if (entry.type == Type::kNotSet) return precondition_failed(response, entry);
   if (!entry.reason.empty() && entry.type == Type::kRetry)
-    return refuse(response, 503, "nothing was changed: " + entry.reason, {{"retry-after", "1"}});
-  if (!entry.reason.empty()) return refuse(response, 400, entry.reason);
+    return refuse(response, 503, entry.cause, "nothing was changed: " + entry.reason,
+                  {{"retry-after", "1"}});
+  if (!entry.reason.empty()) return refuse(response, 400, entry.cause, entry.reason);
   if (entry.type != Type::kSet && entry.type != Type::kDeleted)
-    return refuse_type(response, entry.type);
+    return refuse_type(response, entry.type, entry.cause);
   respond(response, 200, text::Object().number("revision", entry.revision).json() + "\n",
           {{"etag", etag_of(entry.revision)}});
 }
@@ -82,15 +84,15 @@ void write_if(Suspend s, compat::Operations& operations, const KeysRequest& requ
         operations.get(s, {.key = request.key, .ephemeral = request.query.contains("ephemeral")});
     const bool exists = found.type == Type::kGot;
     if (!exists && (found.type != Type::kDoesNotExist || request.head.method == "DELETE"))
-      return refuse_type(*request.response, found.type);
+      return refuse_type(*request.response, found.type, found.cause);
     if (!exists) found.revision = -1;
     const auto revision = exists ? std::optional(found.revision) : std::nullopt;
     if (!conditions.hold(revision)) return precondition_failed(*request.response, found);
     const Entry entry = write(Conditions::exactly(revision));
     if (entry.type != Type::kNotSet) return respond_to_write(*request.response, entry);
   }
-  refuse(*request.response, 503, "nothing was changed: others keep writing the key; try again",
-         {{"retry-after", "1"}});
+  refuse(*request.response, 503, Reason::kConflict,
+         "nothing was changed: others keep writing the key; try again", {{"retry-after", "1"}});
 }
 
 void put(Suspend s, compat::Operations& operations, const KeysRequest& request) {
@@ -129,16 +131,16 @@ void remove(Suspend s, compat::Operations& operations, const KeysRequest& reques
 
 }  // namespace
 
-void refuse_type(http::Response& response, Type type) {
+void refuse_type(http::Response& response, Type type, Reason cause) {
   switch (type) {
     case Type::kInvalidInput:
-      return refuse(response, 400,
+      return refuse(response, 400, cause,
                     "the key or its value is not allowed: see the limits in docs/limits.md");
     case Type::kDoesNotExist:
       return refuse(response, 404, "there is no such key", {{"cache-control", "no-cache"}});
     case Type::kRetry:
       return refuse(
-          response, 503,
+          response, 503, cause,
           "nothing was changed: a transaction has locked the key, or the cluster has no leader "
           "for it; try again",
           {{"retry-after", "1"}});

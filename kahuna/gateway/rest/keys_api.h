@@ -31,6 +31,6 @@ void serve_listing(Suspend s, compat::Operations& operations, const KeysRequest&
 void serve_watch(Suspend s, node::FrontendApi& service, const KeysRequest& request);
 
 // Sends the status and text for a failed operation.
-void refuse_type(http::Response& response, compat::Type type);
+void refuse_type(http::Response& response, compat::Type type, Reason cause);
 
 }  // namespace kahuna::gateway::rest

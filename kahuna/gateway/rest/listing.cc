@@ -32,7 +32,7 @@ class Listing {
       } else if (page.is_too_large && page_keys_ > 1) {
         page_keys_ /= 2;
       } else {
-        return has_begun_ ? response_.abort() : refuse_type(response_, page.type);
+        return has_begun_ ? response_.abort() : refuse_type(response_, page.type, page.cause);
       }
       if (text_.size() >= kListingPageBytes || is_short) flush();
     }

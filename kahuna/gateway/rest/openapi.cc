@@ -190,7 +190,7 @@ std::string openapi(std::string_view more_paths, std::string_view more_schemas) 
          std::string(more_schemas) + R"json(,
       "Keys": {"type": "object", "properties": {"keys": {"type": "array", "items": {"type": "object", "properties": {"key": {"type": "string"}, "key_base64": {"type": "string", "contentEncoding": "base64", "description": "the exact key, if it is not UTF-8"}, "value": {"type": "string", "contentEncoding": "base64"}, "revision": {"type": "integer"}}}}}},
       "Time": {"type": "object", "properties": {"n": {"type": "integer"}, "l": {"type": "integer", "description": "milliseconds since 1970"}, "c": {"type": "integer"}}},
-      "Error": {"type": "object", "properties": {"status": {"type": "integer"}, "error": {"type": "string"}}}
+      "Error": {"type": "object", "properties": {"status": {"type": "integer"}, "error": {"type": "string"}, "reason": {"type": "string"}}}
     },
     "responses": {
       "Written": {"description": "done, at this revision", "headers": {"ETag": {"$ref": "#/components/headers/Revision"}}, "content": {"application/json": {"schema": {"type": "object", "properties": {"revision": {"type": "integer"}}}}}},

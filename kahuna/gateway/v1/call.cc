@@ -4,6 +4,7 @@
 
 #include "kahuna/client/leases.h"
 #include "kahuna/text/encoding.h"
+#include "runtime/deadline.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::v1 {
@@ -15,7 +16,8 @@ bool Call::is_full() const {
 Time Call::begin_wait(Duration wait) {
   if (wait > Duration()) channel.response().set_open_ended();
   const Time deadline = client.settings.deadline;
-  return now() + (deadline == Time::max() ? wait : std::min(wait, (deadline - now()) * 9 / 10));
+  if (deadline == Time::max()) return now() + wait;
+  return Deadline(now(), deadline - now()).end_of_wait(now(), wait);
 }
 
 void Call::send() {

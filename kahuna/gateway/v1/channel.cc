@@ -9,9 +9,13 @@ http::Header watermark_header(Watermark watermark) {
   return {"kahuna-watermark", std::to_string(watermark.value())};
 }
 
-// Client libraries make statuses of their own. This header marks those of a server.
-http::Header outcome_header(const Failure& failure) {
-  return {"kahuna-outcome", std::string(failure.outcome())};
+// Client libraries make statuses of their own. The outcome marks those of a server.
+http::Headers headers_of(const Failure& failure, http::Headers headers) {
+  headers.push_back({"kahuna-outcome", std::string(failure.outcome())});
+  if (const std::string_view reason = name_of(failure.reason); !reason.empty())
+    headers.push_back({"kahuna-reason", std::string(reason)});
+  if (failure.age) headers.push_back({"kahuna-age", std::to_string(failure.age.value())});
+  return headers;
 }
 
 class GrpcChannel final : public Channel {
@@ -23,7 +27,7 @@ class GrpcChannel final : public Channel {
   void finish() override { responder_->finish(Code::kOk); }
   void fail(const Failure& failure, Watermark watermark) override {
     responder_->finish(failure.code, failure.text,
-                       {outcome_header(failure), watermark_header(watermark)});
+                       headers_of(failure, {watermark_header(watermark)}));
   }
   http::Response& response() override { return responder_->response(); }
 
@@ -66,11 +70,13 @@ std::shared_ptr<Channel> connect_channel(std::shared_ptr<http::Response> respons
 
 void send_failure(http::Response& response, int status, const Failure& failure,
                   http::Headers headers) {
-  headers.insert(headers.end(), {{"content-type", "application/json"}, outcome_header(failure)});
+  headers = headers_of(failure, std::move(headers));
+  headers.push_back({"content-type", "application/json"});
   if (failure.code == Code::kUnauthenticated)
     headers.push_back({"www-authenticate", R"(Basic realm="Kahuna", charset="UTF-8")"});
   text::Object body;
   body.text("code", failure.in_connect().first).text("message", failure.text);
+  if (!name_of(failure.reason).empty()) body.text("reason", name_of(failure.reason));
   response.respond(status, std::move(headers), body.take() + "\n");
 }
 

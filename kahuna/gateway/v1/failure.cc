@@ -23,7 +23,10 @@ Code code_of(ErrorCode code) {
 Failure::Failure(Error error)
     : code(code_of(error.code)),
       text(std::move(error.text)),
+      reason(error.reason),
       is_id_too_old(error.code == ErrorCode::kTooOld) {
+  // That reason promises that nothing was done.
+  if (code == Code::kUnknown && reason == Reason::kQueueTimeout) reason = Reason::kNone;
   if (is_id_too_old)
     text =
         "outcome unknown: the watermark of the request id is too old for the cluster to remember "

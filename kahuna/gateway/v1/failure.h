@@ -7,14 +7,16 @@
 #include <utility>
 
 #include "net/codec/grpc/responder.h"
-#include "runtime/error.h"
+#include "runtime/ids.h"
+#include "runtime/reason.h"
 
 namespace kahuna::gateway::v1 {
 
 using grpc::Code;
 
 struct Failure {
-  Failure(Code its_code, std::string its_text) : code(its_code), text(std::move(its_text)) {}
+  Failure(Code its_code, std::string its_text, Reason its_reason = {})
+      : code(its_code), text(std::move(its_text)), reason(its_reason) {}
   // Implicit, so that RETURN_IF_ERROR works in a method.
   Failure(Error error);  // NOLINT(google-explicit-constructor)
 
@@ -25,13 +27,15 @@ struct Failure {
 
   Code code;
   std::string text;
+  Reason reason;
+  Timestamp age;  // with Reason::kQueueTimeout: the call's place in the queue
   bool is_id_too_old = false, is_result_lost = false;
 };
 
 using Outcome = std::expected<void, Failure>;
 
-inline std::unexpected<Failure> refuse(Code code, std::string text) {
-  return std::unexpected(Failure(code, std::move(text)));
+inline std::unexpected<Failure> refuse(Code code, std::string text, Reason reason = {}) {
+  return std::unexpected(Failure(code, std::move(text), reason));
 }
 
 // The call has taken effect, and no retry can get its result.

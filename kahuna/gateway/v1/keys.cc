@@ -87,7 +87,7 @@ Outcome put_key(Call& call) {
       lease ? call.ask<WriteReply>(client::put_under_lease, key, in.bytes("value"), *lease,
                                    std::move(options.conditions))
             : call.ask<WriteReply>(client::put, key, in.bytes("value"), std::move(options));
-  if (!reply && lease && reply.error().text.contains("has ended")) return lease_ended(*lease);
+  if (!reply && lease && reply.error().reason == Reason::kLeaseEnded) return lease_ended(*lease);
   if (!reply) return fail(reply.error());
   return reply->done ? report_write(call, reply->revision, reply->version) : condition_failed();
 }

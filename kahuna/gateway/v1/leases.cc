@@ -55,7 +55,8 @@ Result<uint64_t> lease_in(const Input& in) {
 }
 
 Outcome lease_ended(uint64_t lease) {
-  return refuse(Code::kNotFound, "the lease " + client::lease_name(lease) + " has ended");
+  return refuse(Code::kNotFound, "the lease " + client::lease_name(lease) + " has ended",
+                Reason::kLeaseEnded);
 }
 
 std::span<const Method> lease_methods() {

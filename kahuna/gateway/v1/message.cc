@@ -6,6 +6,7 @@
 
 #include "kahuna/text/encoding.h"
 #include "runtime/check.h"
+#include "runtime/reason.h"
 
 namespace kahuna::gateway::v1 {
 namespace {
@@ -61,9 +62,9 @@ Result<> validate(const Shape& shape, std::string_view bytes, Pacer* pacer) {
     while (reader.next()) {
       const auto field = std::ranges::find(shape, reader.tag(), &FieldShape::number);
       if (field == shape.end())
-        return fail(ErrorCode::kInvalid, "this server does not know the field number " +
-                                             std::to_string(reader.tag()) +
-                                             "; leave the field out, or upgrade the server");
+        return fail(ErrorCode::kInvalid, Reason::kUnknownField,
+                    "this server does not know the field number " + std::to_string(reader.tag()) +
+                        "; leave the field out, or upgrade the server");
       RETURN_IF_ERROR(validate_field(*field, reader));
       if (pacer != nullptr) pacer->spend(Duration::nanos(300));
     }

@@ -10,6 +10,7 @@
 #include "kahuna/node/client/router_sender.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
+#include "runtime/reason.h"
 
 namespace kahuna::gateway::v1 {
 namespace {
@@ -80,6 +81,7 @@ void NodeClient::ask(client::Request request, Done<client::Reply> done) {
   node::Request sent = node::request_of(std::move(request));
   sent.ephemeral = settings.ephemeral;
   sent.caller = settings.caller;
+  if (writes && !sent.age) sent.age = settings.age;
   sent.command.heard = std::max(observed_, backend_.service.view().marks().version);
   if (writes && settings.operation && !MUTANT(request_id_is_ignored)) {
     sent.command.operation = *settings.operation;
@@ -89,6 +91,11 @@ void NodeClient::ask(client::Request request, Done<client::Reply> done) {
   } else if (writes) {
     sent.command.operation = backend_.ids.next(watermark());
   }
+  if (writes && settings.lock_owner != 0) {
+    sent.command.operation.client = settings.lock_owner;
+    // Other nodes send writes of this client too.
+    if (!settings.operation) sent.command.operation.sequence = (backend_.random.next() >> 2U) + 1;
+  }
   if (waits && sent.kind() == partition::kLock)
     withdrawal_ = std::make_unique<node::Request>(node::withdrawal_of(sent));
 
@@ -96,6 +103,7 @@ void NodeClient::ask(client::Request request, Done<client::Reply> done) {
                       done = std::move(done)](node::Response&& response) mutable {
     if (is_alive.expired()) return;
     if (--open_requests_ == 0 && on_idle_) std::exchange(on_idle_, {})();
+    if (response.error.reason == Reason::kQueueTimeout && response.age) settings.age = response.age;
     Result<client::Reply> reply = node::reply_of(std::move(response));
     is_asking_ ? complete_later(std::move(done), std::move(reply)) : done(std::move(reply));
   };

@@ -49,6 +49,10 @@ class NodeClient final : public client::Client {
     Time deadline = Time::max();
     std::optional<OperationId> operation;
     bool ephemeral = false;
+    // The place of its writes in a queue: from the header kahuna-age, or of a write that timed out.
+    Timestamp age = {};
+    // The client id of its writes. A leader knows the holder of a lock by it. 0: any.
+    uint64_t lock_owner = 0;
   };
   NodeClient(Backend& backend, Settings its_settings);
 

@@ -92,7 +92,8 @@ std::string openapi_schemas() {
     schemas.object(name, schema_of(std::string(name), shape));
   schemas.raw(
       kFailureSchema,
-      R"({"type":"object","properties":{"code":{"type":"string"},"message":{"type":"string"}}})");
+      R"({"type":"object","properties":{"code":{"type":"string"},"message":{"type":"string"},)"
+      R"("reason":{"type":"string"}}})");
   return members_of(schemas);
 }
 

@@ -23,11 +23,12 @@ Outcome run_script(Call& call) {
                      client::run_script(call.backend.host, call.client, std::move(script),
                                         std::move(done));
                    }));
-  if (outcome.kind == kInvalidInput || outcome.reason.starts_with("Syntax error"))
-    return refuse(Code::kInvalidArgument, outcome.reason);
+  if (outcome.kind == kInvalidInput || outcome.cause == Reason::kSyntax)
+    return refuse(Code::kInvalidArgument, outcome.reason, outcome.cause);
   if (!outcome.ok())
     return refuse(outcome.can_succeed ? Code::kAborted : Code::kFailedPrecondition,
-                  outcome.reason + (outcome.warning.empty() ? "" : ". ") + outcome.warning);
+                  outcome.reason + (outcome.warning.empty() ? "" : ". ") + outcome.warning,
+                  outcome.cause);
   if (outcome.forgotten) return report_lost_result();
   for (const client::ScriptOutcome::Item& item : outcome.items) {
     Output value = call.out.inner("values");

@@ -31,8 +31,9 @@ Outcome next_numbers(Call& call) {
   auto taken = call.ask<std::optional<client::Numbers>>(client::next_numbers, in.bytes("name"),
                                                         uint64_t(count.value_or(1)),
                                                         in.bytes("idempotency_key"));
-  if (!taken && taken.error().text.contains("has no more values"))
-    return refuse(Code::kFailedPrecondition, "the sequence has too few numbers left");
+  if (!taken && taken.error().reason == Reason::kSequenceExhausted)
+    return refuse(Code::kFailedPrecondition, "the sequence has too few numbers left",
+                  Reason::kSequenceExhausted);
   ASSIGN_OR_RETURN(const auto numbers, std::move(taken));
   if (!numbers) return no_sequence();
   call.out.number("first", numbers->first).number("last", numbers->last);

@@ -15,6 +15,7 @@
 #include "net/codec/http/charged_exchange.h"
 #include "net/codec/http/limits.h"
 #include "runtime/check.h"
+#include "runtime/deadline.h"
 
 namespace kahuna::gateway::v1 {
 namespace {
@@ -120,7 +121,8 @@ Outcome run(Suspend s, Backend& backend, Arrival& arrival) {
   // The credentials are those of the expected cluster, so this check comes first.
   if (const ClusterId own = backend.service.view().cluster();
       arrival.cluster != 0 && own && arrival.cluster != own.value())
-    return refuse(Code::kUnavailable, "this node belongs to another cluster");
+    return refuse(Code::kUnavailable, "this node belongs to another cluster",
+                  Reason::kOtherCluster);
   if (settings.caller) {
     settings.caller->prepare(s);
     RETURN_IF_ERROR(settings.caller->may_enter());
@@ -139,6 +141,8 @@ Outcome run(Suspend s, Backend& backend, Arrival& arrival) {
             }};
   Outcome outcome = route.method.run(call);
   if (outcome) call.send();
+  if (!outcome && outcome.error().reason == Reason::kQueueTimeout)
+    outcome.error().age = client.settings.age;
   return outcome;
 }
 
@@ -182,10 +186,8 @@ class Receiver {
     if (total > grpc::kMessageBytesMax) {
       MemoryCharge& charge = arrival_.long_body;
       if (charge.bytes() == 0) charge = MemoryCharge(arrival_.settings.charge->account());
-      if (Result<> taken = charge.take(total - charge.bytes()); !taken) {
-        Failure failure(std::move(taken.error()));
-        return reject(failure.code, std::move(failure.text));
-      }
+      if (Result<> taken = charge.take(total - charge.bytes()); !taken)
+        return reject(std::move(taken.error()));
       body.reserve(bytes_max());  // untouched pages take no memory, and growth would copy
     }
     if (body.empty())
@@ -199,9 +201,10 @@ class Receiver {
   void begin() {
     if (is_receiving()) start(fibers_, backend_, std::exchange(arrival_, {}));
   }
-  void reject(Code code, std::string text) {
+  void reject(Code code, std::string text) { reject({code, std::move(text)}); }
+  void reject(const Failure& failure) {
     if (!std::exchange(arrival_, {}).channel) return;
-    channel_->fail({code, std::move(text)}, backend_->service.view().watermark());
+    channel_->fail(failure, backend_->service.view().watermark());
   }
   void cancel() { channel_->cancel(); }
 
@@ -258,6 +261,14 @@ std::optional<Duration> parse_connect_timeout(std::string_view text) {
   const auto [end, error] = std::from_chars(text.begin(), text.end(), millis);
   if (error != std::errc() || end != text.end() || text.size() > kDigitsMax) return std::nullopt;
   return Duration::millis(int64_t(millis));
+}
+
+// An absent header is 0.
+std::optional<uint64_t> parse_number(std::string_view text) {
+  uint64_t number = 0;
+  const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
+  if (!text.empty() && (error != std::errc() || end != text.end())) return std::nullopt;
+  return number;
 }
 
 class ApiSite final : public http::Site {
@@ -351,17 +362,19 @@ class ApiSite final : public http::Site {
       return refuse(Code::kUnimplemented, "messages may be compressed only with gzip");
     if (!timeout && !head[timeout_header].empty())
       return refuse(Code::kInvalidArgument, std::string(timeout_header) + " is malformed");
-    if (const std::string_view id = head["kahuna-cluster"]; !id.empty()) {
-      const auto [end, error] = std::from_chars(id.begin(), id.end(), arrival.cluster);
-      if (error != std::errc() || end != id.end())
-        return refuse(Code::kInvalidArgument, "kahuna-cluster must be the id from Cluster/Status");
-    }
+    const auto cluster = parse_number(head["kahuna-cluster"]);
+    if (!cluster)
+      return refuse(Code::kInvalidArgument, "kahuna-cluster must be the id from Cluster/Status");
+    arrival.cluster = *cluster;
+    const auto age = parse_number(head["kahuna-age"]);
+    if (!age || Timestamp(*age) == node::kNoWait || *age > INT64_MAX)
+      return refuse(Code::kInvalidArgument, "kahuna-age must be that of an earlier failure");
     arrival.settings = {.caller = head.admission ? head.admission->caller : nullptr,
-                        .charge = head.charge ? head.charge : std::make_shared<MemoryCharge>()};
+                        .charge = head.charge ? head.charge : std::make_shared<MemoryCharge>(),
+                        .age = Timestamp(*age)};
     // A status that arrives in time says more than the client's own DEADLINE_EXCEEDED.
     if (timeout)
-      arrival.settings.deadline =
-          shared_->host.clock->now() + *timeout - std::min(*timeout / 10, Duration::millis(200));
+      arrival.settings.deadline = Deadline(shared_->host.clock->now(), *timeout).end_of_wait();
     return {};
   }
 

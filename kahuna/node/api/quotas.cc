@@ -9,6 +9,7 @@
 #include "kahuna/placement/survey.h"
 #include "kahuna/text/reader.h"
 #include "kahuna/text/writer.h"
+#include "runtime/reason.h"
 
 namespace kahuna::node {
 namespace {
@@ -46,7 +47,7 @@ std::string Quota::describe() const {
 Result<> Quotas::admit(std::string_view key) const {
   for (const Quota& quota : all)
     if (quota.is_full && !quota.is_of_keyspace && partition::lies_below(key, quota.name))
-      return fail(ErrorCode::kTooLarge,
+      return fail(ErrorCode::kTooLarge, Reason::kQuota,
                   "the quota of " + placement::bytes_text(quota.bytes_max) + " for " +
                       quota.describe() + " is used up" +
                       (quota.evicts() ? " by keys that its policy cannot evict" : "") +
@@ -57,7 +58,7 @@ Result<> Quotas::admit(std::string_view key) const {
 Result<> Quotas::throttle(std::string_view key) const {
   for (const Quota& quota : all)
     if (quota.is_behind && partition::lies_below(key, quota.name))
-      return fail(ErrorCode::kOverloaded,
+      return fail(ErrorCode::kOverloaded, Reason::kQuota,
                   quota.describe() + " grows faster than its keys are evicted; try again");
   return {};
 }

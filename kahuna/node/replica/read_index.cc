@@ -8,6 +8,7 @@
 #include "kahuna/partition/state/keyspaces.h"
 #include "kahuna/partition/state/kinds.h"
 #include "runtime/probe.h"
+#include "runtime/reason.h"
 
 namespace kahuna::node {
 namespace {
@@ -259,7 +260,7 @@ Result<> ReadIndex::has_versions(PartitionId id, Timestamp at) const {
   if (at >= std::max(horizon_, known) || MUTANT(snapshots_below_the_horizon)) return {};
   SOMETIMES(snapshot_below_the_horizon);
   return fail(
-      ErrorCode::kInvalid,
+      ErrorCode::kInvalid, Reason::kVersionsNotKept,
       "versions of that time are not kept any more: read at a later time, or hold a snapshot "
       "while you need it ('kahuna hold')");
 }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "kahuna/partition/state/kinds.h"
+#include "runtime/reason_texts.h"
 
 namespace kahuna::node {
 namespace {
@@ -21,9 +22,9 @@ Result<> validate(const Request& request) {
   if (known && (known->is_of_nodes ? !of_nodes : known->is_inner))
     return fail(ErrorCode::kInvalid, "this kind of request is for the cluster's own use");
   if (!known)
-    return fail(ErrorCode::kVersion, "unknown kind of request " +
-                                         std::to_string(static_cast<int>(kind)) +
-                                         "; this server is older than its client");
+    return fail(ErrorCode::kVersion, Reason::kUnknownKind,
+                "unknown kind of request " + std::to_string(static_cast<int>(kind)) +
+                    "; this server is older than its client");
   if (request.ephemeral && known->is_durable)
     return fail(ErrorCode::kInvalid,
                 "leases, sequences and transactions of several partitions are never ephemeral");
@@ -79,7 +80,7 @@ Response response_of(partition::Reply&& reply) {
                         "the replicas refused the command as malformed; it was not executed"};
       break;
     case partition::Outcome::kUnfit:
-      response.error = {ErrorCode::kInvalid, std::move(reply.body)};
+      response.error = {ErrorCode::kInvalid, reason_or_of_text({}, reply.body), reply.body};
       return response;
     case partition::Outcome::kWaits: response.answer = Answer::kWaits; break;
     case partition::Outcome::kBlocked: break;  // Service::on_refused

@@ -33,9 +33,10 @@ Response split_meanwhile() {
 }
 
 // An error in the script itself, which no retry cures.
-Response script_error(std::string reason) {
+Response script_error(std::string reason, bool is_syntax_error = false) {
   return script_answer(
-      ran_of({.outcome = {.kind = script::Kind::kErrored, .reason = std::move(reason)}}));
+      ran_of({.outcome = {.kind = script::Kind::kErrored, .reason = std::move(reason)},
+              .is_syntax_error = is_syntax_error}));
 }
 
 std::string text_reply(const script::Program& program, std::string_view hash) {
@@ -79,7 +80,8 @@ void Scripts::run(Request&& request, Done done, CountedPtr<Responder> client) {
     if (Program program = world_.programs->find(hash))
       return begin(std::move(request), hash, std::move(program), std::move(done),
                    std::move(client));
-    if (hash.empty()) return done(script_error("Syntax error: the script is empty"));
+    if (hash.empty())
+      return done(script_error("Syntax error: the script is empty", /*is_syntax_error=*/true));
     // A forwarded run fetches the text too. Only the query of fetch() ends here.
     if (request.forwarded && ((*body)->only_compiles() || MUTANT(leader_fetches_no_script)))
       return done(
@@ -100,7 +102,8 @@ void Scripts::run(Request&& request, Done done, CountedPtr<Responder> client) {
       }));
     budget.count(work);
     auto compiled = script::compile(text);
-    if (!compiled) return done(script_error(std::move(compiled.error().text)));
+    if (!compiled)
+      return done(script_error(std::move(compiled.error().text), /*is_syntax_error=*/true));
     program = *std::move(compiled);
     world_.programs->keep(hash, program);
   }

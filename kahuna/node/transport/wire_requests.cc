@@ -2,6 +2,7 @@
 
 #include "net/codec/frame.h"
 #include "runtime/append.h"
+#include "runtime/reason_texts.h"
 
 namespace kahuna::node {
 namespace {
@@ -136,8 +137,9 @@ static constexpr uint8_t kHidesVersions = 16;  // of its flags
 
 Response to_response(const wire::Response& r) {
   Response response;
-  response.error =
-      Error(static_cast<ErrorCode>(r.error()), Reason{r.reason()}, r.text() ? r.text()->str() : "");
+  response.error = Error(static_cast<ErrorCode>(r.error()), r.text() ? r.text()->str() : "");
+  if (!response.ok())
+    response.error.reason = reason_or_of_text(Reason{r.reason()}, response.error.text);
   response.answer = static_cast<Answer>(r.outcome());
   response.revision = Revision(r.revision());
   response.stamp = Watermark(r.stamp());

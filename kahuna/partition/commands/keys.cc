@@ -6,6 +6,7 @@
 #include "kahuna/partition/format/lease.h"
 #include "kahuna/partition/state/change.h"
 #include "runtime/probe.h"
+#include "runtime/reason_texts.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "schemas/table_writer.h"
@@ -53,7 +54,7 @@ Result<Reply> put(const CommandView& command, Change& change, const keys::Put* o
                            Watermark(options->attached()))) {
       SOMETIMES(write_comes_after_its_lease);
       Reply reply = unchanged(Outcome::kUnfit, *found);
-      reply.body = "its lease has ended, or must be attached anew";
+      reply.body = kLeaseEndedText;
       return reply;
     }
     fields.lease = options->lease();

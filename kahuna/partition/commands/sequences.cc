@@ -5,6 +5,7 @@
 #include "kahuna/partition/format/sequence.h"
 #include "kahuna/partition/state/change.h"
 #include "runtime/probe.h"
+#include "runtime/reason_texts.h"
 #include "schemas/body.h"
 #include "schemas/sequences_generated.h"
 #include "schemas/tables.h"
@@ -213,7 +214,7 @@ Result<Reply> apply_sequence_next(const CommandView& command, Change& change) {
   }
   SequenceState state = read_sequence(sequence.value).value_or(SequenceState());
   const auto values = take(state, next.count, next.as_many);
-  if (!values) return unfit(sequence, "the sequence has no more values");
+  if (!values) return unfit(sequence, kSequenceExhaustedText);
   if (MUTANT(sequence_reserves_too_little) && next.as_many) state.next -= state.increment;
   const std::string body = write_values(*values);
   const Revision revision = write(change, sequence, state);

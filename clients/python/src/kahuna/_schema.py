@@ -628,6 +628,9 @@ class Write(Table):
     identity: int = 0
     follows: bool = False
     events: bytes = b""
+    lease: int = 0
+    place: int = 0
+    attached: int = 0
     LAYOUT = (
         ("key", 0, "bytes"),
         ("value", 1, "bytes"),
@@ -640,6 +643,9 @@ class Write(Table):
         ("identity", 8, "Q"),
         ("follows", 9, "?"),
         ("events", 10, "bytes"),
+        ("lease", 11, "Q"),
+        ("place", 12, "Q"),
+        ("attached", 13, "Q"),
     )
 
 
@@ -961,6 +967,7 @@ class Ran(Table):
     timed_out: bool = False
     forgotten: bool = False
     needs_ms: int = 0
+    cause: int = 0
     LAYOUT = (
         ("kind", 0, "B"),
         ("reason", 1, "bytes"),
@@ -972,4 +979,5 @@ class Ran(Table):
         ("timed_out", 8, "?"),
         ("forgotten", 6, "?"),
         ("needs_ms", 9, "I"),
+        ("cause", 10, "B"),
     )

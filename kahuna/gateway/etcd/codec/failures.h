@@ -1,6 +1,7 @@
 // The errors of etcd's protocol. Clients compare their texts, so the texts must stay as they are.
 #pragma once
 
+#include <cstdint>
 #include <expected>
 
 #include "kahuna/keyspace/messages.h"
@@ -13,14 +14,17 @@ using grpc::Code;
 struct Failure {
   Code code;
   std::string text;
+  enum class Kind : uint8_t { kOther, kLeaderChanged, kTimedOut } kind = Kind::kOther;
 };
 template <class T = void>
 using Outcome = std::expected<T, Failure>;
 
 inline const Failure kNoLeader{Code::kUnavailable, "etcdserver: no leader"};
-inline const Failure kLeaderChanged{Code::kUnavailable, "etcdserver: leader changed"};
+inline const Failure kLeaderChanged{Code::kUnavailable, "etcdserver: leader changed",
+                                    Failure::Kind::kLeaderChanged};
 // The only failure after which a write may have happened.
-inline const Failure kTimedOut{Code::kUnavailable, "etcdserver: request timed out"};
+inline const Failure kTimedOut{Code::kUnavailable, "etcdserver: request timed out",
+                               Failure::Kind::kTimedOut};
 inline const Failure kStopped{Code::kUnavailable, "etcdserver: server stopped"};
 inline const Failure kNoSpace{Code::kResourceExhausted,
                               "etcdserver: mvcc: database space exceeded"};

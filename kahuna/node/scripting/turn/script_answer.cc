@@ -1,6 +1,7 @@
 #include "kahuna/node/scripting/turn/script_answer.h"
 
 #include "kahuna/partition/format/notes.h"
+#include "runtime/reason.h"
 #include "schemas/body.h"
 #include "schemas/scripts_generated.h"
 #include "schemas/tables.h"
@@ -25,9 +26,13 @@ std::string write(const ScriptEnd& end, bool forgotten) {
       }
     const auto reason = bytes_in(builder, outcome.reason);
     const auto all_values = values.empty() ? 0 : builder.CreateVector(values);
+    const Reason cause = end.is_syntax_error                      ? Reason::kSyntax
+                         : outcome.kind == script::Kind::kErrored ? Reason::kScriptFailed
+                                                                  : Reason::kNone;
     return scripts::CreateRan(builder, static_cast<uint8_t>(outcome.kind), reason, all_values, 0,
                               end.conflict, end.age.value(), forgotten,
-                              /*text=*/0, end.timed_out, outcome.needs_ms);
+                              /*text=*/0, end.timed_out, outcome.needs_ms,
+                              static_cast<uint8_t>(cause));
   });
 }
 

@@ -14,6 +14,7 @@ struct ScriptEnd {
   bool conflict = false;  // another transaction was faster
   bool timed_out = false;
   Timestamp age;  // for the next run
+  bool is_syntax_error = false;
 };
 
 // Another transaction was faster; a run as old as `age` may succeed.
