@@ -114,6 +114,10 @@ void Attempt::put_keeping_lease(std::string_view key, std::string_view value,
       key,
       {.value = std::string(value), .ttl = ttl, .keeps = ttl ? Keeps::kExpiry : Keeps::kLease});
 }
+void Attempt::put_under_lease(std::string_view key, std::string_view value, Attachment attachment) {
+  state_->writes.add(
+      key, {.value = std::string(value), .keeps = Keeps::kNewLease, .attachment = attachment});
+}
 void Attempt::extend(std::string_view key, std::optional<Duration> ttl) {
   state_->writes.add(key, {.value = std::string(), .ttl = ttl, .keeps = Keeps::kValue});
 }
@@ -148,6 +152,7 @@ Timestamp Attempt::snapshot() const {
 
 void Attempt::adopt(const ReadSet& reads) {
   state_->snapshot.set(reads.at);
+  if (!reads.ranges.empty()) state_->snapshot.on_read();
   state_->reads.note_key(reads.first_key);
   state_->reads.adopt(reads.ranges, reads.at, reads.is_uncertain);
   state_->claims.adopt(reads);

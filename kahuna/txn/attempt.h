@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "kahuna/txn/attachment.h"
 #include "kahuna/txn/limits.h"
 #include "kahuna/txn/request_sender.h"
 #include "runtime/fiber.h"
@@ -159,6 +160,9 @@ class Attempt {
   // These two need kKeptFieldsLevel. replace() keeps both the time to live and the lease.
   void put_keeping_ttl(std::string_view key, std::string_view value);
   void put_keeping_lease(std::string_view key, std::string_view value, std::optional<Duration> ttl);
+  // The key ends with that lease. A lease that has ended since the attachment is a conflict. Needs
+  // kLeasedWritesLevel, and must be the key's first write that keep_writes() keeps.
+  void put_under_lease(std::string_view key, std::string_view value, Attachment attachment);
   // Only its expiry changes; none: it does not expire.
   void extend(std::string_view key, std::optional<Duration> ttl);
   // Changes a page of a collection (partition/state/pages.h).
@@ -173,7 +177,8 @@ class Attempt {
   ReadSet read_set() const;
   // The time of its reads; 0: it has none.
   Timestamp snapshot() const;
-  // Takes over the reads and automatic locks of another attempt.
+  // Takes over the reads and automatic locks of another attempt. For reads of several times, call
+  // it for each time, the oldest last, and then took_lock().
   void adopt(const ReadSet& reads);
 
   // The commit succeeds only if the key or lock `name` still has that revision.

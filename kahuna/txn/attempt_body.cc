@@ -48,7 +48,8 @@ void Attempt::State::put_writes(flatbuffers::FlatBufferBuilder& builder, const s
     list.push_back(CreateWrite(builder, name, value, !each.value, each.ttl_ms(), since.at.value(),
                                since.revision, static_cast<uint8_t>(each.keeps), options.flushable,
                                since.identity, std::exchange(follows, true),
-                               bytes_in(builder, each.events)));
+                               bytes_in(builder, each.events), each.attachment.lease,
+                               each.attachment.place, each.attachment.stamp));
   };
   for (auto [kept, end] = writes.kept().equal_range(key); kept != end; ++kept) add(kept->second);
   add(last);

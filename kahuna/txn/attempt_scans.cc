@@ -1,5 +1,6 @@
 // The scans of an Attempt.
 #include "kahuna/txn/attempt_state.h"
+#include "runtime/reason.h"
 
 namespace kahuna::txn {
 
@@ -62,9 +63,9 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
           scan->found.emplace(std::move(key), std::move(item));
         }
         if (scan->options.bytes > 0 && scan->bytes > scan->options.bytes)
-          return scan->done(
-              fail(ErrorCode::kTooLarge, "the bucket '" + scan->bucket + "' has more than " +
-                                             std::to_string(scan->options.bytes >> 20) + " MiB"));
+          return scan->done(fail(ErrorCode::kTooLarge, Reason::kReplyTooLarge,
+                                 "the bucket '" + scan->bucket + "' has more than " +
+                                     std::to_string(scan->options.bytes >> 20) + " MiB"));
         scan->cursor = reply->page.cursor;
         if (!scan->at) scan->at = reply->at;
         scan->uncertain |= reply->uncertain;

@@ -24,6 +24,7 @@ void AttemptWrites::Write::apply_to(Item& item) const {
   if (ttl || (keeps != Keeps::kExpiry && keeps != Keeps::kDeadline))
     item.ttl = Duration::millis(static_cast<int64_t>(ttl_ms()));
   if (keeps == Keeps::kNothing || keeps == Keeps::kDeadline) item.lease = 0;
+  if (keeps == Keeps::kNewLease) item.lease = attachment.lease;
 }
 
 void AttemptWrites::add(std::string_view key, Write write) {

@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 
+#include "kahuna/txn/attachment.h"
 #include "kahuna/txn/request_sender.h"
 
 namespace kahuna::txn {
@@ -16,13 +17,14 @@ namespace kahuna::txn {
 class AttemptWrites {
  public:
   // The numbers of partition::Keeps.
-  enum class Keeps : uint8_t { kNothing, kExpiry, kValue, kEnds, kDeadline, kLease };
+  enum class Keeps : uint8_t { kNothing, kExpiry, kValue, kEnds, kDeadline, kLease, kNewLease };
   struct Write {
     std::optional<std::string> value;  // none: deleted
     std::optional<Duration> ttl;
     Keeps keeps = Keeps::kNothing;
     uint64_t unit = 0;  // calls of keep() before it
     std::string events;
+    Attachment attachment = {};  // with kNewLease
 
     // 0: none.
     uint64_t ttl_ms() const;

@@ -114,6 +114,11 @@ Result<> v1_plan(Actor& actor, Call& call) {
   return {};
 }
 
+// A put may also keep its time to live, or have a lease.
+bool is_commit_step(const Step& step) {
+  return is_plan_step(step) || (step.verb == Verb::kPut && step.condition.kind == If::kAlways);
+}
+
 Result<> v1_transaction(Actor& actor, Call& call) {
   const size_t scanned = call.steps[0].writes() || actor.random.chance(1, 4) ? kBucketKeys : 0;
   prepend_scan(call, scanned);
@@ -163,7 +168,7 @@ std::span<const Protocol> v1_protocols() {
   static constexpr std::array kAll{
       Protocol{"v1", 6, Shape::kOneStep, v1_request, is_key_request},
       Protocol{"v1 plan", 4, Shape::kPlan, v1_plan, is_plan_step},
-      Protocol{"v1 transaction", 4, Shape::kReadsThenWrites, v1_transaction, is_plan_step},
+      Protocol{"v1 transaction", 4, Shape::kReadsThenWrites, v1_transaction, is_commit_step},
       Protocol{"v1 listing", 1, Shape::kListing, v1_listing}};
   return kAll;
 }

@@ -25,6 +25,8 @@ class Failure(Exception):
     def __init__(self, body, headers):
         super().__init__(body)
         self.code, self.message, self.outcome = body["code"], body["message"], headers["kahuna-outcome"]
+        self.reason = body.get("reason")
+        assert self.reason == headers["kahuna-reason"]
 
 
 def b64(text):
@@ -67,11 +69,13 @@ def request_id():
 
 
 class Case(unittest.TestCase):
-    def fails(self, code, function, *words, says="", **fields):
+    def fails(self, code, function, *words, says="", reason=None, **fields):
         with self.assertRaises(Failure) as raised:
             function(*words, **fields)
         self.assertEqual((raised.exception.code, raised.exception.outcome), (code, "not-applied"), raised.exception)
         self.assertIn(says, raised.exception.message)
+        if reason:
+            self.assertEqual(raised.exception.reason, reason)
 
 
 class Keys(Case):
@@ -426,7 +430,63 @@ class Transactions(Case):
         self.assertEqual([each["key"] for each in call("Keys/List", prefix="order/")["entries"]], ["order/1"])
         self.fails("failed_precondition", call, "Scripts/Run", script="get ('__kahuna:' + 'roster')", says="reserved")
         self.fails("failed_precondition", call, "Scripts/Run", script="throw 'sold out'", says="sold out")
-        self.fails("invalid_argument", call, "Scripts/Run", script="if {", says="line 1")
+        self.fails("invalid_argument", call, "Scripts/Run", script="if {", says="line 1", reason="syntax")
+        self.fails("failed_precondition", call, "Scripts/Run", script="throw 'Syntax error in the order'", reason="script-failed")
+
+    def test_failures_keep_their_reasons_at_every_node(self) -> None:
+        call("Sequences/Create", name="short", max=1, gapless=True)
+        call("Sequences/Next", name="short")
+        for node in range(3):
+            self.fails("failed_precondition", call, "Sequences/Next", node, name="short", reason="sequence-exhausted")
+            self.fails("not_found", put, "never", "", node=node, lease="0000000000000001", reason="lease-ended")
+
+    def test_explicit_locks_last_until_any_node_ends_them(self) -> None:
+        def is_locked(key: str) -> bool:
+            status, body, _ = send("/v1/keys/" + key, "", verb="PUT")
+            return status == 503 and json.loads(body)["reason"] == "locked"
+
+        def holds(name: str, end: str) -> bool:
+            keys = [f"{name}/read", f"{name}-shared/k", f"{name}-range/k"]
+            read = call("Transactions/Read", takeLocks=[{"key": keys[1], "shared": True}, {"range": {"bucket": f"{name}-range"}}])
+            read = call("Transactions/Read", 1, state=read["state"], keys=keys[:1], locks=True)
+            self.assertTrue(read["holdsLocks"] and read["renews"])
+            call("Transactions/Renew", 2, states=[read["state"]])
+            if not all(map(is_locked, keys)):
+                return False  # the locks have expired on a busy machine
+            call(f"Transactions/{end}", 2, states=[read["state"]], **{"writes": [put_step(keys[0], "")]} if end == "Commit" else {})
+            return not any(map(is_locked, keys))
+
+        for end in "Commit", "Rollback":
+            self.assertTrue(any(holds(f"held-{end}{number}", end) for number in range(5)))
+
+    def test_a_read_before_a_lock_keeps_its_time(self) -> None:
+        for writes in [], [put_step("never", "")]:
+            first = call("Transactions/Read", keys=["before/k"])
+            put("before/k", "")
+            second = call("Transactions/Read", 1, state=first["state"], keys=["before/k", "after/k"], locks=True)
+            self.fails("aborted", call, "Transactions/Commit", states=[second["state"]], writes=writes, reason="conflict")
+
+    def test_a_read_only_transaction_neither_locks_nor_writes(self) -> None:
+        read = call("Transactions/Read", keys=["only/k"], readOnly=True, queue=True, retry=self.lose("only/k"))
+        self.assertFalse(read["queues"] or read["holdsLocks"])
+        self.fails("invalid_argument", call, "Transactions/Read", state=read["state"], keys=["k"], locks=True, reason="read-only")
+        self.fails("invalid_argument", call, "Transactions/Commit", states=[read["state"]], writes=[{"delete": "k"}], reason="read-only")
+
+    def test_a_commit_writes_under_a_lease_and_keeps_a_time_to_live(self) -> None:
+        lease = call("Leases/Grant", ttlMs=600_000)["lease"]
+        put("kept", "", ttlMs=3_600_000)
+        keys = [f"leased-{name}/k" for name in "abcdefgh"]  # in several partitions
+        writes = [{"put": {"key": key, "lease": lease}} for key in keys] + [{"put": {"key": "kept", "keepTtl": True}}]
+        commit = {"writes": writes, "requestId": request_id()}
+        version = call("Transactions/Commit", **commit)["version"]
+        self.assertEqual(call("Leases/Get", lease=lease)["keys"], keys)
+        self.assertGreater(int(call("Keys/Get", key="kept")["entry"]["ttlMs"]), 3_000_000)
+        call("Leases/Revoke", lease=lease)
+        until("the keys end", lambda: all(get(key) is None for key in keys))
+        self.assertEqual(call("Transactions/Commit", 1, **commit)["version"], version)
+        self.fails("not_found", call, "Transactions/Commit", writes=writes, reason="lease-ended")
+        self.fails("invalid_argument", call, "Transactions/Commit", writes=[{"put": {"key": "k", "keepTtl": True, "ttlMs": 1}}])
+        self.fails("invalid_argument", call, "Transactions/Run", then=writes, says="Transactions/Commit")
 
 
 class Protocol(Case):

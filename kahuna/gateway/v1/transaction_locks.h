@@ -8,8 +8,9 @@
 namespace kahuna::gateway::v1 {
 
 // The state of the attempt after `aborted`, which has tried to write. `call` is its first read. The
-// attempt holds the locks of its keys if it has obtained them; otherwise it runs without.
-TransactionState claim_for_retry(Call& call, TransactionState aborted);
+// attempt holds the locks of its keys, or runs without. With `queue` it waits for them, and fails
+// with Reason::kQueueTimeout at the call's deadline.
+Result<TransactionState> claim_for_retry(Call& call, TransactionState aborted);
 
 // An attempt that holds the reads and locks of the state, for its commit or its rollback.
 txn::Attempt resume_to_end(Call& call, TransactionState state, txn::Isolation isolation = {});

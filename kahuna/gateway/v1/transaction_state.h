@@ -5,6 +5,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <span>
 #include <string>
 #include <string_view>
@@ -23,6 +24,13 @@ struct TransactionState {
   // A read has met a conflict over this key. The attempt reads on without locks, and cannot write.
   std::string conflict;
   bool is_reserved = false;  // as in txn::Restart
+  bool is_read_only = false;
+  // explicit_locks.h:
+  size_t locks_taken = 0;  // by the whole attempt; a base state lists none of them
+  txn::ClaimSet locks;
+  std::map<Timestamp, decltype(txn::ReadSet::ranges)> earlier;  // reads before the last lock
+
+  bool has_explicit_locks() const { return locks_taken > 0; }
 };
 
 // The checksum makes a state that was cut or changed by accident invalid. It would lose reads.

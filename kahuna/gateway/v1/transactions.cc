@@ -6,9 +6,12 @@
 
 #include "kahuna/access/users.h"
 #include "kahuna/gateway/v1/call.h"
+#include "kahuna/gateway/v1/explicit_locks.h"
+#include "kahuna/gateway/v1/steps.h"
 #include "kahuna/gateway/v1/transaction_locks.h"
 #include "kahuna/gateway/v1/transaction_state.h"
 #include "kahuna/partition/format/fence.h"
+#include "kahuna/partition/format/position.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/txn/fence.h"
 #include "kahuna/txn/limits.h"
@@ -17,74 +20,9 @@
 namespace kahuna::gateway::v1 {
 namespace {
 
-using client::Condition;
 using client::Step;
 
 constexpr size_t kReadBytesMax = size_t{3} << 20;
-
-Result<std::string_view> only_field(const Input& in, std::string_view owner,
-                                    std::initializer_list<std::string_view> names) {
-  const auto is_given = [&](std::string_view name) { return in.has(name); };
-  if (std::ranges::count_if(names, is_given) == 1) return *std::ranges::find_if(names, is_given);
-  std::string text = std::string(owner) + " needs exactly one of these fields:";
-  for (const std::string_view name : names) text.append(" ").append(name);
-  return fail(ErrorCode::kInvalid, std::move(text));
-}
-
-Result<Condition> condition_in(const Input& in) {
-  using enum Condition::Relation;
-  ASSIGN_OR_RETURN(const std::string_view target,
-                   only_field(in, "a condition", {"value", "revision", "version", "exists"}));
-  Condition condition{.key = in.text("key"),
-                      .relation = Condition::Relation(in.number("relation"))};
-  if (target == "exists" && condition.relation != kEqual)
-    return fail(ErrorCode::kInvalid, "a condition with exists takes no relation");
-  if (target == "value") {
-    condition.value = in.text("value");
-    return condition;
-  }
-  condition.of = target == "revision" ? Condition::Of::kRevision : Condition::Of::kVersion;
-  if (target == "exists")
-    condition.relation = in.flag("exists") ? kNotEqual : kEqual;
-  else
-    condition.number = in.number(target);
-  return condition;
-}
-
-Result<std::vector<Step>> steps_in(Call& call, std::string_view field) {
-  Pacer pacer(call.s);
-  std::vector<Step> steps;
-  const std::vector<std::string_view> items = call.in.all(field);
-  steps.reserve(items.size());
-  for (const std::string_view item : items) {
-    pacer.spend(work_for(item));
-    const Input each = call.in.item(field, item);
-    ASSIGN_OR_RETURN(const auto what, only_field(each, "a step", {"get", "put", "delete"}));
-    if (what != "put") {
-      steps.push_back({what == "get" ? Step::What::kGet : Step::What::kDelete, each.text(what)});
-      continue;
-    }
-    const Input put = each.message("put");
-    ASSIGN_OR_RETURN(const auto ttl, put.ttl());
-    steps.push_back({Step::What::kPut, put.text("key"), put.text("value"), ttl});
-  }
-  return steps;
-}
-
-Result<client::Plan> plan_in(Call& call) {
-  Pacer pacer(call.s);
-  client::Plan plan;
-  for (const std::string_view item : call.in.all("conditions")) {
-    pacer.spend(work_for(item));
-    ASSIGN_OR_RETURN(plan.conditions.emplace_back(),
-                     condition_in(call.in.item("conditions", item)));
-  }
-  ASSIGN_OR_RETURN(plan.then, steps_in(call, "then"));
-  ASSIGN_OR_RETURN(plan.otherwise, steps_in(call, "otherwise"));
-  if (plan.conditions.empty() && plan.then.empty())
-    return fail(ErrorCode::kInvalid, "the transaction has no conditions and no steps in then");
-  return plan;
-}
 
 bool only_reads(const std::vector<Step>& steps) {
   return std::ranges::all_of(steps, [](const Step& step) { return step.what == Step::What::kGet; });
@@ -140,12 +78,17 @@ Result<TransactionState> state_in(Call& call) {
   if (!in.has("retry")) return TransactionState();
   const Input retry = in.message("retry");
   ASSIGN_OR_RETURN(TransactionState aborted, states_in(call, retry.all("states")));
+  for (auto& [at, ranges] : aborted.earlier) aborted.reads.ranges.merge(ranges);
+  const bool is_read_only = aborted.is_read_only || in.flag("read_only");
   if (aborted.reads.ranges.size() + retry.all("written_keys").size() > txn::kEntryKeysMax &&
       call.backend.service.view().level() >= kLargeTransactionsLevel)
-    return TransactionState{.age = aborted.age, .restarts = true, .is_reserved = true};
-  if (!retry.flag("read_only")) return claim_for_retry(call, std::move(aborted));
-  return TransactionState{
-      aborted.age, aborted.failures + 1, {.certain = std::move(aborted.reads.ranges)}};
+    return TransactionState{
+        .age = aborted.age, .restarts = true, .is_reserved = true, .is_read_only = is_read_only};
+  if (!retry.flag("read_only") && !is_read_only) return claim_for_retry(call, std::move(aborted));
+  return TransactionState{.age = aborted.age,
+                          .failures = aborted.failures + 1,
+                          .reads = {.certain = std::move(aborted.reads.ranges)},
+                          .is_read_only = is_read_only};
 }
 
 Result<> add_read(Call& call, std::string_view key, const client::Value& value, Duration ttl,
@@ -153,7 +96,8 @@ Result<> add_read(Call& call, std::string_view key, const client::Value& value, 
   Output entry = call.out.inner("entries");
   call.out.add("entries", describe(entry, key, value, ttl, lease));
   if (call.out.size() <= kReadBytesMax) return {};
-  return fail(ErrorCode::kTooLarge, "the read has more than 3 MiB; read less in one request");
+  return fail(ErrorCode::kTooLarge, Reason::kReplyTooLarge,
+              "the read has more than 3 MiB; read less in one request");
 }
 
 Result<> read_keys(Call& call, txn::Attempt& attempt, std::span<const std::string_view> left) {
@@ -188,12 +132,14 @@ Result<> read_entries(Call& call, TransactionState& state, bool queues) {
   // A failed read keeps the reservation, since its client may continue with a shorter one.
   txn::TransactionOptions options{.timeout = NodeClient::kTimeout,
                                   .restarts = state.restarts && !state.is_reserved,
-                                  .queues = queues};
+                                  .queues = queues,
+                                  .read_only = state.is_read_only};
   options.keys_max += state.reads.ranges.size();  // the commit limits the total
   txn::Attempt attempt(call.client, std::move(options), state.age,
                        {.failures = state.failures,
                         .certain = state.reads.certain,
                         .is_reserved = state.is_reserved});
+  if (state.has_explicit_locks()) attempt.took_lock(act_as_lock_owner(call, state.age));
   attempt.adopt(state.reads);
   Result<> read = read_keys(call, attempt, call.in.all("keys"));
   if (read && call.in.has("range")) read = read_range(call, attempt, call.in.message("range"));
@@ -214,25 +160,66 @@ Result<> read_entries(Call& call, TransactionState& state, bool queues) {
   return read_entries(call, state, /*queues=*/false);
 }
 
+Result<> lock_and_read(Call& call, TransactionState& state, bool queues) {
+  const bool had_locks = state.has_explicit_locks();
+  Result<> read = take_explicit_locks(call, state);
+  if (read)
+    read =
+        read_entries(call, state, queues && state.conflict.empty() && !state.has_explicit_locks());
+  if (read && !state.reads.at && !state.has_explicit_locks()) return begin_now(call, state);
+  // Otherwise the client knows of locks, and may still continue with them.
+  if (!read && !had_locks) {
+    release_explicit_locks(call, state.age, state.locks);
+    call.client.await_replies(call.s);
+  }
+  return read;
+}
+
+std::unexpected<Failure> refuse_read_only() {
+  return refuse(Code::kInvalidArgument,
+                "a read-only transaction cannot write or lock; leave out read_only",
+                Reason::kReadOnly);
+}
+
 Outcome read_in_transaction(Call& call) {
-  if (call.in.all("keys").empty() && !call.in.has("range"))
+  const Input& in = call.in;
+  if (in.all("keys").empty() && !in.has("range") && !in.has("take_locks"))
     return refuse(Code::kInvalidArgument, "the read names no keys and no range");
-  if (call.in.all("keys").size() > txn::kKeysMax)
+  if (in.all("keys").size() > txn::kKeysMax)
     return refuse(Code::kInvalidArgument,
                   "the read names more than " + std::to_string(txn::kKeysMax) + " keys");
   ASSIGN_OR_RETURN(TransactionState state, state_in(call));
-  const bool queues = call.in.flag("queue") && call.backend.service.view().level() >= kQueueLevel;
+  state.is_read_only |= in.flag("read_only");
+  if (state.is_read_only && (in.flag("locks") || in.has("take_locks"))) return refuse_read_only();
+  const bool queues =
+      in.flag("queue") && !state.is_read_only && call.backend.service.view().level() >= kQueueLevel;
   state.restarts |= queues;
-  RETURN_IF_ERROR(read_entries(call, state, queues && state.conflict.empty()));
-  state.may_hold_locks |=
-      std::ranges::any_of(state.reads.claims, [](const auto& each) { return each.second.held; });
+  RETURN_IF_ERROR(lock_and_read(call, state, queues));
+  const auto holds_claims = [&] {
+    return std::ranges::any_of(state.reads.claims,
+                               [](const auto& each) { return each.second.held; });
+  };
+  state.may_hold_locks |= holds_claims();
   // A commit may get thousands of these states, and each would repeat all claims.
-  if (!queues && !call.in.bytes("state").empty()) state.reads.claims.clear();
+  if (!queues && !in.bytes("state").empty()) state.reads.claims.clear();
+  const bool renews = !state.locks.empty() || (state.reads.has_claimed && holds_claims());
   call.out.text("state", encode(state))
       .flag("queues", queues)
-      .flag("holds_locks", state.may_hold_locks || state.is_reserved);
+      .flag("holds_locks", state.may_hold_locks || state.is_reserved || state.has_explicit_locks())
+      .flag("renews", renews && call.backend.service.view().level() >= kRenewalsLevel)
+      .flag("has_explicit_locks", state.has_explicit_locks());
   state.reads = {.at = state.reads.at};
+  state.locks.clear();
+  state.earlier.clear();
   call.out.text("base_state", encode(state));
+  return {};
+}
+
+Outcome renew(Call& call) {
+  ASSIGN_OR_RETURN(const TransactionState state, states_in(call, call.in.all("states")));
+  // An older leader would take the renewal for a claim.
+  if (call.backend.service.view().level() >= kRenewalsLevel) renew_locks(call, state);
+  call.client.await_replies(call.s);
   return {};
 }
 
@@ -286,24 +273,17 @@ Outcome explain_conflict(Call& call, const Fences& fences, const std::string& wh
                     "the lock '" + lock + "' is not held with that token any more");
   }
   return refuse(Code::kAborted,
-                "another transaction has changed or locked " + what + "; begin this one again");
+                "another transaction has changed or locked " + what + "; begin this one again",
+                Reason::kConflict);
 }
 
 // `conflict` is that of TransactionState.
 Outcome commit_attempt(Call& call, txn::Attempt& attempt, std::string_view conflict) {
-  ASSIGN_OR_RETURN(std::vector<Step> writes, steps_in(call, "writes"));
-  Pacer pacer(call.s);
-  for (Step& each : writes) {
-    const Step step = std::move(each);
-    pacer.spend(work_for(step.value));
-    if (step.what == Step::What::kGet)
-      return refuse(Code::kInvalidArgument, "a commit takes no get; use Transactions/Read");
-    step.what == Step::What::kPut ? attempt.put(step.key, step.value, step.ttl)
-                                  : attempt.remove(step.key);
-  }
+  const bool writes = call.in.has("writes");
+  if (Outcome added = add_writes(call, attempt); !added) return added;
   ASSIGN_OR_RETURN(const Fences fences, require_fences(call, attempt));
   call.drop_request();
-  if (!conflict.empty() && !writes.empty())
+  if (!conflict.empty() && writes)
     return explain_conflict(call, fences, "the key " + access::shown(conflict));
   ASSIGN_OR_RETURN(const auto committed, attempt.commit(call.s));
   if (!committed) return explain_conflict(call, fences, keys_of_conflict(call, attempt));
@@ -314,7 +294,7 @@ Outcome commit_attempt(Call& call, txn::Attempt& attempt, std::string_view confl
 Outcome commit(Call& call) {
   const Input& in = call.in;
   TransactionState state;
-  if (in.has("states") || !in.has("fences")) {
+  if (in.has("states") || !(in.has("fences") || has_commit_only_write(in))) {
     ASSIGN_OR_RETURN(state, states_in(call, in.all("states")));
   }
   call.client.observe(state.reads.at);
@@ -322,9 +302,20 @@ Outcome commit(Call& call) {
   if (std::ranges::includes(state.reads.certain, state.reads.ranges))
     state.reads.is_uncertain = false;
   const std::string conflict = state.conflict;
+  const bool may_write = !state.is_read_only && !in.flag("read_only");
+  const bool has_locks = state.has_explicit_locks();
+  txn::ClaimSet locks = std::move(state.locks);
   txn::Attempt attempt =
       resume_to_end(call, std::move(state), txn::Isolation(in.number("isolation")));
-  Outcome outcome = commit_attempt(call, attempt, conflict);
+  if (in.flag("locks") && !has_locks) attempt.took_lock(/*session=*/0);
+  Outcome outcome = may_write || !in.has("writes") ? commit_attempt(call, attempt, conflict)
+                                                   : Outcome(refuse_read_only());
+  // The commit has released the locks where it wrote.
+  if (outcome)
+    std::erase_if(locks, [&](const auto& lock) {
+      return lock.first.second.empty() && attempt.writes(partition::key_of(lock.first.first));
+    });
+  release_explicit_locks(call, attempt.age(), locks);
   const bool is_reserved =
       !outcome && outcome.error().code == Code::kAborted && attempt.restart().is_reserved;
   if (is_reserved) {
@@ -340,6 +331,7 @@ Outcome commit(Call& call) {
 
 Outcome roll_back(Call& call) {
   ASSIGN_OR_RETURN(TransactionState state, states_in(call, call.in.all("states")));
+  release_explicit_locks(call, state.age, state.locks);
   txn::Attempt attempt = resume_to_end(call, std::move(state));
   release_locks(call, attempt);
   return {};
@@ -352,6 +344,7 @@ std::span<const Method> transaction_methods() {
       Method{.name = "Transactions/Run", .run = run_plan, .takes_long_requests = true},
       Method{.name = "Transactions/Read", .run = read_in_transaction, .takes_long_requests = true},
       Method{.name = "Transactions/Commit", .run = commit, .takes_long_requests = true},
+      Method{.name = "Transactions/Renew", .run = renew, .takes_long_requests = true},
       Method{.name = "Transactions/Rollback", .run = roll_back, .takes_long_requests = true}};
   return kMethods;
 }

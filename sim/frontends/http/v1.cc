@@ -21,6 +21,7 @@ constexpr Method kV1Get = v1_method("/kahuna.v1.Keys/Get"),
                  kV1Run = v1_method("/kahuna.v1.Transactions/Run"),
                  kV1Read = v1_method("/kahuna.v1.Transactions/Read"),
                  kV1Commit = v1_method("/kahuna.v1.Transactions/Commit"),
+                 kV1Renew = v1_method("/kahuna.v1.Transactions/Renew"),
                  kV1Script = v1_method("/kahuna.v1.Scripts/Run");
 
 // Appends the entries of a reply in the form that Recorded takes.
@@ -40,7 +41,8 @@ class V1Transaction {
       : arrival_(arrival),
         table_(arrival.random.chance(1, 2) ? 's' : 'p'),
         writes_(arrival.random.chance(2, 3)),
-        chains_states_(arrival.random.chance(1, 2)) {}
+        chains_states_(arrival.random.chance(1, 2)),
+        locks_(arrival.random.chance(1, 4)) {}
 
   void run() {
     for (int left = 2; left > 0; --left) {
@@ -63,6 +65,10 @@ class V1Transaction {
     for (uint64_t left = writes_ ? arrival_.random.between(1, 2) : 0; left > 0; --left)
       written.insert(txn.draw_key(kMarkedList));
     for (const std::string& key : written) RETURN_IF_ERROR(read(txn, key));
+    if (renews_ && arrival_.random.chance(1, 2)) {
+      arrival_.s.sleep_until(arrival_.caller.now() + Duration::millis(arrival_.draw(1, 100)));
+      (void)call_v1(arrival_, kV1Renew, states_);
+    }
     Fields commit = states_;
     for (const std::string& key : written) {
       txn.note_append(key);
@@ -96,9 +102,15 @@ class V1Transaction {
       retry_.emplace_back("read_only", has_written_ ? 0 : 1);
       request.emplace_back("retry", retry_);
     }
+    if (locks_ && arrival_.random.chance(2, 3)) {
+      request.emplace_back("locks", 1);
+    } else if (!locks_ && !writes_ && arrival_.random.chance(1, 2)) {
+      request.emplace_back("read_only", 1);
+    }
     if (chains_states_ && arrival_.random.chance(3, 4)) request.emplace_back("queue", 1);
     Result<Message> reply = call_v1(arrival_, kV1Read, request);
     if (!reply) return fail(ErrorCode::kUnavailable, "the read has failed");
+    renews_ = (*reply)["renews"].number != 0;
     if (chains_states_) states_.clear();
     states_.emplace_back("states", (*reply)["state"].text);
     return reply;
@@ -106,8 +118,8 @@ class V1Transaction {
 
   Arrival& arrival_;
   const char table_;
-  bool writes_, has_written_ = false;
-  const bool chains_states_;
+  bool writes_, has_written_ = false, renews_ = false;
+  const bool chains_states_, locks_;
   Fields states_, retry_;
 };
 

@@ -31,7 +31,8 @@ Result<Message> read_v1_reply(Caller& caller, const Method& method, Exchange& ex
   if (exchange.end == Exchange::End::kNotSent || exchange.status == 503 || exchange.status == 408)
     return fail(ErrorCode::kUnavailable, "the request was not executed");
   constexpr int kNotFound = 5;  // the key of an extension, or the lease of a put
-  if ((method.rpc.ends_with("/Extend") || method.rpc.ends_with("/Put")) &&
+  if ((method.rpc.ends_with("/Extend") || method.rpc.ends_with("/Put") ||
+       method.rpc.ends_with("/Commit")) &&
       (exchange.grpc_status == kNotFound || exchange.body.starts_with(R"({"code":"not_found")")))
     return fail(kV1Refusal, "not_found");
   for (const V1Status& status : kV1Statuses)
