@@ -53,6 +53,13 @@ bool LockTable::has_waiters(const std::string& position) const {
   return queue != keys_.end() && !queue->second.waiting.empty();
 }
 
+bool LockTable::is_held_by(const LockOwner& owner, const std::string& position) const {
+  const auto queue = keys_.find(position);
+  return queue != keys_.end() && std::ranges::any_of(queue->second.held, [&](const Held& held) {
+           return held.terms.owner == owner;
+         });
+}
+
 std::vector<std::pair<LockRange, LockKind>> LockTable::locks_of(const LockOwner& owner) const {
   std::vector<std::pair<LockRange, LockKind>> locks;
   if (const auto names = owned_.find(owner); names != owned_.end())

@@ -55,6 +55,8 @@ class LockTable {
   bool covers(const std::string& position) const;
   bool is_reserved(const std::string& position) const { return wide_.is_reserved(position); }
   bool has_waiters(const std::string& position) const;
+  // Whether the owner has a lock on exactly this key.
+  bool is_held_by(const LockOwner& owner, const std::string& position) const;
   // The owner's locks, and the kind of each.
   std::vector<std::pair<LockRange, LockKind>> locks_of(const LockOwner& owner) const;
 

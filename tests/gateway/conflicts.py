@@ -7,6 +7,7 @@ import itertools
 import json
 import pathlib
 import sys
+import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
@@ -18,6 +19,7 @@ from harness.resp import Client
 
 PROGRAM = pathlib.Path(sys.argv.pop(1)).resolve()
 ROUNDS = 20
+SET, LOCKED, COMMITTED, ERRORED, ABORTED = 0, 5, 8, 99, 102
 
 
 def encoded(number: int) -> str:
@@ -26,6 +28,24 @@ def encoded(number: int) -> str:
 
 def number_in(entry: Any) -> int:
     return int(base64.b64decode(entry["value"]))
+
+
+class Session:
+    """A session of Kahuna for .NET."""
+
+    def __init__(self, port: int, **options: object) -> None:
+        self.port, self.operations = port, itertools.count(1)
+        self.names: dict[str, object] = {"coordinatorKey": "c"}
+        self.names["transactionId"] = self.post("start-tx-session", timeout=60_000, **options)["transactionId"]
+
+    def post(self, route: str, **body: object) -> Any:
+        body |= self.names | {"durability": 1, "operationIdHigh": 1, "operationIdLow": next(self.operations)}
+        with closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=120)) as connection:
+            connection.request("POST", f"/v1/kv/{route}", json.dumps(body), {"content-type": "application/json"})
+            return json.load(connection.getresponse())
+
+    def type_of(self, route: str, **body: object) -> int:
+        return int(self.post(route, **body)["type"])
 
 
 class Conflicts(unittest.TestCase):
@@ -83,6 +103,51 @@ class Conflicts(unittest.TestCase):
         with ThreadPoolExecutor(8) as pool:
             done = sum(pool.map(increments, range(8)))
         self.assertEqual(number_in(self.read(0, "get", "hot")), done)
+
+    def test_a_yielding_session_is_aborted_once_its_lock_was_taken(self) -> None:
+        port = self.single.ports("http")[0]
+
+        def lock_and_roll_back(key: str) -> None:
+            other = Session(port)
+            self.assertEqual(other.type_of("try-acquire-exclusive-lock", key=key, expiresMs=60_000), LOCKED)
+            other.post("rollback-tx-session")
+
+        def write(key: str) -> None:
+            with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=120)) as connection:
+                connection.request("PUT", f"/v1/keys/{key}", "2")
+                self.assertEqual(connection.getresponse().status, 200)
+
+        for number, (meet, outcome) in enumerate([(len, COMMITTED), (write, ABORTED), (lock_and_roll_back, ABORTED)]):
+            session = Session(port, conflictPolicy=1)
+            self.assertEqual(session.type_of("try-acquire-exclusive-lock", key=f"yields{number}", expiresMs=60_000), LOCKED)
+            self.assertEqual(session.type_of("try-set", key=f"other{number}", value=encoded(1)), SET)
+            self.assertEqual(session.type_of("try-acquire-prefix-lock", key="bucket", expiresMs=60_000), ERRORED)
+            meet(f"yields{number}")
+            self.assertEqual(session.type_of("commit-tx-session"), outcome)
+
+    def test_an_optimistic_session_commits_beside_scripts(self) -> None:
+        stop = threading.Event()
+
+        def run_scripts(node: int) -> None:
+            while not stop.is_set():
+                self.call(node, "Scripts/Run", script="let n = get starved set starved to_int(n) + 1")
+
+        def commits() -> bool:
+            session = Session(self.cluster.ports("http")[0], lockingType=1)
+            session.post("try-set", key="starved", value=encoded(0))
+            for other in range(10):  # scripts commit meanwhile
+                session.post("try-get", key=f"other/{other}")
+            return session.type_of("commit-tx-session") == COMMITTED
+
+        self.call(0, "Keys/Put", key="starved", value=encoded(0))
+        with ThreadPoolExecutor(4) as pool:
+            scripts = [pool.submit(run_scripts, node) for node in range(4)]
+            try:
+                self.assertGreaterEqual(sum(commits() for _ in range(12)), 3)
+            finally:
+                stop.set()
+            for each in scripts:
+                each.result()
 
     def test_two_changes_of_a_time_to_live_have_one_order(self) -> None:
         a, b = (self.enterContext(Client(port)) for port in self.cluster.ports("redis")[:2])

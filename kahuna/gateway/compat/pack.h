@@ -54,9 +54,10 @@ void fields(auto& pack, Of<LockKeys> auto& x) {
 void fields(auto& pack, Of<Held> auto& x) {
   pack(x.type, x.holder);
 }
+// It only goes to another loop of the same node, so its fields need no version.
 void fields(auto& pack, Of<Begin> auto& x) {
   pack(x.coordinator_key, x.timeout_ms, x.is_optimistic, x.only_durable, x.validates_reads, x.at,
-       x.user);
+       x.user, x.yields);
 }
 void fields(auto& pack, Of<End> auto& x) {
   pack(x.type, x.anchor, x.committed);

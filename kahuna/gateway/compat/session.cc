@@ -29,11 +29,11 @@ std::string bucket_in(const std::string& key) {
 
 }  // namespace
 
-Session::Session(Cluster& cluster, FailedReaders& failed_readers, const Moment& id,
+Session::Session(Cluster& cluster, FailedSessions& failed_sessions, const Moment& id,
                  const Begin& begin, Duration timeout, Duration lasts, MemoryCharge charge)
     : until(cluster.host.clock->now() + lasts),
       cluster_(cluster),
-      failed_readers_(failed_readers),
+      failed_sessions_(failed_sessions),
       options_(begin),
       number_(number_of(id)),
       locks_until_(cluster.host.clock->now() + timeout),
@@ -69,7 +69,7 @@ txn::Attempt& Session::attempt_for(const Name& name) {
     first_read_ = key;
     if (locked_.empty())
       durable_.emplace(durable_client_, kOneAttempt, Timestamp(),
-                       failed_readers_.find(user(), key, cluster_.host.clock->now()));
+                       failed_sessions_.find_reader(user(), key, cluster_.host.clock->now()));
     return *durable_;
   }
   return ephemeral_
@@ -104,7 +104,10 @@ void Session::on_read(size_t key_bytes) {
 
 Result<Entry> Session::lookup(Suspend s, const Name& name) {
   if (const auto own = writes_.find(name); own != writes_.end()) return own->second.shown;
-  if (!name.first) on_read(name.second.size());
+  if (!name.first) {
+    claim_for_retry(s, name.second);
+    on_read(name.second.size());
+  }
   auto seen = repeatable(name.first, first_reads_, name.second,
                          [&] { return attempt_for(name).look(s, name.second); });
   if (!seen) return fail(std::move(seen.error()));
@@ -246,6 +249,7 @@ Result<std::map<std::string, Entry>> Session::scan(Suspend s, const std::string&
   constexpr size_t kKeysMin = 128;
   const size_t limit = wanted == 0 || ephemeral ? 0 : std::max(wanted, kKeysMin);
   const std::string prefix = bucket + "/";
+  if (!ephemeral) claim_for_retry(s, prefix);
   std::map<std::string, Entry> found;
   for (Span its = inside(bucket, span); !its.is_empty();) {
     if (!ephemeral) on_read(2 * prefix.size() + its.from.size() + its.to.size());

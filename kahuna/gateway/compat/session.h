@@ -13,19 +13,20 @@
 #include <tuple>
 #include <utility>
 
-#include "kahuna/gateway/compat/failed_readers.h"
+#include "kahuna/gateway/compat/failed_sessions.h"
 #include "kahuna/gateway/compat/parts.h"
 #include "kahuna/gateway/compat/session_client.h"
 #include "kahuna/node/auth/caller.h"
 #include "kahuna/txn/attempt.h"
 #include "runtime/sync.h"
+#include "runtime/timer.h"
 
 namespace kahuna::gateway::compat {
 
 class Session {
  public:
   // `timeout`: of its locks; `lasts`: of itself.
-  Session(Cluster& cluster, FailedReaders& failed_readers, const Moment& id, const Begin& begin,
+  Session(Cluster& cluster, FailedSessions& failed_sessions, const Moment& id, const Begin& begin,
           Duration timeout, Duration lasts, MemoryCharge charge);
 
   Entry set(Suspend s, const Set& set);
@@ -95,6 +96,12 @@ class Session {
                                             bool ephemeral, size_t wanted = 0);
   std::shared_ptr<WaitGroup> send_unlocks();
   void free_locks(Suspend s);
+  // False: a yielding session has lost a lock, or cannot learn whether it has.
+  bool holds_its_locks(Suspend s);
+  // session_claims.cc
+  void remember_claims();
+  void claim_for_retry(Suspend s, const std::string& first_key);
+  void renew_claims_until(Time last);
   // Checks its writes and locks against the current rights of its user.
   Result<> authorize();
   void end_if_denied();
@@ -107,7 +114,7 @@ class Session {
   void write_behind(Suspend s);
 
   Cluster& cluster_;
-  FailedReaders& failed_readers_;
+  FailedSessions& failed_sessions_;
   const Begin options_;
   const uint64_t number_;  // of its locks
   const Time locks_until_;
@@ -128,6 +135,8 @@ class Session {
   std::map<std::string, Locked> locked_;  // by position; that of a range is followed by its end
   std::shared_ptr<node::Caller> caller_;  // null: the node has no users, or the session has ended
   node::Caller::Monitor monitor_;
+  Time began_ = cluster_.host.clock->now();  // after a wait for claims: at their grant
+  Timer renewal_{*cluster_.host.clock};
   std::string first_read_;  // of its persistent keys; a bucket with its slash
   // Ephemeral keys have no snapshots, so an optimistic session repeats its first replies: by key,
   // and by bucket and bounds.

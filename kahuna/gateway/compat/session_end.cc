@@ -8,6 +8,7 @@
 #include "kahuna/partition/format/position.h"
 #include "kahuna/txn/limits.h"
 #include "runtime/pacer.h"
+#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
@@ -54,6 +55,8 @@ Held Session::lock(Suspend s, const LockKeys& lock) {
   if (!area || lock.expires_ms <= 0) return {.type = Type::kInvalidInput};
   const bool is_empty = !area->to.empty() && area->from >= area->to;
   if (options_.is_optimistic || options_.at || is_empty) return {};
+  // As in Kahuna for .NET, only the locks of keys yield.
+  if (options_.yields && !area->to.empty()) return {.type = Type::kErrored};
   return lock_positions(s, area->key, area->from, area->to, !lock.shared, lock.expires_ms);
 }
 
@@ -82,7 +85,7 @@ Held Session::lock_positions(Suspend s, const std::string& key, std::string from
   request.body = make_body([&](auto& builder) {
     const auto first = bytes_in(builder, from), last = bytes_in(builder, to);
     return txn::CreateLock(builder, number_, 0, first, last, exclusive, /*firm=*/true,
-                           static_cast<uint64_t>(lasts_ms));
+                           static_cast<uint64_t>(lasts_ms), /*piece=*/0, options_.yields);
   });
   const auto reply = await<Result<txn::Reply>>(
       s, [&](auto done) { durable_client_.ask(std::move(request), std::move(done)); });
@@ -95,6 +98,34 @@ Held Session::lock_positions(Suspend s, const std::string& key, std::string from
   locked_.try_emplace(std::move(from) + to, key).first->second.is_exclusive |= exclusive;
   durable_->took_lock(number_);
   return {};
+}
+
+bool Session::holds_its_locks(Suspend s) {
+  if (!options_.yields || cluster_.service.view().level() < kRenewalsLevel) return true;
+  // It outlives a fiber that is cancelled.
+  struct Checks {
+    WaitGroup pending;
+    bool hold = true;
+  };
+  constexpr size_t kChecksAtOnce = 64;
+  const auto checks = std::make_shared<Checks>();
+  size_t sent = 0;
+  for (const auto& [position, lock] : locked_) {
+    txn::Request request{.kind = kLock, .writes = true, .key = lock.key};
+    request.body = make_body([&](auto& builder) {
+      return txn::CreateLock(builder, number_, 0, bytes_in(builder, position), 0, lock.is_exclusive,
+                             /*firm=*/true, 0, 0, /*yields=*/true, /*checks=*/true);
+    });
+    checks->pending.add();
+    durable_client_.ask(std::move(request), [checks](const Result<txn::Reply>& reply) {
+      checks->hold &= reply && reply->done;
+      checks->pending.done();
+    });
+    if (++sent % kChecksAtOnce == 0) checks->pending.wait(s);
+  }
+  checks->pending.wait(s);
+  if (!checks->hold) SOMETIMES(session_has_yielded);
+  return checks->hold;
 }
 
 void Session::free_locks(Suspend s) {
@@ -148,6 +179,8 @@ void Session::end_if_denied() {
 void Session::forget() {
   monitor_.reset();
   caller_.reset();
+  renewal_.cancel();
+  if (durable_) durable_->give_up();
   durable_.reset();
   ephemeral_.clear();
   writes_.clear();
@@ -181,7 +214,9 @@ void Session::put(txn::Attempt& attempt, const std::string& key, const Write& wr
 }
 
 End Session::commit(Suspend s, const std::string& anchor) {
-  const End outcome = try_commit(s, anchor);
+  const End outcome =
+      holds_its_locks(s) ? try_commit(s, anchor) : End{.type = Type::kAborted, .anchor = anchor_};
+  if (outcome.type == Type::kAborted) remember_claims();
   end = outcome;
   free_locks(s);
   forget();
@@ -246,7 +281,7 @@ End Session::try_commit(Suspend s, const std::string& anchor) {
                                                                                  : Type::kAborted);
   }
   if (attempt.restart().failures > 0)
-    failed_readers_.add(user(), first_read_, attempt.restart(), cluster_.host.clock->now());
+    failed_sessions_.add(user(), first_read_, {attempt.restart()}, cluster_.host.clock->now());
   if (!*committed || (*committed)->note == kGivenUp) return outcome(Type::kAborted);
   if (!is_ephemeral && writes_ephemeral) write_behind(s);
   return outcome(Type::kCommitted, (*committed)->version);

@@ -16,7 +16,7 @@
 #include <memory>
 #include <tuple>
 
-#include "kahuna/gateway/compat/failed_readers.h"
+#include "kahuna/gateway/compat/failed_sessions.h"
 #include "kahuna/gateway/compat/parts.h"
 #include "kahuna/txn/limits.h"
 #include "runtime/timer.h"
@@ -78,7 +78,7 @@ class Sessions {
   void forget_old();
 
   Cluster& cluster_;
-  FailedReaders failed_readers_;
+  FailedSessions failed_sessions_;
   using Id = std::tuple<int64_t, uint32_t, int32_t>;
   std::map<Id, Shared> sessions_;
   std::deque<std::pair<Id, Time>> ended_;

@@ -14,12 +14,14 @@ using compat::Type;
 std::string begin(Suspend s, Operations& operations, const Fields& request) {
   using In = pb::StartTransactionRequest;
   using Out = pb::StartTransactionResponse;
+  constexpr int kYield = 2;  // REST has no number for "unspecified", and says 1
   const compat::Begin begin{.coordinator_key = request.text(In::kCoordinatorKey),
                             .timeout_ms = request.small(In::kTimeout),
                             .is_optimistic = request.flag(In::kLockingType),
                             .only_durable = request.flag(In::kDecisionDurability),
                             .validates_reads = request.flag(In::kReadValidation),
-                            .at = read_moment(request, In::kReadTimestampNode)};
+                            .at = read_moment(request, In::kReadTimestampNode),
+                            .yields = request.small(In::kConflictPolicy) == kYield};
   compat::Moment session;
   const compat::End begun = operations.begin(s, begin, session);
   Writer reply;

@@ -20,7 +20,8 @@ Reply begin(Call& call) {
                             .is_optimistic = in.integer("lockingType") == 1,
                             .only_durable = in.integer("decisionDurability") == 1,
                             .validates_reads = in.integer("readValidation") == 1,
-                            .at = in.moment<compat::Moment>("readTimestamp")};
+                            .at = in.moment<compat::Moment>("readTimestamp"),
+                            .yields = in.integer("conflictPolicy") == 1};
   if (call.is_wrong()) return {};
   compat::Moment session;
   const compat::End begun = call.operations.begin(call.s, begin, session);

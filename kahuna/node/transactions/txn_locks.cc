@@ -165,8 +165,11 @@ void TxnLocks::serve(Request&& request, Callback<void(Response&&)> done) {
     lock.firm() ? release(partition, owner, range) : release(partition, owner);
     return done(lock_response(Answer::kDone, {0, owner.session}));
   }
-  if (const txn::LockTable* its = table(partition); its && its->explicit_locks() >= kMax)
-    return done({.error = Outcome{End::kFull}.error()});
+  const txn::LockTable* its = table(partition);
+  if (lock.checks())
+    return done(lock_response(
+        its && its->is_held_by(owner, range.from) ? Answer::kDone : Answer::kNotSet, {}));
+  if (its && its->explicit_locks() >= kMax) return done({.error = Outcome{End::kFull}.error()});
   const Timestamp age = lock.age() != 0 ? Timestamp(lock.age()) : kYoungest;
   // A client chooses the age, so only a plausible one counts.
   if (txn::millis_of(age) <= txn::millis_of(leaders_.now()) + 1000)

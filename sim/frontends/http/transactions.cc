@@ -24,6 +24,7 @@ class SessionClient {
         txn_(arrival, random_.chance(1, 2) ? 's' : 'p', kIsSession),
         is_optimistic_(random_.chance(1, 2)),
         roams_(random_.chance(1, 3)),
+        yields_(random_.chance(1, 4)),
         begun_(arrival.caller.issuer().state().now()) {}
 
   void run() { txn_.end(transact()); }
@@ -44,9 +45,11 @@ class SessionClient {
 
   Result<> begin() {
     const Message coordinator("CoordinatorKey", std::to_string(arrival_.fresh_value()));
+    const int64_t yield = arrival_.caller.is_grpc() ? 2 : 1;
     ASSIGN_OR_RETURN(const Message begun,
                      arrival_.call(kBegin, {coordinator,
                                             {"LockingType", is_optimistic_ ? 1 : 0},
+                                            {"ConflictPolicy", yields_ ? yield : 0},
                                             {"Timeout", arrival_.draw(100, 3'000)}}));
     id_ = {coordinator};
     for (const char* part : {"TransactionIdNode", "TransactionIdPhysical", "TransactionIdCounter"})
@@ -86,7 +89,7 @@ class SessionClient {
 
   Result<> lock(const std::string& key) {
     const Message durability("Durability", kPersistent), ttl("ExpiresMs", arrival_.draw(50, 2'000));
-    if (random_.chance(2, 3)) {
+    if (yields_ || random_.chance(2, 3)) {
       RETURN_IF_ERROR(call(kLockKey, {{"Key", key}, ttl, durability}));
       return {};
     }
@@ -203,6 +206,7 @@ class SessionClient {
   RandomStream& random_;
   Recorded txn_;
   const bool is_optimistic_, roams_;  // roams: its calls go to several nodes
+  const bool yields_;                 // so it takes no locks of ranges
   const Time begun_;
   bool has_moved_ = false;
   Fields id_;  // the coordinator key, and the three parts of the transaction id
