@@ -1,20 +1,19 @@
 package kahuna
 
 import (
+	"cmp"
 	"context"
 	crand "crypto/rand"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
-	"strings"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -23,6 +22,9 @@ import (
 
 // A node that does not answer in this time is left. It doubles once all nodes were tried.
 const attemptTimeout = 2 * time.Second
+
+// With less time left, a write could get its turn too late to learn its outcome.
+const queueAgainMin = time.Second
 
 type response interface {
 	proto.Message
@@ -37,6 +39,12 @@ type operation struct {
 	idField protoreflect.FieldDescriptor // nil: the call only reads, or has its id already
 	wait    time.Duration                // for which the server may keep the request
 	inDoubt bool                         // an attempt may have been executed
+	reason  Reason                       // of the last attempt
+	age     string                       // its place in a queue
+
+	// Of a script. Its node ends it by the usual deadline, unless it turns out to be large.
+	usual   context.Context
+	isLarge atomic.Bool
 }
 
 func call[T any, P interface {
@@ -62,15 +70,22 @@ func (o *operation) run(ctx context.Context, reply response) error {
 	lifetime := c.lifetime(ctx)
 	ctx, unbind := alsoEndedBy(ctx, lifetime)
 	defer unbind()
-	extra := extraTime(o.request)
-	usual, cancel := c.bound(ctx, o.wait)
+	extra, wait, began := extraTime(o.request), o.wait, time.Now()
+	isScript := o.method == pb.Scripts_Run_FullMethodName
+	if isScript {
+		wait = 0 // its timeout lies within that of the call
+	}
+	usual, cancel := c.bound(ctx, wait)
 	defer cancel()
+	if isScript {
+		o.usual = usual
+	}
 	if extra == 0 {
 		ctx = usual
 	}
-	ctx, cancel = c.bound(ctx, o.wait+extra)
+	ctx, cancel = c.bound(ctx, wait+extra)
 	defer cancel()
-	last := errors.New("the call was not sent")
+	last, reason := errors.New("the call was not sent"), Reason("")
 	for attempts := 0; ctx.Err() == nil && lifetime.Err() == nil; attempts++ {
 		rounds := attempts / len(c.pool.endpoints)
 		isFinal, err := o.attempt(ctx, reply, attemptTimeout<<min(rounds/2, 3)+o.wait+extra)
@@ -78,30 +93,60 @@ func (o *operation) run(ctx context.Context, reply response) error {
 			return err
 		}
 		if ctx.Err() == nil || attempts == 0 {
-			last = err
+			last, reason = err, o.reason
 		}
-		if usual.Err() != nil && !o.inDoubt { // no node has begun the work that the extra time is for
+		// No node has begun the work that the extra time is for.
+		if usual.Err() != nil && !o.inDoubt || isScript && !o.isLarge.Load() && time.Since(began)+o.wait > c.timeout {
 			ctx = usual
 		}
-		if rounds > 0 {
-			pause(ctx, rounds)
+		if o.reason != ReasonQueueTimeout {
+			if rounds > 0 {
+				pause(ctx, rounds)
+			}
+		} else if deadline, _ := usual.Deadline(); !o.inDoubt && time.Until(deadline) < queueAgainMin {
+			return withReason(fmt.Errorf("%w: %w; last: %v", ErrUnavailable, context.DeadlineExceeded, err), o.reason)
 		}
 	}
-	if strings.Contains(last.Error(), "server preface") {
+	if lacksHTTP2(last) {
 		last = fmt.Errorf("%v; the endpoints must be the nodes' --http addresses, with TLS only if they have it", last)
 	}
 	cause := context.Cause(ctx)
 	if lifetime.Err() != nil {
 		cause = ErrClosed
 	}
-	if o.inDoubt {
-		return fmt.Errorf("%w: %w; last: %v", ErrUnknownOutcome, cause, last)
+	if !o.inDoubt {
+		return withReason(fmt.Errorf("%w: %w; last: %v", ErrUnavailable, cause, last), reason)
 	}
-	return fmt.Errorf("%w: %w; last: %v", ErrUnavailable, cause, last)
+	if reason == ReasonQueueTimeout { // it promises that nothing was done
+		reason = ""
+	}
+	return withReason(fmt.Errorf("%w: %w; last: %v", ErrUnknownOutcome, cause, last), reason)
+}
+
+// whileAnswered ends the attempt of a script after the usual deadline, unless its node still
+// answers pings. The script is then a large one.
+func (o *operation) whileAnswered(attempt context.Context, end context.CancelFunc, l *link) {
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
+	for seen, wasLate := l.answers.Load(), false; ; {
+		select {
+		case <-attempt.Done():
+			return
+		case <-ticker.C:
+		}
+		answers, isLate := l.answers.Load(), o.usual.Err() != nil
+		if isLate && answers == seen {
+			end()
+		} else if wasLate {
+			o.isLarge.Store(true)
+		}
+		seen, wasLate = answers, isLate
+	}
 }
 
 func (o *operation) attempt(call context.Context, reply response, timeout time.Duration) (isFinal bool, err error) {
 	c := o.client
+	o.reason = ""
 	link, err := c.pool.acquire(o.wait > 0)
 	if err != nil {
 		return false, err
@@ -109,8 +154,14 @@ func (o *operation) attempt(call context.Context, reply response, timeout time.D
 	defer c.pool.release(link)
 	ctx, unbind := alsoEndedBy(c.signed(call), link.inUse)
 	defer unbind()
+	if o.age != "" {
+		ctx = metadata.AppendToOutgoingContext(ctx, "kahuna-age", o.age)
+	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	if o.usual != nil {
+		go o.whileAnswered(ctx, cancel, link)
+	}
 	var trailer metadata.MD
 	var reached peer.Peer
 	needsCluster := o.method != pb.Cluster_Status_FullMethodName
@@ -120,9 +171,10 @@ func (o *operation) attempt(call context.Context, reply response, timeout time.D
 	if err == nil {
 		err = link.conn.Invoke(c.cluster.named(ctx), o.method, o.request, reply, grpc.Trailer(&trailer), grpc.Peer(&reached))
 	}
+	o.reason = reasonIn(trailer, err)
 	if err == nil || first(trailer, "kahuna-outcome") != "" {
 		link.answers.Add(1)
-		if c.cluster.isReplaced(err) {
+		if c.cluster.isReplaced(o.reason) {
 			c.pool.leave(link)
 			return true, o.replaced()
 		}
@@ -136,7 +188,7 @@ func (o *operation) attempt(call context.Context, reply response, timeout time.D
 		}
 		return true, nil
 	}
-	if watermark, wrong := strconv.ParseInt(first(trailer, "kahuna-watermark"), 10, 64); wrong == nil && !isOfAnotherCluster(err) {
+	if watermark, wrong := strconv.ParseInt(first(trailer, "kahuna-watermark"), 10, 64); wrong == nil && o.reason != ReasonOtherCluster {
 		c.observe(watermark)
 	}
 	switch outcome := first(trailer, "kahuna-outcome"); {
@@ -147,10 +199,13 @@ func (o *operation) attempt(call context.Context, reply response, timeout time.D
 		return true, ErrResultLost
 	case outcome == "id-too-old":
 		return true, fmt.Errorf("%w: %v", ErrUnknownOutcome, err)
-	case status.Code(err) == codes.Internal && strings.Contains(err.Error(), "while marshaling"):
+	case isNotEncoded(err):
 		return true, fmt.Errorf("%w: names must be UTF-8: %v", ErrInvalid, err)
 	case refusal(err) != nil:
-		return true, o.refused(err)
+		return true, withReason(o.refused(err), o.reason)
+	case o.reason == ReasonQueueTimeout: // the node is healthy
+		o.age = cmp.Or(first(trailer, "kahuna-age"), o.age)
+		return false, err
 	case outcome != "not-applied" && reached.Addr != nil && o.idField != nil:
 		o.inDoubt = true
 	}

@@ -49,7 +49,7 @@ type Client struct {
 	pool          *pool // it must not refer to the client, which could then never be collected
 	cluster       clusterPin
 	watermark     atomic.Int64
-	oldNodeSeen   atomic.Pointer[time.Time] // when a node last refused the field queue
+	oldNodeSeen   [len(readFeatures)]atomic.Pointer[time.Time] // when a node last refused each
 	authorization string
 	timeout       time.Duration
 	ephemeral     bool

@@ -3,13 +3,10 @@ package kahuna
 import (
 	"context"
 	"errors"
-	"strings"
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 
 	pb "kahuna/api/v1"
 )
@@ -74,9 +71,9 @@ func (p *clusterPin) onOwnAnswer() {
 	}
 }
 
-// isReplaced takes the outcome of a call that a node has answered.
-func (p *clusterPin) isReplaced(err error) bool {
-	if !isOfAnotherCluster(err) {
+// isReplaced takes the reason of a call that a node has answered.
+func (p *clusterPin) isReplaced(reason Reason) bool {
+	if reason != ReasonOtherCluster {
 		p.onOwnAnswer()
 		return false
 	}
@@ -84,8 +81,4 @@ func (p *clusterPin) isReplaced(err error) bool {
 	p.replacedSince.CompareAndSwap(nil, &now)
 	since := p.replacedSince.Load()
 	return since != nil && now.Sub(*since) >= replacedAfter
-}
-
-func isOfAnotherCluster(err error) bool {
-	return status.Code(err) == codes.Unavailable && strings.Contains(err.Error(), "belongs to another cluster")
 }

@@ -3,7 +3,6 @@ package kahuna
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	pb "kahuna/api/v1"
@@ -23,13 +22,6 @@ func (c *Client) RunScript(ctx context.Context, script string, parameters map[st
 	request := &pb.ScriptRequest{Script: script, TimeoutMs: millis(timeout)}
 	for name, value := range parameters {
 		request.Parameters = append(request.Parameters, &pb.Parameter{Name: name, Value: value})
-	}
-	// One run of a script takes 5 seconds at most, unless its text allows more.
-	if !strings.Contains(script, "timeout") {
-		timeout = min(timeout/2, 4*time.Second)
-	}
-	if extraTime(request) == 0 {
-		ctx = usual
 	}
 	response, err := callAndWait[pb.ScriptResponse](ctx, c, pb.Scripts_Run_FullMethodName, request, timeout)
 	if response.GetValuesLost() { // from an older server

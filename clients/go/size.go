@@ -1,9 +1,6 @@
 package kahuna
 
 import (
-	"errors"
-	"regexp"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -19,9 +16,6 @@ const (
 	keysPerRead = 2048
 )
 
-// Only a script that repeats commands can be a large transaction.
-var repeats = regexp.MustCompile(`(?i)\b(for|while|function)\b`)
-
 // timeFor returns the time that a transaction of this size gets in addition to the usual timeout.
 func timeFor(keys, bytes int) time.Duration {
 	return time.Duration(keys/4+bytes/4096) * time.Millisecond
@@ -33,19 +27,17 @@ func extraTime(request proto.Message) time.Duration {
 	case *pb.RunRequest:
 		return timeFor(len(r.Conditions)+len(r.Then)+len(r.Otherwise), proto.Size(r))
 	case *pb.ReadRequest:
-		return timeFor(len(r.Keys), proto.Size(r))
+		return timeFor(len(r.Keys)+len(r.TakeLocks), proto.Size(r))
 	case *pb.CommitRequest:
 		reads := proto.Size(&pb.CommitRequest{States: r.States}) / bytesPerRead
 		return timeFor(len(r.Writes)+min(reads, keysMax), proto.Size(r))
 	case *pb.ScriptRequest:
-		if repeats.MatchString(r.Script) {
-			return timeFor(2*keysMax, bytesMax)
-		}
+		return timeFor(2*keysMax, bytesMax) // only its node learns its size
 	}
 	return 0
 }
 
 // exceedsResponse reports whether a read has failed only because of the size of its entries.
 func exceedsResponse(err error) bool {
-	return errors.Is(err, ErrInvalid) && strings.Contains(err.Error(), "more than 3 MiB")
+	return ReasonOf(err) == ReasonReplyTooLarge
 }

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -24,10 +23,6 @@ const (
 	chainedBytes = 8 << 10
 	// Locks do not help against a condition that never holds, so later retries pause.
 	immediateRetries = 8
-	// Automatic locks expire, so a longer wait for their release has no use.
-	rollbackTimeout = time.Second
-	// After this time the client checks again whether an older node has been upgraded.
-	oldNodeInterval = time.Minute
 )
 
 // Transaction is one attempt. Its reads show one instant and its own writes. One goroutine uses it.
@@ -37,15 +32,15 @@ type Transaction struct {
 	retry  *pb.Retry
 	commit pb.CommitRequest
 	writes map[string]*Step
-	failed error // of a read
+	failed error // of a read, or of a write's options
 
 	reads  int
 	base   []byte        // a state without reads; older nodes send none
 	extra  time.Duration // that its size adds to the timeout
 	queues bool          // the cluster has automatic locks
 
-	// It is set while the attempt holds locks. Close reads it from another goroutine.
-	rollback atomic.Pointer[pb.RollbackRequest]
+	locks            heldLocks
+	hasExplicitLocks bool
 }
 
 // timeLimit is the caller's deadline, or else the client's timeout and the time for the size.
@@ -76,7 +71,7 @@ func (t *Transaction) grow(extra time.Duration) (context.Context, context.Cancel
 	return t.limit.context()
 }
 
-// A TransactionOption sets the isolation.
+// A TransactionOption sets the isolation or the use of locks.
 type TransactionOption func(*pb.CommitRequest)
 
 // SnapshotIsolation lets only writes of the same keys conflict, which allows write skew.
@@ -84,8 +79,18 @@ func SnapshotIsolation() TransactionOption {
 	return func(r *pb.CommitRequest) { r.Isolation = pb.CommitRequest_ISOLATION_SNAPSHOT }
 }
 
+// Locks takes an exclusive lock before each read, so other writers wait and cause no conflict.
+// The transaction is then always serializable.
+func Locks() TransactionOption { return func(r *pb.CommitRequest) { r.Locks = true } }
+
+// ReadOnly takes no locks, so the transaction delays no writer. A write or a lock is ErrInvalid.
+func ReadOnly() TransactionOption { return func(r *pb.CommitRequest) { r.ReadOnly = true } }
+
+var errReadOnly = withReason(fmt.Errorf("%w: a ReadOnly transaction cannot write or lock", ErrInvalid), ReasonReadOnly)
+
 // Transact runs body as a serializable transaction. It runs body again after a conflict, so body
 // should have no other effects. An error of body, or of a read, discards the writes.
+// The deadline of ctx, or else Config.Timeout, bounds all runs together.
 func (c *Client) Transact(ctx context.Context, body func(*Transaction) error, options ...TransactionOption) error {
 	if c.ephemeral {
 		return fmt.Errorf("%w: ephemeral keys have no snapshots; use Txn", ErrInvalid)
@@ -97,7 +102,7 @@ func (c *Client) Transact(ctx context.Context, body func(*Transaction) error, op
 		t := &Transaction{limit: limit, client: c, retry: retry, writes: map[string]*Step{}}
 		applied(&t.commit, options)
 		isConflict, err := t.run(body)
-		if conflict != nil && limit.cause() != nil && errors.Is(err, ErrUnavailable) {
+		if conflict != nil && errors.Is(err, ErrUnavailable) && (limit.cause() != nil || ReasonOf(err) == ReasonQueueTimeout) {
 			return fmt.Errorf("%w: %w", conflict, err) // the time has ended in the queue
 		}
 		if !isConflict {
@@ -108,8 +113,10 @@ func (c *Client) Transact(ctx context.Context, body func(*Transaction) error, op
 			retry = &pb.Retry{States: t.commit.States, ReadOnly: len(t.writes) == 0}
 			retry.WrittenKeys = slices.Sorted(maps.Keys(t.writes))
 		}
-		if !t.queues || len(t.writes) == 0 || conflicts > immediateRetries {
-			pause(ctx, min(conflicts, 6))
+		if !t.queues && !t.hasExplicitLocks || len(t.writes) == 0 || conflicts > immediateRetries {
+			bounded, cancel := limit.context()
+			pause(bounded, min(conflicts, 6))
+			cancel()
 		}
 		if cause := limit.cause(); cause != nil {
 			return fmt.Errorf("%w: %w", err, cause)
@@ -119,11 +126,31 @@ func (c *Client) Transact(ctx context.Context, body func(*Transaction) error, op
 
 // run makes one attempt. It releases the locks on every way out, also after a panic.
 func (t *Transaction) run(body func(*Transaction) error) (isConflict bool, err error) {
+	ended, end := context.WithCancel(t.limit.parent)
+	t.locks = heldLocks{client: t.client, parent: t.limit.parent, ended: ended}
 	t.client.resources.add()
-	stop := context.AfterFunc(t.client.closed, t.rollBack)
+	released := make(chan struct{})
+	release := func() {
+		defer t.client.resources.done()
+		defer close(released)
+		end()
+		t.locks.release()
+	}
+	stop := context.AfterFunc(t.client.closed, release)
 	defer func() {
-		if stop() {
-			t.rollBack()
+		if !stop() {
+			return
+		}
+		if t.locks.current.Load() == nil {
+			release()
+			return
+		}
+		go release() // it may outlast the deadline
+		ctx, cancel := t.limit.context()
+		defer cancel()
+		select {
+		case <-released:
+		case <-ctx.Done():
 		}
 	}()
 	if err := body(t); err != nil {
@@ -132,30 +159,24 @@ func (t *Transaction) run(body func(*Transaction) error) (isConflict bool, err e
 	err = t.end()
 	isConflict = errors.Is(err, ErrConflict)
 	if err == nil || isConflict {
-		t.rollback.Store(nil) // the commit has released them
+		t.locks.current.Store(nil) // the commit has released them
 	}
 	return isConflict, err
-}
-
-func (t *Transaction) rollBack() {
-	defer t.client.resources.done()
-	request := t.rollback.Load()
-	if request == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(forRelease(t.limit.parent), rollbackTimeout)
-	defer cancel()
-	_, _ = call[pb.RollbackResponse](ctx, t.client, pb.Transactions_Rollback_FullMethodName, request)
 }
 
 func (t *Transaction) end() error {
 	if t.failed != nil {
 		return t.failed
 	}
+	if t.commit.ReadOnly && len(t.writes) > 0 {
+		return errReadOnly
+	}
+	t.commit.Locks, t.commit.ReadOnly = false, false // the states say as much, and older nodes refuse these
 	t.commit.Writes = t.steps()
 	ctx, cancel := t.grow(extraTime(&t.commit))
 	defer cancel()
-	if len(t.commit.States) == 0 && len(t.commit.Fences) == 0 {
+	needsCommit := func(step *Step) bool { return keepsTTL(step) || step.GetPut() != nil && step.GetPut().Lease != nil }
+	if len(t.commit.States) == 0 && len(t.commit.Fences) == 0 && !slices.ContainsFunc(t.commit.Writes, needsCommit) {
 		if len(t.writes) == 0 {
 			return nil
 		}
@@ -182,82 +203,79 @@ func (t *Transaction) steps() (steps []*Step) {
 // read replaces the last state with the new one. Each chain of reads begins again at a short
 // state, so that requests do not grow with the transaction.
 func (t *Transaction) read(request *pb.ReadRequest) ([]*pb.Entry, error) {
+	if t.commit.ReadOnly && (t.commit.Locks || len(request.TakeLocks) > 0) {
+		t.failed = errReadOnly
+		return nil, t.failed
+	}
 	kept := t.commit.States
 	switch {
 	case t.reads == 0:
 		request.Retry = t.retry
 	case t.reads%chainedReads == 0 || len(kept[len(kept)-1]) > chainedBytes:
 		request.State = kept[0]
-		if len(request.State) > chainedBytes && t.base != nil {
+		// A read after a lock must be as new as the lock.
+		if t.hasExplicitLocks || len(request.State) > chainedBytes && t.base != nil {
 			request.State = t.base
 		}
 	default:
 		request.State, kept = kept[len(kept)-1], kept[:len(kept)-1]
 	}
-	request.Queue = len(kept) == 0
-	reply, err := t.sendRead(request)
+	request.Queue = len(kept) == 0 && !t.commit.ReadOnly
+	request.Locks, request.ReadOnly = t.commit.Locks, t.commit.ReadOnly
+	const perCall = 2 * time.Millisecond
+	ctx, cancel := t.grow(perCall + extraTime(request))
+	defer cancel()
+	reply, err := t.client.sendRead(ctx, request)
 	if err != nil {
 		if !exceedsResponse(err) { // otherwise the caller reads less
 			t.failed = err
 		}
 		return nil, err
 	}
+	if reply == nil { // an older node takes no locks
+		return nil, nil
+	}
 	t.commit.States = append(kept, reply.State)
 	t.reads++
 	t.base = reply.BaseState
 	t.extra += timeFor(len(reply.Entries), proto.Size(reply))
 	t.queues = t.queues || reply.Queues
-	var rollback *pb.RollbackRequest
-	if reply.HoldsLocks {
-		rollback = &pb.RollbackRequest{States: slices.Clone(t.commit.States[:1])}
-	}
-	t.rollback.Store(rollback)
+	t.hasExplicitLocks = reply.HasExplicitLocks
+	deadline, _ := ctx.Deadline()
+	t.locks.update(t.commit.States, reply, deadline)
 	return reply.Entries, nil
 }
 
-// sendRead leaves out the fields for automatic locks if an older node refuses them.
-func (t *Transaction) sendRead(request *pb.ReadRequest) (*pb.ReadResponse, error) {
-	const method = pb.Transactions_Read_FullMethodName
-	const perCall = 2 * time.Millisecond
-	ctx, cancel := t.grow(perCall + extraTime(request))
-	defer cancel()
-	if seen := t.client.oldNodeSeen.Load(); seen == nil || time.Since(*seen) > oldNodeInterval {
-		reply, err := call[pb.ReadResponse](ctx, t.client, method, request)
-		if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "does not know the field") {
-			return reply, err
-		}
-		now := time.Now()
-		t.client.oldNodeSeen.Store(&now)
-	}
-	request.Queue = false
-	if request.Retry != nil {
-		request.Retry.WrittenKeys = nil
-	}
-	return call[pb.ReadResponse](ctx, t.client, method, request)
-}
+func keepsTTL(step *Step) bool { return step.GetPut().GetKeepTtl() }
 
-func written(step *Step) *Entry {
-	if put := step.GetPut(); put != nil {
-		return entryOf(&pb.Entry{Key: put.Key, Value: bytes.Clone(put.Value), Revision: -1, TtlMs: put.TtlMs})
+// seen returns a key as the transaction reads it. `step` is its own write of the key, or nil.
+func seen(stored *pb.Entry, step *Step) *Entry {
+	put := step.GetPut()
+	switch {
+	case step == nil:
+		return entryOf(stored)
+	case put == nil:
+		return nil
 	}
-	return nil
+	entry := &pb.Entry{Key: put.Key, Value: bytes.Clone(put.Value), Revision: -1, TtlMs: put.TtlMs, Lease: put.Lease}
+	if put.KeepTtl && stored != nil {
+		entry.TtlMs = stored.TtlMs
+	}
+	return entryOf(entry)
 }
 
 // Get returns nil if there is no such key. A key that this transaction has written has the revision -1.
 func (t *Transaction) Get(key string) (*Entry, error) {
-	if step, ok := t.writes[key]; ok {
-		return written(step), nil
-	}
-	entries, err := t.read(&pb.ReadRequest{Keys: []string{key}})
-	if len(entries) == 0 {
+	entries, err := t.GetMany(key)
+	if err != nil {
 		return nil, err
 	}
-	return entryOf(entries[0]), nil
+	return entries[0], nil
 }
 
 // GetMany is Get for each key, with few requests.
 func (t *Transaction) GetMany(keys ...string) ([]*Entry, error) {
-	left := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return t.writes[key] != nil })
+	left := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return t.writes[key] != nil && !keepsTTL(t.writes[key]) })
 	stored := make(map[string]*pb.Entry, len(left))
 	for count := keysPerRead; len(left) > 0; {
 		count = min(count, len(left))
@@ -276,11 +294,7 @@ func (t *Transaction) GetMany(keys ...string) ([]*Entry, error) {
 	}
 	entries := make([]*Entry, len(keys))
 	for i, key := range keys {
-		if each, ok := stored[key]; ok {
-			entries[i] = entryOf(each)
-		} else {
-			entries[i] = written(t.writes[key])
-		}
+		entries[i] = seen(stored[key], t.writes[key])
 	}
 	return entries, nil
 }
@@ -328,12 +342,14 @@ func (t *Transaction) Range(bucket, from, to string, limit int) ([]*Entry, error
 	}
 	var entries []*Entry
 	for _, each := range stored {
-		if entry := entryOf(each); own[entry.Key] == nil {
+		key := entryOf(each).Key
+		if entry := seen(each, own[key]); entry != nil {
 			entries = append(entries, entry)
 		}
+		delete(own, key)
 	}
 	for _, step := range own {
-		if entry := written(step); entry != nil {
+		if entry := seen(nil, step); entry != nil {
 			entries = append(entries, entry)
 		}
 	}
@@ -350,6 +366,23 @@ func (t *Transaction) Put(key string, value []byte) { t.writes[key] = OpPut(key,
 // PutTTL writes a key that expires ttl after the commit. As in Entry.TTL, 0 means never.
 func (t *Transaction) PutTTL(key string, value []byte, ttl time.Duration) {
 	t.writes[key] = OpPutTTL(key, bytes.Clone(value), ttl)
+}
+
+// PutWith is Put with WithTTL, KeepTTL or WithLease. If the lease has ended, the commit fails with
+// ErrNotFound.
+func (t *Transaction) PutWith(key string, value []byte, options ...WriteOption) {
+	given := applied(&pb.PutRequest{}, options)
+	if given.IfAbsent || given.IfExists || given.IfValue != nil || given.IfRevision != nil {
+		t.failed = fmt.Errorf("%w: PutWith takes no conditions; read the key instead", ErrInvalid)
+	}
+	put := &pb.PutStep{Key: key, Value: bytes.Clone(value), TtlMs: given.TtlMs, KeepTtl: given.KeepTtl, Lease: given.Lease}
+	if earlier := t.writes[key]; put.KeepTtl && earlier != nil && !keepsTTL(earlier) {
+		put.KeepTtl = false // the expiry to keep is that of its own write
+		if put.TtlMs == nil && earlier.GetPut() != nil {
+			put.TtlMs = earlier.GetPut().TtlMs
+		}
+	}
+	t.writes[key] = &Step{Step: &pb.Step_Put{Put: put}}
 }
 
 // Delete deletes a key at the commit.

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc/metadata"
+
 	pb "kahuna/api/v1"
 )
 
@@ -90,6 +92,7 @@ type watcher struct {
 	polled    []Event // not delivered yet
 	onStream  func()
 	failures  int
+	trailer   metadata.MD // of the last stream
 }
 
 func (w *watcher) run(ctx context.Context) {
@@ -100,8 +103,11 @@ func (w *watcher) run(ctx context.Context) {
 			return
 		}
 		err = w.follow(ctx, link)
-		refused := refusal(err)
-		if isOfAnotherCluster(err) && w.client.cluster.isReplaced(err) {
+		refused, reason := refusal(err), reasonIn(w.trailer, err)
+		if refused != nil {
+			refused = withReason(refused, reason)
+		}
+		if reason == ReasonOtherCluster && w.client.cluster.isReplaced(reason) {
 			refused = ErrWrongCluster
 		}
 		if refused == nil && ctx.Err() == nil {
@@ -132,7 +138,11 @@ func (w *watcher) follow(watch context.Context, link *link) error {
 	defer cancel()
 	silence := time.AfterFunc(attemptTimeout<<min(w.failures/len(w.client.pool.endpoints), 3), cancel)
 	defer silence.Stop()
+	w.trailer = nil
 	stream, err := pb.NewKeysClient(link.conn).Watch(w.client.cluster.named(ctx), w.request)
+	if err == nil {
+		defer func() { w.trailer = stream.Trailer() }()
+	}
 	if err != nil {
 		return fmt.Errorf("the watch has not begun: %w", err)
 	}

@@ -175,7 +175,7 @@ func (x CommitRequest_Isolation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CommitRequest_Isolation.Descriptor instead.
 func (CommitRequest_Isolation) EnumDescriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{59, 0}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{61, 0}
 }
 
 type Entry struct {
@@ -3565,10 +3565,14 @@ func (*Condition_Version) isCondition_Target() {}
 func (*Condition_Exists) isCondition_Target() {}
 
 type PutStep struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Value         []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
-	TtlMs         *int64                 `protobuf:"varint,3,opt,name=ttl_ms,json=ttlMs,proto3,oneof" json:"ttl_ms,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Value []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	TtlMs *int64                 `protobuf:"varint,3,opt,name=ttl_ms,json=ttlMs,proto3,oneof" json:"ttl_ms,omitempty"`
+	// The key keeps its present expiry. Only Transactions/Commit takes this field and the next.
+	KeepTtl bool `protobuf:"varint,4,opt,name=keep_ttl,json=keepTtl,proto3" json:"keep_ttl,omitempty"`
+	// The key is deleted when this lease ends.
+	Lease         *string `protobuf:"bytes,5,opt,name=lease,proto3,oneof" json:"lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3622,6 +3626,20 @@ func (x *PutStep) GetTtlMs() int64 {
 		return *x.TtlMs
 	}
 	return 0
+}
+
+func (x *PutStep) GetKeepTtl() bool {
+	if x != nil {
+		return x.KeepTtl
+	}
+	return false
+}
+
+func (x *PutStep) GetLease() string {
+	if x != nil && x.Lease != nil {
+		return *x.Lease
+	}
+	return ""
 }
 
 type Step struct {
@@ -4071,6 +4089,99 @@ func (x *Retry) GetWrittenKeys() []string {
 	return nil
 }
 
+// Makes writers and other locks wait, until the transaction ends or misses its renewals for 2 seconds.
+type TransactionLock struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Types that are valid to be assigned to Target:
+	//
+	//	*TransactionLock_Key
+	//	*TransactionLock_Range
+	Target isTransactionLock_Target `protobuf_oneof:"target"`
+	// Other shared locks do not wait.
+	Shared        bool `protobuf:"varint,3,opt,name=shared,proto3" json:"shared,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TransactionLock) Reset() {
+	*x = TransactionLock{}
+	mi := &file_kahuna_v1_proto_msgTypes[55]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TransactionLock) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TransactionLock) ProtoMessage() {}
+
+func (x *TransactionLock) ProtoReflect() protoreflect.Message {
+	mi := &file_kahuna_v1_proto_msgTypes[55]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TransactionLock.ProtoReflect.Descriptor instead.
+func (*TransactionLock) Descriptor() ([]byte, []int) {
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{55}
+}
+
+func (x *TransactionLock) GetTarget() isTransactionLock_Target {
+	if x != nil {
+		return x.Target
+	}
+	return nil
+}
+
+func (x *TransactionLock) GetKey() string {
+	if x != nil {
+		if x, ok := x.Target.(*TransactionLock_Key); ok {
+			return x.Key
+		}
+	}
+	return ""
+}
+
+func (x *TransactionLock) GetRange() *Range {
+	if x != nil {
+		if x, ok := x.Target.(*TransactionLock_Range); ok {
+			return x.Range
+		}
+	}
+	return nil
+}
+
+func (x *TransactionLock) GetShared() bool {
+	if x != nil {
+		return x.Shared
+	}
+	return false
+}
+
+type isTransactionLock_Target interface {
+	isTransactionLock_Target()
+}
+
+type TransactionLock_Key struct {
+	Key string `protobuf:"bytes,1,opt,name=key,proto3,oneof"`
+}
+
+type TransactionLock_Range struct {
+	// Its limit does not count.
+	Range *Range `protobuf:"bytes,2,opt,name=range,proto3,oneof"`
+}
+
+func (*TransactionLock_Key) isTransactionLock_Target() {}
+
+func (*TransactionLock_Range) isTransactionLock_Target() {}
+
 type ReadRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// From any earlier read of this transaction. Empty: a transaction begins.
@@ -4081,14 +4192,20 @@ type ReadRequest struct {
 	Retry *Retry `protobuf:"bytes,4,opt,name=retry,proto3" json:"retry,omitempty"`
 	// The read waits its turn for a contended key, and locks it. `state` must record all earlier reads,
 	// and no other read of the transaction may be under way. The new state replaces all earlier ones.
-	Queue         bool `protobuf:"varint,5,opt,name=queue,proto3" json:"queue,omitempty"`
+	Queue bool `protobuf:"varint,5,opt,name=queue,proto3" json:"queue,omitempty"`
+	// Takes exclusive locks on the keys and the range before it reads them.
+	Locks bool `protobuf:"varint,6,opt,name=locks,proto3" json:"locks,omitempty"`
+	// Takes these locks first. The request then needs no keys and no range.
+	TakeLocks []*TransactionLock `protobuf:"bytes,7,rep,name=take_locks,json=takeLocks,proto3" json:"take_locks,omitempty"`
+	// The transaction takes no locks, and cannot write. It is enough in the first read.
+	ReadOnly      bool `protobuf:"varint,8,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReadRequest) Reset() {
 	*x = ReadRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[55]
+	mi := &file_kahuna_v1_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4100,7 +4217,7 @@ func (x *ReadRequest) String() string {
 func (*ReadRequest) ProtoMessage() {}
 
 func (x *ReadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[55]
+	mi := &file_kahuna_v1_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4113,7 +4230,7 @@ func (x *ReadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRequest.ProtoReflect.Descriptor instead.
 func (*ReadRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{55}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ReadRequest) GetState() []byte {
@@ -4151,6 +4268,27 @@ func (x *ReadRequest) GetQueue() bool {
 	return false
 }
 
+func (x *ReadRequest) GetLocks() bool {
+	if x != nil {
+		return x.Locks
+	}
+	return false
+}
+
+func (x *ReadRequest) GetTakeLocks() []*TransactionLock {
+	if x != nil {
+		return x.TakeLocks
+	}
+	return nil
+}
+
+func (x *ReadRequest) GetReadOnly() bool {
+	if x != nil {
+		return x.ReadOnly
+	}
+	return false
+}
+
 type ReadResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The keys that exist, in the order of the request, and then those of the range.
@@ -4162,15 +4300,19 @@ type ReadResponse struct {
 	// Other transactions wait until Commit or Rollback, or until the locks expire.
 	HoldsLocks bool `protobuf:"varint,4,opt,name=holds_locks,json=holdsLocks,proto3" json:"holds_locks,omitempty"`
 	// A short state that records no reads. Pass it to further reads, and give the commit all their states.
-	BaseState     []byte `protobuf:"bytes,5,opt,name=base_state,json=baseState,proto3" json:"base_state,omitempty"`
-	Watermark     int64  `protobuf:"varint,15,opt,name=watermark,proto3" json:"watermark,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	BaseState []byte `protobuf:"bytes,5,opt,name=base_state,json=baseState,proto3" json:"base_state,omitempty"`
+	// `state` has locks that Transactions/Renew keeps. Call that every 100 ms until the transaction ends.
+	Renews bool `protobuf:"varint,6,opt,name=renews,proto3" json:"renews,omitempty"`
+	// The transaction has taken explicit locks. Pass further reads the newest state or base_state.
+	HasExplicitLocks bool  `protobuf:"varint,7,opt,name=has_explicit_locks,json=hasExplicitLocks,proto3" json:"has_explicit_locks,omitempty"`
+	Watermark        int64 `protobuf:"varint,15,opt,name=watermark,proto3" json:"watermark,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ReadResponse) Reset() {
 	*x = ReadResponse{}
-	mi := &file_kahuna_v1_proto_msgTypes[56]
+	mi := &file_kahuna_v1_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4182,7 +4324,7 @@ func (x *ReadResponse) String() string {
 func (*ReadResponse) ProtoMessage() {}
 
 func (x *ReadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[56]
+	mi := &file_kahuna_v1_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4195,7 +4337,7 @@ func (x *ReadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadResponse.ProtoReflect.Descriptor instead.
 func (*ReadResponse) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{56}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ReadResponse) GetEntries() []*Entry {
@@ -4233,11 +4375,70 @@ func (x *ReadResponse) GetBaseState() []byte {
 	return nil
 }
 
+func (x *ReadResponse) GetRenews() bool {
+	if x != nil {
+		return x.Renews
+	}
+	return false
+}
+
+func (x *ReadResponse) GetHasExplicitLocks() bool {
+	if x != nil {
+		return x.HasExplicitLocks
+	}
+	return false
+}
+
 func (x *ReadResponse) GetWatermark() int64 {
 	if x != nil {
 		return x.Watermark
 	}
 	return 0
+}
+
+type RenewLocksRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The states of the responses with `renews`. A state replaces the one that its read has got.
+	States        [][]byte `protobuf:"bytes,1,rep,name=states,proto3" json:"states,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewLocksRequest) Reset() {
+	*x = RenewLocksRequest{}
+	mi := &file_kahuna_v1_proto_msgTypes[58]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewLocksRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewLocksRequest) ProtoMessage() {}
+
+func (x *RenewLocksRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_kahuna_v1_proto_msgTypes[58]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewLocksRequest.ProtoReflect.Descriptor instead.
+func (*RenewLocksRequest) Descriptor() ([]byte, []int) {
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{58}
+}
+
+func (x *RenewLocksRequest) GetStates() [][]byte {
+	if x != nil {
+		return x.States
+	}
+	return nil
 }
 
 type RollbackRequest struct {
@@ -4250,7 +4451,7 @@ type RollbackRequest struct {
 
 func (x *RollbackRequest) Reset() {
 	*x = RollbackRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[57]
+	mi := &file_kahuna_v1_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4262,7 +4463,7 @@ func (x *RollbackRequest) String() string {
 func (*RollbackRequest) ProtoMessage() {}
 
 func (x *RollbackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[57]
+	mi := &file_kahuna_v1_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4275,7 +4476,7 @@ func (x *RollbackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackRequest.ProtoReflect.Descriptor instead.
 func (*RollbackRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{57}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RollbackRequest) GetStates() [][]byte {
@@ -4294,7 +4495,7 @@ type RollbackResponse struct {
 
 func (x *RollbackResponse) Reset() {
 	*x = RollbackResponse{}
-	mi := &file_kahuna_v1_proto_msgTypes[58]
+	mi := &file_kahuna_v1_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4306,7 +4507,7 @@ func (x *RollbackResponse) String() string {
 func (*RollbackResponse) ProtoMessage() {}
 
 func (x *RollbackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[58]
+	mi := &file_kahuna_v1_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4319,7 +4520,7 @@ func (x *RollbackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackResponse.ProtoReflect.Descriptor instead.
 func (*RollbackResponse) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{58}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RollbackResponse) GetWatermark() int64 {
@@ -4332,21 +4533,25 @@ func (x *RollbackResponse) GetWatermark() int64 {
 type CommitRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Together they record all reads: the last state is enough if each read passed on the one before.
-	// With fences there may be none.
+	// With fences, or writes with keep_ttl or a lease, there may be none.
 	States [][]byte `protobuf:"bytes,1,rep,name=states,proto3" json:"states,omitempty"`
 	// Puts and deletes. The last one of a key counts.
 	Writes []*Step `protobuf:"bytes,2,rep,name=writes,proto3" json:"writes,omitempty"`
 	// The transaction commits only while these hold.
-	Fences        []*Fence                `protobuf:"bytes,3,rep,name=fences,proto3" json:"fences,omitempty"`
-	Isolation     CommitRequest_Isolation `protobuf:"varint,4,opt,name=isolation,proto3,enum=kahuna.v1.CommitRequest_Isolation" json:"isolation,omitempty"`
-	RequestId     string                  `protobuf:"bytes,15,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Fences    []*Fence                `protobuf:"bytes,3,rep,name=fences,proto3" json:"fences,omitempty"`
+	Isolation CommitRequest_Isolation `protobuf:"varint,4,opt,name=isolation,proto3,enum=kahuna.v1.CommitRequest_Isolation" json:"isolation,omitempty"`
+	// As after an explicit lock: it is serializable, and a key that it writes without a read causes no conflict.
+	Locks bool `protobuf:"varint,5,opt,name=locks,proto3" json:"locks,omitempty"`
+	// It fails if it has writes, as after a read with read_only.
+	ReadOnly      bool   `protobuf:"varint,6,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	RequestId     string `protobuf:"bytes,15,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CommitRequest) Reset() {
 	*x = CommitRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[59]
+	mi := &file_kahuna_v1_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4358,7 +4563,7 @@ func (x *CommitRequest) String() string {
 func (*CommitRequest) ProtoMessage() {}
 
 func (x *CommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[59]
+	mi := &file_kahuna_v1_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4371,7 +4576,7 @@ func (x *CommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRequest.ProtoReflect.Descriptor instead.
 func (*CommitRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{59}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *CommitRequest) GetStates() [][]byte {
@@ -4402,6 +4607,20 @@ func (x *CommitRequest) GetIsolation() CommitRequest_Isolation {
 	return CommitRequest_ISOLATION_SERIALIZABLE
 }
 
+func (x *CommitRequest) GetLocks() bool {
+	if x != nil {
+		return x.Locks
+	}
+	return false
+}
+
+func (x *CommitRequest) GetReadOnly() bool {
+	if x != nil {
+		return x.ReadOnly
+	}
+	return false
+}
+
 func (x *CommitRequest) GetRequestId() string {
 	if x != nil {
 		return x.RequestId
@@ -4419,7 +4638,7 @@ type CommitResponse struct {
 
 func (x *CommitResponse) Reset() {
 	*x = CommitResponse{}
-	mi := &file_kahuna_v1_proto_msgTypes[60]
+	mi := &file_kahuna_v1_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4431,7 +4650,7 @@ func (x *CommitResponse) String() string {
 func (*CommitResponse) ProtoMessage() {}
 
 func (x *CommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[60]
+	mi := &file_kahuna_v1_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4444,7 +4663,7 @@ func (x *CommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResponse.ProtoReflect.Descriptor instead.
 func (*CommitResponse) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{60}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *CommitResponse) GetVersion() int64 {
@@ -4472,7 +4691,7 @@ type Parameter struct {
 
 func (x *Parameter) Reset() {
 	*x = Parameter{}
-	mi := &file_kahuna_v1_proto_msgTypes[61]
+	mi := &file_kahuna_v1_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4484,7 +4703,7 @@ func (x *Parameter) String() string {
 func (*Parameter) ProtoMessage() {}
 
 func (x *Parameter) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[61]
+	mi := &file_kahuna_v1_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4497,7 +4716,7 @@ func (x *Parameter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parameter.ProtoReflect.Descriptor instead.
 func (*Parameter) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{61}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Parameter) GetName() string {
@@ -4527,7 +4746,7 @@ type ScriptRequest struct {
 
 func (x *ScriptRequest) Reset() {
 	*x = ScriptRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[62]
+	mi := &file_kahuna_v1_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4539,7 +4758,7 @@ func (x *ScriptRequest) String() string {
 func (*ScriptRequest) ProtoMessage() {}
 
 func (x *ScriptRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[62]
+	mi := &file_kahuna_v1_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4552,7 +4771,7 @@ func (x *ScriptRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScriptRequest.ProtoReflect.Descriptor instead.
 func (*ScriptRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{62}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ScriptRequest) GetScript() string {
@@ -4597,7 +4816,7 @@ type ScriptValue struct {
 
 func (x *ScriptValue) Reset() {
 	*x = ScriptValue{}
-	mi := &file_kahuna_v1_proto_msgTypes[63]
+	mi := &file_kahuna_v1_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4609,7 +4828,7 @@ func (x *ScriptValue) String() string {
 func (*ScriptValue) ProtoMessage() {}
 
 func (x *ScriptValue) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[63]
+	mi := &file_kahuna_v1_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4622,7 +4841,7 @@ func (x *ScriptValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScriptValue.ProtoReflect.Descriptor instead.
 func (*ScriptValue) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{63}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ScriptValue) GetKey() string {
@@ -4663,7 +4882,7 @@ type ScriptResponse struct {
 
 func (x *ScriptResponse) Reset() {
 	*x = ScriptResponse{}
-	mi := &file_kahuna_v1_proto_msgTypes[64]
+	mi := &file_kahuna_v1_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4675,7 +4894,7 @@ func (x *ScriptResponse) String() string {
 func (*ScriptResponse) ProtoMessage() {}
 
 func (x *ScriptResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[64]
+	mi := &file_kahuna_v1_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4688,7 +4907,7 @@ func (x *ScriptResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScriptResponse.ProtoReflect.Descriptor instead.
 func (*ScriptResponse) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{64}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ScriptResponse) GetValues() []*ScriptValue {
@@ -4734,7 +4953,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_kahuna_v1_proto_msgTypes[65]
+	mi := &file_kahuna_v1_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4746,7 +4965,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[65]
+	mi := &file_kahuna_v1_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4759,7 +4978,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{65}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{67}
 }
 
 type Member struct {
@@ -4777,7 +4996,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_kahuna_v1_proto_msgTypes[66]
+	mi := &file_kahuna_v1_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4789,7 +5008,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[66]
+	mi := &file_kahuna_v1_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4802,7 +5021,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{66}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Member) GetName() string {
@@ -4847,7 +5066,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_kahuna_v1_proto_msgTypes[67]
+	mi := &file_kahuna_v1_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4859,7 +5078,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kahuna_v1_proto_msgTypes[67]
+	mi := &file_kahuna_v1_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4872,7 +5091,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_kahuna_v1_proto_rawDescGZIP(), []int{67}
+	return file_kahuna_v1_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *StatusResponse) GetName() string {
@@ -5238,12 +5457,15 @@ const file_kahuna_v1_proto_rawDesc = "" +
 	"\x12RELATION_NOT_EQUAL\x10\x01\x12\x11\n" +
 	"\rRELATION_LESS\x10\x02\x12\x14\n" +
 	"\x10RELATION_GREATER\x10\x03B\b\n" +
-	"\x06target\"X\n" +
+	"\x06target\"\x98\x01\n" +
 	"\aPutStep\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x1a\n" +
-	"\x06ttl_ms\x18\x03 \x01(\x03H\x00R\x05ttlMs\x88\x01\x01B\t\n" +
-	"\a_ttl_ms\"d\n" +
+	"\x06ttl_ms\x18\x03 \x01(\x03H\x00R\x05ttlMs\x88\x01\x01\x12\x19\n" +
+	"\bkeep_ttl\x18\x04 \x01(\bR\akeepTtl\x12\x19\n" +
+	"\x05lease\x18\x05 \x01(\tH\x01R\x05lease\x88\x01\x01B\t\n" +
+	"\a_ttl_msB\b\n" +
+	"\x06_lease\"d\n" +
 	"\x04Step\x12\x12\n" +
 	"\x03get\x18\x01 \x01(\tH\x00R\x03get\x12&\n" +
 	"\x03put\x18\x02 \x01(\v2\x12.kahuna.v1.PutStepH\x00R\x03put\x12\x18\n" +
@@ -5277,13 +5499,22 @@ const file_kahuna_v1_proto_rawDesc = "" +
 	"\x05Retry\x12\x16\n" +
 	"\x06states\x18\x01 \x03(\fR\x06states\x12\x1b\n" +
 	"\tread_only\x18\x02 \x01(\bR\breadOnly\x12!\n" +
-	"\fwritten_keys\x18\x03 \x03(\tR\vwrittenKeys\"\x9d\x01\n" +
+	"\fwritten_keys\x18\x03 \x03(\tR\vwrittenKeys\"q\n" +
+	"\x0fTransactionLock\x12\x12\n" +
+	"\x03key\x18\x01 \x01(\tH\x00R\x03key\x12(\n" +
+	"\x05range\x18\x02 \x01(\v2\x10.kahuna.v1.RangeH\x00R\x05range\x12\x16\n" +
+	"\x06shared\x18\x03 \x01(\bR\x06sharedB\b\n" +
+	"\x06target\"\x8b\x02\n" +
 	"\vReadRequest\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\fR\x05state\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\tR\x04keys\x12&\n" +
 	"\x05range\x18\x03 \x01(\v2\x10.kahuna.v1.RangeR\x05range\x12&\n" +
 	"\x05retry\x18\x04 \x01(\v2\x10.kahuna.v1.RetryR\x05retry\x12\x14\n" +
-	"\x05queue\x18\x05 \x01(\bR\x05queue\"\xc6\x01\n" +
+	"\x05queue\x18\x05 \x01(\bR\x05queue\x12\x14\n" +
+	"\x05locks\x18\x06 \x01(\bR\x05locks\x129\n" +
+	"\n" +
+	"take_locks\x18\a \x03(\v2\x1a.kahuna.v1.TransactionLockR\ttakeLocks\x12\x1b\n" +
+	"\tread_only\x18\b \x01(\bR\breadOnly\"\x8c\x02\n" +
 	"\fReadResponse\x12*\n" +
 	"\aentries\x18\x01 \x03(\v2\x10.kahuna.v1.EntryR\aentries\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\fR\x05state\x12\x16\n" +
@@ -5291,17 +5522,23 @@ const file_kahuna_v1_proto_rawDesc = "" +
 	"\vholds_locks\x18\x04 \x01(\bR\n" +
 	"holdsLocks\x12\x1d\n" +
 	"\n" +
-	"base_state\x18\x05 \x01(\fR\tbaseState\x12\x1c\n" +
-	"\twatermark\x18\x0f \x01(\x03R\twatermark\")\n" +
+	"base_state\x18\x05 \x01(\fR\tbaseState\x12\x16\n" +
+	"\x06renews\x18\x06 \x01(\bR\x06renews\x12,\n" +
+	"\x12has_explicit_locks\x18\a \x01(\bR\x10hasExplicitLocks\x12\x1c\n" +
+	"\twatermark\x18\x0f \x01(\x03R\twatermark\"+\n" +
+	"\x11RenewLocksRequest\x12\x16\n" +
+	"\x06states\x18\x01 \x03(\fR\x06states\")\n" +
 	"\x0fRollbackRequest\x12\x16\n" +
 	"\x06states\x18\x01 \x03(\fR\x06states\"0\n" +
 	"\x10RollbackResponse\x12\x1c\n" +
-	"\twatermark\x18\x0f \x01(\x03R\twatermark\"\x9c\x02\n" +
+	"\twatermark\x18\x0f \x01(\x03R\twatermark\"\xcf\x02\n" +
 	"\rCommitRequest\x12\x16\n" +
 	"\x06states\x18\x01 \x03(\fR\x06states\x12'\n" +
 	"\x06writes\x18\x02 \x03(\v2\x0f.kahuna.v1.StepR\x06writes\x12(\n" +
 	"\x06fences\x18\x03 \x03(\v2\x10.kahuna.v1.FenceR\x06fences\x12@\n" +
-	"\tisolation\x18\x04 \x01(\x0e2\".kahuna.v1.CommitRequest.IsolationR\tisolation\x12\x1d\n" +
+	"\tisolation\x18\x04 \x01(\x0e2\".kahuna.v1.CommitRequest.IsolationR\tisolation\x12\x14\n" +
+	"\x05locks\x18\x05 \x01(\bR\x05locks\x12\x1b\n" +
+	"\tread_only\x18\x06 \x01(\bR\breadOnly\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x0f \x01(\tR\trequestId\"?\n" +
 	"\tIsolation\x12\x1a\n" +
@@ -5383,12 +5620,13 @@ const file_kahuna_v1_proto_rawDesc = "" +
 	"\x03Get\x12\x1d.kahuna.v1.GetSequenceRequest\x1a\x1e.kahuna.v1.GetSequenceResponse\x12B\n" +
 	"\x05Alter\x12\x1f.kahuna.v1.AlterSequenceRequest\x1a\x18.kahuna.v1.EmptyResponse\x12E\n" +
 	"\x06Delete\x12 .kahuna.v1.DeleteSequenceRequest\x1a\x19.kahuna.v1.DeleteResponse\x12I\n" +
-	"\x04List\x12\x1f.kahuna.v1.ListSequencesRequest\x1a .kahuna.v1.ListSequencesResponse2\x81\x02\n" +
+	"\x04List\x12\x1f.kahuna.v1.ListSequencesRequest\x1a .kahuna.v1.ListSequencesResponse2\xc2\x02\n" +
 	"\fTransactions\x124\n" +
 	"\x03Run\x12\x15.kahuna.v1.RunRequest\x1a\x16.kahuna.v1.RunResponse\x127\n" +
 	"\x04Read\x12\x16.kahuna.v1.ReadRequest\x1a\x17.kahuna.v1.ReadResponse\x12=\n" +
 	"\x06Commit\x12\x18.kahuna.v1.CommitRequest\x1a\x19.kahuna.v1.CommitResponse\x12C\n" +
-	"\bRollback\x12\x1a.kahuna.v1.RollbackRequest\x1a\x1b.kahuna.v1.RollbackResponse2E\n" +
+	"\bRollback\x12\x1a.kahuna.v1.RollbackRequest\x1a\x1b.kahuna.v1.RollbackResponse\x12?\n" +
+	"\x05Renew\x12\x1c.kahuna.v1.RenewLocksRequest\x1a\x18.kahuna.v1.EmptyResponse2E\n" +
 	"\aScripts\x12:\n" +
 	"\x03Run\x12\x18.kahuna.v1.ScriptRequest\x1a\x19.kahuna.v1.ScriptResponse2H\n" +
 	"\aCluster\x12=\n" +
@@ -5408,7 +5646,7 @@ func file_kahuna_v1_proto_rawDescGZIP() []byte {
 }
 
 var file_kahuna_v1_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_kahuna_v1_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
+var file_kahuna_v1_proto_msgTypes = make([]protoimpl.MessageInfo, 70)
 var file_kahuna_v1_proto_goTypes = []any{
 	(Event_Type)(0),               // 0: kahuna.v1.Event.Type
 	(Condition_Relation)(0),       // 1: kahuna.v1.Condition.Relation
@@ -5468,19 +5706,21 @@ var file_kahuna_v1_proto_goTypes = []any{
 	(*RunResponse)(nil),           // 55: kahuna.v1.RunResponse
 	(*Range)(nil),                 // 56: kahuna.v1.Range
 	(*Retry)(nil),                 // 57: kahuna.v1.Retry
-	(*ReadRequest)(nil),           // 58: kahuna.v1.ReadRequest
-	(*ReadResponse)(nil),          // 59: kahuna.v1.ReadResponse
-	(*RollbackRequest)(nil),       // 60: kahuna.v1.RollbackRequest
-	(*RollbackResponse)(nil),      // 61: kahuna.v1.RollbackResponse
-	(*CommitRequest)(nil),         // 62: kahuna.v1.CommitRequest
-	(*CommitResponse)(nil),        // 63: kahuna.v1.CommitResponse
-	(*Parameter)(nil),             // 64: kahuna.v1.Parameter
-	(*ScriptRequest)(nil),         // 65: kahuna.v1.ScriptRequest
-	(*ScriptValue)(nil),           // 66: kahuna.v1.ScriptValue
-	(*ScriptResponse)(nil),        // 67: kahuna.v1.ScriptResponse
-	(*StatusRequest)(nil),         // 68: kahuna.v1.StatusRequest
-	(*Member)(nil),                // 69: kahuna.v1.Member
-	(*StatusResponse)(nil),        // 70: kahuna.v1.StatusResponse
+	(*TransactionLock)(nil),       // 58: kahuna.v1.TransactionLock
+	(*ReadRequest)(nil),           // 59: kahuna.v1.ReadRequest
+	(*ReadResponse)(nil),          // 60: kahuna.v1.ReadResponse
+	(*RenewLocksRequest)(nil),     // 61: kahuna.v1.RenewLocksRequest
+	(*RollbackRequest)(nil),       // 62: kahuna.v1.RollbackRequest
+	(*RollbackResponse)(nil),      // 63: kahuna.v1.RollbackResponse
+	(*CommitRequest)(nil),         // 64: kahuna.v1.CommitRequest
+	(*CommitResponse)(nil),        // 65: kahuna.v1.CommitResponse
+	(*Parameter)(nil),             // 66: kahuna.v1.Parameter
+	(*ScriptRequest)(nil),         // 67: kahuna.v1.ScriptRequest
+	(*ScriptValue)(nil),           // 68: kahuna.v1.ScriptValue
+	(*ScriptResponse)(nil),        // 69: kahuna.v1.ScriptResponse
+	(*StatusRequest)(nil),         // 70: kahuna.v1.StatusRequest
+	(*Member)(nil),                // 71: kahuna.v1.Member
+	(*StatusResponse)(nil),        // 72: kahuna.v1.StatusResponse
 }
 var file_kahuna_v1_proto_depIdxs = []int32{
 	3,  // 0: kahuna.v1.GetResponse.entry:type_name -> kahuna.v1.Entry
@@ -5500,88 +5740,92 @@ var file_kahuna_v1_proto_depIdxs = []int32{
 	52, // 14: kahuna.v1.RunRequest.then:type_name -> kahuna.v1.Step
 	52, // 15: kahuna.v1.RunRequest.otherwise:type_name -> kahuna.v1.Step
 	53, // 16: kahuna.v1.RunResponse.results:type_name -> kahuna.v1.StepResult
-	56, // 17: kahuna.v1.ReadRequest.range:type_name -> kahuna.v1.Range
-	57, // 18: kahuna.v1.ReadRequest.retry:type_name -> kahuna.v1.Retry
-	3,  // 19: kahuna.v1.ReadResponse.entries:type_name -> kahuna.v1.Entry
-	52, // 20: kahuna.v1.CommitRequest.writes:type_name -> kahuna.v1.Step
-	49, // 21: kahuna.v1.CommitRequest.fences:type_name -> kahuna.v1.Fence
-	2,  // 22: kahuna.v1.CommitRequest.isolation:type_name -> kahuna.v1.CommitRequest.Isolation
-	64, // 23: kahuna.v1.ScriptRequest.parameters:type_name -> kahuna.v1.Parameter
-	66, // 24: kahuna.v1.ScriptResponse.values:type_name -> kahuna.v1.ScriptValue
-	69, // 25: kahuna.v1.StatusResponse.members:type_name -> kahuna.v1.Member
-	4,  // 26: kahuna.v1.Keys.Get:input_type -> kahuna.v1.GetRequest
-	6,  // 27: kahuna.v1.Keys.Put:input_type -> kahuna.v1.PutRequest
-	8,  // 28: kahuna.v1.Keys.Delete:input_type -> kahuna.v1.DeleteRequest
-	10, // 29: kahuna.v1.Keys.Extend:input_type -> kahuna.v1.ExtendRequest
-	11, // 30: kahuna.v1.Keys.Add:input_type -> kahuna.v1.AddRequest
-	13, // 31: kahuna.v1.Keys.List:input_type -> kahuna.v1.ListRequest
-	15, // 32: kahuna.v1.Keys.History:input_type -> kahuna.v1.HistoryRequest
-	18, // 33: kahuna.v1.Keys.Watch:input_type -> kahuna.v1.WatchRequest
-	19, // 34: kahuna.v1.Keys.Poll:input_type -> kahuna.v1.PollRequest
-	21, // 35: kahuna.v1.Leases.Grant:input_type -> kahuna.v1.GrantRequest
-	22, // 36: kahuna.v1.Leases.Renew:input_type -> kahuna.v1.ChangeLeaseRequest
-	22, // 37: kahuna.v1.Leases.Revoke:input_type -> kahuna.v1.ChangeLeaseRequest
-	24, // 38: kahuna.v1.Leases.Get:input_type -> kahuna.v1.GetLeaseRequest
-	26, // 39: kahuna.v1.Locks.Acquire:input_type -> kahuna.v1.AcquireRequest
-	28, // 40: kahuna.v1.Locks.Renew:input_type -> kahuna.v1.RenewRequest
-	29, // 41: kahuna.v1.Locks.Release:input_type -> kahuna.v1.ReleaseRequest
-	33, // 42: kahuna.v1.Locks.Get:input_type -> kahuna.v1.GetLockRequest
-	35, // 43: kahuna.v1.Locks.List:input_type -> kahuna.v1.ListLocksRequest
-	26, // 44: kahuna.v1.Elections.Campaign:input_type -> kahuna.v1.AcquireRequest
-	28, // 45: kahuna.v1.Elections.Renew:input_type -> kahuna.v1.RenewRequest
-	29, // 46: kahuna.v1.Elections.Resign:input_type -> kahuna.v1.ReleaseRequest
-	37, // 47: kahuna.v1.Elections.Leader:input_type -> kahuna.v1.LeaderRequest
-	39, // 48: kahuna.v1.Sequences.Create:input_type -> kahuna.v1.CreateSequenceRequest
-	41, // 49: kahuna.v1.Sequences.Next:input_type -> kahuna.v1.NextRequest
-	43, // 50: kahuna.v1.Sequences.Get:input_type -> kahuna.v1.GetSequenceRequest
-	45, // 51: kahuna.v1.Sequences.Alter:input_type -> kahuna.v1.AlterSequenceRequest
-	46, // 52: kahuna.v1.Sequences.Delete:input_type -> kahuna.v1.DeleteSequenceRequest
-	47, // 53: kahuna.v1.Sequences.List:input_type -> kahuna.v1.ListSequencesRequest
-	54, // 54: kahuna.v1.Transactions.Run:input_type -> kahuna.v1.RunRequest
-	58, // 55: kahuna.v1.Transactions.Read:input_type -> kahuna.v1.ReadRequest
-	62, // 56: kahuna.v1.Transactions.Commit:input_type -> kahuna.v1.CommitRequest
-	60, // 57: kahuna.v1.Transactions.Rollback:input_type -> kahuna.v1.RollbackRequest
-	65, // 58: kahuna.v1.Scripts.Run:input_type -> kahuna.v1.ScriptRequest
-	68, // 59: kahuna.v1.Cluster.Status:input_type -> kahuna.v1.StatusRequest
-	5,  // 60: kahuna.v1.Keys.Get:output_type -> kahuna.v1.GetResponse
-	7,  // 61: kahuna.v1.Keys.Put:output_type -> kahuna.v1.WriteResponse
-	9,  // 62: kahuna.v1.Keys.Delete:output_type -> kahuna.v1.DeleteResponse
-	7,  // 63: kahuna.v1.Keys.Extend:output_type -> kahuna.v1.WriteResponse
-	12, // 64: kahuna.v1.Keys.Add:output_type -> kahuna.v1.AddResponse
-	14, // 65: kahuna.v1.Keys.List:output_type -> kahuna.v1.ListResponse
-	16, // 66: kahuna.v1.Keys.History:output_type -> kahuna.v1.HistoryResponse
-	20, // 67: kahuna.v1.Keys.Watch:output_type -> kahuna.v1.WatchResponse
-	20, // 68: kahuna.v1.Keys.Poll:output_type -> kahuna.v1.WatchResponse
-	23, // 69: kahuna.v1.Leases.Grant:output_type -> kahuna.v1.LeaseResponse
-	23, // 70: kahuna.v1.Leases.Renew:output_type -> kahuna.v1.LeaseResponse
-	9,  // 71: kahuna.v1.Leases.Revoke:output_type -> kahuna.v1.DeleteResponse
-	25, // 72: kahuna.v1.Leases.Get:output_type -> kahuna.v1.GetLeaseResponse
-	27, // 73: kahuna.v1.Locks.Acquire:output_type -> kahuna.v1.HoldResponse
-	27, // 74: kahuna.v1.Locks.Renew:output_type -> kahuna.v1.HoldResponse
-	30, // 75: kahuna.v1.Locks.Release:output_type -> kahuna.v1.ReleaseResponse
-	34, // 76: kahuna.v1.Locks.Get:output_type -> kahuna.v1.GetLockResponse
-	36, // 77: kahuna.v1.Locks.List:output_type -> kahuna.v1.ListLocksResponse
-	27, // 78: kahuna.v1.Elections.Campaign:output_type -> kahuna.v1.HoldResponse
-	27, // 79: kahuna.v1.Elections.Renew:output_type -> kahuna.v1.HoldResponse
-	30, // 80: kahuna.v1.Elections.Resign:output_type -> kahuna.v1.ReleaseResponse
-	38, // 81: kahuna.v1.Elections.Leader:output_type -> kahuna.v1.LeaderResponse
-	40, // 82: kahuna.v1.Sequences.Create:output_type -> kahuna.v1.EmptyResponse
-	42, // 83: kahuna.v1.Sequences.Next:output_type -> kahuna.v1.NextResponse
-	44, // 84: kahuna.v1.Sequences.Get:output_type -> kahuna.v1.GetSequenceResponse
-	40, // 85: kahuna.v1.Sequences.Alter:output_type -> kahuna.v1.EmptyResponse
-	9,  // 86: kahuna.v1.Sequences.Delete:output_type -> kahuna.v1.DeleteResponse
-	48, // 87: kahuna.v1.Sequences.List:output_type -> kahuna.v1.ListSequencesResponse
-	55, // 88: kahuna.v1.Transactions.Run:output_type -> kahuna.v1.RunResponse
-	59, // 89: kahuna.v1.Transactions.Read:output_type -> kahuna.v1.ReadResponse
-	63, // 90: kahuna.v1.Transactions.Commit:output_type -> kahuna.v1.CommitResponse
-	61, // 91: kahuna.v1.Transactions.Rollback:output_type -> kahuna.v1.RollbackResponse
-	67, // 92: kahuna.v1.Scripts.Run:output_type -> kahuna.v1.ScriptResponse
-	70, // 93: kahuna.v1.Cluster.Status:output_type -> kahuna.v1.StatusResponse
-	60, // [60:94] is the sub-list for method output_type
-	26, // [26:60] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	56, // 17: kahuna.v1.TransactionLock.range:type_name -> kahuna.v1.Range
+	56, // 18: kahuna.v1.ReadRequest.range:type_name -> kahuna.v1.Range
+	57, // 19: kahuna.v1.ReadRequest.retry:type_name -> kahuna.v1.Retry
+	58, // 20: kahuna.v1.ReadRequest.take_locks:type_name -> kahuna.v1.TransactionLock
+	3,  // 21: kahuna.v1.ReadResponse.entries:type_name -> kahuna.v1.Entry
+	52, // 22: kahuna.v1.CommitRequest.writes:type_name -> kahuna.v1.Step
+	49, // 23: kahuna.v1.CommitRequest.fences:type_name -> kahuna.v1.Fence
+	2,  // 24: kahuna.v1.CommitRequest.isolation:type_name -> kahuna.v1.CommitRequest.Isolation
+	66, // 25: kahuna.v1.ScriptRequest.parameters:type_name -> kahuna.v1.Parameter
+	68, // 26: kahuna.v1.ScriptResponse.values:type_name -> kahuna.v1.ScriptValue
+	71, // 27: kahuna.v1.StatusResponse.members:type_name -> kahuna.v1.Member
+	4,  // 28: kahuna.v1.Keys.Get:input_type -> kahuna.v1.GetRequest
+	6,  // 29: kahuna.v1.Keys.Put:input_type -> kahuna.v1.PutRequest
+	8,  // 30: kahuna.v1.Keys.Delete:input_type -> kahuna.v1.DeleteRequest
+	10, // 31: kahuna.v1.Keys.Extend:input_type -> kahuna.v1.ExtendRequest
+	11, // 32: kahuna.v1.Keys.Add:input_type -> kahuna.v1.AddRequest
+	13, // 33: kahuna.v1.Keys.List:input_type -> kahuna.v1.ListRequest
+	15, // 34: kahuna.v1.Keys.History:input_type -> kahuna.v1.HistoryRequest
+	18, // 35: kahuna.v1.Keys.Watch:input_type -> kahuna.v1.WatchRequest
+	19, // 36: kahuna.v1.Keys.Poll:input_type -> kahuna.v1.PollRequest
+	21, // 37: kahuna.v1.Leases.Grant:input_type -> kahuna.v1.GrantRequest
+	22, // 38: kahuna.v1.Leases.Renew:input_type -> kahuna.v1.ChangeLeaseRequest
+	22, // 39: kahuna.v1.Leases.Revoke:input_type -> kahuna.v1.ChangeLeaseRequest
+	24, // 40: kahuna.v1.Leases.Get:input_type -> kahuna.v1.GetLeaseRequest
+	26, // 41: kahuna.v1.Locks.Acquire:input_type -> kahuna.v1.AcquireRequest
+	28, // 42: kahuna.v1.Locks.Renew:input_type -> kahuna.v1.RenewRequest
+	29, // 43: kahuna.v1.Locks.Release:input_type -> kahuna.v1.ReleaseRequest
+	33, // 44: kahuna.v1.Locks.Get:input_type -> kahuna.v1.GetLockRequest
+	35, // 45: kahuna.v1.Locks.List:input_type -> kahuna.v1.ListLocksRequest
+	26, // 46: kahuna.v1.Elections.Campaign:input_type -> kahuna.v1.AcquireRequest
+	28, // 47: kahuna.v1.Elections.Renew:input_type -> kahuna.v1.RenewRequest
+	29, // 48: kahuna.v1.Elections.Resign:input_type -> kahuna.v1.ReleaseRequest
+	37, // 49: kahuna.v1.Elections.Leader:input_type -> kahuna.v1.LeaderRequest
+	39, // 50: kahuna.v1.Sequences.Create:input_type -> kahuna.v1.CreateSequenceRequest
+	41, // 51: kahuna.v1.Sequences.Next:input_type -> kahuna.v1.NextRequest
+	43, // 52: kahuna.v1.Sequences.Get:input_type -> kahuna.v1.GetSequenceRequest
+	45, // 53: kahuna.v1.Sequences.Alter:input_type -> kahuna.v1.AlterSequenceRequest
+	46, // 54: kahuna.v1.Sequences.Delete:input_type -> kahuna.v1.DeleteSequenceRequest
+	47, // 55: kahuna.v1.Sequences.List:input_type -> kahuna.v1.ListSequencesRequest
+	54, // 56: kahuna.v1.Transactions.Run:input_type -> kahuna.v1.RunRequest
+	59, // 57: kahuna.v1.Transactions.Read:input_type -> kahuna.v1.ReadRequest
+	64, // 58: kahuna.v1.Transactions.Commit:input_type -> kahuna.v1.CommitRequest
+	62, // 59: kahuna.v1.Transactions.Rollback:input_type -> kahuna.v1.RollbackRequest
+	61, // 60: kahuna.v1.Transactions.Renew:input_type -> kahuna.v1.RenewLocksRequest
+	67, // 61: kahuna.v1.Scripts.Run:input_type -> kahuna.v1.ScriptRequest
+	70, // 62: kahuna.v1.Cluster.Status:input_type -> kahuna.v1.StatusRequest
+	5,  // 63: kahuna.v1.Keys.Get:output_type -> kahuna.v1.GetResponse
+	7,  // 64: kahuna.v1.Keys.Put:output_type -> kahuna.v1.WriteResponse
+	9,  // 65: kahuna.v1.Keys.Delete:output_type -> kahuna.v1.DeleteResponse
+	7,  // 66: kahuna.v1.Keys.Extend:output_type -> kahuna.v1.WriteResponse
+	12, // 67: kahuna.v1.Keys.Add:output_type -> kahuna.v1.AddResponse
+	14, // 68: kahuna.v1.Keys.List:output_type -> kahuna.v1.ListResponse
+	16, // 69: kahuna.v1.Keys.History:output_type -> kahuna.v1.HistoryResponse
+	20, // 70: kahuna.v1.Keys.Watch:output_type -> kahuna.v1.WatchResponse
+	20, // 71: kahuna.v1.Keys.Poll:output_type -> kahuna.v1.WatchResponse
+	23, // 72: kahuna.v1.Leases.Grant:output_type -> kahuna.v1.LeaseResponse
+	23, // 73: kahuna.v1.Leases.Renew:output_type -> kahuna.v1.LeaseResponse
+	9,  // 74: kahuna.v1.Leases.Revoke:output_type -> kahuna.v1.DeleteResponse
+	25, // 75: kahuna.v1.Leases.Get:output_type -> kahuna.v1.GetLeaseResponse
+	27, // 76: kahuna.v1.Locks.Acquire:output_type -> kahuna.v1.HoldResponse
+	27, // 77: kahuna.v1.Locks.Renew:output_type -> kahuna.v1.HoldResponse
+	30, // 78: kahuna.v1.Locks.Release:output_type -> kahuna.v1.ReleaseResponse
+	34, // 79: kahuna.v1.Locks.Get:output_type -> kahuna.v1.GetLockResponse
+	36, // 80: kahuna.v1.Locks.List:output_type -> kahuna.v1.ListLocksResponse
+	27, // 81: kahuna.v1.Elections.Campaign:output_type -> kahuna.v1.HoldResponse
+	27, // 82: kahuna.v1.Elections.Renew:output_type -> kahuna.v1.HoldResponse
+	30, // 83: kahuna.v1.Elections.Resign:output_type -> kahuna.v1.ReleaseResponse
+	38, // 84: kahuna.v1.Elections.Leader:output_type -> kahuna.v1.LeaderResponse
+	40, // 85: kahuna.v1.Sequences.Create:output_type -> kahuna.v1.EmptyResponse
+	42, // 86: kahuna.v1.Sequences.Next:output_type -> kahuna.v1.NextResponse
+	44, // 87: kahuna.v1.Sequences.Get:output_type -> kahuna.v1.GetSequenceResponse
+	40, // 88: kahuna.v1.Sequences.Alter:output_type -> kahuna.v1.EmptyResponse
+	9,  // 89: kahuna.v1.Sequences.Delete:output_type -> kahuna.v1.DeleteResponse
+	48, // 90: kahuna.v1.Sequences.List:output_type -> kahuna.v1.ListSequencesResponse
+	55, // 91: kahuna.v1.Transactions.Run:output_type -> kahuna.v1.RunResponse
+	60, // 92: kahuna.v1.Transactions.Read:output_type -> kahuna.v1.ReadResponse
+	65, // 93: kahuna.v1.Transactions.Commit:output_type -> kahuna.v1.CommitResponse
+	63, // 94: kahuna.v1.Transactions.Rollback:output_type -> kahuna.v1.RollbackResponse
+	40, // 95: kahuna.v1.Transactions.Renew:output_type -> kahuna.v1.EmptyResponse
+	69, // 96: kahuna.v1.Scripts.Run:output_type -> kahuna.v1.ScriptResponse
+	72, // 97: kahuna.v1.Cluster.Status:output_type -> kahuna.v1.StatusResponse
+	63, // [63:98] is the sub-list for method output_type
+	28, // [28:63] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_kahuna_v1_proto_init() }
@@ -5618,16 +5862,20 @@ func file_kahuna_v1_proto_init() {
 		(*Step_Put)(nil),
 		(*Step_Delete)(nil),
 	}
-	file_kahuna_v1_proto_msgTypes[62].OneofWrappers = []any{}
-	file_kahuna_v1_proto_msgTypes[63].OneofWrappers = []any{}
+	file_kahuna_v1_proto_msgTypes[55].OneofWrappers = []any{
+		(*TransactionLock_Key)(nil),
+		(*TransactionLock_Range)(nil),
+	}
 	file_kahuna_v1_proto_msgTypes[64].OneofWrappers = []any{}
+	file_kahuna_v1_proto_msgTypes[65].OneofWrappers = []any{}
+	file_kahuna_v1_proto_msgTypes[66].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_kahuna_v1_proto_rawDesc), len(file_kahuna_v1_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   68,
+			NumMessages:   70,
 			NumExtensions: 0,
 			NumServices:   8,
 		},

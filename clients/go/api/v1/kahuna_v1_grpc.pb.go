@@ -1476,6 +1476,7 @@ const (
 	Transactions_Read_FullMethodName     = "/kahuna.v1.Transactions/Read"
 	Transactions_Commit_FullMethodName   = "/kahuna.v1.Transactions/Commit"
 	Transactions_Rollback_FullMethodName = "/kahuna.v1.Transactions/Rollback"
+	Transactions_Renew_FullMethodName    = "/kahuna.v1.Transactions/Renew"
 )
 
 // TransactionsClient is the client API for Transactions service.
@@ -1487,10 +1488,12 @@ type TransactionsClient interface {
 	// Begins an interactive transaction, or reads more in it. The client carries its state.
 	Read(ctx context.Context, in *ReadRequest, opts ...grpc.CallOption) (*ReadResponse, error)
 	// Ends an interactive transaction. ABORTED: another one has changed its keys; begin it again.
-	// FAILED_PRECONDITION: a lock is no longer held.
+	// FAILED_PRECONDITION: the lock of a fence is no longer held. NOT_FOUND: the lease of a write has ended.
 	Commit(ctx context.Context, in *CommitRequest, opts ...grpc.CallOption) (*CommitResponse, error)
-	// Ends an interactive transaction without a commit, and releases its automatic locks.
+	// Ends an interactive transaction without a commit, and releases its locks.
 	Rollback(ctx context.Context, in *RollbackRequest, opts ...grpc.CallOption) (*RollbackResponse, error)
+	// Lets the locks that an interactive transaction still holds last their time again.
+	Renew(ctx context.Context, in *RenewLocksRequest, opts ...grpc.CallOption) (*EmptyResponse, error)
 }
 
 type transactionsClient struct {
@@ -1541,6 +1544,16 @@ func (c *transactionsClient) Rollback(ctx context.Context, in *RollbackRequest, 
 	return out, nil
 }
 
+func (c *transactionsClient) Renew(ctx context.Context, in *RenewLocksRequest, opts ...grpc.CallOption) (*EmptyResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(EmptyResponse)
+	err := c.cc.Invoke(ctx, Transactions_Renew_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // TransactionsServer is the server API for Transactions service.
 // All implementations must embed UnimplementedTransactionsServer
 // for forward compatibility.
@@ -1550,10 +1563,12 @@ type TransactionsServer interface {
 	// Begins an interactive transaction, or reads more in it. The client carries its state.
 	Read(context.Context, *ReadRequest) (*ReadResponse, error)
 	// Ends an interactive transaction. ABORTED: another one has changed its keys; begin it again.
-	// FAILED_PRECONDITION: a lock is no longer held.
+	// FAILED_PRECONDITION: the lock of a fence is no longer held. NOT_FOUND: the lease of a write has ended.
 	Commit(context.Context, *CommitRequest) (*CommitResponse, error)
-	// Ends an interactive transaction without a commit, and releases its automatic locks.
+	// Ends an interactive transaction without a commit, and releases its locks.
 	Rollback(context.Context, *RollbackRequest) (*RollbackResponse, error)
+	// Lets the locks that an interactive transaction still holds last their time again.
+	Renew(context.Context, *RenewLocksRequest) (*EmptyResponse, error)
 	mustEmbedUnimplementedTransactionsServer()
 }
 
@@ -1575,6 +1590,9 @@ func (UnimplementedTransactionsServer) Commit(context.Context, *CommitRequest) (
 }
 func (UnimplementedTransactionsServer) Rollback(context.Context, *RollbackRequest) (*RollbackResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Rollback not implemented")
+}
+func (UnimplementedTransactionsServer) Renew(context.Context, *RenewLocksRequest) (*EmptyResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Renew not implemented")
 }
 func (UnimplementedTransactionsServer) mustEmbedUnimplementedTransactionsServer() {}
 func (UnimplementedTransactionsServer) testEmbeddedByValue()                      {}
@@ -1669,6 +1687,24 @@ func _Transactions_Rollback_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Transactions_Renew_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RenewLocksRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionsServer).Renew(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Transactions_Renew_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionsServer).Renew(ctx, req.(*RenewLocksRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Transactions_ServiceDesc is the grpc.ServiceDesc for Transactions service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -1691,6 +1727,10 @@ var Transactions_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Rollback",
 			Handler:    _Transactions_Rollback_Handler,
+		},
+		{
+			MethodName: "Renew",
+			Handler:    _Transactions_Renew_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
