@@ -58,7 +58,8 @@ void print_machine_lines(const CommandOptions& options, const RunReport& report)
     console::print("! fault {} {} {}\n", fault.kind, int(fault.declared), fault.fired);
   for (const auto& [name, hits] : report.probes) console::print("! probe {} {}\n", name, hits);
   for (const Work& work : report.work)
-    console::print("! work {} {} {} {}\n", work.workload, work.attempts, work.successes, work.unknown);
+    console::print("! work {} {} {} {} {}\n", work.workload, work.attempts, work.successes,
+                   work.unknown, work.healthy);
   if (options.minimize) {
     console::print("! struck {}\n", report.fault_log_whole ? report.struck().text() : "");
     console::print("! issued {}\n", report.issued().text());
@@ -131,6 +132,7 @@ int run_one(const CommandOptions& options) {
   if (!options.plan_hash.empty() && options.plan_hash != to_string(report.hash))
     console::print("note: the plan records another hash, {}: the build or the options differ\n",
                    options.plan_hash);
+  if (!options.machine) console::print("{}", report.healthy_line());
   if (!options.machine && options.run.drive.empty()) console::print("successes: {}\n", to_string(report.work));
   console::print("{}{}\n", report.measured, report.last_line(options.run.seed));
   return status_of(report);

@@ -96,6 +96,7 @@ class Campaign {
     for (const Work& work : report.work) {
       WorkSum& sum = work_[work.workload];
       sum.seeds += work.successes > 0;
+      sum.healthy_seeds += work.healthy > 0;
       sum.attempts += work.attempts;
       sum.successes += work.successes;
       sum.by_seed.insert(work.successes);
@@ -128,9 +129,11 @@ class Campaign {
   }
   void print_work() const {
     for (const auto& [name, sum] : work_)
-      console::print("workload {:<21} succeeded in {:5.1f} % of seeds, {} times in {} attempts, median {}\n",
+      console::print("workload {:<21} succeeded in {:5.1f} % of seeds, {} times in {} attempts, "
+                     "median {}, healthy in {} of {} seeds\n",
                      name, percent(sum.seeds), sum.successes, sum.attempts,
-                     *std::next(sum.by_seed.begin(), std::ssize(sum.by_seed) / 2));
+                     *std::next(sum.by_seed.begin(), std::ssize(sum.by_seed) / 2),
+                     sum.healthy_seeds, sum.by_seed.size());
   }
   // A kind that hardly ever fires is not tested, whatever else a campaign says. Few seeds, or seeds
   // that were told which kinds to have, as a scenario is, say nothing about it.
@@ -159,7 +162,7 @@ class Campaign {
   }
 
   struct WorkSum {
-    uint64_t seeds = 0, attempts = 0, successes = 0;
+    uint64_t seeds = 0, healthy_seeds = 0, attempts = 0, successes = 0;
     std::multiset<uint64_t> by_seed;  // the successes in each seed that has the workload
   };
 

@@ -34,7 +34,7 @@ void parse_machine_line(std::istringstream& line, ChildReport& report) {
     report.probes.push_back(probe);
   } else if (what == "work") {
     Work& work = report.work.emplace_back();
-    line >> work.workload >> work.attempts >> work.successes >> work.unknown;
+    line >> work.workload >> work.attempts >> work.successes >> work.unknown >> work.healthy;
   } else if (what == "checkpoint") {
     std::pair<uint64_t, std::string> checkpoint;
     line >> checkpoint.first >> checkpoint.second;

@@ -187,12 +187,20 @@ RepartitionOptions draw_repartitions(Spec& spec, bool by_default) {
   return o.on ? o : RepartitionOptions();
 }
 
+Duration slowest_transfer(const Workload& workload, const WorldOptions& world) {
+  const auto kib = static_cast<int64_t>(workload.value_bytes_max / 1024 + 1);
+  return Duration::nanos(kib * world.network.ns_per_kib) + world.disk.per_kib * kib * 2;
+}
+
+Duration slowest_commit(const Workload& workload, const WorldOptions& world) {
+  const NetworkProfile& net = world.network;
+  return net.latency_max * (100 + net.jitter_percent) / 100 * 2 + world.disk.sync_max * 2 +
+         world.disk.write_max + slowest_transfer(workload, world);
+}
+
 void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOptions& world) {
   const NetworkProfile& net = world.network;
-  auto kib = static_cast<int64_t>(workload.value_bytes_max / 1024 + 1);
-  Duration slow = net.latency_max * (100 + net.jitter_percent) / 100 * 2 + world.disk.sync_max * 2 +
-                  world.disk.write_max + Duration::nanos(kib * net.ns_per_kib) +
-                  world.disk.per_kib * kib * 2;
+  const Duration slow = slowest_commit(workload, world);
   const Duration slow_sync = world.disk.sync_max + world.disk.write_max;
   // A segment must hold the largest command, which may carry a value to set and one to compare.
   constexpr size_t kTransactionBytes = 1024;  // a node takes a transaction of two values' size

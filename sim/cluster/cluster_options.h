@@ -135,6 +135,9 @@ struct ClusterOptions {
   Duration client_stall_max = Duration::seconds(30);  // of input; output may stall twice as long
 };
 ClusterOptions draw_cluster(Spec& spec);
+// The time of the largest value on a link and a disk, and of its write with the slowest latencies.
+Duration slowest_transfer(const Workload& workload, const WorldOptions& world);
+Duration slowest_commit(const Workload& workload, const WorldOptions& world);
 // Stretches Raft's and the clients' timeouts to what this world's latencies, disks and largest
 // values allow: a cluster that could not elect anybody even without faults says nothing.
 void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOptions& world);

@@ -10,6 +10,7 @@
 #include "kahuna/client/transactions.h"
 #include "runtime/sync.h"
 #include "sim/contention/checker.h"
+#include "sim/contention/optimistic.h"
 #include "sim/contention/workload.h"
 #include "sim/records/redis_commands.h"
 
@@ -19,27 +20,8 @@ namespace {
 using records::redis_outcome;
 using Got = Result<std::optional<client::Value>>;
 
-constexpr Duration kTimeout = Duration::seconds(10);
-
-// A request for `keys` accounts in random order. It writes the first `written`: two at most.
 Request& begin(Actor& actor, size_t keys, size_t written) {
-  Request request{.kind = actor.kind, .keys = std::vector<size_t>(actor.round.accounts)};
-  std::iota(request.keys.begin(), request.keys.end(), 0);
-  for (size_t i = request.keys.size(); i > 1; --i)
-    std::swap(request.keys[i - 1], request.keys[actor.random.below(i)]);
-  request.keys.resize(keys);
-  request.is_of_redis = actor.redis != nullptr;
-  const auto amount = static_cast<int64_t>(written == 2 ? actor.random.between(1, 9) : 0);
-  for (size_t i = 0; i < written; ++i)
-    request.adds[request.keys[i]] = kOneWrite + (i == 0 ? -amount : amount);
-  return begin_request(actor.issuer, actor.round, actor.arrival, std::move(request));
-}
-
-template <class T>
-Result<> end(Actor& actor, Request& request, const Result<T>& result) {
-  Result<> outcome = result ? Result<>() : fail(result.error());
-  end_request(actor.issuer, request, outcome);
-  return outcome;
+  return actor.begin(draw_request(actor, keys, written));
 }
 
 void note_new_value(Request& request, size_t place, int64_t value) {
@@ -71,7 +53,13 @@ Result<> read_together(Actor& actor, client::Transaction& txn, std::span<const s
 
 Result<> transact(Actor& actor, Request& request, client::TransactionOptions options = {},
                   size_t reads_at_once = 1) {
-  const bool may_name_bucket = actor.round.is_one_bucket && !options.locks;
+  const bool is_slow = request.body > Duration();
+  const bool may_name_bucket =
+      actor.round.is_one_bucket && !options.locks && (!is_slow || !request.adds.empty());
+  // A slow writer reads all its keys first. A slow reader pauses behind any of them.
+  const size_t reads_before_pause = is_slow && request.adds.empty()
+                                        ? actor.random.between(1, request.keys.size())
+                                        : request.keys.size();
   if (may_name_bucket && (actor.round.is_ephemeral || actor.random.chance(1, 2)))
     options.bucket = actor.round.name;
   options.timeout = kTimeout;
@@ -86,6 +74,8 @@ Result<> transact(Actor& actor, Request& request, client::TransactionOptions opt
       const size_t count = std::min(reads_at_once, left.size());
       RETURN_IF_ERROR(read_together(actor, txn, left.first(count), values));
       left = left.subspan(count);
+      if (is_slow && values.size() == reads_before_pause)
+        s.sleep_until(s.fibers().clock().now() + request.body);
       if (!request.stalls || request.attempts.size() != stalled_attempt || values.size() > count)
         continue;
       if (actor.random.chance(1, 2)) actor.native.close();
@@ -97,8 +87,20 @@ Result<> transact(Actor& actor, Request& request, client::TransactionOptions opt
     request.found = values;
     return {};
   };
-  return end(actor, request,
-             client::run(actor.s, actor.issuer.host(), actor.native, options, body));
+  return actor.end(request, client::run(actor.s, actor.issuer.host(), actor.native, options, body));
+}
+
+Result<> read_slowly(Actor& actor, bool is_read_only) {
+  Request& request = begin(actor, actor.random.between(1, actor.round.accounts), 0);
+  request.body = Duration::millis(static_cast<int64_t>(actor.random.between(200, 600)));
+  return transact(actor, request, {.read_only = is_read_only});
+}
+
+Result<> write_slowly(Actor& actor) {
+  const size_t keys = actor.random.between(1, 2);
+  Request& request = begin(actor, keys, keys);
+  request.body = Duration::millis(1'500);
+  return transact(actor, request);
 }
 
 Result<> script(Actor& actor, size_t keys) {
@@ -113,9 +115,11 @@ Result<> script(Actor& actor, size_t keys) {
     client::run_script(actor.issuer.host(), its, {.text = text}, std::move(done));
   });
   if (reply && !reply->ok()) reply = fail(ErrorCode::kUnavailable, reply->reason);
-  for (size_t i = 0; reply && i < reply->items.size(); ++i)
+  // A retry gets the first result too, so a missing item counts as a wrong one.
+  if (reply) reply->items.resize(keys);
+  for (size_t i = 0; reply && i < keys; ++i)
     note_new_value(request, i, std::atoll(reply->items[i].value.value_or("").c_str()));
-  return end(actor, request, reply);
+  return actor.end(request, reply);
 }
 
 Result<> add(Actor& actor) {
@@ -125,42 +129,7 @@ Result<> add(Actor& actor) {
                 std::move(done));
   });
   if (reply) note_new_value(request, 0, reply->value);
-  return end(actor, request, reply);
-}
-
-Result<client::PlanReply> carry_out(Actor& actor, const client::Plan& plan) {
-  return await<Result<client::PlanReply>>(actor.s, [&](auto done) {
-    client::carry_out(actor.issuer.host(), actor.native, plan, kTimeout, std::move(done));
-  });
-}
-
-// Gets the accounts, and writes them if they are unchanged: one by a put, or two by a plan.
-Result<> compare_and_set(Actor& actor, size_t keys) {
-  Request& request = begin(actor, keys, keys);
-  client::Plan plan;
-  for (const size_t account : request.keys) {
-    const std::string key = actor.round.key(account);
-    const Got got =
-        await<Got>(actor.s, [&](auto done) { actor.native.get(key, kTimeout, std::move(done)); });
-    if (!got) return end(actor, request, got);
-    request.found[account] = number_in(*got);
-    plan.conditions.push_back({.key = key,
-                               .of = client::Condition::Of::kRevision,
-                               .number = *got ? (*got)->revision.value() : -1});
-    plan.then.push_back(
-        {client::Step::What::kPut, key, std::to_string(number_in(*got) + request.adds[account])});
-  }
-  if (keys > 1) {
-    const auto reply = carry_out(actor, plan);
-    if (reply && !reply->held) request.adds = request.found = {};
-    return end(actor, request, reply);
-  }
-  const auto reply = await<Result<client::WriteReply>>(actor.s, [&](auto done) {
-    actor.native.set(plan.then[0].key, plan.then[0].value,
-                     {.if_revision = Revision(plan.conditions[0].number)}, std::move(done));
-  });
-  if (reply && !reply->done) request.adds = request.found = {};
-  return end(actor, request, reply);
+  return actor.end(request, reply);
 }
 
 // Its write has no condition, so it must commit however often the accounts change.
@@ -173,7 +142,7 @@ Result<> reading_plan(Actor& actor) {
   const auto reply = carry_out(actor, plan);
   for (size_t i = 0; reply && i + 1 < reply->results.size(); ++i)
     request.found[request.keys[i]] = number_in(reply->results[i].value);
-  return end(actor, request, reply);
+  return actor.end(request, reply);
 }
 
 redis::Value exec(Actor& actor, std::vector<redis::Command> commands) {
@@ -186,7 +155,7 @@ Result<> end_redis(Actor& actor, Request& request, const redis::Value& reply) {
   if (redis_outcome(reply))
     for (size_t i = 0; i < request.keys.size(); ++i)
       note_new_value(request, i, i < reply.items.size() ? reply.items[i].number : 0);
-  return end(actor, request, redis_outcome(reply));
+  return actor.end(request, redis_outcome(reply));
 }
 
 Result<> multi(Actor& actor) {
@@ -209,8 +178,7 @@ Result<> eval(Actor& actor, size_t count) {
   for (const size_t account : first.keys) arguments.push_back(actor.round.key(account));
   for (const size_t account : first.keys) arguments.push_back(std::to_string(first.adds[account]));
   std::vector requests{&first};
-  while (requests.size() < count)
-    requests.push_back(&begin_request(actor.issuer, actor.round, actor.arrival, first));
+  while (requests.size() < count) requests.emplace_back(&actor.begin(first))->is_pipelined = true;
   const auto replies = actor.redis->call(actor.s, std::vector(count, arguments));
   Result<> last;
   for (size_t i = 0; i < count; ++i) last = end_redis(actor, *requests[i], replies[i]);
@@ -222,23 +190,44 @@ Result<> push_and_pop(Actor& actor) {
   Round& round = actor.round;
   const size_t first = round.accounts, queue = first + actor.random.below(2);
   const std::string job = fmt::format("job{}", round.requests.size());
-  Request& push = begin_request(actor.issuer, round, actor.arrival,
-                                {.kind = "push", .keys = {queue}, .pushed = job});
+  Request& push = actor.begin({.kind = "push", .keys = {queue}, .pushed = job});
   std::vector<redis::Command> commands{{"HSET", round.prefix() + job, "state", "new"},
                                        {"LPUSH", round.key(queue), job}};
   if (actor.random.chance(1, 2)) std::swap(commands[0], commands[1]);
-  RETURN_IF_ERROR(end(actor, push, redis_outcome(exec(actor, commands))));
-  Request& pop = begin_request(actor.issuer, round, actor.arrival,
-                               {.kind = "BRPOP", .keys = {first, first + 1}});
+  RETURN_IF_ERROR(actor.end(push, redis_outcome(exec(actor, commands))));
+  Request& pop = actor.begin({.kind = "BRPOP", .keys = {first, first + 1}});
   const redis::Command arguments{"BRPOP", round.key(first), round.key(first + 1), "10"};
   const redis::Value reply = actor.redis->call(actor.s, std::array{arguments})[0];
   Result<> outcome = redis_outcome(reply);
   if (outcome && reply.items.size() != 2) outcome = fail(ErrorCode::kTimeout, "it finds no job");
   if (outcome) pop.popped = reply.items[1].text;
-  return end(actor, pop, outcome);
+  return actor.end(pop, outcome);
+}
+
+// Reads all accounts in a transaction, and then their histories.
+Result<> audit_round(Actor& actor) {
+  Round& round = actor.round;
+  RETURN_IF_ERROR(transact(actor, begin(actor, round.accounts, 0)));
+  const auto kept = static_cast<uint32_t>(actor.issuer.state().workload.limits.revisions);
+  for (size_t account = 0; account < round.accounts && !round.is_ephemeral; ++account) {
+    const auto rows = await<Result<std::vector<client::Version>>>(actor.s, [&](auto done) {
+      client::history(actor.native, round.key(account), {}, kept, kTimeout, std::move(done));
+    });
+    if (!rows) return fail(rows.error());
+    Revisions& revisions = round.revisions.emplace_back("the history", account);
+    for (const client::Version& row : std::views::reverse(*rows))
+      revisions.rows.emplace_back(row.value.revision.value(), number_in(row.value));
+  }
+  return {};
 }
 
 }  // namespace
+
+const RequestKind kSlowReader{"slow reader", [](Actor& a) { return read_slowly(a, false); }};
+const RequestKind kSlowReadOnlyReader{"slow read-only reader",
+                                      [](Actor& a) { return read_slowly(a, true); }};
+const RequestKind kSlowWriter{"slow writer", write_slowly};
+const RequestKind kLastAudit{"last audit", audit_round};
 
 std::span<const RequestKind> request_kinds() {
   using enum client::Isolation;
@@ -255,30 +244,42 @@ std::span<const RequestKind> request_kinds() {
       {"snapshot transfer", [](Actor& a) { return transact(a, begin(a, 2, 2), {kSnapshot}); }},
       {"script", [](Actor& a) { return script(a, 2); }, true},
       {"one-key script", [](Actor& a) { return script(a, 1); }, true},
-      {"plan", [](Actor& a) { return compare_and_set(a, 2); }, true},
+      {"plan", [](Actor& a) { return compare_and_swap_loop(a, 2); }, true},
       {"reading plan", reading_plan, true},
-      {"put", [](Actor& a) { return compare_and_set(a, 1); }, true},
+      {"put", [](Actor& a) { return compare_and_swap_loop(a, 1); }, true},
       {"add", add, true},
-      {"MULTI", multi, false, true},
-      {"EVAL", [](Actor& a) { return eval(a, 1); }, false, true},
-      {"pipelined EVAL", [](Actor& a) { return eval(a, 3); }, false, true},
-      {"job", push_and_pop, false, true}};
+      {"MULTI", multi, false, Api::kRedis},
+      {"EVAL", [](Actor& a) { return eval(a, 1); }, false, Api::kRedis},
+      {"pipelined EVAL", [](Actor& a) { return eval(a, 3); }, false, Api::kRedis},
+      {"job", push_and_pop, false, Api::kRedis},
+      {"WATCH", watch_loop, false, Api::kRedis},
+      {"optimistic session", session_loop, false, Api::kHttp}};
   return all;
 }
 
-void audit_round(Actor& actor) {
-  Round& round = actor.round;
-  if (!transact(actor, begin(actor, round.accounts, 0)) || round.is_ephemeral) return;
-  const auto kept = static_cast<uint32_t>(actor.issuer.state().workload.limits.revisions);
-  for (size_t account = 0; account < round.accounts; ++account) {
-    const auto rows = await<Result<std::vector<client::Version>>>(actor.s, [&](auto done) {
-      client::history(actor.native, round.key(account), {}, kept, kTimeout, std::move(done));
-    });
-    if (!rows) return;
-    Revisions& revisions = round.revisions.emplace_back("the history", account);
-    for (const client::Version& row : std::views::reverse(*rows))
-      revisions.rows.emplace_back(row.value.revision.value(), number_in(row.value));
-  }
+Request draw_request(Actor& actor, size_t keys, size_t written) {
+  Request request{.kind = actor.kind.name, .keys = std::vector<size_t>(actor.round.accounts)};
+  std::iota(request.keys.begin(), request.keys.end(), 0);
+  for (size_t i = request.keys.size(); i > 1; --i)
+    std::swap(request.keys[i - 1], request.keys[actor.random.below(i)]);
+  request.keys.resize(keys);
+  const auto amount = static_cast<int64_t>(written == 2 ? actor.random.between(1, 9) : 0);
+  for (size_t i = 0; i < written; ++i)
+    request.adds[request.keys[i]] = kOneWrite + (i == 0 ? -amount : amount);
+  return request;
+}
+
+Result<client::PlanReply> carry_out(Actor& actor, const client::Plan& plan) {
+  return await<Result<client::PlanReply>>(actor.s, [&](auto done) {
+    client::carry_out(actor.issuer.host(), actor.native, plan, kTimeout, std::move(done));
+  });
+}
+
+Request& Actor::begin(Request request) const {
+  request.client = number;
+  request.is_of_redis = kind.api == Api::kRedis;
+  request.uses_frontend = kind.api != Api::kNative;
+  return begin_request(issuer, round, arrival, std::move(request));
 }
 
 Request& begin_request(Issuer& issuer, Round& round, uint64_t arrival, Request request) {
@@ -290,6 +291,7 @@ Request& begin_request(Issuer& issuer, Round& round, uint64_t arrival, Request r
                     .arrival = arrival,
                     .key = history.name(round.key(request.keys[0]))});
   request.began = history.events();
+  request.began_at = issuer.state().now();
   return round.requests.emplace_back(std::move(request));
 }
 
@@ -298,8 +300,13 @@ void end_request(Issuer& issuer, Request& request, const Result<>& outcome, Issu
   if (!outcome)
     request.error = fmt::format("{}: {}", name_of(outcome.error().code), outcome.error().text);
   history.set_note(request.operation, describe(request));
-  outcome ? issuer.end(request.operation, Reply{.done = true}, done)
-          : issuer.fail(request.operation, outcome.error(), done);
+  if (outcome)
+    issuer.end(request.operation, Reply{.done = true}, done);
+  else if (request.stalls || request.uses_frontend)
+    issuer.give_up(request.operation, outcome.error(), done);
+  else
+    issuer.fail(request.operation, outcome.error(), done);
+  request.ended_at = issuer.state().now();
   request.completion = history.operations()[request.operation].completion;
   request.ended = history.operations()[request.operation].completed;
 }

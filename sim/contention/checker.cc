@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <optional>
 
+#include "sim/contention/progress.h"
+
 namespace kahuna::sim::contention {
 namespace {
 
@@ -94,30 +96,6 @@ Violation check_revisions(const Round& round, const Revisions& revisions) {
   return {};
 }
 
-// A request that lacks one of the keys may rightly pass while `slow` waits for that key.
-bool overtakes(const Request& fast, const Request& slow) {
-  const auto is_written = [&](size_t key) {
-    const bool moves_a_job = !fast.pushed.empty() || !fast.popped.empty();
-    return moves_a_job ? std::ranges::count(fast.keys, key) > 0 : fast.adds.contains(key);
-  };
-  return fast.began > slow.began && fast.ended < slow.ended &&
-         std::ranges::all_of(slow.keys, is_written);
-}
-
-Violation check_progress(const Round& round, const Request& request) {
-  // Faster clients pass a request during its round trips, until it has its place in each queue.
-  constexpr size_t kOvertakesPerClientMax = 16, kAttemptsMax = 8;
-  if (request.stalls) return {};
-  if (!is_done(request)) return report("a request fails without a fault", request);
-  // An attempt that ends at a read has not shown its later keys, so the next one cannot claim them.
-  if (request.attempts.size() > kAttemptsMax + request.keys.size())
-    return report(fmt::format("a transaction needs {} attempts", request.attempts.size()), request);
-  const size_t overtaken = std::ranges::count_if(
-      round.requests, [&](const Request& other) { return overtakes(other, request); });
-  if (overtaken <= kOvertakesPerClientMax * round.clients) return {};
-  return report(fmt::format("{} later writes of its keys overtake a request", overtaken), request);
-}
-
 }  // namespace
 
 std::string describe(const Request& request) {
@@ -126,6 +104,7 @@ std::string describe(const Request& request) {
   if (!request.found.empty()) text += fmt::format(" finds {}", request.found);
   if (!request.attempts.empty()) text += fmt::format(" in {} attempts", request.attempts.size());
   if (const std::string job = request.pushed + request.popped; !job.empty()) text += " " + job;
+  if (request.has_lost) text += " meets a conflict";
   if (request.stalls) text += " stalls";
   return request.error.empty() ? text : text + " -> " + request.error;
 }
@@ -143,8 +122,7 @@ Judgement check_round(const Round& round) {
     if (const auto wrong = check_revisions(round, revisions))
       return violation("contention", *wrong);
   if (round.must_progress)
-    for (const Request& request : round.requests)
-      if (const auto wrong = check_progress(round, request)) return violation("progress", *wrong);
+    if (const auto wrong = check_progress(round)) return violation("progress", *wrong);
   return {.checked = round.requests.size()};
 }
 

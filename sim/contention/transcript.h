@@ -31,6 +31,12 @@ struct Request {
   std::string error;
   bool is_of_redis = false;  // then it may share its revisions (docs/redis.md)
   bool stalls = false;       // its client pauses or vanishes, so it may fail or be overtaken
+  bool uses_frontend = false;
+  bool has_lost = false;      // its condition did not hold, so it has no `adds`
+  bool is_pipelined = false;  // behind another request of its client
+  size_t client = 0;          // its number in the round
+  Duration body;              // for which a slow transaction pauses in each attempt
+  Time began_at, ended_at;
   EventNumber began = 0, ended = UINT64_MAX;
   OperationNumber operation = 0;
 };

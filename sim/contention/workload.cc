@@ -29,13 +29,13 @@ class ContentionGenerator final : public Generator {
       const RequestKind& kind = request_kinds()[random.below(request_kinds().size())];
       if (kind.takes_ephemeral_keys || !round_->is_ephemeral) mix.push_back(&kind);
     }
-    // A fair queue must fit the 2.5 seconds of a Redis command.
-    constexpr size_t kClientsBesideRedis = 8;
-    const size_t of_redis = std::ranges::count_if(mix, &RequestKind::is_of_redis);
-    if (all.is_healthy && of_redis > 0 && of_redis < mix.size())
-      round_->clients = std::min(round_->clients, kClientsBesideRedis);
+    const std::vector<const RequestKind*> slow = draw_slow_kinds(random.split("slow"));
+    is_paced_ = round_->must_progress && !slow.empty();
+    draw_length(random);
+    const size_t others = round_->clients - slow.size();
     for (running_ = 0; running_ < round_->clients; ++running_)
-      spawn(*mix[running_ % mix.size()], arrival, random.split("actor", running_));
+      spawn(running_ < others ? *mix[running_ % mix.size()] : *slow[running_ - others], arrival,
+            random.split("actor", running_));
     if (!round_->is_ephemeral && random.chance(1, 2)) watch(random.below(round_->accounts));
   }
 
@@ -66,10 +66,32 @@ class ContentionGenerator final : public Generator {
     round_->is_one_bucket = random.chance(1, 3);
     // A fault may lose ephemeral keys.
     round_->is_ephemeral = round_->is_one_bucket && all.is_healthy && random.chance(1, 3);
-    // Only a long round shows starvation.
-    requests_max_ = all.is_healthy ? 300 : 4 * round_->clients;
-    all.requests += requests_max_;
-    next_stall_ = random.below(3 * requests_max_);
+  }
+
+  // Some rounds have up to four slow readers, and some have one slow writer.
+  std::vector<const RequestKind*> draw_slow_kinds(RandomStream random) const {
+    const uint64_t dice = random.below(round_->must_progress ? 4 : 12);
+    if (round_->is_ephemeral || dice > 1) return {};
+    if (dice == 0) return {&kSlowWriter};
+    std::vector<const RequestKind*> readers(std::min(random.between(1, 4), round_->clients - 2));
+    for (const RequestKind*& kind : readers)
+      kind = random.chance(2, 3) ? &kSlowReader : &kSlowReadOnlyReader;
+    return readers;
+  }
+
+  // Only a long round shows starvation.
+  void draw_length(RandomStream& random) {
+    constexpr size_t kRequestsMin = 300, kRequestsPerClient = 25;
+    requests_max_ = round_->must_progress ? kRequestsMin : 4 * round_->clients;
+    if (round_->must_progress && !is_paced_)
+      requests_max_ = std::max(requests_max_, kRequestsPerClient * round_->clients);
+    transcript().requests += requests_max_;
+    next_stall_ = is_paced_ ? SIZE_MAX : random.below(3 * requests_max_);
+  }
+
+  // A slow writer must commit while the others go on.
+  bool is_over() const {
+    return round_->requests.size() >= requests_max_ && !(is_paced_ && is_writing_slowly_);
   }
 
   void spawn(const RequestKind& kind, uint64_t arrival, RandomStream random) {
@@ -79,20 +101,42 @@ class ContentionGenerator final : public Generator {
     options.ephemeral = round_->is_ephemeral;
     client::Client& native =
         *clients_.emplace_back(client::Client::create(issuer_.host(), options));
-    fibers_.spawn("contention", [this, &kind, &native, arrival, random](Suspend s) {
-      Actor actor{s, issuer_, *round_, native, nullptr, arrival, random, kind.name};
-      if (kind.is_of_redis) actor.redis = redis_.open(actor.random);
-      // A client leaves after an error, so a round ends soon under faults.
-      for (bool is_ok = true; is_ok && round_->requests.size() < requests_max_;) {
-        actor.stalls = round_->requests.size() == next_stall_;
-        is_ok = kind.send(actor).has_value();
-      }
+    fibers_.spawn("contention", [=, this, &kind, &native, number = running_](Suspend s) {
+      Actor actor{s,    issuer_, *round_, native, http_,
+                  kind, number,  arrival, random, [this] { return is_over(); }};
+      if (kind.api == Api::kRedis) actor.redis = redis_.open(actor.random);
+      &kind == &kSlowWriter ? write_slowly(actor) : repeat(actor);
       if (--running_ > 0) return;
-      client::Client& open = round_->is_ephemeral ? issuer_.ephemeral_client() : issuer_.client();
-      Actor auditor{s, issuer_, *round_, open, nullptr, arrival, random, "last audit"};
-      audit_round(auditor);
+      // The run does not wait for a client that pauses between its requests.
+      if (!is_paced_ || requests_max_ > 0) {
+        client::Client& open = round_->is_ephemeral ? issuer_.ephemeral_client() : issuer_.client();
+        Actor auditor{s, issuer_, *round_, open, http_, kLastAudit, SIZE_MAX, arrival, random};
+        (void)kLastAudit.send(auditor);
+      }
       end_timer_.start_after({}, [this] { end_round(); });
     });
+  }
+
+  // A client leaves after an error, so a round ends soon under faults.
+  void repeat(Actor& actor) {
+    // At full speed, a round would end within the first slow body.
+    constexpr int64_t kPacedRequestsPerSecond = 150;
+    const Duration pace =
+        Duration::seconds(static_cast<int64_t>(round_->clients)) / kPacedRequestsPerSecond;
+    while (!is_over()) {
+      const Time began = issuer_.host().clock->now();
+      actor.stalls = round_->requests.size() == next_stall_;
+      if (!actor.kind.send(actor)) return;
+      if (is_paced_) actor.s.sleep_until(began + pace);
+    }
+  }
+
+  // The others wait for each of its commits, so it makes only two.
+  void write_slowly(Actor& actor) {
+    is_writing_slowly_ = true;
+    if (kSlowWriter.send(actor) && round_->requests.size() < requests_max_)
+      (void)kSlowWriter.send(actor);
+    is_writing_slowly_ = false;
   }
 
   void watch(size_t account) {
@@ -118,6 +162,8 @@ class ContentionGenerator final : public Generator {
     if (!round_) return;
     end_timer_.cancel();
     fibers_.cancel_all();
+    http_.disconnect();
+    is_writing_slowly_ = false;
     watch_.reset();
     clients_.clear();
     for (Request& request : std::exchange(round_, nullptr)->requests) {
@@ -131,15 +177,17 @@ class ContentionGenerator final : public Generator {
 
   Round* round_ = nullptr;
   size_t running_ = 0, requests_max_ = 0, next_stall_ = 0;
+  bool is_paced_ = false, is_writing_slowly_ = false;
   std::vector<std::unique_ptr<client::Client>> clients_;
   std::optional<client::Watch> watch_;
   redis::Pool redis_{issuer_};
+  http::Caller http_{issuer_, family_, /*is_grpc=*/true};
   Timer end_timer_{*issuer_.host().clock};
   // Last, since its fibers use the other members.
   Fibers fibers_{*issuer_.host().clock, *issuer_.host().scheduler};
 };
 
-Judgement check_rounds(const History& history, const Family*) {
+Judgement check_rounds(const History& history, const Family* family) {
   Judgement all;
   if (!history.contention_transcript()) return all;
   for (const Round& round : history.contention_transcript()->rounds) {
@@ -147,6 +195,9 @@ Judgement check_rounds(const History& history, const Family*) {
     if (result.finding != Finding::kOk) return result;
     all.checked += result.checked;
   }
+  for (const Operation& op : history.operations())
+    if (op.family == family && op.function == http::kViolation)
+      return {Finding::kViolation, "contention", history.text(op.key)};
   return all;
 }
 
@@ -157,7 +208,8 @@ const Family* family() {
       {.name = "contention",
        .functions = {{"contended-write", Function::kWrite, true},
                      {"contended-read", Function::kWrite},
-                     {"contended-exists", Function::kRead}}},
+                     {"contended-exists", Function::kRead},
+                     {"contended-violation", http::kViolation}}},
       {{0, 65}, {60, 35}}, check_rounds);
   return &family;
 }

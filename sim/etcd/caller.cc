@@ -1,5 +1,7 @@
 #include "sim/etcd/caller.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -66,6 +68,7 @@ void Caller::call(Request request, uint64_t arrival, Done done) {
   Call& call = transcript_.calls.emplace_back(number, std::move(request), Answer(), moment());
   auto on_end = [this, &call, done = std::move(done)](Connection::End how, std::string_view body) {
     end(call, how, body);
+    note_failure(call, how);
     if (done) done(call);
   };
   const Rpc rpc = call.request.rpc;
@@ -92,7 +95,32 @@ void Caller::end(Call& call, Connection::End how, std::string_view body) {
   const ErrorCode code = answer.outcome == Outcome::kRefused  ? ErrorCode::kInvalid
                          : answer.outcome == Outcome::kFailed ? ErrorCode::kUnavailable
                                                               : ErrorCode::kUnknown;
-  issuer_.fail(call.operation, {code, answer.error});
+  issuer_.give_up(call.operation, {code, answer.error});
+}
+
+void Caller::note_failure(const Call& call, Connection::End how) {
+  constexpr Duration kServerTimeout = Duration::seconds(7);
+  const Answer& answer = call.answer;
+  if (call.is_ok() || answer.outcome == Outcome::kRefused ||
+      answer.error == "election: no leader" || answer.error == "mutex: session is expired")
+    return;
+  History& history = issuer_.state().history;
+  const Operation& op = history.operations()[call.operation];
+  FailedRequest failed{.api = Api::kEtcd,
+                       .request = fmt::format("#{} {}", call.operation, path_of(call.request)),
+                       .error = {op.error, answer.error},
+                       .began = op.invoked_at,
+                       .ended = op.completed_at,
+                       .timeout = kServerTimeout};
+  if (how == Connection::End::kNotSent) failed.error.text = "not sent";
+  if (how == Connection::End::kBroken) failed.error.text = "no reply";
+  if (how == Connection::End::kTimedOut) {
+    // These wait for as long as another client holds the name.
+    if (call.request.rpc == Rpc::kLock || call.request.rpc == Rpc::kCampaign) return;
+    failed.error = {ErrorCode::kTimeout, "no reply in time"};
+    failed.timeout = timeout_;
+  }
+  history.note_failure(std::move(failed));
 }
 
 void Caller::ask(std::string_view path, std::string body,

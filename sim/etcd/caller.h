@@ -40,6 +40,7 @@ class Caller {
  private:
   void post(Connection::Post post);
   void end(Call& call, Connection::End how, std::string_view body);
+  void note_failure(const Call& call, Connection::End how);
 
   Issuer& issuer_;
   Transcript& transcript_;

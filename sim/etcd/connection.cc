@@ -37,7 +37,7 @@ void Connection::post(Post post) {
 void Connection::arm_timeout(Duration timeout) {
   timer_ = host_.clock->call_at(host_.clock->now() + timeout, [this] {
     if (post_->must_be_answered && stream_ && is_live_()) return arm_timeout(Duration::seconds(1));
-    close();
+    close(End::kTimedOut);
   });
 }
 
@@ -64,9 +64,9 @@ void Connection::on_data(ByteView bytes) {
   finish(progress == Progress::kComplete ? End::kAnswered : End::kNotSent);
 }
 
-void Connection::close() {
+void Connection::close(End if_sent) {
   is_closed_ = true;
-  const End end = stream_ ? End::kBroken : End::kNotSent;
+  const End end = stream_ ? if_sent : End::kNotSent;
   stream_.reset();
   if (post_) finish(end);
 }

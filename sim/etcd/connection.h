@@ -11,7 +11,7 @@ namespace kahuna::sim::etcd {
 
 class Connection final : private StreamHandler {
  public:
-  enum class End : uint8_t { kAnswered, kNotSent, kBroken };
+  enum class End : uint8_t { kAnswered, kNotSent, kBroken, kTimedOut };
   struct Post {
     std::string path, body;
     Duration timeout;  // for the whole answer
@@ -37,7 +37,7 @@ class Connection final : private StreamHandler {
   void on_closed(Error) override { close(); }
 
   void arm_timeout(Duration timeout);
-  void close();
+  void close(End if_sent = End::kBroken);
   void finish(End end);
 
   Host& host_;

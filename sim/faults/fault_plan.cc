@@ -140,9 +140,11 @@ Result<FaultSet> draw_faults(Spec& spec, std::string_view faults, bool has_http_
 namespace {
 
 void draw_network(Spec& spec, const FaultSet& faults, NetworkProfile& net) {
-  std::string place = spec.choice("net.place", {{"rack", 50}, {"city", 35}, {"world", 15}});
+  std::string place =
+      spec.choice("net.place", {{"rack", 50}, {"city", 35}, {"world", 15}, {"zones", 0}});
   Duration low = Duration::micros(40), high = Duration::micros(300);
   if (place == "city") low = Duration::micros(300), high = Duration::millis(3);
+  if (place == "zones") low = high = Duration::millis(1);  // a round trip takes 2 ms
   if (place == "world") low = Duration::millis(5), high = Duration::millis(80);
   net.latency_min = low;
   net.latency_max = high;

@@ -23,6 +23,7 @@
 
 #include "runtime/error.h"
 #include "runtime/time.h"
+#include "sim/history/failed_request.h"
 
 namespace kahuna::sim {
 
@@ -179,6 +180,10 @@ class History {
     return found == notes_.end() ? std::string_view() : found->second;
   }
 
+  // In the order of their ends. History files lack them.
+  void note_failure(FailedRequest request) { failed_requests_.push_back(std::move(request)); }
+  const std::vector<FailedRequest>& failed_requests() const { return failed_requests_; }
+
   uint32_t next_process() { return processes_++; }
 
   const std::vector<Operation>& operations() const { return operations_; }
@@ -226,6 +231,7 @@ class History {
   std::shared_ptr<records::Transcript> records_transcript_;
   std::shared_ptr<contention::Transcript> contention_;
   std::map<OperationNumber, std::string> notes_;
+  std::vector<FailedRequest> failed_requests_;
   EventNumber events_ = 0;
   uint32_t processes_ = 0;
   Counts counts_;

@@ -5,6 +5,7 @@
 
 #include "kahuna/client/keys.h"
 #include "kahuna/client/partitions.h"
+#include "kahuna/client/transactions.h"
 #include "runtime/probe.h"
 
 namespace kahuna::sim {
@@ -87,7 +88,17 @@ void ModelTest::end_call(const Error* error) {
                      "a snapshot is readable within the retention");
   if (checks_sizes_ && error->code == ErrorCode::kTooLarge && !names_a_lowered_limit(error->text))
     return;
-  if (error->code != ErrorCode::kInvalid || is_below_the_horizon) abandon();
+  if (error->code != ErrorCode::kInvalid || is_below_the_horizon) fail_call(*error);
+}
+
+void ModelTest::fail_call(const Error& error) {
+  if (!going()) return;
+  setup_.state->history.note_failure({.request = "a model test, " + calls_.back(),
+                                      .error = error,
+                                      .began = call_began_,
+                                      .ended = now(),
+                                      .timeout = client::TransactionOptions().timeout});
+  abandon();
 }
 
 Timestamp ModelTest::timestamp() {

@@ -30,7 +30,7 @@ class ModelTest {
  public:
   struct Setup {
     Host* host = nullptr;
-    const WorkloadState* state = nullptr;
+    WorkloadState* state = nullptr;
     client::Options options;
     uint64_t serial = 0;  // no other test of the run has it
     RandomStream random;
@@ -123,6 +123,8 @@ class ModelTest {
   // From now on the model assumes that no leader changes, so every failure is only suspect.
   void assume_calm() { assumes_calm_ = true; }
   void abandon();
+  // The last call has failed, which is a violation in a healthy cluster. Abandons the test.
+  void fail_call(const Error& error);
 
   // --- time ---
 

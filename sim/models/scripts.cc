@@ -319,7 +319,8 @@ ScriptOutcome run_model_script(ModelTest& test, const std::string& text) {
     client::run_script(test.host(), test.client(), {.text = text}, std::move(done));
   });
   if (!outcome.ok()) test.log("-> " + outcome.reason);
-  if (outcome.can_succeed || names_a_lowered_limit(outcome.reason)) test.abandon();
+  if (outcome.can_succeed || names_a_lowered_limit(outcome.reason))
+    test.fail_call({ErrorCode::kTimeout, outcome.reason});
   return outcome;
 }
 

@@ -127,7 +127,7 @@ class ModelsGenerator final : public Generator {
     if (!number) return;
     Issuer::Done done = std::exchange(done_, {});
     if (has_matched) return issuer_.end(*number, Reply{.done = true}, done);
-    issuer_.fail(*number, {ErrorCode::kUnavailable, "the test was abandoned"}, done);
+    issuer_.give_up(*number, {ErrorCode::kUnavailable, "the test was abandoned"}, done);
   }
 
   void record_mismatch(const ModelSubject& subject, const ModelTest& test) {

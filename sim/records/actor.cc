@@ -26,7 +26,11 @@ void Actor::end(Call& call, const Result<>& outcome) {
     const bool is_unknown = did_it_happen(outcome.error().code) == Happened::kUnknown;
     call.outcome = is_unknown ? Call::Outcome::kUnknown : Call::Outcome::kRefused;
     history.set_note(call.operation, describe(call) + ": " + outcome.error().text);
-    return issuer.fail(call.operation, outcome.error());
+    const bool is_of_a_frontend = call.protocol.starts_with("redis") ||
+                                  call.protocol.starts_with("compat") ||
+                                  call.protocol.starts_with("v1");
+    return is_of_a_frontend ? issuer.give_up(call.operation, outcome.error())
+                            : issuer.fail(call.operation, outcome.error());
   }
   issuer.end(call.operation, Reply{.done = true});
   call.outcome = Call::Outcome::kDone;
@@ -80,7 +84,7 @@ void abandon_calls(Issuer& issuer, Round& round) {
     if (call.outcome != Call::Outcome::kOpen) continue;
     call.outcome = Call::Outcome::kUnknown;
     issuer.state().history.set_note(call.operation, describe(call));
-    issuer.fail(call.operation, {ErrorCode::kUnknown, "the client has gone"});
+    issuer.give_up(call.operation, {ErrorCode::kUnknown, "the client has gone"});
   }
 }
 

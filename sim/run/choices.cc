@@ -152,6 +152,8 @@ class ChoiceDraws {
       run_.peace = TrueTime() + length;
     }
     run_.heals_all = spec_.flag("heal-all", 50, 100);
+    const bool draws_a_period = !run_.scenario && (fault_list_.empty() || fault_list_ == "off");
+    run_.has_healthy_period = spec_.flag("healthy-period", draws_a_period ? 80 : 0, 100);
     run_.has_bad_disk = draws_fault("bad-disk", 80);
     run_.has_silent_leader = draws_fault("silent-leader", 80);
     const Duration slow_sync =
@@ -172,6 +174,8 @@ class ChoiceDraws {
     ASSIGN_OR_RETURN(run_.faults, draw_faults(spec_, fault_list_, http::is_drawn(state_.workload)));
     if (spec_.pinned("fault.aimed.steps")) spec_.preset("fault.aimed", "on");
     run_.aims_faults = draws_fault("fault.aimed", run_.faults.empty() ? 0 : 30);
+    run_.has_no_faults = !run_.scenario && fault_list_ == "off" && run_.faults.empty() &&
+                         !run_.aims_faults && cluster.compaction_lag == Duration();
     return {};
   }
 

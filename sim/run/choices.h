@@ -27,9 +27,11 @@ struct RunChoices {
   std::optional<TrueTime> peace;  // when the faults begin; none: when clients have written a little
   bool has_faults_while_founding = false;
   bool aims_faults = false;
+  bool has_no_faults = false;  // neither in the plan, nor by a setting of the run
 
   // The second phase.
   bool heals_all = false;
+  bool has_healthy_period = false;  // if all nodes are healed
   bool has_bad_disk = false;
   bool has_silent_leader = false;
   Duration slow_sync;  // of every disk; zero: they are not slowed

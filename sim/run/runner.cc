@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <numeric>
 #include <optional>
@@ -17,6 +18,7 @@
 #include "sim/faults/fault_plan.h"
 #include "sim/faults/spec.h"
 #include "sim/run/choices.h"
+#include "sim/run/healthy_period.h"
 #include "sim/run/history_checks.h"
 #include "sim/run/pacing.h"
 #include "sim/run/runner_liveness.h"
@@ -65,6 +67,22 @@ Selection RunReport::struck() const {
 }
 Selection RunReport::issued() const {
   return issued_in(history);
+}
+
+std::string RunReport::healthy_line() const {
+  if (!healthy) return "";
+  std::map<std::string_view, size_t> errors;  // by the limit that explains them
+  for (const FailedRequest& request : history.failed_requests())
+    if (healthy->covers(request.began, request.ended))
+      ++errors[limit_behind(request, history, *healthy).value_or("unexplained")];
+  const auto is_inside = [&](const Operation& op) {
+    return healthy->covers(op.invoked_at, op.invoked_at);
+  };
+  std::string text = fmt::format(
+      "healthy: from {:.1f}s to {:.1f}s, {} operations", double(healthy->from.nanos()) / 1e9,
+      double(healthy->to.nanos()) / 1e9, std::ranges::count_if(history.operations(), is_inside));
+  for (const auto& [limit, count] : errors) text += fmt::format(", {} errors: {}", count, limit);
+  return text + "\n";
 }
 
 std::string RunReport::last_line(uint64_t seed) const {
@@ -123,6 +141,7 @@ class Run {
     if (choices_.aims_faults)
       aimed_ = std::make_unique<AimedFaults>(*world_, spec_, *plan_, cluster_->target);
     pacing_.emplace(choices_.pacing, *world_, *cluster_, state_, *plan_, aimed_.get());
+    healthy_.emplace(*world_, *cluster_, state_, choices_);
     cluster_->crashes.hold_points_by(
         [this](std::string_view point, size_t node, bool on) { plan_->hold(point, node, on); });
     if (choices_.faults.has(FaultKind::kRestore)) {
@@ -136,6 +155,7 @@ class Run {
   }
 
   void tear_down() {
+    healthy_.reset();
     pacing_.reset();
     aimed_.reset();
     plan_.reset();
@@ -240,6 +260,9 @@ class Run {
   }
 
   void liveness_phase() {
+    if (was_founded_) report_.healthy = healthy_->end_without_faults(report_.faults_from);
+    if (!going()) return;
+    if (report_.healthy) cluster_->clients.resume();
     cluster_->calm_down();
     report_.healed_from = world_->now();
     // One cut link is survived only by relays, among nodes that are all members and all serve.
@@ -254,6 +277,9 @@ class Run {
     plan_->begin_liveness(core, keeps_cut);
     if (keeps_cut) spread_leaders();
     pacing_->await_first_successes(kHealedOvertime);
+    if (choices_.has_healthy_period && !report_.healthy && !keeps_cut && state_.workload.rate > 0 &&
+        core.size() >= cluster_->members.count())
+      report_.healthy = healthy_->run_after_healing(core);
     if (!going()) return;
     const bool is_whole = heals_all && !keeps_cut;
     const bool takes_faults = is_whole && choices_.cluster.sessions_spare == 0;
@@ -330,7 +356,7 @@ class Run {
     std::sort(report_.probes.begin(), report_.probes.end());
     collect_faults();
     report_.spec += pacing_->decisions();
-    report_.work = count_work(state_.workload, state_.history);
+    report_.work = count_work(state_.workload, state_.history, report_.healthy);
     report_.repartitions = cluster_->observers.lineage().counts();
     if (recorder_) {
       auto steps = std::move(report_.recording.steps);
@@ -375,6 +401,10 @@ class Run {
     constexpr size_t kMetaWritesInFlight = 20;
     if (choices_.cluster.operation_records_max <= kMetaWritesInFlight) bounds.first_failover = {};
     const Judgement found = check_whole_history(state_, cluster_->observers.lineage(), bounds);
+    if (found.finding != Finding::kViolation && report_.healthy)
+      if (const Judgement errors = check_availability(state_.history, *report_.healthy);
+          errors.finding == Finding::kViolation)
+        return verdict(Verdict::kFail, errors.kind, errors.text);
     if (found.finding != Finding::kOk)
       return verdict(found.finding == Finding::kViolation ? Verdict::kFail : Verdict::kUnknown,
                      found.kind, found.text);
@@ -433,6 +463,7 @@ class Run {
   std::unique_ptr<FaultPlan> plan_;
   std::unique_ptr<AimedFaults> aimed_;
   std::optional<Pacing> pacing_;
+  std::optional<HealthyPhase> healthy_;
 };
 
 }  // namespace

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -10,6 +11,7 @@
 #include "runtime/error.h"
 #include "runtime/hash.h"
 #include "runtime/time.h"
+#include "sim/checkers/availability.h"
 #include "sim/cluster/observers/lineage.h"
 #include "sim/cluster/recording.h"
 #include "sim/faults/fault_plan.h"
@@ -62,11 +64,14 @@ struct RunReport {
   std::vector<EventRecord> records;
   RepartitionCounts repartitions;
   std::vector<Work> work;
+  std::optional<HealthyPeriod> healthy;
   std::string measured;  // by a scenario, in lines for people
   History history;
   Recording recording;  // when asked for; scenarios' steps always
 
   uint64_t faults_fired() const;
+  // "healthy: from 31.2s to 34.9s, 180 operations, 3 errors: retention\n", or "".
+  std::string healthy_line() const;
   // Faults of the time line that struck; arrivals that became operations (Workload::only).
   Selection struck() const;
   Selection issued() const;

@@ -43,12 +43,16 @@ class Issuer {
   virtual WorkloadState& state() = 0;
   // A number that no other operation of the run has, above 0.
   virtual ValueId fresh_value(uint64_t arrival) const = 0;
-  // Each operation begins once. It ends in end() or fail(), unless its client is replaced first.
-  // `done` may be empty.
+  // Each operation begins once. It ends in end(), fail() or give_up(), unless its client is replaced
+  // first. `done` may be empty.
   virtual OperationNumber begin(Operation operation) = 0;
   virtual void end(OperationNumber number, const Reply& reply, Done& done = none()) = 0;
   virtual void end(OperationNumber number, SeenPage page, Done& done = none()) = 0;
+  // For an error of the client library. A healthy cluster must not cause it.
   virtual void fail(OperationNumber number, const Error& error, Done& done = none()) = 0;
+  // Likewise for a conflict, a decision of the client, or an error that a frontend's client has
+  // noted already (history/failed_request.h).
+  virtual void give_up(OperationNumber number, const Error& error, Done& done = none()) = 0;
   // For transactions, whose steps go to the history. fail() ends them too.
   virtual OperationNumber begin_transaction(Operation operation) = 0;
   virtual void end_transaction(OperationNumber number, Done& done = none()) = 0;

@@ -32,7 +32,7 @@ constexpr std::array kFocusPins{
     FocusPins{Focus::kContention, "contention",
               "heal-all=on,older-programs=0,vacancies=0,slow-disk-after-ms=0,repartitions=off,"
               "raft-pace-percent=100,timeouts-vary=off,campaign-pace-us=150,loops=3,"
-              "faults-while-founding=off,net.place=city,net.jitter_percent=30,net.ns_per_kib=800,"
+              "faults-while-founding=off,net.jitter_percent=30,net.ns_per_kib=800,"
               "disk.kind=fast,disk.tail_per_million=0,engine=memory,flushes-take-time=off,"
               "flush-bytes=4194304,save-entries=4096,save-bytes=16777216,follower-apply-ms=4,"
               "log-bytes-max=1073741824,log-keep-bytes=67108864,log-keep-entries=1000000,"
@@ -82,7 +82,13 @@ Focus draw_focus(Spec& spec, bool names_workloads, std::string& faults) {
   if (drawn == kFocusPins.end()) return Focus::kNone;
   std::vector<std::pair<std::string, std::string>> pins;
   bool is_contradicted = false;
-  for (const std::string& pin : split_list(drawn->pins)) {
+  std::string listed(drawn->pins);
+  if (drawn->focus == Focus::kContention) {
+    const bool has_zones = spec.pinned("net.place") ? spec.pinned("net.place") == "zones"
+                                                    : spec.stream("contention-zones").chance(1, 3);
+    listed += has_zones ? ",net.place=zones" : ",net.place=city";
+  }
+  for (const std::string& pin : split_list(listed)) {
     const std::vector<std::string> parts = split_list(pin, '=');
     if (const auto own = spec.pinned(parts[0]))
       is_contradicted = is_contradicted || *own != parts[1];

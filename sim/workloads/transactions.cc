@@ -255,6 +255,10 @@ class TransactionsGenerator final : public Generator {
     issuer_.end_transaction(number);
   }
 
+  void end_in_conflict(OperationNumber number) {
+    issuer_.give_up(number, {ErrorCode::kTimeout, "a conflict"});
+  }
+
   // With `retries` the client library begins again on a conflict. Otherwise the transaction fails, and no
   // read may ever see its writes.
   void transact(Suspend s, OperationNumber number, uint64_t arrival, RandomStream& random,
@@ -284,7 +288,7 @@ class TransactionsGenerator final : public Generator {
     if (!committed) return end(number, fail(committed.error()));
     if (*committed) return end(number, {});
     SOMETIMES(transaction_meets_a_conflict);
-    end(number, fail(ErrorCode::kTimeout, "a conflict"));
+    end_in_conflict(number);
   }
 
   // Reads four keys in one request.
@@ -342,9 +346,11 @@ class TransactionsGenerator final : public Generator {
     std::vector<Step> steps;
     if (reply->held) steps = {found, appended};
     const auto seen = [&](NameId of, size_t place) {
-      if (place < reply->results.size())
-        steps.push_back(
-            {.key = of, .seen = list_of(reply->results[place].value.value), .answered = true});
+      // A retry gets the first results too.
+      const bool is_there = place < reply->results.size();
+      steps.push_back({.key = of,
+                       .seen = list_of(is_there ? reply->results[place].value.value : "missing"),
+                       .answered = true});
     };
     if (!reply->held) seen(name, 0);
     seen(its, 1);
@@ -371,7 +377,7 @@ class TransactionsGenerator final : public Generator {
     const Reply reply = await<Reply>(
         s, [&](auto done) { its_client().set(key, text_of(list), conditions, std::move(done)); });
     if (!reply) return end(number, fail(reply.error()));
-    if (!reply->done) return end(number, fail(ErrorCode::kTimeout, "a conflict"));
+    if (!reply->done) return end_in_conflict(number);
     end(number, {});
   }
 

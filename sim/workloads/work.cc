@@ -9,13 +9,15 @@
 
 namespace kahuna::sim {
 
-std::vector<Work> count_work(const Workload& workload, const History& history) {
+std::vector<Work> count_work(const Workload& workload, const History& history,
+                             const std::optional<HealthyPeriod>& healthy) {
   std::map<const FamilyDescription*, Work> by_family;
   for (const Operation& op : history.operations()) {
     if (op.host >= workload.clients || !(op.family ? op.family->is_work(op) : op.mutates()))
       continue;
     Work& work = by_family[op.family];
     ++work.attempts;
+    if (healthy && healthy->covers(op.invoked_at, op.invoked_at)) ++work.healthy;
     if (op.is_ok() && (op.reply.done || op.is_transaction() || !op.mutates())) ++work.successes;
     if (op.error != ErrorCode::kOk) work.last_error = op.error;
   }

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "sim/checkers/availability.h"
 #include "sim/history/history.h"
 #include "sim/workloads/workload.h"
 
@@ -18,10 +19,12 @@ struct Work {
   uint64_t attempts = 0, successes = 0;
   ErrorCode last_error = ErrorCode::kOk;
   uint64_t unknown = 0;  // attempts without an outcome; only applications count them
+  uint64_t healthy = 0;  // attempts in the healthy period
 };
 
 // One entry for each workload with a share. The checker's own operations do not count.
-std::vector<Work> count_work(const Workload& workload, const History& history);
+std::vector<Work> count_work(const Workload& workload, const History& history,
+                             const std::optional<HealthyPeriod>& healthy = {});
 // Null: each workload has a success.
 const Work* first_without_success(std::span<const Work> work);
 // "register 120/131, bank 12/20": successes and attempts.

@@ -183,6 +183,11 @@ class ClientDriver {
   void renew();
   // See Generator::on_node_start(). It also acts before run(), but not after stop().
   void on_node_start(const std::string& host);
+  // No arrivals until resume(), and no replacement of the client any more.
+  void pause();
+  void resume();
+  // Closes the client. Its successor knows these addresses, and has at least this timeout.
+  void replace(std::vector<Address> endpoints, Duration timeout_min);
   // No new operations from now on.
   void stop();
   size_t open_operations() const;

@@ -5,7 +5,9 @@
 #include "kahuna/client/frontends/grpc_client.h"
 #include "kahuna/client/frontends/http_client.h"
 #include "kahuna/client/frontends/redis_client.h"
+#include "kahuna/client/transactions.h"
 #include "runtime/check.h"
+#include "sim/workloads/native_families.h"
 #include "sim/workloads/registers.h"
 #include "sim/workloads/workload.h"
 
@@ -43,10 +45,23 @@ class ClientDriver::Impl final : public Issuer {
     if (state_.workload.replace_clients.nanos() > 0) arm_replacement();
   }
 
-  void stop() {
+  void pause() {
     host_.clock->cancel(arrival_);
     host_.clock->cancel(replacement_);
     arrival_ = replacement_ = 0;
+  }
+  void resume() {
+    if (arrival_ == 0 && workload().rate > 0) arm_arrival();
+  }
+  void replace(std::vector<Address> endpoints, Duration timeout_min) {
+    endpoints_ = std::move(endpoints);
+    patience_.timeout = std::max(patience_.timeout, timeout_min);
+    close_clients();
+    connect();
+  }
+
+  void stop() {
+    pause();
     is_stopped_ = true;
     for (const auto& generator : generators_) generator->stop();
   }
@@ -170,11 +185,15 @@ class ClientDriver::Impl final : public Issuer {
   // Half of the clients end politely: then they tell what they know. The others vanish.
   void replace() {
     replacement_ = 0;
-    if (polite_) client_->close();
-    if (polite_ && ephemeral_client_) ephemeral_client_->close();
-    if (polite_ && door_) door_->close();
+    if (polite_) close_clients();
     connect();
     arm_replacement();
+  }
+
+  void close_clients() {
+    client_->close();
+    if (ephemeral_client_) ephemeral_client_->close();
+    if (door_) door_->close();
   }
 
   // --- one operation ---
@@ -251,7 +270,26 @@ class ClientDriver::Impl final : public Issuer {
   }
   void fail(OperationNumber number, const Error& error, Done& done) override {
     state_.history.complete_error(number, error.code, state_.now());
+    note_failure(number, error);
     close(number, done);
+  }
+  void give_up(OperationNumber number, const Error& error, Done& done) override {
+    state_.history.complete_error(number, error.code, state_.now());
+    close(number, done);
+  }
+  void note_failure(OperationNumber number, const Error& error) {
+    History& history = state_.history;
+    const Operation& op = history.operations()[number];
+    const Api frontend = workload().door == Door::kRedis ? Api::kRedis : Api::kHttp;
+    const std::string_view note = history.note(number);
+    history.note_failure(
+        {.api = goes_through_door(op) ? frontend : Api::kNative,
+         .request = note.empty() ? history.describe(number) : std::string(note),
+         .error = error,
+         .began = op.invoked_at,
+         .ended = op.completed_at,
+         .timeout = std::min(patience_.timeout, client::TransactionOptions().timeout),
+         .names_a_version = op.family == snapshots_family() && !op.writes && op.argument != 0});
   }
   void close(OperationNumber number, Done& done) {
     const Operation op = state_.history.operations()[number];  // `done` may add to the history
@@ -265,7 +303,7 @@ class ClientDriver::Impl final : public Issuer {
   Host& host_;
   WorkloadState& state_;
   std::vector<Address> endpoints_;
-  const Patience patience_;
+  Patience patience_;
   const uint64_t number_;
   const std::string name_;
   const RandomStream random_;
@@ -299,6 +337,15 @@ void ClientDriver::renew() {
 }
 void ClientDriver::on_node_start(const std::string& host) {
   impl_->on_node_start(host);
+}
+void ClientDriver::pause() {
+  impl_->pause();
+}
+void ClientDriver::resume() {
+  impl_->resume();
+}
+void ClientDriver::replace(std::vector<Address> endpoints, Duration timeout_min) {
+  impl_->replace(std::move(endpoints), timeout_min);
 }
 void ClientDriver::stop() {
   impl_->stop();

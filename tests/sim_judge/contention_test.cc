@@ -124,5 +124,46 @@ TEST_F(ContentionChecker, RejectsStarvation) {
   EXPECT_TRUE(reports("needs 20 attempts"));
 }
 
+TEST_F(ContentionChecker, RejectsAClientBelowATenthOfTheAverageShare) {
+  round.must_progress = true;
+  for (int i = 0; i < 59; ++i) add(i);
+  for (int i = 0; i < 50; ++i) append({.keys = {0}, .has_lost = true, .client = 1});
+  EXPECT_TRUE(reports("client 1 has 0 successes and 50 conflicts"));
+  for (int i = 59; i < 61; ++i) add(i).client = 1;
+  EXPECT_TRUE(reports("client 1 has 2 successes"));
+  add(61).client = 1;
+  EXPECT_TRUE(passes());
+  round.requests.back().is_pipelined = true;
+  EXPECT_FALSE(passes());
+  round.must_progress = false;
+  EXPECT_TRUE(passes());
+}
+
+TEST_F(ContentionChecker, RejectsAFourthBodyOfASlowWriter) {
+  round.must_progress = true;
+  Request& slow = transfer();
+  slow.body = Duration::millis(1'500);
+  slow.attempts = {before, {{0, 0}}, before, before};  // the second one ends at a read
+  EXPECT_TRUE(passes());
+  slow.attempts.push_back(before);
+  EXPECT_TRUE(reports("runs its body 4 times"));
+}
+
+TEST_F(ContentionChecker, RejectsWritersThatWaitForSlowReaders) {
+  round.must_progress = true;
+  append({.keys = {0}, .body = Duration::millis(200)});
+  const auto write_every = [&](int64_t period_ms, int64_t takes_ms) {
+    for (Time time; Request& request : round.requests) {
+      request.began_at = time = time + Duration::millis(period_ms);
+      request.ended_at = time + Duration::millis(takes_ms);
+    }
+  };
+  for (int i = 0; i < 10; ++i) add(i);
+  write_every(200, 10);
+  EXPECT_TRUE(passes());
+  write_every(200, 200);
+  EXPECT_TRUE(reports("stop the writers for 2000 of 2000 ms"));
+}
+
 }  // namespace
 }  // namespace kahuna::sim::contention

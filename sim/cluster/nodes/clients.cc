@@ -40,6 +40,23 @@ void Clients::run(const std::vector<std::string>& keys) {
   });
 }
 
+void Clients::pause() {
+  for (size_t i = 0; i < checker_; ++i)
+    world_.in_turn(clients_[i].handle, [this, i] { clients_[i].driver->pause(); });
+}
+
+void Clients::resume() {
+  for (size_t i = 0; i < checker_; ++i)
+    world_.in_turn(clients_[i].handle, [this, i] { clients_[i].driver->resume(); });
+}
+
+void Clients::replace(const std::vector<Address>& nodes) {
+  for (size_t i = 0; i < checker_; ++i)
+    world_.in_turn(clients_[i].handle, [&] {
+      clients_[i].driver->replace(nodes, i % 2 == 0 ? client::Options().timeout : Duration());
+    });
+}
+
 void Clients::stop() {
   for (ClientSlot& client : clients_) world_.in_turn(client.handle, [&] { client.driver->stop(); });
 }

@@ -14,6 +14,10 @@ class Clients {
   void start(const std::vector<Address>& nodes);
   // Starts the workload. A checker with a timeout of its own reads each of the keys once.
   void run(const std::vector<std::string>& keys);
+  void pause();  // see ClientDriver
+  void resume();
+  // Every second new client waits as long as a default one. The others keep the run's timeout.
+  void replace(const std::vector<Address>& nodes);
   void stop();
   void close();  // ends all processes, the checker's too
   void set_addresses(const std::vector<Address>& nodes) {

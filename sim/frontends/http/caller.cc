@@ -205,7 +205,8 @@ Call Caller::start(Route route, const Method& method, const Fields& request) {
   const Message message("", request);
   route.uses_batches &= method.batch_type != 0;
   route.uses_keys &= !method.keys_verb.empty() && message["CoordinatorKey"].name.empty();
-  Call call{&method, std::move(route), std::make_shared<Exchange>(), request};
+  Call call{&method, std::move(route), std::make_shared<Exchange>(), request,
+            issuer_.state().now()};
   Exchange& exchange = *call.exchange;
   const std::string& type = signature_of(method.rpc).request;
   exchange.path = is_grpc_ ? method.rpc : method.route;
@@ -274,17 +275,22 @@ void Caller::await_change(Suspend s, Exchange& exchange, Time deadline) {
 
 Result<Message> Caller::finish(Suspend s, const Call& call, Time deadline) {
   RETURN_IF_ERROR(await_end(s, call, deadline));
-  ASSIGN_OR_RETURN(Message reply, read_reply(call));
-  return check_type(*call.method, std::move(reply));
+  Result<Message> reply = read_reply(call);
+  if (reply) return check_type(*call.method, *std::move(reply), call.began);
+  note_failure(*call.exchange, reply.error().code, call.began);
+  return reply;
 }
 
 Result<> Caller::await_end(Suspend s, const Call& call, Time deadline) {
   // One call may take several round trips within the cluster.
-  deadline = std::min(deadline, now() + issuer_.client_options().timeout + Duration::seconds(2));
+  const Time timeout = now() + issuer_.client_options().timeout + Duration::seconds(2);
+  const bool has_own_deadline = deadline < timeout;
+  deadline = std::min(deadline, timeout);
   while (call.exchange->end == Exchange::End::kOpen && now() < deadline)
     await_change(s, *call.exchange, deadline);
   log(call);
   if (call.exchange->end != Exchange::End::kOpen) return {};
+  if (!has_own_deadline) note_failure(*call.exchange, ErrorCode::kTimeout, call.began);
   call.route.link->is_retired = true;
   const OperationNumber number = overdue_.emplace_back(record(kOverdue, call.method->route));
   fibers_.spawn("overdue",
@@ -334,10 +340,11 @@ Result<Message> Caller::read_reply(const Call& call) {
   return fail(ErrorCode::kUnknown, "the reply is malformed");
 }
 
-Result<Message> Caller::check_type(const Method& method, Message reply) {
+Result<Message> Caller::check_type(const Method& method, Message reply, Time began) {
   const int64_t type = reply.type();
   if (!method.results[0] || std::ranges::count(method.results, std::optional(type)) > 0)
     return reply;
+  note_type(method, reply, began);
   if (type == kAborted) return fail(kWasAborted, "aborted");
   // Runs keep old versions only briefly, and a read of a snapshot that is gone is invalid.
   if (type == kMustRetry || type == kAlreadyLocked ||
@@ -389,6 +396,38 @@ OperationNumber Caller::record(Function function, std::string_view key) {
                            .client = kNoClient,
                            .key = history().name(key)},
                           issuer_.state().now());
+}
+
+void Caller::note_failure(std::string_view path, Error error, Time began) {
+  history().note_failure({.api = Api::kHttp,
+                          .request = std::string(path),
+                          .error = std::move(error),
+                          .began = began,
+                          .ended = issuer_.state().now(),
+                          .timeout = issuer_.client_options().timeout});
+}
+
+void Caller::note_failure(const Exchange& exchange, ErrorCode code, Time began) {
+  std::string text = exchange.end == Exchange::End::kNotSent ? "not sent" : "no reply";
+  if (exchange.end == Exchange::End::kComplete)
+    text = exchange.grpc_status > 0
+               ? fmt::format("grpc-status {} {}", exchange.grpc_status, exchange.grpc_message)
+               : fmt::format("status {} {}", exchange.status, exchange.body);
+  note_failure(exchange.path, {code, std::move(text)}, began);
+}
+
+void Caller::note_type(const Method& method, const Message& reply, Time began) {
+  const int64_t type = reply.type();
+  // A session reports its conflicts. A script repeats itself.
+  if (type == kAlreadyLocked || (type == kAborted && &method != &kRunScript)) return;
+  const bool must_retry = type == kMustRetry || type == kSequenceMustRetry;
+  const std::string name = must_retry              ? "MustRetry"
+                           : type == kInvalidInput ? "InvalidInput"
+                                                   : fmt::format("type {}", type);
+  note_failure(method.rpc,
+               {type == kErrored ? ErrorCode::kUnknown : ErrorCode::kUnavailable,
+                name + " " + reply["Reason"].text},
+               began);
 }
 
 void Caller::report_violation(const std::string& text) {

@@ -38,6 +38,7 @@ struct Call {
   Route route;  // its flags say how this request travels
   std::shared_ptr<Exchange> exchange;
   Fields request = {};  // for reports
+  Time began;           // true time
 };
 
 class Caller {
@@ -62,7 +63,13 @@ class Caller {
     return finish(s, start(route, method, request));
   }
   // The reply of `method`, or of one item of a request with many.
-  Result<Message> check_type(const Method& method, Message reply);
+  Result<Message> check_type(const Method& method, Message reply, Time began);
+  // Notes an error of the cluster in the history. The functions above do so themselves.
+  void note_failure(std::string_view path, Error error, Time began);
+  // Likewise, with the status and the text of the response.
+  void note_failure(const Exchange& exchange, ErrorCode code, Time began);
+  // Likewise for a type that is no result of the method, unless it reports a conflict.
+  void note_type(const Method& method, const Message& reply, Time began);
 
   // Returns when the exchange has changed, or at the deadline.
   void await_change(Suspend s, Exchange& exchange, Time deadline);

@@ -3,25 +3,11 @@
 #include <algorithm>
 #include <cstdlib>
 
-#include "kahuna/text/encoding.h"
+#include "sim/frontends/http/v1_client.h"
 #include "sim/world/world.h"
 
 namespace kahuna::sim::http {
 namespace {
-
-// Leaves out the fields that change between two equal answers.
-std::string text_of_fields(const Fields& fields) {
-  std::string text;
-  for (const Message& each : fields) {
-    if (each.name == "watermark" || each.name == "ttl_ms") continue;
-    text += " " + each.name + "=";
-    if (!each.fields.empty())
-      text += "{" + text_of_fields(each.fields) + " }";
-    else
-      text += each.text.empty() ? std::to_string(each.number) : text::printable(each.text);
-  }
-  return text;
-}
 
 bool is_transient(const Message& reply) {
   return reply.type() >= kErrored && reply.type() != kDoesNotExist;
@@ -111,13 +97,23 @@ void Comparison::send_v1_and_hang_up(std::string_view method, const Fields& requ
 }
 
 Message Comparison::v1(std::string_view method, const Fields& request, bool may_abort) {
-  constexpr int kUnavailable = 14;
+  constexpr int kUnknown = 2, kUnavailable = 14;
   const bool is_grpc = arrival.caller.is_grpc();
   const Exchange sent = v1_request(method, request);
   const Signature& signature = signature_of(sent.path);
   Exchange response;
+  Time began;
+  const auto note_failure = [&] {
+    if (!going()) return;
+    const bool is_unknown = response.grpc_status == kUnknown || response.status == 500;
+    response.path = sent.path;
+    arrival.caller.note_failure(response,
+                                is_unknown ? ErrorCode::kUnknown : ErrorCode::kUnavailable, began);
+  };
   for (int attempt = 0; attempt < 3; ++attempt) {
+    if (attempt > 0) note_failure();
     if (attempt > 0 || chance(4)) move();
+    began = state().now();
     response = fetch(sent);
     if (response.end != Exchange::End::kNotSent && response.status != 503 &&
         response.grpc_status != kUnavailable)
@@ -134,6 +130,7 @@ Message Comparison::v1(std::string_view method, const Fields& request, bool may_
   const auto body = is_grpc ? take_message(response.body) : response.body;
   if (body && response.status == 200 && response.grpc_status <= 0)
     reply = from_protobuf(signature.reply, *body);
+  if (!reply) note_failure();
   if (!reply || (!may_abort && (*reply)["error"].text == "aborted")) return abandon(), Message();
   calls_ += text_of_fields(request) + " ->" + text_of_fields(reply->fields);
   return *std::move(reply);
@@ -158,7 +155,12 @@ Message Comparison::compat(const Method& method, Fields request) {
   if (!arrival.route.link || (!keeps_route && chance(8)))
     arrival.route = arrival.caller.draw_route(arrival.random);
   arrival.route.uses_keys = false;
+  const Time began = state().now();
   const Result<Message> reply = arrival.call(method, request);
+  if (reply && !method.results[0] && is_transient(*reply))
+    arrival.caller.note_type(method, *reply, began);
+  for (const Message& item : reply ? reply->all("Items") : Fields())
+    if (is_transient(item)) arrival.caller.note_type(method, item, began);
   if (!reply || std::ranges::any_of(reply->all("Items"), is_transient) ||
       (!method.results[0] && is_transient(*reply)))
     return abandon(), Message();

@@ -143,6 +143,7 @@ class Http2 final : public Connection, private gateway::http::H2Client {
     Exchange& exchange = *exchanges_.at(reply.id);
     exchange.status = reply.status;
     exchange.grpc_status = reply.grpc_status;
+    exchange.grpc_message = reply.grpc_message;
     if (name == "etag") exchange.etag = value;
   }
   void on_body(H2Reply& reply) override {

@@ -30,7 +30,7 @@ struct Exchange {
   bool keeps_sending = false;  // HTTP/2: the request never ends, and resume() sends more output
 
   int status = 0, grpc_status = -1;
-  std::string etag, body;
+  std::string etag, body, grpc_message;
   End end = End::kOpen;
   // Runs after each piece of the response and at its end. It must not destroy the connection.
   std::function<void()> on_change;

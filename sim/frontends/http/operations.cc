@@ -8,10 +8,11 @@ std::vector<Result<Message>> Arrival::call_many(const Method& many, const Method
                                                 const std::vector<Fields>& items) {
   Fields request;
   for (const Fields& item : items) request.emplace_back("Items", item);
+  const Time began = caller.issuer().state().now();
   const Result<Message> reply = call(many, request);
   const Fields found = reply ? reply->all("Items") : Fields();
   std::vector<Result<Message>> replies;
-  for (const Message& item : found) replies.push_back(caller.check_type(single, item));
+  for (const Message& item : found) replies.push_back(caller.check_type(single, item, began));
   // One item may refuse the whole request.
   if (replies.size() == 1 && !replies[0]) replies.resize(items.size(), Result<Message>(replies[0]));
   if (replies.size() == items.size()) return replies;
@@ -33,7 +34,8 @@ OperationNumber Arrival::begin(const Family* family, Function function, const st
 }
 
 void Arrival::end(OperationNumber operation, const Result<Reply>& reply) {
-  reply ? caller.issuer().end(operation, *reply) : caller.issuer().fail(operation, reply.error());
+  Issuer& issuer = caller.issuer();
+  reply ? issuer.end(operation, *reply) : issuer.give_up(operation, reply.error());
 }
 
 Fields swap_request(const std::string& key, std::string value, const Message& found) {

@@ -115,7 +115,7 @@ class Recorded {
 
   void end(const Result<>& result) {
     Issuer& issuer = arrival_.caller.issuer();
-    result ? issuer.end_transaction(number_) : issuer.fail(number_, result.error());
+    result ? issuer.end_transaction(number_) : issuer.give_up(number_, result.error());
   }
   void forget_steps() { steps_.clear(); }
 

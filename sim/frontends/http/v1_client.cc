@@ -5,7 +5,9 @@
 #include <algorithm>
 #include <array>
 
+#include "kahuna/text/encoding.h"
 #include "runtime/probe.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::sim::http {
 namespace {
@@ -51,20 +53,37 @@ bool is_final(const Result<Message>& reply) {
   return reply || reply.error().code == kV1Refusal;
 }
 
-bool are_alike(const Result<Message>& first, const Result<Message>& second) {
-  if (!first || !second) return !first && !second;
-  return std::ranges::all_of(
-      std::array{"revision", "value", "token", "succeeded"},
-      [&](const char* name) { return (*first)[name].number == (*second)[name].number; });
+// A node repeats a script, a plan or an addition after a conflict, so these are never aborted.
+bool is_result(const Method& method, const Error& error) {
+  const bool is_repeated = method.rpc.ends_with("/Run") || method.rpc.ends_with("/Add");
+  return error.code == kV1Refusal && (error.text != "aborted" || !is_repeated);
+}
+
+std::string text_of_result(const Result<Message>& reply) {
+  return reply ? "ok" + text_of_fields(reply->fields) : reply.error().text;
 }
 
 }  // namespace
+
+std::string text_of_fields(const Fields& fields) {
+  std::string text;
+  for (const Message& each : fields) {
+    if (each.name == "watermark" || each.name == "ttl_ms") continue;
+    text += " " + each.name + "=";
+    if (!each.fields.empty())
+      text += "{" + text_of_fields(each.fields) + " }";
+    else
+      text += each.text.empty() ? std::to_string(each.number) : text::printable(each.text);
+  }
+  return text;
+}
 
 Result<Message> call_v1(Arrival& arrival, const Method& method, const Fields& request) {
   Caller& caller = arrival.caller;
   if (caller.is_stopped()) return fail(ErrorCode::kUnavailable, "the client has stopped");
   if (arrival.random.chance(1, 2)) arrival.route = caller.draw_route(arrival.random);
-  const Call call{&method, arrival.route, std::make_shared<Exchange>(), request};
+  const Call call{&method, arrival.route, std::make_shared<Exchange>(), request,
+                  caller.issuer().state().now()};
   Exchange& exchange = *call.exchange;
   exchange.path = method.rpc;
   exchange.output = to_protobuf(signature_of(method.rpc).request, request);
@@ -75,7 +94,10 @@ Result<Message> call_v1(Arrival& arrival, const Method& method, const Fields& re
   }
   Caller::send(call);
   RETURN_IF_ERROR(caller.await_end(arrival.s, call));
-  return read_v1_reply(caller, method, exchange);
+  Result<Message> reply = read_v1_reply(caller, method, exchange);
+  if (!reply && !is_result(method, reply.error()))
+    caller.note_failure(exchange, reply.error().code, call.began);
+  return reply;
 }
 
 Result<Message> write_v1(Arrival& arrival, const Method& method, Fields request) {
@@ -93,10 +115,10 @@ Result<Message> write_v1(Arrival& arrival, const Method& method, Fields request)
   }
   if (!is_final(reply) || !arrival.random.chance(1, 4)) return reply;
   const Result<Message> again = call_v1(arrival, method, request);
-  if (is_final(again) && !are_alike(reply, again))
-    arrival.caller.report_violation(fmt::format(
-        "{} gets another result under the same request id: first {}, then {}", method.rpc,
-        reply ? "ok" : reply.error().text, again ? "ok" : again.error().text));
+  if (is_final(again) && text_of_result(reply) != text_of_result(again))
+    arrival.caller.report_violation(
+        fmt::format("{} gets another result under the same request id: first {}, then {}",
+                    method.rpc, text_of_result(reply), text_of_result(again)));
   return reply;
 }
 

@@ -15,6 +15,9 @@ constexpr Method v1_method(std::string_view path) {
   return {.rpc = path, .route = path};
 }
 
+// Leaves out the fields that change between two equal answers.
+std::string text_of_fields(const Fields& fields);
+
 // Sends the request once, often to another node than the one before.
 Result<Message> call_v1(Arrival& arrival, const Method& method, const Fields& request);
 // Most writes get a request id. They are then repeated after an unknown outcome, and now and then after their answer.

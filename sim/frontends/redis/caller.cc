@@ -38,10 +38,10 @@ bool Caller::end(Call& call, const Value& reply, Issuer::Done done) {
   // A transaction in which only some commands were refused counts as unknown.
   const auto refused = std::ranges::count_if(reply.items, &Value::needs_upgrade);
   if (reply.is_unknown() || (refused > 0 && refused < std::ssize(reply.items))) {
-    issuer.fail(call.operation, {ErrorCode::kUnknown, reply.text}, done);
+    issuer.give_up(call.operation, {ErrorCode::kUnknown, reply.text}, done);
   } else if (reply.is_error() || refused > 0) {
     call.outcome = Call::Outcome::kRefused;
-    issuer.fail(call.operation, {ErrorCode::kUnavailable, reply.text}, done);
+    issuer.give_up(call.operation, {ErrorCode::kUnavailable, reply.text}, done);
   } else {
     call.outcome = Call::Outcome::kDone;
     call.ended = ++transcript().events;

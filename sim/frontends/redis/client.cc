@@ -6,6 +6,7 @@
 
 #include "net/codec/tls.h"
 #include "runtime/bytes.h"
+#include "sim/frontends/redis/model/model.h"
 #include "sim/frontends/redis/transcript.h"
 #include "sim/workloads/workload.h"
 
@@ -16,6 +17,25 @@ Connection::Connection(Issuer& issuer, std::string host, bool wants_resp3,
     : issuer_(issuer), host_(std::move(host)), stopped_at_(stopped_at), is_resp3_(wants_resp3) {}
 
 std::vector<Value> Connection::call(Suspend s, std::span<const Command> commands, int database) {
+  const Time began = issuer_.state().now();
+  std::vector<Value> replies = send(s, commands, database);
+  for (size_t i = 0; i < commands.size(); ++i) note_failure(commands[i], replies[i], began);
+  return replies;
+}
+
+void Connection::note_failure(const Command& command, const Value& reply, Time began) {
+  for (const Value& item : reply.items) note_failure(command, item, began);
+  if (!reply.is_unknown() && (!reply.is_error() || is_command_error(reply))) return;
+  issuer_.state().history.note_failure(
+      {.api = Api::kRedis,
+       .request = host_ + "> " + describe(command),
+       .error = {reply.is_unknown() ? ErrorCode::kUnknown : ErrorCode::kUnavailable,
+                 describe(reply)},
+       .began = began,
+       .ended = issuer_.state().now()});
+}
+
+std::vector<Value> Connection::send(Suspend s, std::span<const Command> commands, int database) {
   if (!stream_ && !is_closed_ && !stopped_at_) connect(s);
   if (is_closed_ || stopped_at_) {
     close();

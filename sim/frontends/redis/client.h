@@ -22,7 +22,7 @@ class Connection final : private StreamHandler {
              const std::optional<Time>& stopped_at);
 
   // Sends the commands as one pipeline, and returns a reply for each. A command that was not sent
-  // gets an error.
+  // gets an error. Notes the errors of the cluster in the history.
   std::vector<Value> call(Suspend s, std::span<const Command> commands, int database = 0);
   // Sends a SUBSCRIBE or PSUBSCRIBE, and passes on all that arrives, also after Pool::stop(). Returns
   // when the connection has ended or `take` has returned false.
@@ -34,6 +34,8 @@ class Connection final : private StreamHandler {
   void on_writable() override;
   void on_closed(Error) override { close(); }
 
+  std::vector<Value> send(Suspend s, std::span<const Command> commands, int database);
+  void note_failure(const Command& command, const Value& reply, Time began);
   void connect(Suspend s);
   std::vector<Value> exchange(Suspend s, std::span<const Command> commands);
   // Returns when `is_done` holds or the connection is closed.

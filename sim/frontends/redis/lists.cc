@@ -93,7 +93,7 @@ void Lists::check_and_set(Suspend s, uint64_t arrival, RandomStream& random) {
   std::unique_ptr<Connection> connection = pool_.take(random);
   const std::vector<Value> found = connection->call(s, reads);
   if (std::ranges::any_of(found, [](const Value& v) { return v.is_error() || v.is_unknown(); }))
-    return issuer_.fail(number, {ErrorCode::kUnavailable, "a read failed"});
+    return issuer_.give_up(number, {ErrorCode::kUnavailable, "a read failed"});
   Command write{"MSET"};
   for (size_t i = 0; i < keys.size(); ++i) {
     const NameId key = history.name(keys[i]);
@@ -162,10 +162,10 @@ OperationNumber Lists::begin(uint64_t arrival, int64_t pipeline, const std::vect
 }
 
 void Lists::end(OperationNumber number, Unit& unit, const Value& reply) {
-  if (reply.is_unknown()) return issuer_.fail(number, {ErrorCode::kUnknown, reply.text});
-  if (reply.is_error()) return issuer_.fail(number, {ErrorCode::kUnavailable, reply.text});
+  if (reply.is_unknown()) return issuer_.give_up(number, {ErrorCode::kUnknown, reply.text});
+  if (reply.is_error()) return issuer_.give_up(number, {ErrorCode::kUnavailable, reply.text});
   if (unit.commands.back()[0] == "EXEC" && reply.type == Value::Type::kNil)
-    return issuer_.fail(number, {ErrorCode::kTimeout, "a watched key has changed"});
+    return issuer_.give_up(number, {ErrorCode::kTimeout, "a watched key has changed"});
   std::vector<Value> values = flatten(reply);
   values.resize(unit.steps.size());
   for (size_t i = 0; i < unit.steps.size(); ++i) {

@@ -163,8 +163,8 @@ void Sessions::end(const Pipeline& pipeline) {
     return issuer_.end(pipeline.operation, Reply{.done = true});
   const bool did_nothing = std::ranges::all_of(
       pipeline.replies, [](const Value& reply) { return reply.is_error() && !reply.is_unknown(); });
-  issuer_.fail(pipeline.operation,
-               {did_nothing ? ErrorCode::kUnavailable : ErrorCode::kUnknown, "a command failed"});
+  issuer_.give_up(pipeline.operation, {did_nothing ? ErrorCode::kUnavailable : ErrorCode::kUnknown,
+                                       "a command failed"});
 }
 
 void Sessions::read(Suspend s, const std::string& stored_key, Issuer::Done done) {

@@ -1,0 +1,158 @@
+#include "sim/checkers/availability.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <array>
+
+#include "runtime/deadline.h"
+
+namespace kahuna::sim {
+namespace {
+
+// An error of a healthy period.
+struct Failure {
+  const FailedRequest& request;
+  const History& history;
+  const HealthyPeriod& period;
+  const LoweredLimits& lowered = period.lowered;
+
+  bool is(ErrorCode code) const { return request.error.code == code; }
+  bool is(Api api) const { return request.api == api; }
+  bool says(std::string_view text) const { return request.error.text.contains(text); }
+  Duration lasted() const { return request.ended - request.began; }
+  // The replies of Kahuna for .NET and of etcd do not say which queue is full.
+  bool is_busy() const { return says("MustRetry") || says("etcdserver: too many requests"); }
+
+  // An operation that a vanished client has left open is no load.
+  int64_t open_at(Time time) const {
+    return std::ranges::count_if(history.operations(), [&](const Operation& op) {
+      return op.invoked_at <= time &&
+             (op.completed != 0 ? op.completed_at >= time : op.invoked_at >= period.from);
+    });
+  }
+  int64_t load() const { return std::max(open_at(request.began), open_at(request.ended)); }
+};
+
+// Margins and the drift of clocks end a request before its timeout, but not before half of it.
+bool has_reached_its_deadline(const Failure& failure) {
+  Duration timeout = failure.request.timeout;
+  if (failure.is(Api::kHttp)) timeout = std::min(timeout, failure.period.request_timeout);
+  return timeout > Duration() && failure.lasted() >= timeout / 2;
+}
+
+// Each open operation may be a transaction that is ahead in the queue of the same key.
+bool is_timeout_under_load(const Failure& failure) {
+  constexpr Duration kPausedClient = Duration::seconds(1), kBody = Duration::millis(100);
+  constexpr int64_t kCommitsOfATransaction = 10;
+  const bool is_timeout = failure.is(ErrorCode::kTimeout) || failure.is(ErrorCode::kOverloaded) ||
+                          failure.is(ErrorCode::kUnavailable) || failure.is(ErrorCode::kUnknown);
+  if (!is_timeout || !has_reached_its_deadline(failure)) return false;
+  const HealthyPeriod& period = failure.period;
+  const Duration transaction = period.commit * kCommitsOfATransaction + kBody;
+  if (failure.lasted() >= kPausedClient + period.stall + transaction * failure.load()) return false;
+  // Every wait ends a margin before the deadline, so only replication can still be under way.
+  constexpr int64_t kStepsOfACommit = 4;
+  return !failure.is(ErrorCode::kUnknown) ||
+         Deadline::margin(failure.lasted()) <
+             period.commit * kStepsOfACommit + period.stall + period.transfer * failure.load();
+}
+
+bool is_beyond_retention(const Failure& failure) {
+  // The lead of the cluster's clock, and the earlier requests of a listing or transaction.
+  constexpr Duration kEarlier = Duration::seconds(10);
+  return (failure.says("not kept any more") || failure.says("InvalidInput")) &&
+         (failure.request.names_a_version ||
+          failure.period.retention < failure.lasted() + kEarlier);
+}
+
+struct Exemption {
+  std::string_view limit;
+  bool (*explains)(const Failure&);
+};
+constexpr std::array kExemptions{
+    Exemption{"lease", [](const Failure& f) { return f.says("its lease has ended"); }},
+    Exemption{"quota", [](const Failure& f) { return f.says("quota"); }},
+    Exemption{"retention", is_beyond_retention},
+    Exemption{"level",
+              [](const Failure& f) {
+                return f.lowered.level &&
+                       (f.is(ErrorCode::kVersion) || f.says("this cluster does not know"));
+              }},
+    Exemption{
+        "stored replies",
+        [](const Failure& f) { return f.lowered.stored_replies && f.is(ErrorCode::kTooOld); }},
+    Exemption{"requests of a loop",
+              [](const Failure& f) {
+                return f.lowered.requests_of_a_loop &&
+                       (f.says(" requests in flight") || f.is_busy());
+              }},
+    Exemption{"operations of a client",
+              [](const Failure& f) {
+                return f.lowered.operations_of_a_client && f.says("too many operations in flight");
+              }},
+    Exemption{"connections",
+              [](const Failure& f) {
+                return f.lowered.connections &&
+                       (f.says("connection limit") || f.says("ERR max number of"));
+              }},
+    Exemption{"request memory",
+              [](const Failure& f) {
+                return f.lowered.request_memory && (f.says("memory") || f.is_busy());
+              }},
+    Exemption{"unread replies",
+              [](const Failure& f) {
+                return f.lowered.unread_replies && f.says("too many unread responses");
+              }},
+    Exemption{"transaction size",
+              [](const Failure& f) {
+                return f.lowered.transaction_bytes && f.says("names of keys included");
+              }},
+    Exemption{"ephemeral memory",
+              [](const Failure& f) {
+                return f.lowered.ephemeral_memory && f.says("memory for ephemeral data is full");
+              }},
+    Exemption{"deadline", is_timeout_under_load}};
+
+std::string describe(const Failure& failure) {
+  constexpr std::array kApis{"native", "Redis", "etcd", "HTTP"};
+  constexpr size_t kRequestBytesMax = 200;
+  const FailedRequest& request = failure.request;
+  return fmt::format("{} request at {:.3f}s, beside {} open operations: {} -> after {} ms {}: {}",
+                     kApis.at(static_cast<size_t>(request.api)),
+                     static_cast<double>(request.began.nanos()) / 1e9, failure.load(),
+                     request.request.substr(0, kRequestBytesMax), failure.lasted().millis(),
+                     name_of(request.error.code), request.error.text);
+}
+
+}  // namespace
+
+std::optional<std::string_view> limit_behind(const FailedRequest& request, const History& history,
+                                             const HealthyPeriod& period) {
+  const Failure failure{request, history, period};
+  for (const Exemption& exemption : kExemptions)
+    if (exemption.explains(failure)) return exemption.limit;
+  return std::nullopt;
+}
+
+Judgement check_availability(const History& history, const HealthyPeriod& period) {
+  constexpr size_t kReportedMax = 10;
+  Judgement result;
+  size_t violations = 0;
+  for (const FailedRequest& request : history.failed_requests()) {
+    if (!period.covers(request.began, request.ended)) continue;
+    if (limit_behind(request, history, period))
+      ++result.checked;
+    else if (++violations <= kReportedMax)
+      result.text += (violations == 1 ? "a healthy cluster fails a " : "\n  and a ") +
+                     describe({request, history, period});
+  }
+  if (violations == 0) return result;
+  if (violations > kReportedMax)
+    result.text += fmt::format("\n  and {} more", violations - kReportedMax);
+  result.finding = Finding::kViolation;
+  result.kind = "availability";
+  return result;
+}
+
+}  // namespace kahuna::sim
