@@ -21,8 +21,23 @@ struct Failure {
   bool is(Api api) const { return request.api == api; }
   bool says(std::string_view text) const { return request.error.text.contains(text); }
   Duration lasted() const { return request.ended - request.began; }
+  bool says_any(std::initializer_list<std::string_view> texts) const {
+    return std::ranges::any_of(texts, [this](std::string_view text) { return says(text); });
+  }
   // The replies of Kahuna for .NET and of etcd do not say which queue is full.
-  bool is_busy() const { return says("MustRetry") || says("etcdserver: too many requests"); }
+  bool is_busy() const {
+    return (is(Api::kHttp) && says_any({"MustRetry", "status 503"})) ||
+           says("etcdserver: too many requests");
+  }
+  // Nor why an outcome is unknown.
+  bool hides_its_cause() const {
+    return is(ErrorCode::kUnknown) && !has_lost_its_connection() &&
+           (is(Api::kEtcd) || (is(Api::kHttp) && !request.request.starts_with("/kahuna.v1")));
+  }
+  bool has_lost_its_connection() const {
+    return !is(Api::kNative) && !is(ErrorCode::kTimeout) &&
+           says_any({"not sent", "NOTSENT", "no reply"});
+  }
 
   // An operation that a vanished client has left open is no load.
   int64_t open_at(Time time) const {
@@ -41,15 +56,20 @@ bool has_reached_its_deadline(const Failure& failure) {
   return timeout > Duration() && failure.lasted() >= timeout / 2;
 }
 
+Duration time_of_a_transaction(const HealthyPeriod& period) {
+  constexpr int64_t kCommits = 10;
+  constexpr Duration kBody = Duration::millis(100);
+  return period.commit * kCommits + kBody;
+}
+
 // Each open operation may be a transaction that is ahead in the queue of the same key.
 bool is_timeout_under_load(const Failure& failure) {
-  constexpr Duration kPausedClient = Duration::seconds(1), kBody = Duration::millis(100);
-  constexpr int64_t kCommitsOfATransaction = 10;
+  constexpr Duration kPausedClient = Duration::seconds(1);
   const bool is_timeout = failure.is(ErrorCode::kTimeout) || failure.is(ErrorCode::kOverloaded) ||
                           failure.is(ErrorCode::kUnavailable) || failure.is(ErrorCode::kUnknown);
   if (!is_timeout || !has_reached_its_deadline(failure)) return false;
   const HealthyPeriod& period = failure.period;
-  const Duration transaction = period.commit * kCommitsOfATransaction + kBody;
+  const Duration transaction = time_of_a_transaction(period);
   if (failure.lasted() >= kPausedClient + period.stall + transaction * failure.load()) return false;
   // Every wait ends a margin before the deadline, so only replication can still be under way.
   constexpr int64_t kStepsOfACommit = 4;
@@ -66,22 +86,41 @@ bool is_beyond_retention(const Failure& failure) {
           failure.period.retention < failure.lasted() + kEarlier);
 }
 
+// The frontends of Kahuna for .NET refuse a write of a locked key at once.
+bool meets_the_lock_of_a_session(const Failure& failure) {
+  const std::string& path = failure.request.request;
+  const bool writes = path.starts_with("/KeyValuer/TrySet") ||
+                      path.starts_with("/KeyValuer/TryDelete") ||
+                      path.starts_with("/KeyValuer/TryExtend");
+  return failure.period.has_session_locks && failure.is(Api::kHttp) &&
+         failure.lasted() < Duration::seconds(1) + time_of_a_transaction(failure.period) &&
+         ((writes && failure.says("MustRetry")) || failure.says("has locked"));
+}
+
 struct Exemption {
   std::string_view limit;
   bool (*explains)(const Failure&);
 };
+// The first four are no failures of the cluster: the state of the data makes the request invalid.
 constexpr std::array kExemptions{
-    Exemption{"lease", [](const Failure& f) { return f.says("its lease has ended"); }},
-    Exemption{"quota", [](const Failure& f) { return f.says("quota"); }},
+    Exemption{"ended lease",
+              [](const Failure& f) {
+                return f.is(ErrorCode::kInvalid) && f.says("lease") && f.says("has ended");
+              }},
+    Exemption{"no integer", [](const Failure& f) { return f.says("is not an integer"); }},
+    Exemption{"quota", [](const Failure& f) { return f.period.has_quotas && f.says("quota"); }},
+    Exemption{"session lock", meets_the_lock_of_a_session},
     Exemption{"retention", is_beyond_retention},
     Exemption{"level",
               [](const Failure& f) {
                 return f.lowered.level &&
                        (f.is(ErrorCode::kVersion) || f.says("this cluster does not know"));
               }},
-    Exemption{
-        "stored replies",
-        [](const Failure& f) { return f.lowered.stored_replies && f.is(ErrorCode::kTooOld); }},
+    Exemption{"stored replies",
+              [](const Failure& f) {
+                return f.lowered.stored_replies &&
+                       (f.is(ErrorCode::kTooOld) || f.says("too old") || f.hides_its_cause());
+              }},
     Exemption{"requests of a loop",
               [](const Failure& f) {
                 return f.lowered.requests_of_a_loop &&
@@ -94,11 +133,17 @@ constexpr std::array kExemptions{
     Exemption{"connections",
               [](const Failure& f) {
                 return f.lowered.connections &&
-                       (f.says("connection limit") || f.says("ERR max number of"));
+                       (f.says_any({"connection limit", "ERR max number of"}) ||
+                        (f.has_lost_its_connection() && !f.is(Api::kEtcd)));
+              }},
+    Exemption{"idle connection",
+              [](const Failure& f) {
+                return f.lowered.idle_time && f.is(Api::kHttp) && f.has_lost_its_connection();
               }},
     Exemption{"request memory",
               [](const Failure& f) {
-                return f.lowered.request_memory && (f.says("memory") || f.is_busy());
+                return f.lowered.request_memory &&
+                       (f.says_any({"memory", "reads too much", "grpc-status 8"}) || f.is_busy());
               }},
     Exemption{"unread replies",
               [](const Failure& f) {
@@ -116,7 +161,7 @@ constexpr std::array kExemptions{
 
 std::string describe(const Failure& failure) {
   constexpr std::array kApis{"native", "Redis", "etcd", "HTTP"};
-  constexpr size_t kRequestBytesMax = 200;
+  constexpr size_t kRequestBytesMax = 120;
   const FailedRequest& request = failure.request;
   return fmt::format("{} request at {:.3f}s, beside {} open operations: {} -> after {} ms {}: {}",
                      kApis.at(static_cast<size_t>(request.api)),

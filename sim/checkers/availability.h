@@ -20,7 +20,7 @@ struct LoweredLimits {
   bool stored_replies = false;
   bool requests_of_a_loop = false, operations_of_a_client = false, connections = false;
   bool request_memory = false, unread_replies = false, transaction_bytes = false;
-  bool ephemeral_memory = false, idle_time = false, read_timeout = false;
+  bool ephemeral_memory = false, idle_time = false;
   bool level = false;  // an older member holds the cluster's level down
 };
 
@@ -32,6 +32,7 @@ struct HealthyPeriod {
   Duration retention = Duration::seconds(600);
   Duration request_timeout = Duration::seconds(10);  // of a node, for requests that name none
   LoweredLimits lowered;
+  bool has_quotas = false, has_session_locks = false;  // some workload of the run sets them
 
   bool covers(Time began, Time ended) const { return from <= began && ended <= to; }
 };

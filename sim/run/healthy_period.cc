@@ -3,7 +3,10 @@
 #include <algorithm>
 
 #include "runtime/probe.h"
+#include "sim/frontends/http/workload.h"
+#include "sim/records/workload.h"
 #include "sim/run/runner_liveness.h"
+#include "sim/workloads/native_families.h"
 
 namespace kahuna::sim {
 namespace {
@@ -18,8 +21,7 @@ LoweredLimits lowered_limits(const ClusterOptions& cluster, const Workload& work
           .unread_replies = cluster.answer_bytes < real.answer_bytes,
           .transaction_bytes = cluster.value_bytes_max < real.value_bytes_max,
           .ephemeral_memory = workload.limits.evicts_ephemeral_keys,
-          .idle_time = cluster.http_idle_max < Duration::seconds(180),
-          .read_timeout = cluster.client_stall_max < real.client_stall_max};
+          .idle_time = cluster.http_idle_max < Duration::seconds(180)};
 }
 
 }  // namespace
@@ -126,6 +128,9 @@ HealthyPeriod HealthyPhase::finish(Time from) {
                        .request_timeout = choices_.cluster.request_timeout,
                        .lowered = lowered_limits(choices_.cluster, drawn_)};
   if (world.disk.tail > 0) period.stall = world.disk.sync_max * world.disk.tail_factor;
+  Workload workload = drawn_;
+  period.has_quotas = workload.share_of(usage_family()) > 0;
+  period.has_session_locks = http::is_drawn(workload) || workload.share_of(records::family()) > 0;
   period.lowered.level = !has_current_level();
   return period;
 }

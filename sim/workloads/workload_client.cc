@@ -280,16 +280,34 @@ class ClientDriver::Impl final : public Issuer {
   void note_failure(OperationNumber number, const Error& error) {
     History& history = state_.history;
     const Operation& op = history.operations()[number];
-    const Api frontend = workload().door == Door::kRedis ? Api::kRedis : Api::kHttp;
     const std::string_view note = history.note(number);
-    history.note_failure(
-        {.api = goes_through_door(op) ? frontend : Api::kNative,
-         .request = note.empty() ? history.describe(number) : std::string(note),
-         .error = error,
-         .began = op.invoked_at,
-         .ended = op.completed_at,
-         .timeout = std::min(patience_.timeout, client::TransactionOptions().timeout),
-         .names_a_version = op.family == snapshots_family() && !op.writes && op.argument != 0});
+    FailedRequest failed{
+        .request = note.empty() ? history.describe(number) : std::string(note),
+        .error = error,
+        .began = op.invoked_at,
+        .ended = op.completed_at,
+        .timeout = std::min(patience_.timeout, client::TransactionOptions().timeout),
+        .names_a_version = op.family == snapshots_family() && !op.writes && op.argument != 0};
+    if (!goes_through_door(op) || describe_frontend_error(failed))
+      history.note_failure(std::move(failed));
+  }
+  // For the clients of kahuna/client/frontends. False: the client cannot express the request.
+  bool describe_frontend_error(FailedRequest& failed) const {
+    Error& error = failed.error;
+    failed.api = workload().door == Door::kRedis ? Api::kRedis : Api::kHttp;
+    failed.timeout = failed.api == Api::kRedis ? Duration() : patience_.timeout;
+    if (error.text.starts_with("no answer from")) {
+      // The timeout of its oldest request may end the whole connection.
+      error.code = ErrorCode::kTimeout;
+      failed.timeout = patience_.timeout;
+      failed.began = std::min(failed.began, failed.ended - patience_.timeout);
+    } else if (!door_->is_open()) {
+      error.text.insert(0, "no reply: ");
+    } else if (failed.api == Api::kHttp && did_it_happen(error.code) == Happened::kNo &&
+               may_retry(error.code) != Retry::kNever) {
+      error.text.insert(0, "MustRetry: ");
+    }
+    return !error.text.contains("the only workloads are");
   }
   void close(OperationNumber number, Done& done) {
     const Operation op = state_.history.operations()[number];  // `done` may add to the history

@@ -413,6 +413,7 @@ void Caller::note_failure(const Exchange& exchange, ErrorCode code, Time began) 
     text = exchange.grpc_status > 0
                ? fmt::format("grpc-status {} {}", exchange.grpc_status, exchange.grpc_message)
                : fmt::format("status {} {}", exchange.status, exchange.body);
+  if (text.ends_with('\n')) text.pop_back();
   note_failure(exchange.path, {code, std::move(text)}, began);
 }
 

@@ -25,7 +25,10 @@ std::vector<Value> Connection::call(Suspend s, std::span<const Command> commands
 
 void Connection::note_failure(const Command& command, const Value& reply, Time began) {
   for (const Value& item : reply.items) note_failure(command, item, began);
-  if (!reply.is_unknown() && (!reply.is_error() || is_command_error(reply))) return;
+  if (!reply.is_unknown() && !reply.is_error()) return;
+  if (is_command_error(reply) || reply.text.ends_with(" are reserved") ||
+      reply.text.starts_with("ERR Can't execute"))
+    return;
   issuer_.state().history.note_failure(
       {.api = Api::kRedis,
        .request = host_ + "> " + describe(command),

@@ -24,6 +24,9 @@ class Connection final : private StreamHandler {
   // Sends the commands as one pipeline, and returns a reply for each. A command that was not sent
   // gets an error. Notes the errors of the cluster in the history.
   std::vector<Value> call(Suspend s, std::span<const Command> commands, int database = 0);
+  // The two parts of call(), for a command that should fail.
+  std::vector<Value> send(Suspend s, std::span<const Command> commands, int database = 0);
+  void note_failure(const Command& command, const Value& reply, Time began);
   // Sends a SUBSCRIBE or PSUBSCRIBE, and passes on all that arrives, also after Pool::stop(). Returns
   // when the connection has ended or `take` has returned false.
   void listen(Suspend s, const Command& command, const std::function<bool(const Value&)>& take);
@@ -34,8 +37,6 @@ class Connection final : private StreamHandler {
   void on_writable() override;
   void on_closed(Error) override { close(); }
 
-  std::vector<Value> send(Suspend s, std::span<const Command> commands, int database);
-  void note_failure(const Command& command, const Value& reply, Time began);
   void connect(Suspend s);
   std::vector<Value> exchange(Suspend s, std::span<const Command> commands);
   // Returns when `is_done` holds or the connection is closed.

@@ -112,8 +112,10 @@ void run_dialogue(Suspend s, Caller& caller, uint64_t arrival, RandomStream& ran
   for (const DialogueStep& step : kDialogues[random.below(std::size(kDialogues))]) {
     if (outcome.is_error() || outcome.is_unknown() || connection->is_closed()) break;
     const Command command = command_of(filled(step.command));
-    const Value reply = connection->call(s, std::array{command})[0];
+    const Time began = caller.issuer.state().now();
+    const Value reply = connection->send(s, std::array{command})[0];
     if (fits_patterns(reply, filled(step.reply))) continue;
+    connection->note_failure(command, reply, began);
     if (is_command_error(reply) || (!reply.is_error() && !reply.is_unknown()))
       caller.reject(call, command, reply);
     outcome = reply;
