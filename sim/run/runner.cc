@@ -235,6 +235,7 @@ class Run {
     world_->run_until([&] { return cluster_->run.stuck() || cluster_->inspector.all_booted(all); },
                       end);
     if (!going()) return;
+    booted_at_ = world_->now();
     cluster_->run_clients();
     if (may_lose_a_partition() && !choices_.cluster.upgrades) work_in_peace();
     if (choices_.peace) world_->run_until(*choices_.peace);
@@ -260,7 +261,7 @@ class Run {
   }
 
   void liveness_phase() {
-    if (was_founded_) report_.healthy = healthy_->end_without_faults(report_.faults_from);
+    if (was_founded_ && booted_at_) report_.healthy = healthy_->end_without_faults(*booted_at_);
     if (!going()) return;
     if (report_.healthy) cluster_->clients.resume();
     cluster_->calm_down();
@@ -453,6 +454,7 @@ class Run {
   RunChoices choices_;
   std::string missed_, missed_state_;  // the step that the scenario did not reach; the nodes then
   bool was_founded_ = false;  // when the faults began
+  std::optional<TrueTime> booted_at_;  // in a run that begins in peace
   uint64_t written_ = 0;
   std::unique_ptr<World> world_;
   std::unique_ptr<Cluster> cluster_;

@@ -9,6 +9,7 @@
 #include "sim/faults/spec.h"
 #include "sim/frontends/redis/databases.h"
 #include "sim/frontends/redis/model/scripts.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::sim::redis {
 namespace {
