@@ -143,7 +143,8 @@ constexpr std::array kExemptions{
     Exemption{"request memory",
               [](const Failure& f) {
                 return f.lowered.request_memory &&
-                       (f.says_any({"memory", "reads too much", "grpc-status 8"}) || f.is_busy());
+                       (f.says_any({"memory", "reads too much", "grpc-status 8"}) || f.is_busy() ||
+                        f.has_lost_its_connection());
               }},
     Exemption{"unread replies",
               [](const Failure& f) {

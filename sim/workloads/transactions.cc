@@ -25,6 +25,7 @@
 #include "kahuna/client/keys.h"
 #include "runtime/fiber.h"
 #include "runtime/probe.h"
+#include "runtime/reason.h"
 #include "sim/checkers/isolation.h"
 #include "sim/workloads/lists.h"
 #include "sim/workloads/native_families.h"
@@ -283,7 +284,8 @@ class TransactionsGenerator final : public Generator {
       return end(number, committed ? Result<>() : fail(committed.error()));
     }
     Transaction txn(its_client(), options);
-    if (const Result<> done = body(s, txn); !done) return end(number, done);
+    if (const Result<> done = body(s, txn); !done)
+      return done.error().reason == Reason::kConflict ? end_in_conflict(number) : end(number, done);
     const auto committed = txn.commit(s);
     if (!committed) return end(number, fail(committed.error()));
     if (*committed) return end(number, {});

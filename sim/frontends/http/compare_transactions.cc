@@ -168,7 +168,7 @@ class V1Bucket {
     const bool exists = keys_.contains(name);
     const Key its = exists ? keys_.at(name) : Key{.revision = -1};
     const int64_t dice = test_.arrival.draw(0, 3);
-    const int64_t relation = test_.arrival.draw(0, dice == 0 ? 1 : 3);
+    const int64_t relation = test_.arrival.draw(0, dice == 0 ? 0 : 3);  // `exists` takes none
     const auto add = [&](const char* field, const auto& stored, const auto& target) {
       request.emplace_back("conditions",
                            Fields{{"key", name}, {"relation", relation}, {field, target}});
