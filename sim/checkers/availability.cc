@@ -36,7 +36,7 @@ struct Failure {
   }
   bool has_lost_its_connection() const {
     return !is(Api::kNative) && !is(ErrorCode::kTimeout) &&
-           says_any({"not sent", "NOTSENT", "no reply"});
+           says_any({"not sent", "NOTSENT", "no reply", "REFUSED_STREAM"});
   }
 
   // An operation that a vanished client has left open is no load.
@@ -94,7 +94,8 @@ bool meets_the_lock_of_a_session(const Failure& failure) {
                       path.starts_with("/KeyValuer/TryExtend");
   return failure.period.has_session_locks && failure.is(Api::kHttp) &&
          failure.lasted() < Duration::seconds(1) + time_of_a_transaction(failure.period) &&
-         ((writes && failure.says("MustRetry")) || failure.says("has locked"));
+         ((writes && failure.says("MustRetry")) ||
+          failure.says_any({"has locked", "type 102 Transaction aborted: another one"}));
 }
 
 struct Exemption {
