@@ -153,7 +153,7 @@ class ChoiceDraws {
     }
     run_.heals_all = spec_.flag("heal-all", 50, 100);
     const bool draws_a_period = !run_.scenario && (fault_list_.empty() || fault_list_ == "off");
-    run_.has_healthy_period = spec_.flag("healthy-period", draws_a_period ? 80 : 0, 100);
+    run_.has_healthy_period = spec_.flag("healthy-period", draws_a_period ? 55 : 0, 100);
     run_.has_bad_disk = draws_fault("bad-disk", 80);
     run_.has_silent_leader = draws_fault("silent-leader", 80);
     const Duration slow_sync =
