@@ -25,6 +25,7 @@
 #include "kahuna/client/keys.h"
 #include "runtime/fiber.h"
 #include "runtime/probe.h"
+#include "runtime/reason.h"
 #include "sim/checkers/isolation.h"
 #include "sim/workloads/lists.h"
 #include "sim/workloads/native_families.h"
@@ -255,6 +256,10 @@ class TransactionsGenerator final : public Generator {
     issuer_.end_transaction(number);
   }
 
+  void end_in_conflict(OperationNumber number) {
+    issuer_.give_up(number, {ErrorCode::kTimeout, "a conflict"});
+  }
+
   // With `retries` the client library begins again on a conflict. Otherwise the transaction fails, and no
   // read may ever see its writes.
   void transact(Suspend s, OperationNumber number, uint64_t arrival, RandomStream& random,
@@ -279,12 +284,13 @@ class TransactionsGenerator final : public Generator {
       return end(number, committed ? Result<>() : fail(committed.error()));
     }
     Transaction txn(its_client(), options);
-    if (const Result<> done = body(s, txn); !done) return end(number, done);
+    if (const Result<> done = body(s, txn); !done)
+      return done.error().reason == Reason::kConflict ? end_in_conflict(number) : end(number, done);
     const auto committed = txn.commit(s);
     if (!committed) return end(number, fail(committed.error()));
     if (*committed) return end(number, {});
     SOMETIMES(transaction_meets_a_conflict);
-    end(number, fail(ErrorCode::kTimeout, "a conflict"));
+    end_in_conflict(number);
   }
 
   // Reads four keys in one request.
@@ -342,9 +348,11 @@ class TransactionsGenerator final : public Generator {
     std::vector<Step> steps;
     if (reply->held) steps = {found, appended};
     const auto seen = [&](NameId of, size_t place) {
-      if (place < reply->results.size())
-        steps.push_back(
-            {.key = of, .seen = list_of(reply->results[place].value.value), .answered = true});
+      // A retry gets the first results too.
+      const bool is_there = place < reply->results.size();
+      steps.push_back({.key = of,
+                       .seen = list_of(is_there ? reply->results[place].value.value : "missing"),
+                       .answered = true});
     };
     if (!reply->held) seen(name, 0);
     seen(its, 1);
@@ -371,7 +379,7 @@ class TransactionsGenerator final : public Generator {
     const Reply reply = await<Reply>(
         s, [&](auto done) { its_client().set(key, text_of(list), conditions, std::move(done)); });
     if (!reply) return end(number, fail(reply.error()));
-    if (!reply->done) return end(number, fail(ErrorCode::kTimeout, "a conflict"));
+    if (!reply->done) return end_in_conflict(number);
     end(number, {});
   }
 

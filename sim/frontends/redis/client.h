@@ -22,8 +22,11 @@ class Connection final : private StreamHandler {
              const std::optional<Time>& stopped_at);
 
   // Sends the commands as one pipeline, and returns a reply for each. A command that was not sent
-  // gets an error.
+  // gets an error. Notes the errors of the cluster in the history.
   std::vector<Value> call(Suspend s, std::span<const Command> commands, int database = 0);
+  // The two parts of call(), for a command that should fail.
+  std::vector<Value> send(Suspend s, std::span<const Command> commands, int database = 0);
+  void note_failure(const Command& command, const Value& reply, Time began);
   // Sends a SUBSCRIBE or PSUBSCRIBE, and passes on all that arrives, also after Pool::stop(). Returns
   // when the connection has ended or `take` has returned false.
   void listen(Suspend s, const Command& command, const std::function<bool(const Value&)>& take);
