@@ -52,6 +52,7 @@ inline constexpr SemanticLevel kLargeValuesLevel{11};        // Redis strings an
 inline constexpr SemanticLevel kNotificationsLevel{11};      // shard channels, events of commands
 inline constexpr SemanticLevel kStreamsLevel{11};            // Redis streams
 
+inline constexpr SemanticLevel kLeasedWritesLevel{12};    // a transaction writes under a lease
 inline constexpr SemanticLevel kUniqueVersionsLevel{12};  // a version names one write of its key
 inline constexpr SemanticLevel kKeptRepliesLevel{12};     // replies stay by time, long ones too
 

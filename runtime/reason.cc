@@ -24,6 +24,10 @@ std::string_view name_of(Reason reason) {
     case Reason::kTls: return "tls";
     case Reason::kOtherCluster: return "other-cluster";
     case Reason::kClientClosed: return "client-closed";
+    case Reason::kTlsMismatch: return "tls-mismatch";
+    case Reason::kScriptFailed: return "script-failed";
+    case Reason::kUnknownField: return "unknown-field";
+    case Reason::kLocked: return "locked";
   }
   return {};
 }

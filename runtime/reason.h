@@ -30,6 +30,10 @@ enum class Reason : uint8_t {
   kTls = 17,                     // the TLS handshake has failed
   kOtherCluster = 18,            // the node belongs to another cluster
   kClientClosed = 19,            // the client was closed
+  kTlsMismatch = 20,             // only one side of the connection seems to speak TLS
+  kScriptFailed = 21,            // the script compiles, and has thrown or failed
+  kUnknownField = 22,            // the node is too old for a field of kahuna.v1
+  kLocked = 23,                  // a transaction has locked the key, and the write does not wait
 };
 
 // kLeaseEnded is "lease-ended". Empty for kNone, and for the numbers of later versions.

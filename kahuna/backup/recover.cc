@@ -69,6 +69,7 @@ Result<> commit_intent(Replica& replica, const std::string& position,
     if (record.tombstone && (write.deletes || write.keeps == Keeps::kValue)) continue;
     record.version = commit;
     record.fields = kept_fields(record.fields, record.tombstone ? Keeps::kNothing : write.keeps);
+    if (write.keeps == Keeps::kNewLease) record.fields.lease = intent.lease;
     if (write.keeps != Keeps::kValue) {
       record.revision = record.revision.next();
       record.value = write.value;

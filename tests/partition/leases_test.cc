@@ -26,7 +26,7 @@ class LeaseDetach : public testing::Test {
     if (id.client == 0) id = {7, ++sequence_};
     return replica_.stage(
         {.kind = kind_of(kind), .operation = id, .key = std::move(key), .body = make_body(make)},
-        {}, kDetachLevel);
+        {}, level_);
   }
   // Returns the place; 0: the lease has a key already, and the request waits.
   uint64_t attach(std::string_view key = "k") {
@@ -65,6 +65,7 @@ class LeaseDetach : public testing::Test {
 
   TestReplica replica_;
   uint64_t sequence_ = 0;
+  SemanticLevel level_ = kDetachLevel;
 };
 
 TEST_F(LeaseDetach, MakesRoomAndRefusesALatePut) {
@@ -102,6 +103,61 @@ TEST_F(LeaseDetach, LeavesBothOpenPlacesToTheEndOfTheLease) {
   const uint64_t second = attach();
   run(RequestKind::LeaseRevoke, [](auto& b) { return leases::CreateGrant(b); });
   EXPECT_EQ(places(), (Places{first, second}));
+}
+
+class LeasedWrite : public LeaseDetach {
+ protected:
+  LeasedWrite() { level_ = kLeasedWritesLevel; }
+
+  static std::vector<TxnWrite> writes(uint64_t place) {
+    return {{.key = "k", .value = "v", .keeps = Keeps::kNewLease, .lease = kLease, .place = place},
+            {.key = "other", .value = "v"}};
+  }
+  Outcome stage(const Command& command) { return replica_.stage(command, {}, level_).outcome; }
+  Outcome commit(uint64_t place) {
+    return stage(commit_command({8, ++sequence_}, "k", {.writes = writes(place)}));
+  }
+  Outcome prepare(uint64_t place) {
+    std::vector<TxnWrite> all = writes(place);
+    for (TxnWrite& each : all) each.at = kLatest;
+    return stage(prepare_command(kRun, {.anchor = "k", .writes = all, .all_keys = {"k", "other"}}));
+  }
+  // kDone: the key has belonged to the lease.
+  Outcome drop(uint64_t place) {
+    const auto make = [](auto& b) { return leases::CreateDrop(b, kLease); };
+    return run(RequestKind::LeaseDrop, make, "k", {kLease, place}).outcome;
+  }
+
+  static constexpr OperationId kRun{9, 1};
+};
+
+TEST_F(LeasedWrite, EndsWithItsLease) {
+  const uint64_t place = attach();
+  EXPECT_EQ(commit(place), Outcome::kDone);
+  EXPECT_EQ(drop(place), Outcome::kDone);
+}
+
+TEST_F(LeasedWrite, IsAConflictAfterTheDrop) {
+  const uint64_t place = attach();
+  EXPECT_EQ(drop(place), Outcome::kNotFound);
+  EXPECT_EQ(commit(place), Outcome::kNotSet);
+  EXPECT_EQ(prepare(place), Outcome::kNotSet);
+}
+
+TEST_F(LeasedWrite, IsAConflictAfterItsPlaceIsClosed) {
+  const uint64_t place = attach();
+  retire(place);
+  close(place);
+  EXPECT_EQ(commit(place), Outcome::kNotSet);
+  EXPECT_EQ(commit(attach()), Outcome::kDone);
+}
+
+TEST_F(LeasedWrite, HoldsOffTheDropWhileItIsAnIntent) {
+  const uint64_t place = attach();
+  EXPECT_EQ(prepare(place), Outcome::kDone);
+  EXPECT_EQ(drop(place), Outcome::kBlocked);
+  EXPECT_EQ(stage(decide_command(kRun, "k", Timestamp(uint64_t{1} << 30))), Outcome::kDone);
+  EXPECT_EQ(drop(place), Outcome::kDone);
 }
 
 }  // namespace

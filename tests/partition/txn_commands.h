@@ -31,6 +31,7 @@ struct TxnWrite {
   uint64_t ttl_ms = 0;
   Keeps keeps = Keeps::kNothing;
   bool follows = false;
+  uint64_t lease = 0, place = 0, attached = 0;
 };
 struct TxnCondition {
   std::string key;
@@ -90,7 +91,8 @@ inline auto writes(Builder& builder, const std::vector<TxnWrite>& list) {
     const auto key = bytes(builder, write.key), value = bytes(builder, write.value.value_or(""));
     all.push_back(txn::CreateWrite(builder, key, value, !write.value, write.ttl_ms,
                                    write.at.value(), write.revision,
-                                   static_cast<uint8_t>(write.keeps), false, 0, write.follows));
+                                   static_cast<uint8_t>(write.keeps), false, 0, write.follows, 0,
+                                   write.lease, write.place, write.attached));
   }
   return builder.CreateVector(all);
 }

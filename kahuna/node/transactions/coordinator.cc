@@ -46,6 +46,7 @@ struct Coordinator::Work {
     uint64_t identity = 0;
     bool follows = false;
     std::string_view events;
+    uint64_t lease = 0, place = 0, attached = 0;
   };
   std::optional<Body<txn::Transaction>> transaction;
   OperationId id;  // of this run
@@ -79,10 +80,10 @@ struct Coordinator::Work {
       for (const Write* write : part) {
         if (!write) continue;
         const auto key = bytes_in(builder, write->key), value = bytes_in(builder, write->value);
-        list.push_back(txn::CreateWrite(builder, key, value, write->deletes, write->ttl_ms,
-                                        write->at.value(), write->revision, write->keeps,
-                                        write->flushable, write->identity, write->follows,
-                                        bytes_in(builder, write->events)));
+        list.push_back(txn::CreateWrite(
+            builder, key, value, write->deletes, write->ttl_ms, write->at.value(), write->revision,
+            write->keeps, write->flushable, write->identity, write->follows,
+            bytes_in(builder, write->events), write->lease, write->place, write->attached));
       }
       flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<txn::Key>>> names;
       if (has_anchor) {
@@ -171,7 +172,10 @@ Result<> Coordinator::read(const Request& request, Work& work) {
                            .flushable = write->flushable(),
                            .identity = write->identity(),
                            .follows = write->follows(),
-                           .events = view_of(write->events())});
+                           .events = view_of(write->events()),
+                           .lease = write->lease(),
+                           .place = write->place(),
+                           .attached = write->attached()});
   work.receipts = txn::receipts_of(**body);
   work.note = text_of((*body)->note());
   work.restarts = (*body)->restarts();

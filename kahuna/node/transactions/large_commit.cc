@@ -189,7 +189,8 @@ Request LargeCommit::prepare_request(PieceSender::Keys keys) const {
         list.push_back(txn::CreateWrite(
             builder, name, bytes_in(builder, view_of(write->value())), write->deletes(),
             write->ttl_ms(), is_blind ? began_.value() : write->at(), write->revision(),
-            write->keeps(), write->flushable(), write->identity(), write->follows(), events));
+            write->keeps(), write->flushable(), write->identity(), write->follows(), events,
+            write->lease(), write->place(), write->attached()));
       }
     flatbuffers::Offset<txn::Extent> extent;
     if (keys.empty()) {

@@ -49,12 +49,8 @@ Result<Reply> put(const CommandView& command, Change& change, const keys::Put* o
   if (keeps_ttl && found->alive && !MUTANT(keep_ttl_ignored))
     fields.deadline = found->fields.deadline;
   if (options && options->lease() != 0) {
-    // J2, J3, J4.
-    const bool is_closed = change.level() >= kDetachLevel && !MUTANT(closed_place_takes_writes) &&
-                           change.was_executed(options->lease(), options->place() | kClosedPlace);
-    const bool ended = is_closed || change.was_executed(options->lease(), options->place()) ||
-                       Watermark(options->attached()) < change.floor();
-    if (ended && !MUTANT(writes_under_an_ended_lease)) {
+    if (is_attachment_void(change, options->lease(), options->place(),
+                           Watermark(options->attached()))) {
       SOMETIMES(write_comes_after_its_lease);
       Reply reply = unchanged(Outcome::kUnfit, *found);
       reply.body = "its lease has ended, or must be attached anew";

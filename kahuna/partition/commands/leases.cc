@@ -84,6 +84,13 @@ Result<> validate_body(const CommandView& command) {
 
 }  // namespace
 
+bool is_attachment_void(Change& change, uint64_t lease, uint64_t place, Watermark attached) {
+  const bool is_closed = change.level() >= kDetachLevel && !MUTANT(closed_place_takes_writes) &&
+                         change.was_executed(lease, place | kClosedPlace);
+  const bool ended = is_closed || change.was_executed(lease, place) || attached < change.floor();
+  return ended && !MUTANT(writes_under_an_ended_lease);
+}
+
 // Ends a lease whose time to live has run out.
 void end_lease(Change& change, std::string_view position, const Head& found) {
   SOMETIMES(lease_ends);

@@ -16,6 +16,7 @@
 #include "kahuna/partition/state/steps.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
+#include "runtime/reason.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
@@ -50,6 +51,14 @@ std::unexpected<Error> too_many(std::string_view what) {
 }
 // --- what is wrong with one, whatever the state ---
 
+Result<> validate_lease(const txn::Write& write, bool is_page, SemanticLevel level) {
+  if (level < kLeasedWritesLevel)
+    return fail(ErrorCode::kVersion, Reason::kUnknownKind,
+                "a transaction writes under no lease until all members are upgraded");
+  if (write.lease() == 0 || write.deletes() || write.follows() || is_page) return malformed();
+  return {};
+}
+
 // Only the size of the command limits its pages.
 Result<> validate_writes(const List<txn::Write>* writes, SemanticLevel level) {
   size_t counted = 0;
@@ -64,9 +73,10 @@ Result<> validate_writes(const List<txn::Write>* writes, SemanticLevel level) {
     if (size_of(write->value()) > kValueBytesMax)
       return fail(ErrorCode::kTooLarge, "a value is too large");
     const Keeps keeps{write->keeps()};
-    if (keeps > (level >= kKeptFieldsLevel ? Keeps::kLease : Keeps::kEnds) ||
+    if (keeps > (level >= kKeptFieldsLevel ? Keeps::kNewLease : Keeps::kEnds) ||
         (keeps == Keeps::kEnds && !is_page))
       return malformed();
+    if (keeps == Keeps::kNewLease) RETURN_IF_ERROR(validate_lease(*write, is_page, level));
     const bool repeats = std::exchange(previous, view_of(write->key())) == view_of(write->key());
     if (repeats && write->follows() && !is_page && level >= kQueueLevel) continue;
     if (size_of(writes) > 1) keys.push_back(previous);
@@ -162,17 +172,26 @@ bool is_as_read(std::string_view position, const Head& newest, const auto& read,
          is_same_record(change.seen(position, newest), read, change.level());
 }
 
+uint64_t lease_of(const txn::Write& write) {
+  return Keeps{write.keeps()} == Keeps::kNewLease ? write.lease() : 0;
+}
+bool has_lost_its_lease(const txn::Write& write, Change& change) {
+  return lease_of(write) != 0 &&
+         is_attachment_void(change, write.lease(), write.place(), Watermark(write.attached()));
+}
+
 // --- writing ---
 
 Result<Revision> write(Change& change, const std::string& position, std::string_view value,
                        bool deletes, uint64_t ttl_ms, Keeps keeps = Keeps::kNothing,
-                       bool flushable = false) {
+                       bool flushable = false, uint64_t lease = 0) {
   ASSIGN_OR_RETURN(const Head* found, change.newest(position));
   if (deletes) return found->alive ? change.remove(position, *found, false) : Revision();
   if (keeps == Keeps::kEnds)
     return change.put_copy(position, *found, patched(found->value, value), {});
   Fields fields = found->alive ? kept_fields(found->fields, keeps) : Fields();
   if (keeps != Keeps::kValue) fields.type = type_written(flushable, change);
+  if (keeps == Keeps::kNewLease) fields.lease = lease;
   if (ttl_ms > 0) fields.deadline = deadline_of(ttl_ms, change);
   if (MUTANT(extended_update_leaves_its_lease) && keeps != Keeps::kValue && ttl_ms > 0)
     fields.lease = 0;
@@ -258,6 +277,7 @@ Result<std::optional<Reply>> check_conflicts(const txn::Transaction& transaction
     }
   }
   for (const txn::Write* write : all(transaction.writes())) {
+    if (has_lost_its_lease(*write, change)) return conflict_at(position_of(view_of(write->key())));
     if (write->at() == 0) continue;  // it has read nothing
     if (Timestamp(write->at()) < change.purged()) return aborted();
     const std::string position = position_of(view_of(write->key()));
@@ -320,7 +340,7 @@ TransactionRecord new_record(const OperationId& id, const txn::Prepare& prepare,
 
 Result<> write_intent(Change& change, const std::string& position, const Intent& intent) {
   RETURN_IF_ERROR(write(change, position, intent.value, intent.deletes, intent.ttl_ms, intent.keeps,
-                        intent.flushable));
+                        intent.flushable, intent.lease));
   if (!intent.events.empty() && !MUTANT(intent_loses_its_events))
     change.note_events(position, intent.events);
   for (const LaterWrite& each : intent.later) {
@@ -359,7 +379,7 @@ Result<> resolve(Change& change, const std::string& position, const OperationId&
 }  // namespace
 
 Fields kept_fields(Fields found, Keeps keeps) {
-  if (keeps == Keeps::kNothing) return {};
+  if (keeps == Keeps::kNothing || keeps == Keeps::kNewLease) return {};
   if (keeps == Keeps::kValue || keeps == Keeps::kLease) found.deadline = {};
   if (keeps == Keeps::kDeadline && !MUTANT(kept_ttl_keeps_the_lease)) found.lease = 0;
   return found;
@@ -493,7 +513,8 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
   for (const txn::Write* its : all(transaction.writes())) {
     if (its->follows() && command.level >= kQueueLevel) change.keep_earlier_writes();
     RETURN_IF_ERROR(write(change, position_of(view_of(its->key())), view_of(its->value()),
-                          its->deletes(), its->ttl_ms(), Keeps(its->keeps()), its->flushable()));
+                          its->deletes(), its->ttl_ms(), Keeps(its->keeps()), its->flushable(),
+                          its->lease()));
     if (its->events()) change.note_events(position_of(view_of(its->key())), view_of(its->events()));
   }
   remember_all(receipts, change.version(), change);
@@ -556,6 +577,7 @@ Result<Reply> apply_prepare(const CommandView& command, Change& change) {
     const bool purged = Timestamp(write->at()) < change.purged();
     if ((purged || !is_as_read(position, *found, *write, change)) && !MUTANT(prepares_without_at))
       return conflict_at(position);
+    if (has_lost_its_lease(*write, change)) return conflict_at(position);
   }
   for (auto& [position, write] : writes) {
     if (write->follows() && transactions.find(position)) {
@@ -573,7 +595,8 @@ Result<Reply> apply_prepare(const CommandView& command, Change& change) {
                   .ttl_ms = MUTANT(intent_loses_its_ttl) ? 0 : write->ttl_ms(),
                   .keeps = is_patch ? Keeps::kNothing : Keeps(write->keeps()),
                   .value = text_of(write->value()),
-                  .flushable = type_written(write->flushable(), change) != 0};
+                  .flushable = type_written(write->flushable(), change) != 0,
+                  .lease = lease_of(*write)};
     if (write->events() && change.level() >= kNotificationsLevel)
       intent.events = view_of(write->events());
     if (is_patch) {

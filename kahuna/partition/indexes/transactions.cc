@@ -36,7 +36,7 @@ std::string encode(const Intent& intent, std::string_view key) {
     return txn::CreateIntent(builder, &id, anchor, intent.age.value(), its_key,
                              intent.since.value(), intent.version.value(), value, intent.deletes,
                              intent.ttl_ms, static_cast<uint8_t>(intent.keeps), intent.flushable,
-                             later.empty() ? 0 : builder.CreateVector(later), events);
+                             later.empty() ? 0 : builder.CreateVector(later), events, intent.lease);
   });
 }
 
@@ -112,7 +112,8 @@ Result<> Transactions::load(engine::Engine& engine, const Descriptor& descriptor
                                            .value = text_of(intent.value()),
                                            .flushable = intent.flushable(),
                                            .later = std::move(later),
-                                           .events = text_of(intent.events())});
+                                           .events = text_of(intent.events()),
+                                           .lease = intent.lease()});
     return true;
   }));
   for (const auto& each : intents_) bytes_ += memory_of_intent(each);

@@ -53,7 +53,10 @@ enum class Keeps : uint8_t {
   kEnds = 3,    // of a page: the value is a patch (pages.h). An intent has the whole value
   // From kKeptFieldsLevel on:
   kDeadline = 4,
-  kLease = 5
+  kLease = 5,
+  // From kLeasedWritesLevel on. It keeps nothing, and the write names a lease. An older node would
+  // ignore that field, but it refuses this number.
+  kNewLease = 6
 };
 
 // The fields of a live key after such a write, before its type and its time to live are set.
@@ -81,6 +84,7 @@ struct Intent {
   bool flushable = false;
   std::vector<LaterWrite> later;
   std::string events;  // as in keys.Put
+  uint64_t lease = 0;  // of its first write. The intent blocks the lease's drop of the key
   // Its commit time, once this replica has proposed its resolution; else 0. It is not stored, and no
   // command depends on it. Only a plain put gets one: the fields of other writes depend on the entry.
   Timestamp commit;

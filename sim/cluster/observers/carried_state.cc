@@ -23,9 +23,9 @@ class UnusedScheduler final : public Scheduler {
 
 auto fields_of(const partition::Intent& intent) {
   const auto& [id, anchor, age, version, since, deletes, ttl_ms, keeps, value, flushable, later,
-               events, commit, unsaved] = intent;
+               events, lease, commit, unsaved] = intent;
   return std::tie(id.client, id.sequence, id.birth, anchor, age, version, since, deletes, ttl_ms,
-                  keeps, value, flushable, later, events);
+                  keeps, value, flushable, later, events, lease);
 }
 
 // CS4.
