@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the clients' message types from schemas/*.fbs, and each copy of the version from CMakeLists.txt.
+"""Writes the clients' message types from schemas/*.fbs and runtime/reason.h, and each copy of the version from CMakeLists.txt.
 
 With --check, only compares.
 """
@@ -35,7 +35,7 @@ TABLES = {
     "locks": "Acquire Granted Owner Holder Held",
     "leases": "Grant Attach Attached Show Key=LeaseKey Shown",
     "sequences": "Sequence Alter Next Values",
-    "txn": "Read=TxnRead Write Condition Step Transaction Found Results LocalRead Checked Key Confirm Queue Claim Claims",
+    "txn": "Read=TxnRead Write Condition Step Transaction Found Results LocalRead Checked Key Confirm Queue Claim Claims Lock=TxnLock",
     "watch": "Watch Event Events",
     "scripts": "Parameter Run Value Ran",
 }
@@ -85,9 +85,16 @@ def tables() -> Iterator[tuple[str, list[Field]]]:
             yield shapes[table], fields
 
 
+def reasons() -> list[tuple[str, str]]:
+    """The numbers and the names of runtime/reason.h."""
+    found = re.findall(r"^  k(\w+) = ([1-9]\d*),", (HERE.parent / "runtime/reason.h").read_text("utf-8"), re.M)
+    return [(number, re.sub(r"\B(?=[A-Z])", "-", name).lower()) for name, number in found]
+
+
 def python() -> Iterator[str]:
     yield f'"""{NOTICE}"""\n'
     yield "from dataclasses import dataclass\n\nfrom ._tables import Table"
+    yield "\nREASONS = {\n" + "".join(f'    {number}: "{name}",\n' for number, name in reasons()) + "}"
     types = {shape: ("int", "0") for shape in "BIqQ"} | {
         "?": ("bool", "False"),
         "bytes": ("bytes", 'b""'),
@@ -136,10 +143,18 @@ def typescript() -> Iterator[str]:
         yield f"}}\nexport const {table} = new Table<{table}>([\n{layout}]);"
 
 
+def typescript_reasons() -> Iterator[str]:
+    """A file of their own, since the package's declarations must not reach those of the messages."""
+    yield "// Generated from runtime/reason.h by clients/generate.py. Do not edit.\nexport const REASONS = {"
+    yield from (f"  {number}: '{name}'," for number, name in reasons())
+    yield "} as const;\n\nexport type Reason = (typeof REASONS)[keyof typeof REASONS];"
+
+
 def outputs() -> Iterator[tuple[str, str]]:
     """Yields each path, relative to the repository, with its correct text."""
     yield "clients/python/src/kahuna/_schema.py", "\n".join(python()) + "\n"
     yield "clients/typescript/src/schema.ts", "\n".join(typescript()) + "\n"
+    yield "clients/typescript/src/reasons.ts", "\n".join(typescript_reasons()) + "\n"
     [version] = re.findall(r"project\(kahuna VERSION (\S+)", (HERE.parent / "CMakeLists.txt").read_text())
     for path, before in VERSION_COPIES.items():
         text, copies = re.subn(rf"({before})\d+\.\d+\.\d+", rf"\g<1>{version}", (HERE.parent / path).read_text())

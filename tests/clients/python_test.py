@@ -26,6 +26,7 @@ import kahuna.aio
 from kahuna._crc32c import plain_crc32c
 from kahuna._dispatcher import Dispatcher
 from kahuna._protocol import Kind
+from kahuna._refusals import reason_of
 from kahuna._schema import Claims, Request, Response
 from kahuna._xxh3 import xxh3
 
@@ -469,6 +470,56 @@ class ClientTest(unittest.TestCase):
             db.transaction(lambda txn: (txn.get("guard/k"), db.add("guard/k"), txn.delete("guarded")), timeout=0.1)
         self.assertEqual(db.get("guarded").text, "3")
 
+    def test_transactions_with_locks_lose_no_update(self) -> None:
+        body = increment("a/locked", "b/locked")
+        counts = together(lambda turn: db.transaction(body, locks=turn % 4 > 0), 24)
+        self.assertEqual(sorted(counts), list(range(1, 25)))
+        self.assertEqual(db.transaction(lambda txn: txn.get("a/locked").text, read_only=True), "24")
+
+    def test_a_thread_renews_the_locks_of_a_blocking_body(self) -> None:
+        async def record(dispatcher: Dispatcher, request: Request, *rest: object, **options: object) -> Response:
+            response = await real_call(dispatcher, request, *rest, **options)
+            if request.kind == Kind.CLAIM and Claims.decode(request.body).renews:
+                renewed.set()
+            return response
+
+        real_call, renewed = Dispatcher.call, threading.Event()
+        with mock.patch.object(Dispatcher, "call", record):
+            self.assertTrue(db.transaction(lambda txn: txn.lock_bucket("renewed") or renewed.wait(60), timeout=60))
+        self.assertTrue(eventually(lambda: all(each.name != "kahuna: renews locks" for each in threading.enumerate())))
+
+    def test_a_large_transaction_writes_under_a_lease(self) -> None:
+        def body(txn: kahuna.Transaction) -> None:
+            txn.put("large-lease/k", "", lease=lease)
+            for number in range(3):
+                txn.put(f"large-lease-{number}", bytes(800_000))
+
+        with db.lease(600) as lease:
+            db.transaction(body)
+            self.assertEqual(db.get("large-lease/k").lease, lease.id)
+        self.assertTrue(eventually(lambda: not db.get("large-lease/k")))
+
+    def test_bad_options_of_a_transaction_are_refused(self) -> None:
+        with kahuna.Client(timeout=60, ephemeral=True) as ephemeral:
+            for client, body, options in (
+                (db, print, {"locks": True, "read_only": True}),
+                (db, print, {"locks": "false"}),
+                (db, lambda txn: txn.put("k", "", ttl=1, keep_ttl=True), {}),
+                (db, lambda txn: txn.put("k", "", lease="0"), {}),
+                (db, lambda txn: [txn.put(f"k{n}", "", lease="1") for n in range(1001)], {}),
+                (db, lambda txn: txn.lock_bucket("a", start="b/1"), {}),
+                (ephemeral, print, {"locks": True}),
+                (ephemeral, lambda txn: txn.lock("k"), {}),
+                (ephemeral, lambda txn: txn.put("k", "", lease="1"), {}),
+            ):
+                self.assertRaises(kahuna.InvalidRequest, client.transaction, body, **options)
+
+    def test_the_number_of_a_reason_counts_before_the_text(self) -> None:
+        text = b"its lease has ended"
+        refusals = [Response(error=1, text=text, reason=number) for number in (0, 2, 255)]
+        self.assertEqual(list(map(reason_of, refusals)), ["lease-ended", "sequence-exhausted", None])
+
+    @mock.patch("kahuna._renewal.RENEWAL_S", 600)
     def test_transaction_that_throws_or_only_reads_releases_its_lock(self) -> None:
         async def record(dispatcher: Dispatcher, request: Request, *rest: object, **options: object) -> Response:
             if request.kind == Kind.CLAIM:
@@ -780,6 +831,7 @@ class CloseTest(unittest.TestCase):
             self.assertRaises(kahuna.Closed, client.lock("queue", ttl=600).acquire)
         self.assert_free("queue")
 
+    @mock.patch("kahuna._renewal.RENEWAL_S", 600)
     def test_releases_the_locks_of_an_open_transaction(self) -> None:
         async def record(dispatcher: Dispatcher, request: Request, *rest: object, **options: object) -> Response:
             response = await real_call(dispatcher, request, *rest, **options)

@@ -2,7 +2,7 @@
 import { deepEqual as same, fail, ok, rejects, throws } from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { randomBytes, randomInt } from 'node:crypto';
-import { once } from 'node:events';
+import { getEventListeners, once } from 'node:events';
 import { mkdtempSync, readdirSync, readFileSync as read } from 'node:fs';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -400,6 +400,36 @@ await test('transactions queue for contended keys', async () => {
   }
 });
 
+await test('transactions with locks lose no update', async () => {
+  const body = increment('a/locked', 'b/locked');
+  const counts = await together(24, (turn) => db.transaction(body, { locks: turn % 4 > 0 }));
+  same(sorted(counts), upTo(24));
+  same((await db.transaction((txn) => txn.get('a/locked'), { readOnly: true })).text, '24');
+});
+
+await test('bad options of a transaction are refused', async () => {
+  const ephemeral = connect({ ephemeral: true });
+  for (const [client, body, options] of [
+    [db, fail, { locks: true, readOnly: true }],
+    [db, fail, { locks: 'false' }],
+    [db, fail, { signal: 'abort' }],
+    [db, (txn) => txn.put('k', '', { ttlMs: 1, keepTtl: true })],
+    [db, (txn) => txn.put('k', '', { lease: '0' })],
+    [db, (txn) => upTo(1001).map((i) => txn.put(`k${i}`, '', { lease: '1' }))],
+    [db, (txn) => txn.lockBucket('a', { start: 'b/1' })],
+    [ephemeral, fail, { locks: true }],
+    [ephemeral, (txn) => txn.lock('k')],
+    [ephemeral, (txn) => txn.put('k', '', { lease: '1' })],
+  ])
+    await rejects(client.transaction(body, options), kahuna.InvalidRequest);
+});
+
+await test('many calls share one listener of their signal', async () => {
+  const { signal } = new AbortController();
+  await Promise.all(upTo(50).map((i) => db.get(`signal/${i}`, { signal })));
+  same(getEventListeners(signal, 'abort').length, 1);
+});
+
 await test('a transaction that throws or only reads releases its lock', async (t) => {
   const { mock } = t.mock.method(Dispatcher.prototype, 'call');
   for (const key of ['throws/k', 'reads/k']) {
@@ -414,7 +444,8 @@ await test('a transaction that throws or only reads releases its lock', async (t
     await db.transaction(body).catch(ignore(RangeError));
     const [claim, release] = mock.calls
       .filter((call) => call.arguments[0].kind === Kind.Claim)
-      .map((call) => Claims.decode(call.arguments[0].body));
+      .map((call) => Claims.decode(call.arguments[0].body))
+      .filter(({ renews }) => !renews);
     same(release, { ...claim, releases: true, claims: [{ ...claim.claims[0], held: true }] });
   }
 });
@@ -656,7 +687,7 @@ await test('close releases an open transaction and an open listing', async (t) =
   await rejects(client.transaction(body), kahuna.Closed);
   const releases = mock.calls.filter((call) => call.arguments[1]?.isRelease);
   const kinds = releases.map((call) => call.result.then(() => call.arguments[0].kind));
-  same(await Promise.all(kinds), [Kind.Hold, Kind.Claim]);
+  same([...new Set(await Promise.all(kinds))], [Kind.Hold, Kind.Claim]);
 });
 
 await test('a program ends after a close without await', async () => {

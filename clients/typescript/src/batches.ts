@@ -1,8 +1,10 @@
 // Reads and writes many keys with few requests. Each batch is one transaction.
-import { attempts, Dispatcher } from './dispatcher';
+import { throwIfAborted } from './aborts';
+import { attempts, Sender } from './dispatcher';
 import { Conflict, InvalidRequest, Unavailable, UnknownOutcome } from './errors';
 import { bucketOf } from './positions';
 import { Kind, Outcome } from './protocol';
+import { unknownOutcome } from './refusals';
 import * as schema from './schema';
 import { EMPTY } from './tables';
 import { Entry, isRecord, toBytes, toText, Value } from './values';
@@ -23,10 +25,10 @@ function stepsOf(what: number, keys: Iterable<string>): schema.Step[] {
 }
 
 /** The last step of a key counts. The ephemeral keys of a transaction lie in one bucket. */
-function* batchesOf(dispatcher: Dispatcher, steps: schema.Step[]): Generator<schema.Step[]> {
+function* batchesOf(sender: Sender, steps: schema.Step[]): Generator<schema.Step[]> {
   const open = new Map<string, { steps: schema.Step[]; bytes: number }>();
   for (const step of new Map(steps.map((each) => [toText(each.key), each])).values()) {
-    const group = dispatcher.ephemeral ? toText(bucketOf(step.key)) : '';
+    const group = sender.ephemeral ? toText(bucketOf(step.key)) : '';
     const bytes = step.key.length + step.value.length;
     let batch = open.get(group);
     if (!batch || batch.steps.length === BATCH_KEYS || batch.bytes + bytes > BATCH_BYTES) {
@@ -39,37 +41,38 @@ function* batchesOf(dispatcher: Dispatcher, steps: schema.Step[]): Generator<sch
   for (const batch of open.values()) yield batch.steps;
 }
 
-async function commit(dispatcher: Dispatcher, steps: schema.Step[]): Promise<schema.Response> {
+async function commit(sender: Sender, steps: schema.Step[]): Promise<schema.Response> {
   const { key, what } = steps[0]!;
   const body = schema.Transaction.encode({ then: steps });
-  for await (const _ of attempts(dispatcher.runtime, dispatcher.timeoutMs)) {
-    const response = await dispatcher.call({ kind: Kind.Commit, key, body });
+  for await (const _ of attempts(sender.runtime, sender.timeoutMs, sender.signal)) {
+    const response = await sender.call({ kind: Kind.Commit, key, body });
     // A replayed reply lacks the values.
     if (response.outcome === Outcome.Done && !(response.replayed && what === GET)) return response;
   }
-  throw new Conflict(`other writers overtook a batch for ${dispatcher.timeoutMs} ms`);
+  throw new Conflict(`other writers overtook a batch for ${sender.timeoutMs} ms`, {
+    reason: 'conflict',
+  });
 }
 
-async function read(dispatcher: Dispatcher, steps: schema.Step[]): Promise<schema.Found[]> {
+async function read(sender: Sender, steps: schema.Step[]): Promise<schema.Found[]> {
   try {
-    return schema.Results.decode((await commit(dispatcher, steps)).body).results;
+    return schema.Results.decode((await commit(sender, steps)).body).results;
   } catch (error) {
+    throwIfAborted(sender.signal);
     if (error instanceof UnknownOutcome) throw new Unavailable('no node served the reads in time');
     // The values may exceed one reply.
     if (!(error instanceof InvalidRequest) || steps.length === 1) throw error;
   }
-  const first = await read(dispatcher, steps.slice(0, steps.length >> 1));
-  return first.concat(await read(dispatcher, steps.slice(steps.length >> 1)));
+  const first = await read(sender, steps.slice(0, steps.length >> 1));
+  return first.concat(await read(sender, steps.slice(steps.length >> 1)));
 }
 
 /** After the first batch, each error is an UnknownOutcome. */
-async function write(dispatcher: Dispatcher, steps: schema.Step[]): Promise<void> {
+async function write(sender: Sender, steps: schema.Step[]): Promise<void> {
   let written = 0;
-  for (const batch of batchesOf(dispatcher, steps)) {
-    await commit(dispatcher, batch).catch((error: Error) => {
-      throw written
-        ? new UnknownOutcome(`${error.message}; ${written} keys were changed before`)
-        : error;
+  for (const batch of batchesOf(sender, steps)) {
+    await commit(sender, batch).catch((error) => {
+      throw written ? unknownOutcome(error, `${written} keys were changed before`) : error;
     });
     written += batch.length;
   }
@@ -77,20 +80,20 @@ async function write(dispatcher: Dispatcher, steps: schema.Step[]): Promise<void
 
 /** @internal */
 export async function getMany(
-  dispatcher: Dispatcher,
+  sender: Sender,
   keys: Iterable<string>,
 ): Promise<(Entry | undefined)[]> {
   const [steps, entries] = [stepsOf(GET, keys), new Map<string, Entry>()];
-  for (const batch of batchesOf(dispatcher, steps))
-    (await read(dispatcher, batch)).forEach(({ done, value, revision, version, ttlMs }, i) => {
+  for (const batch of batchesOf(sender, steps))
+    (await read(sender, batch)).forEach(({ done, value, revision, version, ttlMs, lease }, i) => {
       const key = toText(batch[i]!.key);
-      if (done) entries.set(key, new Entry(key, value, revision, version, ttlMs));
+      if (done) entries.set(key, new Entry(key, value, revision, version, ttlMs, lease));
     });
   return steps.map(({ key }) => entries.get(toText(key)));
 }
 
 /** @internal */
-export function putMany(dispatcher: Dispatcher, items: Items, ttlMs: bigint): Promise<void> {
+export function putMany(sender: Sender, items: Items, ttlMs: bigint): Promise<void> {
   const advice = 'pass the keys and their values as an object, a Map or an array of pairs';
   const pairs = isRecord(items)
     ? Object.entries(items)
@@ -102,10 +105,10 @@ export function putMany(dispatcher: Dispatcher, items: Items, ttlMs: bigint): Pr
     value: toBytes(value),
     ttlMs,
   }));
-  return write(dispatcher, steps);
+  return write(sender, steps);
 }
 
 /** @internal */
-export function deleteMany(dispatcher: Dispatcher, keys: Iterable<string>): Promise<void> {
-  return write(dispatcher, stepsOf(DELETE, keys));
+export function deleteMany(sender: Sender, keys: Iterable<string>): Promise<void> {
+  return write(sender, stepsOf(DELETE, keys));
 }

@@ -1,13 +1,15 @@
 // The automatic locks of a transaction, as in kahuna/txn/attempt_claims.cc.
 //
 // They only save attempts, and they expire. So a failed request for them is no error.
-import { Backoff, Dispatcher } from './dispatcher';
-import { Conflict, KahunaError } from './errors';
+import { throwIfAborted } from './aborts';
+import type { Deadline } from './deadline';
+import type { PartialRequest, Sender } from './dispatcher';
+import { KahunaError, Unavailable } from './errors';
 import { idOf, keyOf, SLASH } from './positions';
 import { Kind, Outcome } from './protocol';
+import { randomBytes } from './runtime';
 import * as schema from './schema';
 import { EMPTY } from './tables';
-import { toText } from './values';
 
 /** An attempt with more reads queues no more. */
 export const QUEUED_READS_MAX = 16;
@@ -16,38 +18,52 @@ const CLAIM_BYTES_MAX = 1 << 20;
 const REQUEST_MS_MIN = 1000;
 const IMMEDIATE_RETRIES_MAX = 8; // locks do not help against a condition that never holds
 
-type Range = Pick<schema.Claim, 'from' | 'to'>;
+/** Positions; without an end, one key. */
+export type Span = Pick<schema.Claim, 'from' | 'to'>;
+export type LockedSpan = Span & { exclusive: boolean };
+
+/** Returns the first locks, as many as one request takes. */
+export function fitting(locks: LockedSpan[]): LockedSpan[] {
+  let bytes = 0;
+  const fits = ({ from, to }: Span) => (bytes += from.length + to.length) <= CLAIM_BYTES_MAX;
+  return locks.slice(0, CLAIMS_MAX).filter(fits);
+}
 
 /** All attempts of a transaction share it. */
 export class Claims {
   /** Names the owner of the locks. An older transaction has priority. */
   age = 0n;
-  /** The key of the last conflict, if it is known. */
-  conflict = EMPTY;
+  /** An earlier attempt has written, so the claims may hold off others for long. */
+  hasWritten = false;
   /** The leaders may keep the keys of a large attempt. */
   isReserved = false;
-  /** By idOf(). */
+  /** By idOf(), as are `wanted` and `renewed`. */
   readonly held = new Set<string>();
-  private readonly wanted = new Map<string, Range & { exclusive: boolean }>();
-  readonly backoff: Backoff;
+  readonly wanted = new Map<string, LockedSpan>();
+  /** A node before 0.5.0 takes a renewal for a claim, which needs a release too. */
+  private readonly renewed = new Map<string, LockedSpan>();
   private bytes = 0;
   private retries = 0;
   private closed = false;
   private readonly unregister: () => void;
 
   constructor(
-    private readonly dispatcher: Dispatcher,
-    private readonly timeoutMs: number,
+    private readonly sender: Sender,
+    private readonly deadline: Deadline,
   ) {
-    this.backoff = new Backoff(dispatcher.runtime, timeoutMs);
-    this.unregister = dispatcher.register(() => {
-      // The close may have cut off a request that got the locks.
-      for (const id of this.wanted.keys()) this.held.add(id);
+    this.unregister = sender.register(() => {
+      this.holdWanted(); // the close may have cut off a request that got the locks
       return this.close();
     });
   }
 
-  want({ from, to }: Range, exclusive: boolean): void {
+  /** Many transactions begin at one moment, but their ages must differ. */
+  setAge(now: bigint): void {
+    const tie = BigInt(randomBytes(this.sender.runtime, 2).readUInt16LE());
+    this.age ||= (now & ~0xffffn) | tie;
+  }
+
+  want({ from, to }: Span, exclusive: boolean): void {
     const id = idOf(from, to);
     const before = this.wanted.get(id);
     if (!before) {
@@ -72,15 +88,15 @@ export class Claims {
   async awaitTurn(): Promise<bigint | undefined> {
     while (this.wanted.size > 0) {
       if (++this.retries > IMMEDIATE_RETRIES_MAX) await this.pause();
-      this.checkDeadline();
-      const response = await this.send(false, this.backoff.leftMs);
+      if (this.deadline.leftMs <= 0) throw this.deadline.error();
+      const response = await this.take();
       if (!response) break;
       this.age ||= response.age;
       if (response.outcome === Outcome.Done) {
-        for (const id of this.wanted.keys()) this.held.add(id);
+        this.holdWanted();
         return response.version;
       }
-      this.conflict = response.value;
+      this.deadline.conflict = response.value;
     }
     this.retries = 0; // one pause is enough for a retry
     await this.pause();
@@ -90,8 +106,30 @@ export class Claims {
   /** Releases the locks and waits a growing time. Throws Conflict at the timeout. */
   async pause(): Promise<void> {
     await this.release();
-    await this.backoff.pause();
-    this.checkDeadline();
+    await this.deadline.pause();
+    if (this.deadline.leftMs <= 0) throw this.deadline.error();
+  }
+
+  /** Renews explicit locks too. False: no later renewal can succeed. */
+  async renew(locks: LockedSpan[]): Promise<boolean> {
+    for (const lock of locks) this.renewed.set(idOf(lock.from, lock.to), lock);
+    const claims = locks.map((lock) => ({ ...lock, held: false }));
+    const how = { timeoutMs: REQUEST_MS_MIN, signal: undefined };
+    const mayGoOn = await this.sender.call(this.request({ renews: true }, claims), how).then(
+      () => true,
+      (error) => error instanceof Unavailable,
+    );
+    // The renewal may have arrived after the release.
+    if (this.closed) await this.sendRelease(locks);
+    return mayGoOn;
+  }
+
+  async release(): Promise<void> {
+    const held = [...this.wanted].filter(([id]) => this.held.has(id));
+    const locks = [...new Map([...held, ...this.renewed]).values()];
+    this.held.clear();
+    this.renewed.clear();
+    if (locks.length > 0) await this.sendRelease(locks);
   }
 
   /** The transaction has ended. */
@@ -99,42 +137,45 @@ export class Claims {
     this.closed = true;
     await this.release();
     // A release without claims ends the reservation.
-    if (this.isReserved) await this.send(true, REQUEST_MS_MIN);
+    if (this.isReserved) await this.sendRelease([]);
     this.unregister();
   }
 
-  private checkDeadline(): void {
-    if (this.backoff.leftMs > 0) return;
-    const key = JSON.stringify(toText(this.conflict));
-    const place = this.conflict.length > 0 ? `, last on the key ${key}` : '';
-    throw new Conflict(
-      `other writers overtook the transaction for ${this.timeoutMs} ms${place}; nothing was written`,
-    );
-  }
-
-  async release(): Promise<void> {
-    if (this.held.size > 0) await this.send(true, REQUEST_MS_MIN);
+  private holdWanted(): void {
+    for (const id of this.wanted.keys()) this.held.add(id);
   }
 
   /** The node first releases the held locks. Returns undefined if the request has failed. */
-  private async send(releases: boolean, timeoutMs: number): Promise<schema.Response | undefined> {
-    const claims = [...this.wanted]
-      .map(([id, claim]) => ({ ...claim, held: this.held.has(id) }))
-      .filter(({ held }) => held || !releases)
-      .sort((a, b) => a.from.compare(b.from));
+  private async take(): Promise<schema.Response | undefined> {
+    const { sender, deadline } = this;
+    const claims = [...this.wanted].map(([id, claim]) => ({ ...claim, held: this.held.has(id) }));
+    const fields = { snapshot: !sender.ephemeral, hasNoWrites: !this.hasWritten };
+    const timeoutMs = Math.max(deadline.leftMs, REQUEST_MS_MIN);
     this.held.clear();
-    const snapshot = !this.dispatcher.ephemeral;
-    const listed = claims.length > 0 ? { claims } : {};
-    const body = schema.Claims.encode({ age: this.age, ...listed, snapshot, releases });
-    // The key only chooses the node that sends the claims to their partitions.
-    const first = claims.find(({ to }) => to.length === 0);
-    const request = { kind: Kind.Claim, key: first ? keyOf(first.from) : SLASH, body };
     try {
-      const options = { timeoutMs: Math.max(timeoutMs, REQUEST_MS_MIN), isRelease: releases };
-      return await this.dispatcher.call(request, options);
+      const totalMs = deadline.totalMs();
+      return await sender.call(this.request(fields, claims), { timeoutMs, totalMs });
     } catch (error) {
+      if (sender.signal?.aborted) this.holdWanted(); // the wait may have got them
+      throwIfAborted(sender.signal);
       if (error instanceof KahunaError) return undefined;
       throw error;
     }
+  }
+
+  private async sendRelease(locks: LockedSpan[]): Promise<void> {
+    const claims = fitting(locks).map((lock) => ({ ...lock, held: true }));
+    const request = this.request({ snapshot: !this.sender.ephemeral, releases: true }, claims);
+    const how = { timeoutMs: this.deadline.releaseMs, isRelease: true };
+    await this.sender.call(request, how).catch(() => {});
+  }
+
+  private request(fields: Partial<schema.Claims>, claims: schema.Claim[]): PartialRequest {
+    claims.sort((a, b) => a.from.compare(b.from));
+    const listed = claims.length > 0 ? { claims } : {};
+    const body = schema.Claims.encode({ ...fields, ...listed, age: this.age });
+    // The key only chooses the node that sends the claims to their partitions.
+    const first = claims.find(({ to }) => to.length === 0);
+    return { kind: Kind.Claim, key: first ? keyOf(first.from) : SLASH, body };
   }
 }

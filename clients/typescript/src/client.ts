@@ -1,6 +1,7 @@
 // The client: operations on keys, and the way to all other features.
+import type { AbortOptions } from './aborts';
 import { deleteMany, getMany, Items, putMany } from './batches';
-import type { Dispatcher } from './dispatcher';
+import { Dispatcher, Sender, senderFor } from './dispatcher';
 import { Election } from './elections';
 import { InvalidRequest } from './errors';
 import { during } from './holds';
@@ -12,7 +13,7 @@ import { CLOSED_TIMESTAMP, FRESH, Kind, Outcome } from './protocol';
 import * as schema from './schema';
 import { runScript, ScriptParameters, ScriptResult } from './scripts';
 import { Sequence } from './sequences';
-import { Isolation, Transaction } from './transactions';
+import { Transaction, TransactionMode } from './transactions';
 import {
   checkOptions,
   Entry,
@@ -29,13 +30,14 @@ import { Watch, WatchOptions } from './watches';
 import { Conditions, PutOptions, writeKey } from './writes';
 
 const CONDITIONS = ['ifValue', 'ifRevision', 'ifLock'] as const;
+const PUT_OPTIONS = ['ttlMs', 'keepTtl', 'lease', 'ifAbsent', 'ifExists', ...CONDITIONS] as const;
 
 export interface CloseOptions {
   /** With false, locks and leases stay until their ttl is over. Default: true. */
   release?: boolean;
 }
 
-export interface ReadOptions {
+export interface ReadOptions extends AbortOptions {
   /** Read as of this version from now(). */
   at?: bigint;
 }
@@ -49,15 +51,15 @@ export interface ScanOptions extends ReadOptions, Bounds {
   reverse?: boolean;
 }
 
-export interface RetryOptions {
-  /** No further attempt begins after so long. Default: the client's timeout. */
+export interface RetryOptions extends AbortOptions {
+  /**
+   * Bounds the whole call. A commit that was sent gets one more second.
+   * Without it each request has the client's timeout, and no attempt begins after that time.
+   */
   timeoutMs?: number;
 }
 
-export interface TransactionOptions extends RetryOptions {
-  /** With 'snapshot' only writes of the same key conflict, which allows write skew. */
-  isolation?: Isolation;
-}
+export interface TransactionOptions extends RetryOptions, TransactionMode {}
 
 /** A client of one cluster. It connects at its first request. Calls may run concurrently. */
 export class Client {
@@ -84,13 +86,14 @@ export class Client {
   }
 
   /** Returns a version for `at` and `after` between all completed writes and all later ones. */
-  async now(): Promise<bigint> {
-    return (await this.#dispatcher.call({ kind: Kind.Timestamp, limit: CLOSED_TIMESTAMP })).version;
+  async now(options: AbortOptions = {}): Promise<bigint> {
+    return (await this.#sender(options).call({ kind: Kind.Timestamp, limit: CLOSED_TIMESTAMP }))
+      .version;
   }
 
   /** Returns undefined if there is no such key. */
   async get(key: string, options: GetOptions = {}): Promise<Entry | undefined> {
-    checkOptions(options, 'at', 'revision');
+    const sender = this.#sender(options, 'at', 'revision');
     const at = versionOf(options);
     const revision =
       options.revision === undefined ? -1n : integer('revision', options.revision, 0n);
@@ -99,63 +102,76 @@ export class Client {
       at || revision >= 0n
         ? { kind: Kind.Read, at, body: schema.Read.encode({ revision }) }
         : { kind: Kind.Get };
-    const found = await this.#dispatcher.call({ ...how, key: toBytes(key) });
+    const found = await sender.call({ ...how, key: toBytes(key) });
     if (found.outcome !== Outcome.Found) return undefined;
-    const ttlMs = found.body.length > 0 ? schema.Details.decode(found.body).ttlMs : 0n;
-    return new Entry(key, found.value, found.revision, found.version, ttlMs);
+    const details = found.body.length > 0 ? schema.Details.decode(found.body) : undefined;
+    return new Entry(
+      key,
+      found.value,
+      found.revision,
+      found.version,
+      details?.ttlMs,
+      details?.lease,
+    );
   }
 
   /** Returns the key's new revision. Throws ConditionFailed unless all `if` options hold. */
   async put(key: string, value: Value, options: PutOptions = {}): Promise<bigint> {
-    checkOptions(options, 'ttlMs', 'keepTtl', 'lease', 'ifAbsent', 'ifExists', ...CONDITIONS);
-    return (await writeKey(this.#dispatcher, toBytes(key), toBytes(value), options)).revision;
+    const sender = this.#sender(options, ...PUT_OPTIONS);
+    return (await writeKey(sender, toBytes(key), toBytes(value), options)).revision;
   }
 
   /** Returns false if there was no such key. Throws ConditionFailed as put() does. */
   async delete(key: string, options: Conditions = {}): Promise<boolean> {
-    checkOptions(options, ...CONDITIONS);
-    const response = await writeKey(this.#dispatcher, toBytes(key), undefined, options);
+    const sender = this.#sender(options, ...CONDITIONS);
+    const response = await writeKey(sender, toBytes(key), undefined, options);
     return response.outcome === Outcome.Done;
   }
 
   /** Adds to a decimal 64-bit number and returns the sum. An absent key counts as 0. */
-  async add(key: string, amount: Integer = 1): Promise<bigint> {
+  async add(key: string, amount: Integer = 1, options: AbortOptions = {}): Promise<bigint> {
     const body = schema.Add.encode({ amount: integer('amount', amount) });
-    const response = await this.#dispatcher.call({ kind: Kind.Add, key: toBytes(key), body });
+    const response = await this.#sender(options).call({ kind: Kind.Add, key: toBytes(key), body });
     return schema.Added.decode(response.body).value;
   }
 
   /** Lets the key expire in `ttlMs`, or never. Returns false if there is no such key. */
-  async extend(key: string, ttlMs: number | null): Promise<boolean> {
+  async extend(key: string, ttlMs: number | null, options: AbortOptions = {}): Promise<boolean> {
     if (ttlMs === undefined)
       throw new InvalidRequest('ttlMs is undefined; pass milliseconds, or null for never');
     const body = schema.Extend.encode({ ttlMs: ttl(ttlMs) });
-    const response = await this.#dispatcher.call({ kind: Kind.Extend, key: toBytes(key), body });
+    const response = await this.#sender(options).call({
+      kind: Kind.Extend,
+      key: toBytes(key),
+      body,
+    });
     return response.outcome === Outcome.Done;
   }
 
   /** Reads the keys in batches, and returns an entry or undefined for each. */
-  getMany(keys: Iterable<string>): Promise<(Entry | undefined)[]> {
-    return getMany(this.#dispatcher, keys);
+  async getMany(
+    keys: Iterable<string>,
+    options: AbortOptions = {},
+  ): Promise<(Entry | undefined)[]> {
+    return getMany(this.#sender(options), keys);
   }
 
   /** Writes the keys in batches. After UnknownOutcome only some may be written. */
-  async putMany(items: Items, options: { ttlMs?: number } = {}): Promise<void> {
-    checkOptions(options, 'ttlMs');
-    return putMany(this.#dispatcher, items, ttl(options.ttlMs));
+  async putMany(items: Items, options: AbortOptions & { ttlMs?: number } = {}): Promise<void> {
+    return putMany(this.#sender(options, 'ttlMs'), items, ttl(options.ttlMs));
   }
 
   /** Deletes the keys in batches. After UnknownOutcome only some may be deleted. */
-  async deleteMany(keys: Iterable<string>): Promise<void> {
-    return deleteMany(this.#dispatcher, keys);
+  async deleteMany(keys: Iterable<string>, options: AbortOptions = {}): Promise<void> {
+    return deleteMany(this.#sender(options), keys);
   }
 
   /** Yields all keys that begin with `prefix`, in order, as of one moment. */
   async *keys(prefix = '', options: ReadOptions = {}): AsyncGenerator<string, void> {
-    checkOptions(options, 'at');
-    const timestamp = async () => (await this.#dispatcher.call({ kind: Kind.Timestamp })).version;
+    const sender = this.#sender(options, 'at');
+    const timestamp = async () => (await sender.call({ kind: Kind.Timestamp })).version;
     const at = versionOf(options) ?? (this.#dispatcher.ephemeral ? 0n : await timestamp());
-    yield* listKeys(this.#dispatcher, toBytes(prefix), at);
+    yield* listKeys(sender, toBytes(prefix), at);
   }
 
   /**
@@ -163,15 +179,15 @@ export class Client {
    * The buckets "a" and "a/" hold "a/b", but not "a/b/c".
    */
   async *scan(bucket: string, options: ScanOptions = {}): AsyncGenerator<Entry, void> {
-    checkOptions(options, 'at', 'start', 'end', 'reverse');
+    const sender = this.#sender(options, 'at', 'start', 'end', 'reverse');
     const at = versionOf(options) ?? (this.#dispatcher.ephemeral ? 0n : FRESH);
     const [name, range] = boundsOf(toBytes(bucket), options);
-    yield* scanBucket(this.#dispatcher, name, { ...range, descending: options.reverse }, at);
+    yield* scanBucket(sender, name, { ...range, descending: options.reverse }, at);
   }
 
   /** Yields the writes of the key that the cluster still keeps, the newest first. */
-  async *history(key: string): AsyncGenerator<Change, void> {
-    yield* listHistory(this.#dispatcher, toBytes(key));
+  async *history(key: string, options: AbortOptions = {}): AsyncGenerator<Change, void> {
+    yield* listHistory(this.#sender(options), toBytes(key));
   }
 
   /** Grants a lease, which renews itself until its release(). It takes keys by put(). */
@@ -190,13 +206,16 @@ export class Client {
   }
 
   /** Returns undefined if the lease has ended. */
-  leaseInfo(lease: Lease | string): Promise<LeaseInfo | undefined> {
-    return showLease(this.#dispatcher, lease);
+  async leaseInfo(
+    lease: Lease | string,
+    options: AbortOptions = {},
+  ): Promise<LeaseInfo | undefined> {
+    return showLease(this.#sender(options), lease);
   }
 
   /** Ends anybody's lease, and deletes its keys. Returns false if it had ended before. */
-  revoke(lease: Lease | string): Promise<boolean> {
-    return revokeLease(this.#dispatcher, lease);
+  async revoke(lease: Lease | string, options: AbortOptions = {}): Promise<boolean> {
+    return revokeLease(this.#sender(options), lease);
   }
 
   /** Acquires a lock, which renews itself until its release(). Throws LockBusy after `waitMs`. */
@@ -214,13 +233,14 @@ export class Client {
   }
 
   /** Returns the lock's holders and the number of its waiters. */
-  async lockInfo(name: string): Promise<LockInfo> {
-    return (await showLock(this.#dispatcher, name))[0];
+  async lockInfo(name: string, options: AbortOptions = {}): Promise<LockInfo> {
+    const sender = this.#sender(options);
+    return (await showLock((request) => sender.call(request), name))[0];
   }
 
   /** Yields the held locks whose names begin with `prefix`, in order. */
-  locks(prefix = ''): AsyncGenerator<LockInfo, void> {
-    return listLocks(this.#dispatcher, prefix);
+  locks(prefix = '', options: AbortOptions = {}): AsyncGenerator<LockInfo, void> {
+    return listLocks(this.#sender(options), prefix);
   }
 
   /** Returns a handle of the election, without a request. */
@@ -236,27 +256,26 @@ export class Client {
   /**
    * Runs `body` as a transaction and returns its result. After a conflict `body` runs
    * again, until the timeout: then Conflict is thrown. An error from `body` discards its writes.
+   * An abort frees the locks at once, and does not wait for `body`.
    */
   async transaction<T>(
     body: (transaction: Transaction) => T | Promise<T>,
     options: TransactionOptions = {},
   ): Promise<T> {
-    checkOptions(options, 'isolation', 'timeoutMs');
-    const { isolation = 'serializable' } = options;
-    return Transaction.run(this.#dispatcher, body, isolation, this.#timeoutMs(options));
+    const sender = this.#sender(options, 'isolation', 'locks', 'readOnly', 'timeoutMs');
+    return Transaction.run(sender, body, { ...options }, timeoutOf(options));
   }
 
   /**
    * Runs a script, which sees each parameter as the text `@name`. Throws ScriptError.
-   * Conflicts are retried as in transaction().
+   * Conflicts and `timeoutMs` are as in transaction().
    */
   async run(
     script: string,
     parameters: ScriptParameters = {},
     options: RetryOptions = {},
   ): Promise<ScriptResult> {
-    checkOptions(options, 'timeoutMs');
-    return runScript(this.#dispatcher, script, parameters, this.#timeoutMs(options));
+    return runScript(this.#sender(options, 'timeoutMs'), script, parameters, timeoutOf(options));
   }
 
   /** Reports all changes that are made after this call has resolved, or after `after`. */
@@ -264,9 +283,16 @@ export class Client {
     return Watch.open(this.#dispatcher, key, options);
   }
 
-  #timeoutMs(options: RetryOptions): number {
-    return millis('timeoutMs', options.timeoutMs ?? this.#dispatcher.timeoutMs, 1, TIMEOUT_MS_MAX);
+  /** Checks the options of a call, and returns the sender of its requests. */
+  #sender<T extends AbortOptions>(options: T, ...known: (keyof T)[]): Sender {
+    checkOptions(options, ...known, 'signal');
+    return senderFor(this.#dispatcher, options);
   }
+}
+
+function timeoutOf({ timeoutMs }: RetryOptions): number | undefined {
+  if (timeoutMs === undefined || timeoutMs === null) return undefined;
+  return millis('timeoutMs', timeoutMs, 1, TIMEOUT_MS_MAX);
 }
 
 function versionOf(options: ReadOptions): bigint | undefined {

@@ -1,5 +1,6 @@
 // A connection to a node, shared by all requests. Only waiting requests keep the process alive.
 import type { SecureContext } from 'node:tls';
+import { onAbort } from './aborts';
 import { InvalidRequest } from './errors';
 import { Frame, FrameReader, makeFrame, PROTOCOL } from './protocol';
 import type { Runtime, Socket } from './runtime';
@@ -129,13 +130,13 @@ export class Connection {
       const settle = (result: T | Error) => {
         waiters.delete(id);
         cancelTimer();
-        signal?.removeEventListener('abort', giveUp);
+        removeListener();
         if (result instanceof Error) reject(result);
         else resolve(result);
       };
       const giveUp = () => settle(new NoAnswer('no answer in time'));
       const cancelTimer = this.runtime.setTimer(timeoutMs, giveUp, true);
-      signal?.addEventListener('abort', giveUp);
+      const removeListener = onAbort(signal, giveUp);
       waiters.set(id, settle);
     });
   }

@@ -3,17 +3,12 @@
 // 1. All attempts of a write carry one operation id, so the cluster executes it at most once.
 // 2. Once an attempt may have been executed, the write ends with its result or UnknownOutcome.
 // 3. A watch has no timeout, so it also tries the other members when all endpoints have failed.
+// 4. A write that a node refuses late is not sent again. The answer to that attempt could miss the
+//    deadline, and a certain refusal would become an UnknownOutcome.
 import type { SecureContext } from 'node:tls';
+import { AbortOptions, checkSignal, throwIfAborted } from './aborts';
 import { Connection, ForeignNode, NoAnswer, Overtaken } from './connection';
-import {
-  AccessDenied,
-  Closed,
-  InvalidRequest,
-  KahunaError,
-  Unavailable,
-  UnknownOutcome,
-  WrongCluster,
-} from './errors';
+import { Closed, InvalidRequest, Unavailable, WrongCluster } from './errors';
 import { Pool } from './pool';
 import {
   Code,
@@ -25,12 +20,23 @@ import {
   PROTOCOL,
   READS,
 } from './protocol';
+import type { Reason } from './reasons';
+import {
+  AFTER_A_WAIT,
+  checkRefusal,
+  isQueueTimeout,
+  queueTimeout,
+  reasonOf,
+  unknownOutcome,
+} from './refusals';
 import { Release, releaseAll } from './resources';
 import { Routes } from './routes';
 import { random, randomBytes, Runtime, sleep } from './runtime';
 import { Hello, Request, Response } from './schema';
 
-const ATTEMPT_MS = 3000;
+export const ATTEMPT_MS = 3000;
+const WAY_BACK_MS_MAX = 1000; // an answer gets an eighth of the attempt's time, up to this
+const REQUEUE_MS_MIN = 1000; // with less time, a request does not return to its queue
 const REPLACED_MS = 5000; // one endpoint may be wrong while our own nodes restart
 const PAUSE_MS_MIN = 2;
 const PAUSE_MS_MAX = 200;
@@ -46,15 +52,44 @@ const CUT_OFF = new Set([
 
 export type PartialRequest = Partial<Request> & { kind: Kind };
 
-interface CallOptions {
+/** Sends a request, as Dispatcher.call() does. */
+export type Call = (request: PartialRequest) => Promise<Response>;
+
+export interface CallOptions {
   timeoutMs?: number;
   /** The node may hold the request for so long, on top of the timeout. */
   waitsMs?: number;
+  /** It replaces the sum of `timeoutMs` and `waitsMs`. */
+  totalMs?: number;
   signal?: AbortSignal;
   /** The request goes on while the client closes. */
   isRelease?: boolean;
   /** The caller's object gets the operation id, for a later copy of the request. */
   inPlace?: boolean;
+}
+
+/** A Dispatcher, or its view for one call with a signal. */
+export type Sender = Pick<
+  Dispatcher,
+  'runtime' | 'timeoutMs' | 'ephemeral' | 'nodeLevel' | 'call' | 'register'
+> & { readonly signal?: AbortSignal };
+
+/** Gives the signal to all requests but releases, unless they name their own or `undefined`. */
+export function senderFor(dispatcher: Dispatcher, { signal }: AbortOptions): Sender {
+  if (!signal) return dispatcher;
+  checkSignal(signal);
+  const { runtime, timeoutMs, ephemeral } = dispatcher;
+  return {
+    runtime,
+    timeoutMs,
+    ephemeral,
+    signal,
+    get nodeLevel() {
+      return dispatcher.nodeLevel;
+    },
+    call: (request, how = {}) => dispatcher.call(request, how.isRelease ? how : { signal, ...how }),
+    register: (release) => dispatcher.register(release),
+  };
 }
 
 /** Growing pauses, which end at a deadline. */
@@ -64,8 +99,9 @@ export class Backoff {
   private pauseMs = PAUSE_MS_MIN;
 
   constructor(
-    private readonly runtime: Runtime,
+    protected readonly runtime: Runtime,
     timeoutMs: number,
+    private readonly signal?: AbortSignal,
   ) {
     this.deadline = runtime.now() + timeoutMs;
   }
@@ -79,16 +115,22 @@ export class Backoff {
     this.extraMs = Math.max(this.extraMs, extraMs);
   }
 
-  pause(): Promise<unknown> {
+  /** Throws the reason of an abort. */
+  async pause(): Promise<void> {
     const jittered = (this.pauseMs * (1 + random(this.runtime))) / 2;
     this.pauseMs = Math.min(2 * this.pauseMs, PAUSE_MS_MAX);
-    return sleep(this.runtime, Math.max(0, Math.min(jittered, this.leftMs)));
+    await sleep(this.runtime, Math.max(0, Math.min(jittered, this.leftMs)), this.signal);
+    throwIfAborted(this.signal);
   }
 }
 
 /** Yields the milliseconds that are left, with growing pauses, until the timeout is over. */
-export async function* attempts(runtime: Runtime, timeoutMs: number): AsyncGenerator<number> {
-  const backoff = new Backoff(runtime, timeoutMs);
+export async function* attempts(
+  runtime: Runtime,
+  timeoutMs: number,
+  signal?: AbortSignal,
+): AsyncGenerator<number> {
+  const backoff = new Backoff(runtime, timeoutMs, signal);
   for (let leftMs = timeoutMs; leftMs > 0; leftMs = backoff.leftMs) {
     yield leftMs;
     await backoff.pause();
@@ -97,6 +139,8 @@ export async function* attempts(runtime: Runtime, timeoutMs: number): AsyncGener
 
 export class Dispatcher {
   endpoint: string;
+  /** Of the node that has sent the last response. */
+  nodeLevel = 0n;
   private readonly pool: Pool;
   private readonly routes: Routes;
   private readonly client: bigint;
@@ -171,38 +215,39 @@ export class Dispatcher {
       return await this.retry(request, callOptions);
     } catch (error) {
       if (!request.again) throw error;
-      throw new UnknownOutcome(
-        `${(error as Error).message}; the write may have happened or may yet`,
-      );
+      throw unknownOutcome(error, 'the write may have happened or may yet');
     }
   }
 
   private async retry(request: PartialRequest, callOptions: CallOptions): Promise<Response> {
     const { timeoutMs = this.timeoutMs, waitsMs = 0, signal } = callOptions;
-    const reasons = new Map<string, string>();
+    const { totalMs = timeoutMs + waitsMs } = callOptions;
+    const reasons = new Map<string, string>(); // for people, by endpoint
+    let reason: Reason | undefined; // the last one that a node has named
     const isWatch = request.kind === Kind.Watch;
     const first = isWatch
       ? this.watchedMember
       : this.routes.find(request.kind, request.key, this.runtime.now());
     let members = first ? [first] : [];
-    for await (const left of attempts(this.runtime, timeoutMs + waitsMs)) {
+    for await (const left of attempts(this.runtime, totalMs, signal)) {
       if (this.isDisconnected || !callOptions.isRelease) this.checkOpen();
-      if (signal?.aborted) throw new Closed('the call was aborted');
+      throwIfAborted(signal);
       const endpoint = members.pop() ?? this.endpoint;
       const isListed = this.endpoints.includes(endpoint);
       // Later attempts get more time, so that a slow request can finish.
-      const spentMs = timeoutMs + waitsMs - left;
+      const spentMs = totalMs - left;
       const allowedMs = Math.min(left, ATTEMPT_MS + waitsMs + spentMs);
       const [sentAt, isRetry] = [this.runtime.now(), reasons.size > 0];
       let response: Response | undefined;
       try {
         response = await this.attempt(endpoint, request, allowedMs, isRetry, callOptions);
       } catch (error) {
+        throwIfAborted(signal);
         if (error instanceof Closed) continue; // the node has not failed
         // An earlier reason says more than a timeout.
         if (!(error instanceof NoAnswer && reasons.has(endpoint)))
           reasons.set(endpoint, (error as Error).message);
-        if (!signal?.aborted) this.routes.onFailure(endpoint, this.runtime.now());
+        this.routes.onFailure(endpoint, this.runtime.now());
         if (error instanceof ForeignNode && isListed) this.checkReplaced(endpoint);
         if (error instanceof Overtaken) {
           members = [];
@@ -215,13 +260,25 @@ export class Dispatcher {
         if (!response.error) return response;
         reasons.set(endpoint, response.text.toString());
         checkRefusal(request, response);
+        const [restMs, isWrite] = [left - (this.runtime.now() - sentAt), !READS.has(request.kind)];
+        // As in kahuna/node/client/late_refusal.h.
+        const isLate = AFTER_A_WAIT.has(response.error) && restMs < allowedMs / 4;
+        if (isQueueTimeout(response)) {
+          const isLast = restMs < REQUEUE_MS_MIN || (isLate && allowedMs === left);
+          if (isLast && !request.again) throw queueTimeout(request, response);
+          if (isWrite && response.age) request.age = response.age; // it keeps its place
+          members.push(endpoint);
+          continue;
+        }
+        reason = reasonOf(response) ?? reason;
+        if (isLate && isWrite && !request.again) break;
         // The next endpoint may be the silent leader whose successor this node has found.
         if (!isRetry && namesLeader(response) && this.runtime.now() - sentAt < allowedMs * 0.75) {
           members.push(endpoint);
           continue;
         }
       }
-      if (this.endpoint === endpoint && !signal?.aborted)
+      if (this.endpoint === endpoint)
         this.endpoint = this.routes.following(endpoint, this.runtime.now());
       if (isWatch && isListed && this.endpoints.every((each) => reasons.has(each))) {
         const cut = Math.floor(random(this.runtime) * this.members.length);
@@ -229,7 +286,7 @@ export class Dispatcher {
       }
     }
     const details = [...reasons].map(([endpoint, reason]) => `; ${endpoint}: ${reason}`).join('');
-    throw new Unavailable(`no node served the request in time${details}`);
+    throw new Unavailable(`no node served the request in time${details}`, { reason });
   }
 
   private checkReplaced(endpoint: string): void {
@@ -269,8 +326,9 @@ export class Dispatcher {
     const sent = isEphemeral ? { ...request, kind: request.kind | EPHEMERAL } : request;
     try {
       const response = await connection.call(sent, left, signal);
-      if (CUT_OFF.has(response.error) && (isRetry || !namesLeader(response)))
-        this.pool.onRefusal(connection);
+      const isCutOff = CUT_OFF.has(response.error) && !isQueueTimeout(response);
+      if (isCutOff && (isRetry || !namesLeader(response))) this.pool.onRefusal(connection);
+      this.nodeLevel = hello.level;
       if (response.route) this.routes.learn(response.route);
       this.observe(response.watermark, response.at);
       for (const each of [response, ...response.items]) this.observe(each.stamp, each.version);
@@ -285,8 +343,7 @@ export class Dispatcher {
     request.id = ++this.sequence;
     request.watermark = this.watermark;
     request.heard = this.versionSeen;
-    // An eighth of the time is kept for the answer's way back.
-    request.timeoutUs = BigInt(Math.ceil(leftMs * 875));
+    request.timeoutUs = BigInt(Math.ceil((leftMs - Math.min(leftMs / 8, WAY_BACK_MS_MAX)) * 1000));
     if (READS.has(request.kind) || request.client) return;
     request.client = this.client;
     request.sequence = request.id;
@@ -308,17 +365,4 @@ export class Dispatcher {
 
 function namesLeader(refusal: Response): boolean {
   return CUT_OFF.has(refusal.error) && Boolean(refusal.route?.leader);
-}
-
-/** Prepares `request` for another attempt, or throws the refusal if it is final. */
-function checkRefusal(request: PartialRequest, refusal: Response): void {
-  const code = refusal.error;
-  const text = refusal.text.toString() || `error ${code}`;
-  // A newer code may mean anything.
-  if (code === Code.Unknown || code > Code.Denied) request.again = !READS.has(request.kind);
-  if (code === Code.Invalid || code === Code.TooLarge) throw new InvalidRequest(text);
-  if (code === Code.Unauthenticated || code === Code.Denied) throw new AccessDenied(text);
-  if (!(code in Code) || (code === Code.TooOld && request.again)) throw new KahunaError(text);
-  // No attempt was executed, so a new operation id is safe.
-  if (code === Code.TooOld) request.client = 0n;
 }

@@ -1,5 +1,6 @@
 // Elections. An election is a lock, and its leader is the holder.
-import type { Dispatcher } from './dispatcher';
+import type { AbortOptions } from './aborts';
+import { Dispatcher, senderFor } from './dispatcher';
 import { Closed, Unavailable, WrongCluster } from './errors';
 import { acquireLock, Holder, Lock, LockOptions, showLock } from './locks';
 import { sleep } from './runtime';
@@ -31,8 +32,10 @@ export class Election {
   }
 
   /** Returns undefined if nobody leads. */
-  async leader(): Promise<Holder | undefined> {
-    return (await showLock(this.#dispatcher, this.name))[0].holders[0];
+  async leader(options: AbortOptions = {}): Promise<Holder | undefined> {
+    checkOptions(options, 'signal');
+    const sender = senderFor(this.#dispatcher, options);
+    return (await showLock((request) => sender.call(request), this.name))[0].holders[0];
   }
 
   /**
@@ -42,19 +45,19 @@ export class Election {
   async *observe(options: ObserveOptions = {}): AsyncGenerator<Holder | undefined, void> {
     checkOptions(options, 'intervalMs', 'signal');
     const intervalMs = millis('intervalMs', options.intervalMs ?? 200);
-    let leader = await this.leader();
-    yield leader;
-    for (;;) {
-      await sleep(this.#dispatcher.runtime, intervalMs);
-      if (options.signal?.aborted) return;
+    const { signal } = options;
+    let leader: Holder | undefined;
+    for (let isFirst = true; !signal?.aborted; isFirst = false) {
       const earlier = leader;
       try {
-        leader = await this.leader();
+        leader = await this.leader({ signal });
       } catch (error) {
-        if (error instanceof Closed) return;
-        if (error instanceof WrongCluster || !(error instanceof Unavailable)) throw error;
+        if (signal?.aborted || (error instanceof Closed && !isFirst)) return;
+        if (isFirst || error instanceof WrongCluster || !(error instanceof Unavailable))
+          throw error;
       }
-      if (leader?.token !== earlier?.token) yield leader;
+      if (isFirst || leader?.token !== earlier?.token) yield leader;
+      await sleep(this.#dispatcher.runtime, intervalMs, signal);
     }
   }
 }

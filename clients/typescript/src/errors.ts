@@ -1,8 +1,16 @@
 // Errors. A request that throws any of them but UnknownOutcome has changed nothing.
+import type { Reason } from './reasons';
 
 /** The base of all errors of this package. */
 export class KahunaError extends Error {
   override readonly name: string = 'KahunaError';
+  /** The cause, for programs, such as 'queue-timeout'. Undefined if none is known. */
+  readonly reason?: Reason;
+
+  constructor(message?: string, options?: { cause?: unknown; reason?: Reason }) {
+    super(message, options);
+    this.reason = options?.reason;
+  }
 }
 
 /** The write may have happened, or may yet happen, at most once. Do not repeat it blindly. */
@@ -18,6 +26,7 @@ export class Unavailable extends KahunaError {
 /** Another cluster has taken the endpoints, as after a restore. Make a new client. */
 export class WrongCluster extends Unavailable {
   override readonly name = 'WrongCluster';
+  override readonly reason = 'other-cluster';
 }
 
 /** An argument is wrong or beyond a limit. */
@@ -30,9 +39,10 @@ export class AccessDenied extends KahunaError {
   override readonly name = 'AccessDenied';
 }
 
-/** The client was closed, or the call was aborted. */
+/** The client was closed. */
 export class Closed extends KahunaError {
   override readonly name = 'Closed';
+  override readonly reason = 'client-closed';
 }
 
 /** The condition of a put or delete does not hold. */
@@ -68,6 +78,7 @@ export class LockLost extends KahunaError {
 /** The lease ended before its release, and its keys are deleted. */
 export class LeaseLost extends KahunaError {
   override readonly name = 'LeaseLost';
+  override readonly reason = 'lease-ended';
 }
 
 /** The cluster no longer keeps all events that the watch needs. */

@@ -1,5 +1,5 @@
 // Listings of keys, which read all their pages from one snapshot, and the history of a key.
-import type { Dispatcher } from './dispatcher';
+import type { Sender } from './dispatcher';
 import { AccessDenied, Closed, InvalidRequest } from './errors';
 import { withJson } from './json';
 import { SLASH } from './positions';
@@ -13,15 +13,15 @@ export const PAGE_KEYS = 1000;
 // As in kahuna/client/snapshot_hold.h.
 const [HOLD_MS, RENEWAL_MS, RETRY_MS] = [600_000n, 60_000, 1000];
 
-/** Sets the hold's time. Returns the pause until the next renewal; 0 if the client is closed. */
+/** Sets the hold's time. Returns the pause until the next renewal; 0 after a close or an abort. */
 type Renewal = (ttlMs: bigint) => Promise<number>;
 
 /** Keeps a snapshot readable. A failure is not thrown: the next page reports a lost snapshot. */
 class SnapshotHold {
   #end?: () => Promise<void>;
 
-  async keep(dispatcher: Dispatcher, at: bigint): Promise<void> {
-    if (!this.#end && at) this.#end = await keepSnapshot(dispatcher, at, new WeakRef(this));
+  async keep(sender: Sender, at: bigint): Promise<void> {
+    if (!this.#end && at) this.#end = await keepSnapshot(sender, at, new WeakRef(this));
   }
 
   async end(): Promise<void> {
@@ -29,16 +29,17 @@ class SnapshotHold {
   }
 }
 
-function renewalOf(dispatcher: Dispatcher, at: bigint): Renewal {
-  const key = Buffer.from(`reader-${randomBytes(dispatcher.runtime, 8).toString('hex')}`);
+function renewalOf(sender: Sender, at: bigint): Renewal {
+  const key = Buffer.from(`reader-${randomBytes(sender.runtime, 8).toString('hex')}`);
   return async (ttlMs) => {
     const body = schema.Hold.encode({ at, ttlMs });
     try {
       const options = { timeoutMs: RETRY_MS, isRelease: !ttlMs };
-      await dispatcher.call({ kind: Kind.Hold, key, body }, options);
+      await sender.call({ kind: Kind.Hold, key, body }, options);
       return RENEWAL_MS;
     } catch (error) {
-      return error instanceof Closed ? 0 : error instanceof AccessDenied ? RENEWAL_MS : RETRY_MS;
+      if (error instanceof Closed || sender.signal?.aborted) return 0;
+      return error instanceof AccessDenied ? RENEWAL_MS : RETRY_MS;
     }
   };
 }
@@ -48,11 +49,11 @@ function renewalOf(dispatcher: Dispatcher, at: bigint): Renewal {
  * The reference is weak, because an iterator that is dropped never runs its `finally`.
  */
 async function keepSnapshot(
-  dispatcher: Dispatcher,
+  sender: Sender,
   at: bigint,
   hold: WeakRef<SnapshotHold>,
 ): Promise<() => Promise<void>> {
-  const renewal = renewalOf(dispatcher, at);
+  const renewal = renewalOf(sender, at);
   let isEnded = false;
   let cancelTimer = () => {};
   const end = async () => {
@@ -64,16 +65,16 @@ async function keepSnapshot(
   const renew = async () => {
     const pauseMs = hold.deref() ? await renewal(HOLD_MS) : 0;
     if (!pauseMs) unregister();
-    else if (!isEnded) cancelTimer = dispatcher.runtime.setTimer(pauseMs, renew, false);
+    else if (!isEnded) cancelTimer = sender.runtime.setTimer(pauseMs, renew, false);
   };
-  const unregister = dispatcher.register(end);
+  const unregister = sender.register(end);
   await renew();
   return end;
 }
 
 /** @internal With `at` 0 each page is read at the present. */
 export async function* listKeys(
-  dispatcher: Dispatcher,
+  sender: Sender,
   prefix: Buffer,
   at: bigint,
 ): AsyncGenerator<string, void> {
@@ -82,10 +83,10 @@ export async function* listKeys(
   try {
     do {
       const body = schema.List.encode({ prefix, from });
-      const response = await dispatcher.call({ kind: Kind.List, limit: PAGE_KEYS, at, body });
+      const response = await sender.call({ kind: Kind.List, limit: PAGE_KEYS, at, body });
       const listing = schema.Listing.decode(response.body);
       from = listing.next;
-      if (from.length > 0) await hold.keep(dispatcher, at);
+      if (from.length > 0) await hold.keep(sender, at);
       for (const item of listing.items) yield toText(item.key);
     } while (from.length > 0);
   } finally {
@@ -95,7 +96,7 @@ export async function* listKeys(
 
 /** @internal With FRESH the node picks the snapshot, and the first page is strictly serializable. */
 export async function* scanBucket(
-  dispatcher: Dispatcher,
+  sender: Sender,
   key: Buffer,
   range: Partial<schema.Range>,
   at: bigint,
@@ -105,13 +106,13 @@ export async function* scanBucket(
   let cursor = EMPTY;
   try {
     do {
-      const page = await dispatcher.call({ ...request, cursor });
+      const page = await sender.call({ ...request, cursor });
       // "a/" means "a", unless it has keys such as "a//1".
       if (key.at(-1) === SLASH[0] && cursor.length + page.cursor.length + page.items.length === 0)
-        return yield* scanBucket(dispatcher, key.subarray(0, -1), range, at);
+        return yield* scanBucket(sender, key.subarray(0, -1), range, at);
       cursor = page.cursor;
       request.at &&= page.at;
-      if (cursor.length > 0) await hold.keep(dispatcher, request.at);
+      if (cursor.length > 0) await hold.keep(sender, request.at);
       yield* page.items.map(entryOf);
     } while (cursor.length > 0);
   } finally {
@@ -120,8 +121,8 @@ export async function* scanBucket(
 }
 
 /** @internal */
-export function entryOf({ key, value, revision, version, ttlMs }: schema.Item): Entry {
-  return new Entry(toText(key), value, revision, version, ttlMs);
+export function entryOf({ key, value, revision, version, ttlMs, lease }: schema.Item): Entry {
+  return new Entry(toText(key), value, revision, version, ttlMs, lease);
 }
 
 export interface Bounds {
@@ -154,14 +155,11 @@ export interface Change {
 }
 
 /** @internal */
-export async function* listHistory(
-  dispatcher: Dispatcher,
-  key: Buffer,
-): AsyncGenerator<Change, void> {
+export async function* listHistory(sender: Sender, key: Buffer): AsyncGenerator<Change, void> {
   let from = -1n;
   do {
     const body = schema.History.encode({ from });
-    const response = await dispatcher.call({ kind: Kind.History, key, body });
+    const response = await sender.call({ kind: Kind.History, key, body });
     from = -1n;
     for (const { alive, value, revision, version } of schema.Versions.decode(response.body)
       .versions) {

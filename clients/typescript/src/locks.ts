@@ -1,5 +1,6 @@
 // Locks and their holders.
-import type { Dispatcher, PartialRequest } from './dispatcher';
+import { checkSignal } from './aborts';
+import type { Call, Dispatcher, PartialRequest, Sender } from './dispatcher';
 import { InvalidRequest, LockBusy, LockLost } from './errors';
 import { Hold, HoldTerms, WITHDRAW_MS } from './holds';
 import { jsonOf, withJson } from './json';
@@ -58,6 +59,7 @@ export async function acquireLock(
   checkOptions(options, 'ttlMs', 'waitMs', 'shared', 'about', 'signal');
   const { runtime, timeoutMs } = dispatcher;
   const { shared, signal } = options;
+  checkSignal(signal);
   if (typeof (options.about ?? '') !== 'string')
     throw new InvalidRequest(
       'about is no string; pass a description of the holder, then the options',
@@ -66,11 +68,12 @@ export async function acquireLock(
   const owner = toBytes(randomBytes(runtime, 16).toString('hex'));
   const ttlMs = millis('ttlMs', options.ttlMs ?? 10_000, 100, 86_400_000);
   const deadline = runtime.now() + millis('waitMs', options.waitMs ?? Infinity, 0, Infinity);
-  const call = (kind: Kind, newTtlMs: number) => async (timeoutMs: number) => {
-    const body = Owner.encode({ owner, ttlMs: BigInt(newTtlMs) });
-    const how = { timeoutMs, isRelease: kind === Kind.Unlock };
-    return (await dispatcher.call({ kind, key, body }, how)).outcome === Outcome.Done;
-  };
+  const call =
+    (kind: Kind, newTtlMs: number, signal?: AbortSignal) => async (timeoutMs: number) => {
+      const body = Owner.encode({ owner, ttlMs: BigInt(newTtlMs) });
+      const how = { timeoutMs, signal, isRelease: kind === Kind.Unlock };
+      return (await dispatcher.call({ kind, key, body }, how)).outcome === Outcome.Done;
+    };
   const bodyFor = (waitMs: number) =>
     Acquire.encode({ owner, ttlMs: BigInt(ttlMs), shared, about, waitMs: BigInt(waitMs) });
   let wasGranted = false;
@@ -109,7 +112,7 @@ export async function acquireLock(
       if (runtime.now() - sent > lastsMs / 10) {
         // The time of the grant is too uncertain.
         [sent, lastsMs] = [runtime.now(), ttlMs];
-        if (!(await terms.renew(timeoutMs))) continue;
+        if (!(await call(Kind.Renew, ttlMs, signal)(timeoutMs))) continue;
       }
       dispatcher.checkOpen();
       lock = new Lock(name, response.revision, dispatcher.ephemeral, terms, sent, lastsMs);
@@ -141,8 +144,8 @@ export interface LockInfo {
 }
 
 /** @internal Also returns the revision of the lock's record. */
-export async function showLock(dispatcher: Dispatcher, name: string): Promise<[LockInfo, bigint]> {
-  const response = await dispatcher.call({ kind: Kind.LockShow, key: lockKey(name) });
+export async function showLock(call: Call, name: string): Promise<[LockInfo, bigint]> {
+  const response = await call({ kind: Kind.LockShow, key: lockKey(name) });
   const held = Held.decode(response.body);
   const holders = held.holders.map(({ about, token, shared, leftMs }) =>
     withJson({ about: toText(about), token, shared, ttlMs: Number(leftMs) }),
@@ -151,12 +154,9 @@ export async function showLock(dispatcher: Dispatcher, name: string): Promise<[L
 }
 
 /** @internal */
-export async function* listLocks(
-  dispatcher: Dispatcher,
-  prefix: string,
-): AsyncGenerator<LockInfo, void> {
-  for await (const key of listKeys(dispatcher, lockKey(prefix), 0n)) {
-    const [info] = await showLock(dispatcher, key.slice(PREFIX.length));
+export async function* listLocks(sender: Sender, prefix: string): AsyncGenerator<LockInfo, void> {
+  for await (const key of listKeys(sender, lockKey(prefix), 0n)) {
+    const [info] = await showLock((request) => sender.call(request), key.slice(PREFIX.length));
     if (info.holders.length > 0) yield info;
   }
 }

@@ -2,7 +2,7 @@
 import { xxh3 } from './xxh3';
 
 export const SLASH = Buffer.from('/');
-const BUCKET_START_BYTES = 10;
+export const BUCKET_START_BYTES = 10;
 const KEY_END = Buffer.of(0, 1);
 
 export function bucketOf(key: Buffer): Buffer {

@@ -2,6 +2,8 @@
 
 export const PROTOCOL = 1;
 export const LEVEL = 4n;
+/** A node of this level renews locks, and writes leases in a commit. */
+export const LEVEL_OF_0_5 = 12n;
 /** As `at` of a read: the node picks a new timestamp. */
 export const FRESH = 2n ** 64n - 2n;
 export const LATEST = 2n ** 64n - 1n;
@@ -48,10 +50,20 @@ export enum Kind {
   SequenceNext = 37,
   SequenceDelete = 38,
   Commit = 42,
+  TxnLock = 49,
+  TxnUnlock = 50,
   TxnRead = 51,
   Stage = 52,
   Confirm = 60,
   Claim = 62,
+}
+
+/** The part of a key that a write of a transaction leaves, as in partition::Keeps. */
+export enum Keeps {
+  Nothing = 0,
+  Expiry = 1,
+  Deadline = 4,
+  NewLease = 6,
 }
 
 /** The result of a read that may queue, as in kahuna/txn/queued.h. */

@@ -3,6 +3,7 @@ import * as crypto from 'node:crypto';
 import * as net from 'node:net';
 import { hostname } from 'node:os';
 import * as tls from 'node:tls';
+import { onAbort } from './aborts';
 
 export interface SocketEvents {
   onConnect(): void;
@@ -79,8 +80,18 @@ export const NODE: Runtime = {
   },
 };
 
-export function sleep(runtime: Runtime, ms: number, keepsAlive = true): Promise<void> {
-  return new Promise((resolve) => runtime.setTimer(ms, resolve, keepsAlive));
+/** An abort ends it early, without an error. */
+export function sleep(runtime: Runtime, ms: number, signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal?.aborted) return resolve();
+    const end = () => {
+      cancelTimer();
+      removeListener();
+      resolve();
+    };
+    const cancelTimer = runtime.setTimer(ms, end, true);
+    const removeListener = onAbort(signal, end);
+  });
 }
 
 /** @internal */

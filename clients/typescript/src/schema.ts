@@ -587,6 +587,9 @@ export interface Write {
   identity: bigint;
   follows: boolean;
   events: Buffer;
+  lease: bigint;
+  place: bigint;
+  attached: bigint;
 }
 export const Write = new Table<Write>([
   ['key', 0, 'bytes', EMPTY],
@@ -600,6 +603,9 @@ export const Write = new Table<Write>([
   ['identity', 8, 'Q', 0n],
   ['follows', 9, '?', false],
   ['events', 10, 'bytes', EMPTY],
+  ['lease', 11, 'Q', 0n],
+  ['place', 12, 'Q', 0n],
+  ['attached', 13, 'Q', 0n],
 ]);
 
 export interface Condition {
@@ -788,6 +794,29 @@ export const Claims = new Table<Claims>([
   ['hasLost', 9, '?', false],
 ]);
 
+export interface TxnLock {
+  session: bigint;
+  age: bigint;
+  from: Buffer;
+  to: Buffer;
+  exclusive: boolean;
+  firm: boolean;
+  lastsMs: bigint;
+  piece: Buffer;
+  yields: boolean;
+}
+export const TxnLock = new Table<TxnLock>([
+  ['session', 0, 'Q', 0n],
+  ['age', 1, 'Q', 0n],
+  ['from', 2, 'bytes', EMPTY],
+  ['to', 3, 'bytes', EMPTY],
+  ['exclusive', 4, '?', false],
+  ['firm', 5, '?', false],
+  ['lastsMs', 6, 'Q', 0n],
+  ['piece', 7, 'bytes', EMPTY],
+  ['yields', 8, '?', false],
+]);
+
 export interface Watch {
   prefix: boolean;
   positions: [bigint, bigint][];
@@ -901,6 +930,7 @@ export interface Ran {
   timedOut: boolean;
   forgotten: boolean;
   needsMs: number;
+  cause: number;
 }
 export const Ran = new Table<Ran>([
   ['kind', 0, 'B', 0],
@@ -913,4 +943,5 @@ export const Ran = new Table<Ran>([
   ['timedOut', 8, '?', false],
   ['forgotten', 6, '?', false],
   ['needsMs', 9, 'I', 0],
+  ['cause', 10, 'B', 0],
 ]);

@@ -1,7 +1,9 @@
 // Scripts, which a node runs as one transaction.
-import { Backoff, Dispatcher } from './dispatcher';
+import { Deadline, GRACE_MS } from './deadline';
+import type { Sender } from './dispatcher';
 import { Conflict, InvalidRequest, ScriptError, UnknownOutcome } from './errors';
 import { Kind } from './protocol';
+import { reasonNamed } from './refusals';
 import { Ran, Run } from './schema';
 import { Entry, isRecord, toBytes, toText, Value } from './values';
 
@@ -41,10 +43,10 @@ function parameterBytes(name: string, value: ScriptParameters[string]): Buffer {
 
 /** @internal */
 export async function runScript(
-  dispatcher: Dispatcher,
+  sender: Sender,
   text: string,
   named: ScriptParameters,
-  timeoutMs: number,
+  timeoutMs: number | undefined,
 ): Promise<ScriptResult> {
   if (!isRecord(named)) throw new InvalidRequest('pass the parameters as an object');
   const parameters = Object.entries(named).map(([name, value]) => ({
@@ -53,21 +55,22 @@ export async function runScript(
   }));
   const source = typeof text === 'string' ? text.replace(/^\ufeff/, '') : text;
   const run = { text: toBytes(source), parameters, mayExtend: true, reportsLoss: true, extraMs: 0 };
-  const backoff = new Backoff(dispatcher.runtime, timeoutMs);
+  const deadline = new Deadline(sender, timeoutMs);
   let ran: Ran | undefined;
   let warning = '';
-  for (let waitsMs = timeoutMs; waitsMs > 0; waitsMs = backoff.leftMs) {
-    const body = Run.encode(run);
-    const response = await dispatcher.call({ kind: Kind.Script, body, age: ran?.age }, { waitsMs });
+  for (let waitsMs = timeoutMs ?? sender.timeoutMs; waitsMs > 0; waitsMs = deadline.leftMs) {
+    const request = { kind: Kind.Script, body: Run.encode(run), age: ran?.age };
+    const response = await sender.call(request, { waitsMs, totalMs: deadline.totalMs(GRACE_MS) });
     ran = Ran.decode(response.body);
     warning = toText(response.value);
-    if (ran.needsMs > run.extraMs) backoff.extend((run.extraMs = ran.needsMs));
-    else if (ran.conflict) await backoff.pause();
+    if (ran.needsMs > run.extraMs) deadline.extend((run.extraMs = ran.needsMs));
+    else if (ran.conflict) await deadline.pause();
     else break;
   }
   if (!ran || ran.conflict || ran.timedOut || ran.needsMs)
-    throw new Conflict(ran?.reason.toString());
-  if (FAILURES.includes(ran.kind)) throw new ScriptError(ran.reason.toString());
+    throw new Conflict(ran?.reason.toString(), { reason: ran?.conflict ? 'conflict' : undefined });
+  if (FAILURES.includes(ran.kind))
+    throw new ScriptError(ran.reason.toString(), { reason: reasonNamed(ran.cause) });
   if (ran.forgotten)
     throw new UnknownOutcome(
       'the script has taken effect, but its reply was lost, and its result was too large or ' +

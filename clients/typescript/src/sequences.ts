@@ -1,12 +1,13 @@
 // Sequences of 64-bit numbers.
-import type { Dispatcher } from './dispatcher';
+import type { AbortOptions } from './aborts';
+import { Dispatcher, senderFor } from './dispatcher';
 import { NotFound } from './errors';
 import { withJson } from './json';
 import { Kind, Outcome } from './protocol';
 import * as schema from './schema';
 import { checkOptions, integer, Integer, toBytes } from './values';
 
-export interface SequenceOptions {
+export interface SequenceOptions extends AbortOptions {
   /** Default: 1. Below 0 the sequence counts down. */
   increment?: Integer;
   min?: Integer;
@@ -17,12 +18,12 @@ export interface SequenceOptions {
   gapless?: boolean;
 }
 
-export interface NextOptions {
+export interface NextOptions extends AbortOptions {
   /** A key that is repeated within ten minutes gets the same numbers. */
   idempotencyKey?: string;
 }
 
-const SETTINGS = ['increment', 'min', 'max', 'cycle', 'gapless'] as const;
+const SETTINGS = ['increment', 'min', 'max', 'cycle', 'gapless', 'signal'] as const;
 
 /** Gives out each number once. */
 export class Sequence {
@@ -43,7 +44,7 @@ export class Sequence {
     const min = integer('min', options.min ?? (increment > 0n ? next : -(2n ** 63n)));
     const max = integer('max', options.max ?? (increment > 0n ? 2n ** 63n - 1n : next));
     const body = schema.Sequence.encode({ ...options, next, increment, min, max });
-    return (await this.#call(Kind.SequenceCreate, body)).outcome === Outcome.Done;
+    return (await this.#call(Kind.SequenceCreate, options, body)).outcome === Outcome.Done;
   }
 
   /** Changes the given settings. Throws NotFound. */
@@ -52,7 +53,7 @@ export class Sequence {
     const change: Partial<schema.Alter> = { cycle: options.cycle, gapless: options.gapless };
     for (const name of ['next', 'increment', 'min', 'max'] as const)
       if (options[name] !== undefined) change[name] = integer(name, options[name]);
-    await this.#use(Kind.SequenceAlter, schema.Alter.encode(change));
+    await this.#use(Kind.SequenceAlter, options, schema.Alter.encode(change));
   }
 
   /** Takes a number. Throws NotFound. */
@@ -65,26 +66,27 @@ export class Sequence {
     count: Integer,
     options: NextOptions = {},
   ): Promise<{ first: bigint; last: bigint }> {
-    checkOptions(options, 'idempotencyKey');
+    checkOptions(options, 'idempotencyKey', 'signal');
     const idempotency = toBytes(options.idempotencyKey ?? '');
     const body = schema.Next.encode({ count: integer('count', count, 1n), idempotency });
-    const { first, last } = schema.Values.decode(await this.#use(Kind.SequenceNext, body));
+    const { first, last } = schema.Values.decode(await this.#use(Kind.SequenceNext, options, body));
     return withJson({ first, last });
   }
 
   /** Returns false if it did not exist. */
-  async delete(): Promise<boolean> {
-    return (await this.#call(Kind.SequenceDelete)).outcome === Outcome.Done;
+  async delete(options: AbortOptions = {}): Promise<boolean> {
+    checkOptions(options, 'signal');
+    return (await this.#call(Kind.SequenceDelete, options)).outcome === Outcome.Done;
   }
 
-  async #use(kind: Kind, body: Buffer): Promise<Buffer> {
-    const response = await this.#call(kind, body);
+  async #use(kind: Kind, options: AbortOptions, body: Buffer): Promise<Buffer> {
+    const response = await this.#call(kind, options, body);
     if (response.outcome === Outcome.Done) return response.body;
     throw new NotFound(`there is no sequence '${this.name}'; call create() first`);
   }
 
-  #call(kind: Kind, body?: Buffer): Promise<schema.Response> {
+  #call(kind: Kind, options: AbortOptions, body?: Buffer): Promise<schema.Response> {
     const key = Buffer.concat([toBytes('__kahuna:~seq:'), toBytes(this.name)]);
-    return this.#dispatcher.call({ kind, key, body });
+    return senderFor(this.#dispatcher, options).call({ kind, key, body });
   }
 }

@@ -1,32 +1,54 @@
 // Transactions, by the protocol of kahuna/txn/attempt.h.
 //
-// All reads see one snapshot. The commit writes only if the reads still hold.
-// A transaction that only reads ends without a request, unless a read was uncertain
-// (kahuna/node/transactions/read_confirmation.h). Ephemeral keys have no snapshots, so each of
-// their reads checks the earlier ones. Contended keys are locked (claims.ts).
-import { Claims, QUEUED_READS_MAX } from './claims';
-import { Dispatcher, PartialRequest } from './dispatcher';
-import { Conflict, InvalidRequest, LockLost } from './errors';
+// All reads see one snapshot, which an explicit lock moves to the present. The commit writes only
+// if the reads still hold. A transaction that only reads ends without a request, unless it has
+// several snapshots or an uncertain read (kahuna/node/transactions/read_confirmation.h). Ephemeral
+// keys have no snapshots, so each of their reads checks the earlier ones. Contended keys are locked
+// (claims.ts).
+import { throwIfAborted, untilAborted } from './aborts';
+import { Claims, LockedSpan, QUEUED_READS_MAX, Span } from './claims';
+import { Deadline } from './deadline';
+import type { Call, PartialRequest, Sender } from './dispatcher';
+import { Conflict, InvalidRequest, KahunaError, LockLost } from './errors';
+import { ExplicitLocks } from './explicit-locks';
+import type { Lease } from './leases';
 import { Bounds, boundsOf, entryOf, PAGE_KEYS } from './listings';
 import { lockKey, showLock } from './locks';
-import { bucketOf, idOf, positionIn, positionOf, SLASH } from './positions';
-import { FRESH, Kind, LATEST, Outcome, Queued } from './protocol';
-import { randomBytes } from './runtime';
+import { idOf, positionIn, positionOf, SLASH } from './positions';
+import { FRESH, Keeps, Kind, LATEST, LEVEL_OF_0_5, Outcome, Queued } from './protocol';
+import { Renewal } from './renewal';
 import * as schema from './schema';
 import { EMPTY } from './tables';
-import { Commit, KEYS_MAX, tooLarge } from './uploads';
-import { checkOptions, Entry, integer, Integer, toBytes, toText, ttl, Value } from './values';
+import { Commit, ENTRY_KEYS_MAX, extraMsFor, KEYS_MAX, tooLarge } from './uploads';
+import { checkOptions, Entry, integer, Integer, toBytes, toText, Value } from './values';
+import { ANY_REVISION, entryAfter, WriteSet } from './write-set';
 
 const ATTEMPT_MS_MAX = 300_000;
 /** Further reads wait, so that their timeouts do not run in a queue. */
 const READS_AT_ONCE = 512;
-const ANY_REVISION = -2n;
-const KEEPS_EXPIRY = 1; // partition::Keeps
 const CONFLICT = 4; // partition::Verdict; the key follows
 
 type KeyRequest = PartialRequest & { key: Buffer };
 
 export type Isolation = 'serializable' | 'snapshot';
+
+export interface TransactionMode {
+  /** With 'snapshot' only writes of the same key conflict, which allows write skew. */
+  isolation?: Isolation;
+  /** Lock each key and range before it is read, so that other writers wait. */
+  locks?: boolean;
+  /** Take no lock. A write throws InvalidRequest. */
+  readOnly?: boolean;
+}
+
+export interface ExpiryOptions {
+  /** The key expires after so long. Default: never. */
+  ttlMs?: number;
+  /** The key expires when it would have anyway. */
+  keepTtl?: boolean;
+  /** The key is deleted when this lease ends. */
+  lease?: Lease | string;
+}
 
 /** A Lock, or a lock's name and a token. */
 export interface Fence {
@@ -49,6 +71,35 @@ interface Restart {
 }
 const FIRST: Restart = { failures: 0, at: 0n, certain: new Set() };
 
+/** The keys of a bucket from `low` and below `high`. */
+interface Part {
+  bucket: Buffer;
+  range: { from: Buffer; to: Buffer };
+  low: Buffer;
+  high: Buffer;
+  span: Span;
+}
+
+/** The bucket "a/" means "a", unless it has keys such as "a//1". So it yields both. */
+function* partsOf(name: Buffer, bounds: Bounds): Generator<Part> {
+  const [first, range] = boundsOf(name, bounds);
+  for (let bucket = first; ; bucket = bucket.subarray(0, -1)) {
+    const low = range.from.length > 0 ? range.from : Buffer.concat([bucket, SLASH]);
+    const high = range.to.length > 0 ? range.to : Buffer.concat([bucket, toBytes('0')]);
+    const span = { from: positionIn(bucket, low), to: positionIn(bucket, high) };
+    yield { bucket, range, low, high, span };
+    if (bounds.start || bounds.end || bucket.at(-1) !== SLASH[0]) return;
+  }
+}
+
+function checkMode({ isolation, locks, readOnly }: TransactionMode, isEphemeral: boolean): void {
+  if (isolation !== undefined && isolation !== 'serializable' && isolation !== 'snapshot')
+    throw new InvalidRequest(`isolation is ${isolation}; pass 'serializable' or 'snapshot'`);
+  if (locks && readOnly) throw new InvalidRequest('locks and readOnly exclude each other');
+  if (locks && isEphemeral)
+    throw new InvalidRequest('ephemeral keys take only automatic locks; leave out `locks`');
+}
+
 function readOf(from: Buffer, to: Buffer, at: bigint, revision = ANY_REVISION): schema.TxnRead {
   return { from, to, at, revision, hasSum: false, sum: 0n, identity: 0n };
 }
@@ -62,55 +113,72 @@ function identityOf(found: schema.Response): bigint {
 
 /** One attempt of Client.transaction(). Reads see its own writes, and may run concurrently. */
 export class Transaction {
-  readonly #dispatcher: Dispatcher;
-  readonly #isSerializable: boolean;
-  readonly #start: Restart;
+  readonly #sender: Sender;
+  readonly #mode: TransactionMode;
+  readonly #deadline: Deadline;
   readonly #claims: Claims;
+  readonly #explicit: ExplicitLocks;
+  readonly #renewal: Renewal;
+  readonly #call: Call = (request) => this.#deadline.call(request);
+  /** Each with the time of its first read. */
   readonly #reads = new Map<string, schema.TxnRead>();
-  readonly #locks = new Map<string, schema.TxnRead>();
-  readonly #found = new Map<string, schema.Response>();
-  readonly #writes = new Map<string, schema.Write>();
+  /** The reads that an explicit lock has covered from the start. */
+  readonly #lockedReads = new Set<string>();
+  readonly #fences = new Map<string, schema.TxnRead>();
+  /** `locks` is #locksTaken at the last read. */
+  readonly #found = new Map<string, { response: schema.Response; locks: number }>();
+  readonly #writes = new WriteSet();
   readonly #checks: Promise<void>[] = [];
-  /** The snapshot. 0: it has none. */
+  #start: Restart;
+  /** The snapshot of the next read. 0: it takes a new one. */
   #at: bigint;
   #firstRead?: Promise<unknown>;
   #readsBegun = 0;
   #readsOpen = 0;
+  #locksTaken = 0;
   readonly #waitingReads: (() => void)[] = [];
   #anchor?: Buffer;
   #uncertain = false;
+  #hasSeveralTimes = false;
   #overtaken = false;
   #mayWrite = true;
   #ended = false;
   #hasSentCommit = false;
 
   private constructor(
-    dispatcher: Dispatcher,
-    isSerializable: boolean,
-    start: Restart,
+    sender: Sender,
+    mode: TransactionMode,
+    deadline: Deadline,
     claims: Claims,
+    start: Restart,
   ) {
-    this.#dispatcher = dispatcher;
-    this.#isSerializable = isSerializable;
-    this.#start = start;
+    this.#sender = sender;
+    this.#mode = mode;
+    this.#deadline = deadline;
     this.#claims = claims;
+    this.#start = start;
     this.#at = start.at;
+    this.#explicit = new ExplicitLocks(sender, deadline, claims);
+    this.#renewal = new Renewal(sender, deadline, claims);
+    if (start.hasClaimed && claims.hasWritten)
+      for (const claim of claims.wanted.values()) this.#renewal.add(claim);
   }
 
-  /** @internal */
+  /** @internal `timeoutMs` is that of the caller. */
   static async run<T>(
-    dispatcher: Dispatcher,
+    sender: Sender,
     body: (transaction: Transaction) => T | Promise<T>,
-    isolation: Isolation,
-    timeoutMs: number,
+    mode: TransactionMode = {},
+    timeoutMs?: number,
   ): Promise<T> {
-    if (isolation !== 'serializable' && isolation !== 'snapshot')
-      throw new InvalidRequest(`isolation is ${isolation}; pass 'serializable' or 'snapshot'`);
-    const claims = new Claims(dispatcher, timeoutMs);
+    checkMode(mode, sender.ephemeral);
+    const deadline = new Deadline(sender, timeoutMs);
+    const claims = new Claims(sender, deadline);
     try {
       for (let start = FIRST; ;) {
-        const attempt = new Transaction(dispatcher, isolation === 'serializable', start, claims);
-        const ended = await attempt.#attempt(body);
+        deadline.check();
+        const attempt = new Transaction(sender, mode, deadline, claims, start);
+        const ended = await attempt.#attempt(body).finally(() => attempt.#explicit.release());
         if ('result' in ended) return ended.result;
         start = await attempt.#awaitRestart(ended);
       }
@@ -122,10 +190,21 @@ export class Transaction {
   async #attempt<T>(
     body: (transaction: Transaction) => T | Promise<T>,
   ): Promise<{ result: T } | Restart> {
-    const { runtime } = this.#dispatcher;
+    const { runtime, signal } = this.#sender;
     const began = runtime.now();
+    let result: T;
     try {
-      const result = await (async () => body(this))().finally(() => (this.#ended = true));
+      result = await untilAborted((async () => body(this))(), signal).finally(() => this.#end());
+    } catch (error) {
+      throwIfAborted(signal);
+      if (this.#overtaken) return FIRST;
+      // A lost lock may have shown the body values that do not fit together.
+      const isInDoubt = this.#hasSeveralTimes && !(error instanceof KahunaError);
+      const restart = isInDoubt && (await this.#validateReads().catch(() => undefined));
+      if (restart) return restart;
+      throw error;
+    }
+    try {
       if (runtime.now() - began > ATTEMPT_MS_MAX)
         throw new Conflict(`the transaction took more than ${ATTEMPT_MS_MAX} ms; do it in parts`);
       if (this.#overtaken) return FIRST;
@@ -136,32 +215,47 @@ export class Transaction {
     }
   }
 
+  #end(): void {
+    this.#ended = true;
+    this.#renewal.stop();
+    this.#deadline.onBodyEnded();
+  }
+
   async #awaitRestart(next: Restart): Promise<Restart> {
-    if (next.isReserved) this.#claims.isReserved = true;
+    const claims = this.#claims;
+    this.#deadline.conflict ??= EMPTY;
+    if (next.isReserved) claims.isReserved = true;
     // A reader whose confirmation has failed gets a certain snapshot, and needs no locks.
-    if (next.failures > 0 || next.isReserved) {
-      await this.#claims.pause();
+    if (next.failures > 0 || next.isReserved || this.#mode.readOnly) {
+      await claims.pause();
       return next;
     }
-    const { ephemeral } = this.#dispatcher;
-    for (const { key } of this.#writes.values())
-      this.#claims.want({ from: positionOf(key), to: EMPTY }, true);
-    if (this.#isSerializable || ephemeral || !this.#mayWrite)
-      for (const read of this.#reads.values()) this.#claims.want(read, false);
-    const at = await this.#claims.awaitTurn();
-    return at === undefined ? next : { ...next, at: ephemeral ? 0n : at, hasClaimed: true };
+    claims.hasWritten ||= this.#writes.size > 0;
+    // The body takes its explicit locks anew.
+    const want = (span: Span, exclusive: boolean) => {
+      if (!this.#lockedReads.has(idOf(span.from, span.to))) claims.want(span, exclusive);
+    };
+    for (const { key } of this.#writes.values()) want({ from: positionOf(key), to: EMPTY }, true);
+    if (this.#validatesReads || !this.#mayWrite)
+      for (const read of this.#reads.values()) want(read, false);
+    const at = await claims.awaitTurn();
+    if (at === undefined) return next;
+    return { ...next, at: this.#sender.ephemeral ? 0n : at, hasClaimed: true };
+  }
+
+  get #validatesReads(): boolean {
+    return (
+      this.#mode.isolation !== 'snapshot' || !!this.#explicit.session || this.#sender.ephemeral
+    );
   }
 
   /** Returns undefined if there is no such key. */
   async get(key: string): Promise<Entry | undefined> {
     const name = this.#name(key);
     const own = this.#writes.get(toText(name));
-    if (own) return own.deletes ? undefined : new Entry(key, toBytes(own.value), -1n, 0n, own.ttlMs);
-    const { outcome, value, revision, version, body } = await this.look(name);
-    if (outcome !== Outcome.Found) return undefined;
-    const details = this.#dispatcher.ephemeral ? schema.Checked : schema.Details;
-    const ttlMs = body.length > 0 ? details.decode(body).ttlMs : 0n;
-    return new Entry(key, value, revision, version, ttlMs);
+    if (!own) return this.#stored(name);
+    const stored = own.keeps === Keeps.Deadline ? await this.#stored(name) : undefined;
+    return own.deletes ? undefined : entryAfter(own, stored);
   }
 
   /**
@@ -170,31 +264,50 @@ export class Transaction {
    */
   async scan(bucket: string, options: Bounds & { limit?: number } = {}): Promise<Entry[]> {
     checkOptions(options, 'start', 'end', 'limit');
-    if (this.#dispatcher.ephemeral)
+    if (this.#sender.ephemeral)
       throw new InvalidRequest('ephemeral keys have no snapshots; read their bucket in a script');
     const limit =
       options.limit === undefined ? Infinity : Number(integer('limit', options.limit, 1n));
-    const [given, range] = boundsOf(this.#name(bucket), options);
-    let name = given;
-    const scan = () => this.#runRead(() => this.#scan(name, range, limit));
-    let entries = await scan();
-    // "a/" means "a", unless it has keys such as "a//1".
-    while (entries.length === 0 && name.at(-1) === SLASH[0] && !options.start && !options.end) {
-      name = name.subarray(0, -1);
-      entries = await scan();
+    for (const part of partsOf(this.#name(bucket), options)) {
+      if (this.#mode.locks && !this.#explicit.covers(part.span)) await this.#lockPart(part, true);
+      const entries = await this.#runRead(() => this.#scan(part, limit));
+      if (entries.length > 0) return entries;
     }
-    return entries;
+    return [];
   }
 
-  /** Writes the key at the commit. It expires `ttlMs` later. */
-  put(key: string, value: Value, options: { ttlMs?: number } = {}): void {
-    checkOptions(options, 'ttlMs');
-    this.write(this.#name(key), toBytes(value), ttl(options.ttlMs));
+  /**
+   * Writes the key at the commit.
+   * If the lease has ended, the transaction throws LeaseLost and writes nothing.
+   */
+  put(key: string, value: Value, options: ExpiryOptions = {}): void {
+    checkOptions(options, 'ttlMs', 'keepTtl', 'lease');
+    if (options.lease !== undefined && this.#sender.ephemeral)
+      throw new InvalidRequest('ephemeral keys take no lease; pass ttlMs');
+    this.#writes.put(this.#nameTo('write', key), toBytes(value), options);
   }
 
   /** Deletes the key at the commit. */
   delete(key: string): void {
-    this.write(this.#name(key), undefined);
+    this.#writes.add(this.#nameTo('write', key), { deletes: true });
+  }
+
+  /**
+   * Makes other writers of the key wait until the transaction ends. An exclusive lock makes other
+   * locks wait too. Later reads are as new as the lock. An older transaction takes the lock of a
+   * younger one, which then runs again, so none deadlocks.
+   */
+  async lock(key: string, options: { shared?: boolean } = {}): Promise<void> {
+    checkOptions(options, 'shared');
+    const name = this.#nameTo('lock', key);
+    await this.#lock(name, { from: positionOf(name), to: EMPTY, exclusive: !options.shared });
+  }
+
+  /** Locks the range that scan() reads, as lock() does. That includes its absent keys. */
+  async lockBucket(bucket: string, options: Bounds & { shared?: boolean } = {}): Promise<void> {
+    checkOptions(options, 'start', 'end', 'shared');
+    for (const part of partsOf(this.#nameTo('lock', bucket), options))
+      await this.#lockPart(part, !options.shared);
   }
 
   /** Commits only while that hold lasts. Throws LockLost if it has ended. */
@@ -208,37 +321,66 @@ export class Transaction {
   async #check(lock: Fence): Promise<void> {
     if (typeof lock?.name !== 'string')
       throw new InvalidRequest('pass a Lock, or an object with its name and token');
-    if (this.#dispatcher.ephemeral || lock.ephemeral)
+    if (this.#sender.ephemeral || lock.ephemeral)
       throw new InvalidRequest('only durable locks can guard writes, and only durable keys');
     const token = integer('token', lock.token);
     this.#name(lock.name);
-    const [{ holders }, revision] = await showLock(this.#dispatcher, lock.name);
+    const [{ holders }, revision] = await showLock(this.#call, lock.name);
     if (!holders.some((holder) => holder.token === token))
       throw new LockLost(`the lock '${lock.name}' is not held with the token ${token}`);
     // As in kahuna/partition/format/fence.h.
     const read = readOf(positionOf(lockKey(lock.name)), EMPTY, LATEST, revision);
-    this.#locks.set(`${token} ${lock.name}`, { ...read, identity: token + 1n });
+    this.#fences.set(`${token} ${lock.name}`, { ...read, identity: token + 1n });
   }
 
   /** @internal The stored state of a key. A deleted key has a revision too. */
   async look(key: Buffer): Promise<schema.Response> {
-    return this.#found.get(toText(key)) ?? this.#runRead(() => this.#readKey(key));
+    if (this.#mode.locks) {
+      const span = { from: positionOf(key), to: EMPTY };
+      if (!this.#explicit.covers(span)) await this.#lock(key, { ...span, exclusive: true });
+    }
+    return this.#known(key) ?? this.#runRead(() => this.#readKey(key));
   }
 
   /** @internal Without a value, it deletes the key. */
-  write(key: Buffer, value: Buffer | undefined, ttlMs = 0n, keepTtl = false): void {
-    const write = {
-      key,
-      value: value ?? EMPTY,
-      deletes: !value,
-      ttlMs,
-      keeps: keepTtl ? KEEPS_EXPIRY : 0,
-      flushable: false,
-      identity: 0n,
-      follows: false,
-      events: EMPTY,
-    };
-    this.#writes.set(toText(key), { ...write, at: 0n, revision: ANY_REVISION });
+  write(key: Buffer, value: Buffer | undefined, ttlMs: bigint, keepTtl = false): void {
+    const keeps = keepTtl ? Keeps.Expiry : Keeps.Nothing;
+    this.#writes.add(key, { value: value ?? EMPTY, deletes: !value, ttlMs, keeps });
+  }
+
+  async #stored(key: Buffer): Promise<Entry | undefined> {
+    const { outcome, value, revision, version, body } = await this.look(key);
+    if (outcome !== Outcome.Found) return undefined;
+    const table = this.#sender.ephemeral ? schema.Checked : schema.Details;
+    const details = body.length > 0 ? table.decode(body) : undefined;
+    return new Entry(toText(key), value, revision, version, details?.ttlMs, details?.lease);
+  }
+
+  /** The earlier read of the key, unless a lock has followed it. */
+  #known(key: Buffer): schema.Response | undefined {
+    const found = this.#found.get(toText(key));
+    return found?.locks === this.#locksTaken ? found.response : undefined;
+  }
+
+  async #lockPart({ low, high, span }: Part, exclusive: boolean): Promise<void> {
+    if (low.compare(high) < 0) await this.#lock(low, { ...span, exclusive });
+  }
+
+  async #lock(key: Buffer, lock: LockedSpan): Promise<void> {
+    if (this.#sender.ephemeral)
+      throw new InvalidRequest('ephemeral keys take only automatic locks; read the key instead');
+    if (this.#explicit.covers(lock, lock.exclusive)) return;
+    if (!(await this.#explicit.take(key, lock))) return this.#overtake(key);
+    this.#renewal.add(lock);
+    [this.#at, this.#start] = [0n, { ...this.#start, certain: FIRST.certain }];
+    this.#locksTaken++;
+  }
+
+  #nameTo(verb: string, key: string): Buffer {
+    const name = this.#name(key);
+    if (!this.#mode.readOnly) return name;
+    const text = `a read-only transaction cannot ${verb} ${JSON.stringify(key)}`;
+    throw new InvalidRequest(`${text}; leave out readOnly`, { reason: 'read-only' });
   }
 
   #name(key: string): Buffer {
@@ -250,11 +392,15 @@ export class Transaction {
   }
 
   #note(key: Buffer, read: schema.TxnRead, uncertain: boolean): void {
-    const id = idOf(read.from, read.to);
-    if (this.#reads.size >= KEYS_MAX && !this.#reads.has(id))
-      throw tooLarge('reads', `${KEYS_MAX} keys and ranges`);
+    const [id, reads] = [idOf(read.from, read.to), this.#reads];
+    if (!reads.has(id)) {
+      if (reads.size >= KEYS_MAX) throw tooLarge('reads', `${KEYS_MAX} keys and ranges`);
+      if (reads.size >= ENTRY_KEYS_MAX) this.#deadline.extend(extraMsFor(reads.size, 0));
+      if (this.#explicit.session && this.#explicit.covers(read)) this.#lockedReads.add(id);
+      reads.set(id, read);
+    }
     this.#anchor ??= key;
-    this.#reads.set(id, read);
+    this.#hasSeveralTimes ||= read.at !== reads.values().next().value!.at;
     if (uncertain && !this.#start.certain.has(id)) this.#uncertain = true;
   }
 
@@ -264,48 +410,48 @@ export class Transaction {
     this.#readsBegun++;
     if (++this.#readsOpen > READS_AT_ONCE)
       await new Promise<void>((resume) => this.#waitingReads.push(resume));
+    const takesTime = !this.#at;
     const result = read().finally(() => {
       this.#readsOpen--;
       this.#waitingReads.pop()?.();
-      this.#firstRead = undefined;
+      if (takesTime) this.#firstRead = undefined;
     });
-    if (!this.#at) this.#firstRead = result.catch(() => {});
+    if (takesTime) this.#firstRead = result.catch(() => {});
     return result;
   }
 
   async #readKey(key: Buffer): Promise<schema.Response> {
-    const known = this.#found.get(toText(key));
+    const [known, locks] = [this.#known(key), this.#locksTaken];
     if (known) return known;
-    if (this.#dispatcher.ephemeral) return this.#readEphemeral(key, false);
+    if (this.#sender.ephemeral) return this.#readEphemeral(key, false);
     const body = schema.Read.encode({});
     const found = await this.#read({ kind: Kind.Read, key, value: this.#queueFor(key), body });
-    this.#note(key, readOf(positionOf(key), EMPTY, this.#at), found.uncertain);
-    this.#found.set(toText(key), found);
+    this.#note(key, readOf(positionOf(key), EMPTY, found.at), found.uncertain);
+    const first = this.#found.get(toText(key))?.response ?? found;
+    if (first.outcome !== found.outcome || first.revision !== found.revision) this.#overtake(key);
+    this.#found.set(toText(key), { response: found, locks });
     return found;
   }
 
   /** Reads the snapshot. The first read gets its timestamp, and a queued read may move it. */
   async #read(request: KeyRequest): Promise<schema.Response> {
-    const begun = this.#readsBegun;
-    const age = this.#start.isReserved ? this.#claims.age : 0n;
-    const response = await this.#callQueued({ ...request, age, at: this.#at || FRESH });
+    const [at, begun, locks] = [request.at || this.#at, this.#readsBegun, this.#locksTaken];
+    // With an age it aborts younger transactions, which may be waiting for its keys.
+    const age = this.#start.isReserved || this.#explicit.session ? this.#claims.age : 0n;
+    const response = await this.#callQueued({ ...request, age, at: at || FRESH });
     if (response.queued === Queued.Restart) return this.#readWithoutLocks(request, response.value);
-    if (!this.#at) {
-      this.#at = response.at;
-      this.#assignAge(response.at);
-    } else if (response.queued && response.at !== this.#at) {
+    if (!at) {
+      this.#claims.setAge(response.at);
+      // The time may be older than a lock that was granted meanwhile.
+      if (locks === this.#locksTaken) this.#at = response.at;
+    } else if (response.queued && response.at !== at) {
       // The leader has not validated the later reads.
-      if (begun !== this.#readsBegun) return this.#readWithoutLocks(request, request.key);
+      if (begun !== this.#readsBegun || locks !== this.#locksTaken)
+        return this.#readWithoutLocks(request, request.key);
       this.#at = response.at;
       for (const read of this.#reads.values()) read.at = this.#at;
-    }
+    } else response.at = at;
     return response;
-  }
-
-  /** Many transactions begin at one moment, but their ages must differ. */
-  #assignAge(now: bigint): void {
-    const tie = BigInt(randomBytes(this.#dispatcher.runtime, 2).readUInt16LE());
-    this.#claims.age ||= (now & ~0xffffn) | tie;
   }
 
   /** The value of the key's read request. Empty: the read does not queue. */
@@ -315,13 +461,14 @@ export class Transaction {
     if (this.#readsOpen > 1 || this.#reads.size > QUEUED_READS_MAX || certain.size > 0)
       return EMPTY;
     if (!this.#mayWrite || this.#overtaken || this.#ended || this.#start.isReserved) return EMPTY;
+    if (this.#mode.readOnly || this.#explicit.session) return EMPTY;
     if (held.has(idOf(positionOf(key)))) return EMPTY;
-    const earlier = this.#dispatcher.ephemeral ? [] : [...this.#reads.values()];
+    const earlier = this.#sender.ephemeral ? [] : [...this.#reads.values()];
     return schema.Queue.encode({ age, earlier, locks: held.size, hasClaimed });
   }
 
   async #callQueued(request: KeyRequest): Promise<schema.Response> {
-    const response = await this.#dispatcher.call(request);
+    const response = await this.#call(request);
     if (response.queued) this.#claims.onQueued(positionOf(request.key), response);
     return response;
   }
@@ -332,17 +479,23 @@ export class Transaction {
    */
   async #readWithoutLocks(request: KeyRequest, key: Buffer): Promise<schema.Response> {
     this.#mayWrite = false;
-    this.#claims.conflict = key;
+    this.#deadline.conflict = key;
     // Once the attempt has ended, the locks belong to its commit or to the next attempt.
     const released = this.#ended || this.#claims.release();
     return (await Promise.all([this.#read({ ...request, value: EMPTY }), released]))[0];
   }
 
-  #conflictOn(key: Buffer): Conflict {
+  /** The body will run again, whatever its result. */
+  #overtake(key: Buffer): void {
     // A read that the body did not await must not repeat a commit whose outcome is unknown.
     if (!this.#hasSentCommit) this.#overtaken = true;
-    this.#claims.conflict = key;
-    return new Conflict('another writer has changed a key that the transaction has read');
+    this.#deadline.conflict = key;
+  }
+
+  #conflictOn(key: Buffer): Conflict {
+    this.#overtake(key);
+    const text = 'another writer has changed a key that the transaction has read';
+    return new Conflict(text, { reason: 'conflict' });
   }
 
   async #readEphemeral(key: Buffer, checksOnly: boolean): Promise<schema.Response> {
@@ -359,72 +512,60 @@ export class Transaction {
     const revision = found.outcome === Outcome.Found ? found.revision : -1n;
     const read = readOf(positionOf(key), EMPTY, LATEST, revision);
     this.#note(key, { ...read, identity: identityOf(found) }, false);
-    this.#found.set(toText(key), found);
+    this.#found.set(toText(key), { response: found, locks: 0 });
     return found;
   }
 
-  async #scan(
-    bucket: Buffer,
-    range: { from: Buffer; to: Buffer },
-    limit: number,
-  ): Promise<Entry[]> {
-    const low = range.from.length > 0 ? range.from : Buffer.concat([bucket, SLASH]);
-    const high = range.to.length > 0 ? range.to : Buffer.concat([bucket, toBytes('0')]);
-    const own = [...this.#writes.values()].filter(
-      ({ key }) => low.compare(key) <= 0 && key.compare(high) < 0 && bucketOf(key).equals(bucket),
-    );
+  async #scan({ bucket, range, low, high, span }: Part, limit: number): Promise<Entry[]> {
+    const own = this.#writes.within(bucket, low, high);
     const wanted = limit + own.length; // own deletions take their place in a page
-    const request = {
-      kind: Kind.Range,
-      key: bucket,
-      body: schema.Range.encode({ ...range, inTransaction: true }),
-    };
+    const body = schema.Range.encode({ ...range, inTransaction: true });
     const found = new Map<string, [Buffer, Entry]>();
-    let [cursor, uncertain] = [EMPTY, false];
+    let [cursor, uncertain, at] = [EMPTY, false, 0n];
     do {
-      const page = await this.#read({
-        ...request,
-        cursor,
-        limit: Math.min(wanted - found.size, PAGE_KEYS),
-      });
+      const limit = Math.min(wanted - found.size, PAGE_KEYS);
+      const page = await this.#read({ kind: Kind.Range, key: bucket, body, cursor, limit, at });
       for (const item of page.items) found.set(toText(item.key), [item.key, entryOf(item)]);
-      [cursor, uncertain] = [page.cursor, uncertain || page.uncertain];
+      [cursor, uncertain, at] = [page.cursor, uncertain || page.uncertain, page.at];
+      if (found.size > ENTRY_KEYS_MAX) this.#deadline.extend(extraMsFor(found.size, 0));
     } while (cursor.length > 0 && found.size < wanted);
     // The keys behind the last one do not matter to the transaction.
     const isWhole = cursor.length === 0;
-    const end = isWhole
-      ? positionIn(bucket, high)
-      : Buffer.concat([positionIn(bucket, cursor), Buffer.of(0, 2)]);
+    const end = isWhole ? span.to : Buffer.concat([positionIn(bucket, cursor), Buffer.of(0, 2)]);
     if (low.compare(high) < 0)
-      this.#note(
-        Buffer.concat([bucket, SLASH]),
-        readOf(positionIn(bucket, low), end, this.#at),
-        uncertain,
-      );
-    for (const { key, value, deletes, ttlMs } of own) {
-      found.delete(toText(key));
-      if (!deletes && (isWhole || key.compare(cursor) <= 0))
-        found.set(toText(key), [key, new Entry(toText(key), toBytes(value), -1n, 0n, ttlMs)]);
+      this.#note(Buffer.concat([bucket, SLASH]), readOf(span.from, end, at), uncertain);
+    for (const write of own) {
+      const [name, stored] = [toText(write.key), found.get(toText(write.key))?.[1]];
+      found.delete(name);
+      if (!write.deletes && (isWhole || write.key.compare(cursor) <= 0))
+        found.set(name, [write.key, entryAfter(write, stored)]);
     }
     const sorted = [...found.values()].sort(([a], [b]) => a.compare(b));
     return sorted.slice(0, limit).map(([, entry]) => entry);
   }
 
+  /** Returns undefined if all reads hold at one time. */
+  #validateReads(): Promise<Restart | undefined> {
+    return this.#send(new Commit([...this.#reads.values()], []));
+  }
+
   /** Ends a transaction that has only read. One key alone is linearizable anyway. */
-  async #confirm(key: Buffer): Promise<Restart | undefined> {
-    if (this.#dispatcher.ephemeral && this.#anchor) await this.#readEphemeral(key, true);
-    const isOneKey = this.#reads.size === 1 && this.#found.size === 1;
-    if (!this.#isSerializable || isOneKey) return undefined;
+  async #confirm(): Promise<Restart | undefined> {
+    const key = this.#anchor;
+    if (!key) return undefined;
+    if (this.#sender.ephemeral) await this.#readEphemeral(key, true);
+    if (this.#hasSeveralTimes) return this.#validateReads();
+    const reads = [...this.#reads.values()];
+    const isOneKey = reads.length === 1 && reads[0]!.to.length === 0;
+    if (!this.#validatesReads || isOneKey) return undefined;
     // One request confirms only so many reads, and ends no reservation.
-    const commit = new Commit([...this.#reads.values()], []);
-    if (commit.isLarge && (this.#uncertain || this.#start.isReserved))
-      return this.#send(commit, key);
+    const commit = new Commit(reads, []);
+    if (commit.isLarge && (this.#uncertain || this.#start.isReserved)) return this.#send(commit);
     if (!this.#uncertain) return undefined;
-    const [at, age] = [this.#at, this.#claims.age];
     const failures = this.#start.failures + 1;
-    const body = schema.Confirm.encode({ at, reads: [...this.#reads.values()], attempt: failures });
-    const confirm = { kind: Kind.Confirm, key, age, body };
-    const { outcome, version } = await this.#dispatcher.call(confirm);
+    const body = schema.Confirm.encode({ at: reads[0]!.at, reads, attempt: failures });
+    const confirm = { kind: Kind.Confirm, key, age: this.#claims.age, body };
+    const { outcome, version } = await this.#call(confirm);
     if (outcome === Outcome.Done) return undefined;
     return { failures, at: version, certain: new Set(version ? this.#reads.keys() : []) };
   }
@@ -432,38 +573,60 @@ export class Transaction {
   /** Returns undefined if it has committed. */
   async #commit(): Promise<Restart | undefined> {
     await Promise.all(this.#checks);
-    if (this.#writes.size === 0 && this.#locks.size === 0)
-      return this.#confirm(this.#anchor ?? SLASH);
+    if (this.#writes.size === 0 && this.#fences.size === 0) return this.#confirm();
     if (!this.#mayWrite) return FIRST;
+    if (this.#reads.size > 0) this.#dateWrites();
+    const reads = [...(this.#validatesReads ? this.#reads.values() : []), ...this.#fences.values()];
+    const commit = new Commit(reads, [...this.#writes.values()]);
+    this.#deadline.extend(commit.extraMs);
     // A timestamp orders it after all transactions that have ended.
-    if (!this.#at && !this.#dispatcher.ephemeral)
-      this.#assignAge((await this.#dispatcher.call({ kind: Kind.Timestamp })).version);
-    const writes = [...this.#writes.values()].map((write) => {
-      if (this.#reads.size === 0) return write;
-      const read = this.#reads.get(idOf(positionOf(write.key)));
-      if (read) return { ...write, at: read.at, revision: read.revision };
-      return { ...write, at: this.#at };
-    });
-    // The key only chooses the partition that decides.
-    const key = writes[0]?.key ?? this.#anchor ?? SLASH;
-    const validates = this.#isSerializable || this.#dispatcher.ephemeral;
-    const reads = [...(validates ? this.#reads.values() : []), ...this.#locks.values()];
-    return this.#send(new Commit(reads, writes), key);
+    if (!this.#at && this.#reads.size === 0 && !this.#sender.ephemeral)
+      this.#claims.setAge((await this.#call({ kind: Kind.Timestamp })).version);
+    if (
+      (await this.#writes.attachLeases(this.#call, this.#sender.signal)) &&
+      this.#sender.nodeLevel < LEVEL_OF_0_5
+    )
+      throw new InvalidRequest(
+        'a lease in a transaction needs nodes of 0.5.0; upgrade them, or use a plain put',
+        { reason: 'unknown-kind' },
+      );
+    return this.#send(commit);
   }
 
-  async #send(commit: Commit, key: Buffer): Promise<Restart | undefined> {
+  /** A write depends on the first read of its key, perhaps in a range. */
+  #dateWrites(): void {
+    const earlier = [...this.#reads.values()].filter(
+      ({ to, at }) => to.length > 0 && at !== this.#at,
+    );
+    for (const write of this.#writes.values()) {
+      const position = positionOf(write.key);
+      const read = this.#reads.get(idOf(position));
+      [write.at, write.revision] = [read?.at ?? this.#at, read?.revision ?? ANY_REVISION];
+      for (const { from, to, at } of earlier)
+        if (from.compare(position) <= 0 && position.compare(to) < 0 && (!write.at || at < write.at))
+          write.at = at;
+    }
+  }
+
+  async #send(commit: Commit): Promise<Restart | undefined> {
     this.#hasSentCommit = true;
-    const response = await commit.send(this.#dispatcher, key, this.#claims.age);
+    const [claims, { session }] = [this.#claims, this.#explicit];
+    // The key only chooses the partition that decides.
+    const key = commit.writes[0]?.key ?? this.#anchor ?? SLASH;
+    // A large attempt gets its reservation only if it restarts.
+    const header = { age: claims.age, session, restarts: !session || commit.isLarge };
+    const response = await commit.send(this.#sender, this.#deadline, key, header);
     if (response.outcome !== Outcome.Done) {
-      if (response.body[0] === CONFLICT) this.#claims.conflict = response.body.subarray(1);
-      this.#claims.age ||= response.age;
-      this.#claims.backoff.extend(commit.extraMs);
+      if (response.body[0] === CONFLICT) this.#deadline.conflict = response.body.subarray(1);
+      claims.age ||= response.age;
       return { ...FIRST, isReserved: commit.isLarge && response.age > 0n };
     }
     // The commit has released the locks of its writes.
-    const { held } = this.#claims;
-    if (held.size > 0)
-      for (const write of this.#writes.values()) held.delete(idOf(positionOf(write.key)));
+    if (claims.held.size > 0 || session)
+      for (const position of commit.writes.map((write) => positionOf(write.key))) {
+        claims.held.delete(idOf(position));
+        this.#explicit.onWritten(position);
+      }
     return undefined;
   }
 }

@@ -1,18 +1,26 @@
 // Sends a commit. A large one goes in pieces, as in kahuna/txn/upload.h.
-import { Dispatcher } from './dispatcher';
-import { InvalidRequest, KahunaError } from './errors';
+import { throwIfAborted } from './aborts';
+import { Deadline, GRACE_MS } from './deadline';
+import type { Sender } from './dispatcher';
+import { InvalidRequest, KahunaError, Unavailable, UnknownOutcome } from './errors';
 import { Kind, Outcome } from './protocol';
 import { randomBytes } from './runtime';
 import { Response, Transaction, TxnRead, Write } from './schema';
 
 export const KEYS_MAX = 100_000;
 const BYTES_MAX = 80 << 20;
-const [ENTRY_KEYS_MAX, ENTRY_BYTES_MAX] = [4096, 2 << 20];
+export const ENTRY_KEYS_MAX = 4096;
+const ENTRY_BYTES_MAX = 2 << 20;
 const [PIECE_ITEMS_MAX, PIECE_BYTES_MAX] = [1024, 256 << 10];
 const ITEM_BYTES = 96; // of the encoding
 
 export function tooLarge(verb: string, limit: string): InvalidRequest {
   return new InvalidRequest(`the transaction ${verb} more than ${limit}; do it in parts`);
+}
+
+/** The time that a large transaction adds to its timeout, as in kahuna/txn/limits.h. */
+export function extraMsFor(items: number, bytes: number): number {
+  return Math.floor(items / 4 + bytes / 4096);
 }
 
 function sizeOf(item: TxnRead | Write): number {
@@ -22,13 +30,12 @@ function sizeOf(item: TxnRead | Write): number {
 
 export class Commit {
   readonly isLarge: boolean;
-  /** In addition to the usual timeout, as in kahuna/txn/limits.h. */
   readonly extraMs: number;
   private readonly bytes: number;
 
   constructor(
     private readonly reads: TxnRead[],
-    private readonly writes: Write[],
+    readonly writes: Write[],
   ) {
     if (writes.length > KEYS_MAX) throw tooLarge('writes', `${KEYS_MAX} keys`);
     if (writes.reduce((sum, { key, value }) => sum + key.length + value.length, 0) > BYTES_MAX)
@@ -36,22 +43,35 @@ export class Commit {
     const items = [...reads, ...writes];
     this.bytes = items.reduce((sum, item) => sum + sizeOf(item), 0);
     this.isLarge = items.length > ENTRY_KEYS_MAX || this.bytes > ENTRY_BYTES_MAX;
-    this.extraMs = this.isLarge ? Math.floor(items.length / 4 + this.bytes / 4096) : 0;
+    this.extraMs = this.isLarge ? extraMsFor(items.length, this.bytes) : 0;
   }
 
-  async send(dispatcher: Dispatcher, key: Buffer, age: bigint): Promise<Response> {
+  /** `header` has the fields that are no lists. */
+  async send(
+    sender: Sender,
+    deadline: Deadline,
+    key: Buffer,
+    header: Partial<Transaction>,
+  ): Promise<Response> {
+    deadline.extend(this.extraMs);
     let content: Partial<Transaction> = { reads: this.reads, writes: this.writes };
     try {
-      if (this.isLarge && !dispatcher.ephemeral)
-        content = { upload: await this.upload(dispatcher, key) };
+      if (this.isLarge && !sender.ephemeral)
+        content = { upload: await this.upload(sender, deadline, key) };
     } catch (error) {
       // A cluster below level 11 may take it whole, and names its limit otherwise.
-      const { constructor, message } = error as Error;
+      if (!(error instanceof KahunaError)) throw error;
+      const { constructor, reason } = error;
       const isRefused = constructor === KahunaError || constructor === InvalidRequest;
-      if (!isRefused || this.bytes > 3 * ENTRY_BYTES_MAX || message.includes('memory')) throw error;
+      if (!isRefused || this.bytes > 3 * ENTRY_BYTES_MAX || reason === 'never-fits') throw error;
     }
-    const body = Transaction.encode({ ...content, age, restarts: true });
-    return dispatcher.call({ kind: Kind.Commit, key, body }, { waitsMs: this.extraMs });
+    const body = Transaction.encode({ ...content, ...header });
+    const how = { waitsMs: this.extraMs, graceMs: GRACE_MS };
+    return deadline.call({ kind: Kind.Commit, key, body }, how).catch((error) => {
+      if (this.writes.length > 0 || !(error instanceof UnknownOutcome)) throw error;
+      throwIfAborted(sender.signal);
+      throw new Unavailable('no node validated the reads in time', { reason: error.reason });
+    });
   }
 
   private *pieces(): Generator<Pick<Transaction, 'reads' | 'writes'>> {
@@ -70,14 +90,16 @@ export class Commit {
   }
 
   /** Returns the Upload of schemas/txn.fbs. The commit of lost pieces is a conflict. */
-  private async upload(dispatcher: Dispatcher, key: Buffer): Promise<bigint[]> {
-    const id = randomBytes(dispatcher.runtime, 8).readBigUInt64LE() | 1n;
+  private async upload(sender: Sender, deadline: Deadline, key: Buffer): Promise<bigint[]> {
+    const id = randomBytes(sender.runtime, 8).readBigUInt64LE() | 1n;
     const totals = [BigInt(this.writes.length), BigInt(this.bytes)];
-    const timeoutMs = dispatcher.timeoutMs + this.extraMs;
     let [number, hash] = [0n, 0n];
     for (const piece of this.pieces()) {
       const body = Transaction.encode({ ...piece, upload: [id, number++, hash, ...totals] });
-      const staged = await dispatcher.call({ kind: Kind.Stage, key, body }, { timeoutMs });
+      const staged = await deadline.call(
+        { kind: Kind.Stage, key, body },
+        { extraMs: this.extraMs },
+      );
       if (staged.outcome !== Outcome.Found) return [0n, number, hash, ...totals];
       hash = BigInt(staged.value.toString());
     }

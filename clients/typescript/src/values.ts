@@ -11,6 +11,7 @@ export type Integer = number | bigint;
 export class Entry {
   readonly #version: bigint;
   readonly #ttlMs: bigint;
+  readonly #lease: bigint;
 
   constructor(
     readonly key: string,
@@ -19,9 +20,11 @@ export class Entry {
     readonly revision: bigint,
     version = 0n,
     ttlMs = 0n,
+    lease = 0n,
   ) {
     this.#version = version;
     this.#ttlMs = ttlMs;
+    this.#lease = lease;
   }
 
   /** When it was written, for `at` and `after`; 0 if that is not reported. */
@@ -34,6 +37,11 @@ export class Entry {
     return Number(this.#ttlMs) || undefined;
   }
 
+  /** The id of the lease that the key belongs to. Events and scripts report none. */
+  get lease(): string | undefined {
+    return this.#lease ? leaseName(this.#lease) : undefined;
+  }
+
   /** The value, decoded as UTF-8. */
   get text(): string {
     return Buffer.from(this.value).toString();
@@ -41,7 +49,7 @@ export class Entry {
 
   /** For JSON.stringify(). BigInt() restores the numbers, and Buffer.from() the value. */
   toJSON(): Record<string, unknown> {
-    return jsonOf({ ...this, version: this.version, ttlMs: this.ttlMs });
+    return jsonOf({ ...this, version: this.version, ttlMs: this.ttlMs, lease: this.lease });
   }
 }
 
@@ -58,6 +66,8 @@ const FLAGS = [
   'ephemeral',
   'reverse',
   'release',
+  'locks',
+  'readOnly',
 ];
 
 function characterBytes(character: string): Buffer {
@@ -115,6 +125,17 @@ export function millis(name: string, value: number, least = 1, most = MS_MAX): n
 /** @internal */
 export function ttl(ttlMs: number | null | undefined): bigint {
   return ttlMs === undefined || ttlMs === null ? 0n : BigInt(millis('ttlMs', ttlMs));
+}
+
+/** @internal */
+export function checkExpiry(ttlMs: bigint, keepTtl: boolean | undefined, lease: unknown): void {
+  if ([ttlMs, keepTtl, lease !== undefined].filter(Boolean).length > 1)
+    throw new InvalidRequest('ttlMs, keepTtl and lease exclude each other');
+}
+
+/** @internal */
+export function leaseName(lease: bigint): string {
+  return lease.toString(16).padStart(16, '0');
 }
 
 /** @internal Refuses unknown options, because a misspelt condition must not be ignored. */

@@ -1,4 +1,5 @@
 // Watches. Each request names a position in every partition's log, so any node can continue.
+import { checkSignal, onAbort, throwIfAborted } from './aborts';
 import type { Dispatcher } from './dispatcher';
 import { Closed, Compacted, InvalidRequest, Unavailable, WrongCluster } from './errors';
 import { Kind } from './protocol';
@@ -14,6 +15,8 @@ export interface WatchOptions {
   prefix?: boolean;
   /** An event's token, or a version from now(). */
   after?: string | bigint;
+  /** Ends the start with the signal's reason. Later it ends the iteration, as close() does. */
+  signal?: AbortSignal;
 }
 
 /** A change of a key. */
@@ -31,10 +34,16 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
   readonly #positions = new Map<bigint, bigint>();
   readonly #events: WatchEvent[] = [];
   readonly #closing = new AbortController();
+  readonly #signal?: AbortSignal;
   #version = 0n;
   #fetching?: Promise<void>;
 
-  private constructor(dispatcher: Dispatcher, key: string, { prefix, after }: WatchOptions) {
+  private constructor(
+    dispatcher: Dispatcher,
+    key: string,
+    { prefix, after, signal }: WatchOptions,
+  ) {
+    this.#signal = signal;
     this.#dispatcher = dispatcher;
     this.#key = toBytes(key);
     this.#prefix = prefix ?? false;
@@ -45,9 +54,11 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
 
   /** @internal */
   static async open(dispatcher: Dispatcher, key: string, options: WatchOptions): Promise<Watch> {
-    checkOptions(options, 'prefix', 'after');
+    checkOptions(options, 'prefix', 'after', 'signal');
+    checkSignal(options.signal);
+    throwIfAborted(options.signal);
     const watch = new Watch(dispatcher, key, options);
-    await watch.#fetch(0);
+    await watch.#fetch(0).finally(() => throwIfAborted(options.signal));
     return watch;
   }
 
@@ -57,7 +68,7 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
 
   /** Waits for the next event, also through an outage. Throws Compacted or WrongCluster. */
   async next(): Promise<IteratorResult<WatchEvent, undefined>> {
-    while (!this.#closing.signal.aborted) {
+    while (!this.#closing.signal.aborted && !this.#signal?.aborted) {
       const value = this.#events.shift();
       if (value) return { done: false, value };
       try {
@@ -72,7 +83,7 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
 
   /** Ends the iteration, also for a reader that waits. */
   close(): void {
-    this.#closing.abort();
+    this.#closing.abort(new Closed('the watch was closed'));
   }
 
   async #fetch(waitsMs: number): Promise<void> {
@@ -84,7 +95,10 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
     });
     const request = { kind: Kind.Watch, key: this.#key, body };
     const { signal } = this.#closing;
-    const response = await this.#dispatcher.call(request, { waitsMs, signal });
+    const removeListener = onAbort(this.#signal, () => this.close());
+    const response = await this.#dispatcher
+      .call(request, { waitsMs, signal })
+      .finally(removeListener);
     const answer = schema.Events.decode(response.body);
     if (answer.compacted) {
       const why = answer.otherCluster

@@ -1,28 +1,23 @@
 // Puts and deletes of one key, with their conditions.
-import type { Dispatcher, PartialRequest } from './dispatcher';
+import type { AbortOptions } from './aborts';
+import type { PartialRequest, Sender } from './dispatcher';
 import { ConditionFailed, InvalidRequest } from './errors';
-import { Lease, putUnder } from './leases';
+import { putUnder } from './leases';
 import { Kind, Outcome } from './protocol';
 import * as schema from './schema';
-import { Fence, Transaction } from './transactions';
-import { integer, Integer, toBytes, ttl, Value } from './values';
+import { ExpiryOptions, Fence, Transaction } from './transactions';
+import { checkExpiry, integer, Integer, toBytes, ttl, Value } from './values';
 
 const [IF_EXISTS, IF_ABSENT, IF_VALUE, IF_REVISION] = [1, 2, 4, 8];
 
-export interface Conditions {
+export interface Conditions extends AbortOptions {
   ifValue?: Value;
   ifRevision?: Integer;
   /** The write throws LockLost if that hold has ended. */
   ifLock?: Fence;
 }
 
-export interface PutOptions extends Conditions {
-  /** The key expires after so long. Default: never. */
-  ttlMs?: number;
-  /** The key expires when it would have anyway. */
-  keepTtl?: boolean;
-  /** The key is deleted when this lease ends. */
-  lease?: Lease | string;
+export interface PutOptions extends Conditions, ExpiryOptions {
   ifAbsent?: boolean;
   ifExists?: boolean;
 }
@@ -31,15 +26,14 @@ type Written = Pick<schema.Response, 'outcome' | 'revision'>;
 
 /** @internal Without a value, it deletes the key. */
 export async function writeKey(
-  dispatcher: Dispatcher,
+  sender: Sender,
   key: Buffer,
   value: Buffer | undefined,
   options: PutOptions,
 ): Promise<Written> {
   const { keepTtl, lease, ifAbsent, ifExists, ifValue, ifRevision, ifLock } = options;
   const ttlMs = ttl(options.ttlMs);
-  if ([ttlMs, keepTtl, lease !== undefined].filter(Boolean).length > 1)
-    throw new InvalidRequest('ttlMs, keepTtl and lease exclude each other');
+  checkExpiry(ttlMs, keepTtl, lease);
   if (ifAbsent && ifExists) throw new InvalidRequest('ifAbsent and ifExists exclude each other');
   if (lease !== undefined && ifLock !== undefined)
     throw new InvalidRequest('lease and ifLock exclude each other');
@@ -65,10 +59,9 @@ export async function writeKey(
     return { outcome: Outcome.Done, revision: found.revision + 1n };
   };
   let written: Written;
-  if (ifLock !== undefined)
-    written = await Transaction.run(dispatcher, fenced, 'serializable', dispatcher.timeoutMs);
-  else if (lease !== undefined) written = await putUnder(dispatcher, lease, request);
-  else written = await dispatcher.call(request);
+  if (ifLock !== undefined) written = await Transaction.run(sender, fenced);
+  else if (lease !== undefined) written = await putUnder(sender, lease, request);
+  else written = await sender.call(request);
   if (!request.flags || written.outcome === Outcome.Done) return written;
   throw new ConditionFailed(`the condition on ${JSON.stringify(`${key}`)} does not hold`);
 }

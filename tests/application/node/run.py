@@ -92,7 +92,7 @@ def main() -> None:
         sys.exit(77)
     with tempfile.TemporaryDirectory(prefix="kahuna-application-") as place, contextlib.chdir(place):
         install(libraries, client)
-        for name in "driver", "builtins", "state", "collecting", "ports", "early":
+        for name in "driver", "builtins", "state", "collecting", "ports", "early", "transactions":
             run("node", f"{name}.test.mjs")
         try_tutorial()
         try_examples(client, seeds)

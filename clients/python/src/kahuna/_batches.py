@@ -7,6 +7,7 @@ from ._dispatcher import Attempts, Dispatcher
 from ._errors import Conflict, InvalidRequest, KahunaError, Unavailable, UnknownOutcome
 from ._positions import bucket_of
 from ._protocol import Kind, Outcome
+from ._refusals import unknown_outcome
 from ._schema import Request, Response, Step
 from ._values import Entry, make_entry, to_bytes
 
@@ -43,7 +44,7 @@ async def _commit(dispatcher: Dispatcher, steps: list[Step]) -> Response:
         # A replayed reply lacks the values.
         if response.outcome == Outcome.DONE and not (response.replayed and steps[0].what == GET):
             return response
-    raise Conflict(f"other writers overtook a batch for {dispatcher.timeout} s")
+    raise Conflict(f"other writers overtook a batch for {dispatcher.timeout} s", reason="conflict")
 
 
 async def _read(dispatcher: Dispatcher, steps: list[Step]) -> list[_schema.Found]:
@@ -63,7 +64,9 @@ async def read_many(dispatcher: Dispatcher, keys: list[bytes]) -> list[Entry | N
     for steps in _batches(dispatcher, (Step(GET, key) for key in dict.fromkeys(keys))):
         for step, found in zip(steps, await _read(dispatcher, steps)):
             if found.done:
-                entries[step.key] = make_entry(step.key, found.value, found.revision, found.version, found.ttl_ms)
+                entries[step.key] = make_entry(
+                    step.key, found.value, found.revision, found.version, found.ttl_ms, found.lease
+                )
     return list(map(entries.get, keys))
 
 
@@ -78,7 +81,7 @@ class Writer:
 
     def __exit__(self, kind: object, error: object, traceback: object) -> None:
         if self.written and isinstance(error, KahunaError):
-            raise UnknownOutcome(f"{error}; {self.written} keys were changed before") from error
+            raise unknown_outcome(error, f"{self.written} keys were changed before") from error
 
     async def write(self, steps: Iterable[Step]) -> None:
         for batch in _batches(self._dispatcher, {step.key: step for step in steps}.values()):

@@ -12,7 +12,7 @@ from ._errors import InvalidRequest
 from ._pages import Pages
 from ._runtime import Runtime
 from ._threads import Threads, finish
-from ._transactions import Isolation
+from ._transactions import Isolation, Options
 from ._watches import Event
 
 P = ParamSpec("P")
@@ -148,6 +148,8 @@ class Transaction(_Wrapper[_transactions.Transaction]):
     scan = _waiting(_transactions.Transaction.scan)
     put = _plain(_transactions.Transaction.put)
     delete = _plain(_transactions.Transaction.delete)
+    lock = _waiting(_transactions.Transaction.lock)
+    lock_bucket = _waiting(_transactions.Transaction.lock_bucket)
     require = _waiting(_transactions.Transaction.require)
 
 
@@ -218,11 +220,13 @@ class Client(_Wrapper[_client.Client]):
         body: Callable[[Transaction], T],
         *,
         isolation: Isolation = "serializable",
+        locks: bool = False,
+        read_only: bool = False,
         timeout: float | None = None,
     ) -> T:
         if inspect.iscoroutinefunction(body) or inspect.isgeneratorfunction(body):
             raise InvalidRequest("the body would never run: pass a function without async or yield")
-        run = self._core._start(isolation, timeout)
+        run = self._core._start(Options(isolation, locks, read_only), timeout)
         try:
             while True:
                 attempt = finish(run.begin())

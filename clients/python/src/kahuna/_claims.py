@@ -3,15 +3,16 @@
 They only save attempts, and they expire. So a failed request for them is no error.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 
 from . import _schema
+from ._deadline import Deadline
 from ._dispatcher import Dispatcher
-from ._errors import KahunaError
+from ._errors import KahunaError, Unavailable
 from ._positions import key_of
 from ._protocol import Kind, Outcome
-from ._schema import Request, Response
+from ._schema import Claim, Request, Response
 
 Range = tuple[bytes, bytes]  # positions; without an end, one key
 QUEUED_READS_MAX = 16  # an attempt with more reads queues no more
@@ -19,17 +20,38 @@ CLAIMS_MAX, CLAIM_BYTES_MAX = 4096 - QUEUED_READS_MAX - 1, 1 << 20
 REQUEST_S_MIN = 1.0
 
 
-class Claims:
-    """All attempts of a transaction share it."""
+def fitting(locks: Iterable[tuple[Range, bool]]) -> Iterator[tuple[Range, bool]]:
+    """Yields the first locks, as many as one request takes."""
+    size = 0
+    for count, lock in enumerate(locks):
+        size += sum(map(len, lock[0]))
+        if count == CLAIMS_MAX or size > CLAIM_BYTES_MAX:
+            return
+        yield lock
 
-    def __init__(self, dispatcher: Dispatcher) -> None:
+
+class Claims:
+    """All attempts of a transaction share it. Another thread may call renew()."""
+
+    def __init__(self, dispatcher: Dispatcher, deadline: Deadline) -> None:
         self.age = 0  # names the owner of the locks; an older transaction has priority
-        self.conflict = b""  # the key of the last conflict, if it is known
         self.wanted: dict[Range, bool] = {}  # True: exclusive
         self.held: set[Range] = set()
+        self.has_written = False  # an earlier attempt, so the claims may hold off others for long
         self.is_reserved = False  # the leaders may keep the keys of a large attempt
         self.is_closed = False  # the transaction has ended
-        self._dispatcher = dispatcher
+        self._dispatcher, self._deadline = dispatcher, deadline
+        # A node before 0.5.0 takes a renewal for a claim, which needs a release too.
+        self._renewed: dict[Range, bool] = {}
+
+    @property
+    def needs_release(self) -> bool:
+        return bool(self.held or self._renewed or self.is_reserved)
+
+    def set_age(self, now: int) -> None:
+        """Many transactions begin at one moment, but their ages must differ."""
+        tie = self._dispatcher.runtime.random.getrandbits(16)
+        self.age = self.age or now & ~0xFFFF | tie
 
     def want(self, ranges: Iterable[Range], exclusive: bool) -> None:
         size = sum(len(start) + len(end) for start, end in self.wanted)
@@ -48,29 +70,46 @@ class Claims:
         if self.is_closed:
             await self.release()
 
-    async def take(self, timeout: float) -> Response | None:
+    async def take(self) -> Response | None:
         """Waits for the wanted locks. None: the request has failed, as on an older cluster."""
         if self._dispatcher.is_saturated():  # the request may wait behind waiters for these locks
             await self.release()
-        request = self._request(self.wanted, releases=False)
+        claims = (Claim(*each, mode, each in self.held) for each, mode in self.wanted.items())
+        body = _schema.Claims(snapshot=not self._dispatcher.ephemeral)
+        body.has_no_writes = not self.has_written
+        request = self._request(body, claims)
         self.held = set(self.wanted)  # a cancelled wait may have got them
+        timeout, until = max(self._deadline.left, REQUEST_S_MIN), self._deadline.until()
         try:
-            response = await self._dispatcher.call(request, max(timeout, REQUEST_S_MIN))
+            response = await self._dispatcher.call(request, timeout, until=until)
         except KahunaError:
             self.held.clear()
             return None
         self.age = self.age or response.age
         if response.outcome != Outcome.DONE:
-            self.conflict = response.value or self.conflict
+            self._deadline.conflict = response.value or self._deadline.conflict
             self.held.clear()
         return response
 
+    async def renew(self, locks: Mapping[Range, bool]) -> bool:
+        """Renews explicit locks too. False: no later renewal can succeed."""
+        self._renewed.update(locks)
+        claims = (Claim(*each, mode) for each, mode in locks.items())
+        request, may_go_on = self._request(_schema.Claims(renews=True), claims), True
+        try:
+            await self._dispatcher.call(request, REQUEST_S_MIN, is_urgent=True)
+        except KahunaError as error:
+            may_go_on = isinstance(error, Unavailable)
+        if self.is_closed:  # the renewal may have arrived after the release
+            await self._send_release(locks)
+        return may_go_on
+
     async def release(self) -> None:
-        if not self.held:
-            return
-        request = self._request(self.held, releases=True)
+        renewed, self._renewed = self._renewed, {}
+        locks = {each: self.wanted[each] for each in sorted(self.held)} | renewed.copy()
         self.held.clear()
-        await self._send_release(request)
+        if locks:
+            await self._send_release(locks)
 
     async def close(self) -> None:
         self.is_closed = True
@@ -85,24 +124,24 @@ class Claims:
 
     async def _free(self, timeout: float) -> None:
         """The transaction's thread may change `held` meanwhile, so it releases all wanted locks."""
-        if wanted := self.wanted.copy():
-            await self._send_release(self._request(wanted, releases=True))
+        if locks := self.wanted.copy() | self._renewed.copy():
+            await self._send_release(locks)
         await self._end_reservation()
 
     async def _end_reservation(self) -> None:
         if self.is_reserved:  # a release without claims ends the reservation
-            await self._send_release(self._request((), releases=True))
+            await self._send_release({})
 
-    async def _send_release(self, request: Request) -> None:
+    async def _send_release(self, locks: Mapping[Range, bool]) -> None:
+        body = _schema.Claims(snapshot=not self._dispatcher.ephemeral, releases=True)
+        claims = (Claim(*each, mode, held=True) for each, mode in fitting(locks.items()))
+        request, until = self._request(body, claims), self._deadline.end_of_release()
         with suppress(KahunaError):
-            await self._dispatcher.call(request, REQUEST_S_MIN, is_urgent=True, is_release=True)
+            await self._dispatcher.call(request, is_urgent=True, is_release=True, until=until)
 
-    def _request(self, ranges: Iterable[Range], releases: bool) -> Request:
-        claims = tuple(
-            _schema.Claim(*each, self.wanted[each], releases or each in self.held)
-            for each in sorted(ranges)
-        )
-        body = _schema.Claims(self.age, claims, not self._dispatcher.ephemeral, releases)
+    def _request(self, body: _schema.Claims, claims: Iterable[Claim]) -> Request:
+        body.age = self.age
+        body.claims = tuple(sorted(claims, key=lambda each: (each.from_, each.to)))
         # The key only chooses the node that sends the claims to their partitions.
-        key = next((key_of(each.from_) for each in claims if not each.to), b"/")
+        key = next((key_of(each.from_) for each in body.claims if not each.to), b"/")
         return Request(kind=Kind.CLAIM, key=key, body=body.encode())

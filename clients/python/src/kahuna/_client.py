@@ -21,14 +21,25 @@ from ._schema import Request, Step
 from ._scripts import ScriptResult, run_script
 from ._sequences import Sequence
 from ._transaction_run import Run
-from ._transactions import Fence, Isolation, Transaction
-from ._values import Entry, bounds_of, check_flags, seconds, to_bytes, ttl_ms, version
+from ._transactions import Fence, Isolation, Options, Transaction
+from ._values import (
+    Entry,
+    bounds_of,
+    check_expiry,
+    check_flags,
+    lease_name,
+    seconds,
+    to_bytes,
+    ttl_ms,
+    version,
+)
 from ._watches import Watch
 
 T = TypeVar("T")
 C = TypeVar("C", bound="Client")
 LOCAL_ENDPOINTS = "127.0.0.1:2073,127.0.0.1:2083,127.0.0.1:2093"
 TIMEOUT_S_MAX = 300
+_NO_DETAILS = _schema.Details()
 
 
 class Client:
@@ -116,8 +127,9 @@ class Client:
         found = await self._dispatcher.call(request)
         if found.outcome != Outcome.FOUND:
             return None
-        ttl = _schema.Details.decode(found.body).ttl_ms / 1000 if found.body else 0
-        return Entry(key, found.value, found.revision, version=found.version, ttl=ttl or None)
+        its = _schema.Details.decode(found.body) if found.body else _NO_DETAILS
+        ttl, lease = its.ttl_ms / 1000 or None, lease_name(its.lease)
+        return Entry(key, found.value, found.revision, version=found.version, ttl=ttl, lease=lease)
 
     async def put(
         self,
@@ -138,9 +150,8 @@ class Client:
         Raises ConditionFailed unless all `if_` arguments hold. `if_lock` is a Lock, or a lock's
         name and a token; it raises LockLost if that hold has ended.
         """
-        check_flags(keep_ttl=keep_ttl, if_absent=if_absent, if_exists=if_exists)
-        if (ttl is not None) + bool(keep_ttl) + (lease is not None) > 1:
-            raise InvalidRequest("ttl, keep_ttl and lease exclude each other")
+        check_flags(if_absent=if_absent, if_exists=if_exists)
+        check_expiry(ttl, keep_ttl, lease)
         if if_absent and if_exists:
             raise InvalidRequest("if_absent and if_exists exclude each other")
         if lease is not None and if_lock is not None:
@@ -266,7 +277,7 @@ class Client:
 
     async def lock_info(self, name: str) -> LockInfo:
         """Returns the lock's holders and the number of its waiters."""
-        return (await show_lock(self._dispatcher, name))[0]
+        return (await show_lock(self._dispatcher.call, name))[0]
 
     def locks(self, prefix: str = "") -> Pages[LockInfo]:
         """Yields the held locks whose names begin with `prefix`, in order."""
@@ -285,15 +296,23 @@ class Client:
         body: Callable[[Transaction], Awaitable[T]],
         *,
         isolation: Isolation = "serializable",
+        locks: bool = False,
+        read_only: bool = False,
         timeout: float | None = None,
     ) -> T:
         """Runs `body` as a transaction and returns its result.
 
-        After a conflict `body` runs again, until `timeout` seconds are over: then Conflict is
-        raised. An exception from `body` discards its writes. With the isolation "snapshot" only
-        writes of the same key conflict, which allows write skew.
+        After a conflict `body` runs again, until the timeout is over: then Conflict is raised.
+        An exception from `body` discards its writes.
+
+        Args:
+            isolation: with "snapshot" only writes of one key conflict, which allows write skew.
+            locks: lock each key and range before it is read, so that other writers wait.
+            read_only: take no lock. A write raises InvalidRequest.
+            timeout: seconds for the whole call. A commit that was sent gets one more second.
+                Without it each request has the client's timeout, and no attempt begins after that.
         """
-        run = self._start(isolation, timeout)
+        run = self._start(Options(isolation, locks, read_only), timeout)
         try:
             while True:
                 attempt = await run.begin()
@@ -314,7 +333,7 @@ class Client:
     ) -> ScriptResult:
         """Runs a script, which sees each parameter as the text `@name`. Raises ScriptError.
 
-        Conflicts are retried as in transaction().
+        Conflicts and `timeout` are as in transaction().
         """
         return await run_script(self._dispatcher, script, parameters or {}, self._timeout(timeout))
 
@@ -323,18 +342,16 @@ class Client:
         check_flags(prefix=prefix)
         return Watch(self._dispatcher, key, prefix, after)
 
-    def _start(self, isolation: Isolation, timeout: float | None) -> Run:
-        return Run(self._dispatcher, isolation, self._timeout(timeout))
+    def _start(self, options: Options, timeout: float | None) -> Run:
+        return Run(self._dispatcher, options, self._timeout(timeout))
 
     def _snapshot(self, at: int | None) -> int:
         if at is not None:
             return version(at)
         return 0 if self._dispatcher.ephemeral else FRESH
 
-    def _timeout(self, timeout: float | None) -> float:
-        if timeout is None:
-            return self._dispatcher.timeout
-        return seconds("timeout", timeout, most=TIMEOUT_S_MAX)
+    def _timeout(self, timeout: float | None) -> float | None:
+        return None if timeout is None else seconds("timeout", timeout, most=TIMEOUT_S_MAX)
 
     async def _write(self, request: Request, lock: Fence | None) -> _schema.Response:
         if lock is None:

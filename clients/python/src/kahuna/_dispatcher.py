@@ -3,12 +3,14 @@
 1. All attempts of a write carry one operation id, so the cluster executes it at most once.
 2. Once an attempt may have been executed, the write ends with its result or UnknownOutcome.
 3. A watch has no timeout, so it also tries the other members when all endpoints have failed.
+4. A write that a node refuses late is not sent again. The answer to that attempt could miss the
+   deadline, and a certain refusal would become an UnknownOutcome.
 """
 
 import os
 import ssl
 import threading
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial
 
@@ -19,11 +21,18 @@ from ._errors import (
     InvalidRequest,
     KahunaError,
     Unavailable,
-    UnknownOutcome,
     WrongCluster,
 )
 from ._pool import Pool
 from ._protocol import EPHEMERAL, LATEST, LEVEL, PAYLOAD_BYTES_MAX, PROTOCOL, READS, Code, Kind
+from ._refusals import (
+    AFTER_A_WAIT,
+    QUEUE_TIMEOUT,
+    check_refusal,
+    queue_timeout,
+    reason_of,
+    unknown_outcome,
+)
 from ._resources import Resource, Resources
 from ._routes import Routes
 from ._runtime import MAIN_THREAD, Runtime, Signal
@@ -31,19 +40,15 @@ from ._schema import Hello, Request, Response
 from ._slots import Slots
 from ._values import to_text
 
+Call = Callable[[Request], Awaitable[Response]]  # sends a request, as Dispatcher.call() does
 ATTEMPT_S = 3.0
+WAY_BACK_S_MAX = 1.0  # an answer gets an eighth of the attempt's time, up to this
+REQUEUE_S_MIN = 1.0  # with less time, a request does not return to its queue
 REPLACED_S = 5.0  # one endpoint may be wrong while our own nodes restart
 PAUSE_S_MIN, PAUSE_S_MAX = 0.002, 0.2
 REQUEST_BYTES_MAX = PAYLOAD_BYTES_MAX - 1024
 _NEVER_EPHEMERAL = {Kind.TIMESTAMP, Kind.HOLD, Kind.SCRIPT}
-_ERRORS: dict[int, type[KahunaError]] = {
-    Code.INVALID: InvalidRequest,
-    Code.TOO_LARGE: InvalidRequest,
-    Code.UNAUTHENTICATED: AccessDenied,
-    Code.DENIED: AccessDenied,
-}
 _CUT_OFF = {Code.NOT_LEADER, Code.UNAVAILABLE, Code.TIMEOUT, Code.UNKNOWN, Code.CLOSED}
-_TRANSIENT = {code for code in Code if code not in _ERRORS}
 
 
 class Attempts:
@@ -51,24 +56,25 @@ class Attempts:
 
     def __init__(self, runtime: Runtime, timeout: float) -> None:
         self.left = timeout
-        self._runtime, self._deadline, self._pause = runtime, runtime.now() + timeout, 0.0
-        self._extra = 0.0
+        self.end = runtime.now() + timeout
+        self._runtime = runtime
+        self._pause = self._extra = 0.0
 
     def extend(self, extra: float) -> None:
         """Adds the time of a large transaction. Only the longest one counts."""
-        self._deadline += max(0, extra - self._extra)
+        self.end += max(0, extra - self._extra)
         self._extra = max(extra, self._extra)
 
     async def next(self) -> bool:
         if self._pause:
             pause = self._pause * self._runtime.random.uniform(0.5, 1)
-            await self._runtime.sleep(max(0, min(pause, self._deadline - self._runtime.now())))
-            self.left = self._deadline - self._runtime.now()
+            await self._runtime.sleep(max(0, min(pause, self.end - self._runtime.now())))
+            self.left = self.end - self._runtime.now()
         self._pause = min(max(self._pause * 2, PAUSE_S_MIN), PAUSE_S_MAX)
         return self.left > 0
 
     def next_at_once(self) -> bool:
-        self.left = self._deadline - self._runtime.now()
+        self.left = self.end - self._runtime.now()
         return self.left > 0
 
 
@@ -84,6 +90,7 @@ class Dispatcher:
     ) -> None:
         self.runtime, self.timeout, self.ephemeral = runtime, timeout, ephemeral
         self.endpoint = runtime.random.choice(endpoints)
+        self.node_level = 0  # of the node that has sent the last response
         self._routes = Routes(endpoints, ephemeral)
         self._endpoints, self._tls, self._credentials = endpoints, tls, credentials
         self._closed = self._is_disconnected = False  # between the two, only releases are sent
@@ -143,10 +150,12 @@ class Dispatcher:
         stop: Signal | None = None,
         is_urgent: bool = False,
         is_release: bool = False,
+        until: float | None = None,
     ) -> Response:
         """Consumes `request`. The node may hold it for `waits` seconds, on top of `timeout`.
 
         An urgent request does not queue behind others. A release goes on while the client closes.
+        `until` is a time of the runtime's clock. It replaces the timeout, and ends every wait.
         """
         size = sum(map(len, (request.key, request.value, request.compare_value, request.body)))
         if size > REQUEST_BYTES_MAX:
@@ -162,18 +171,20 @@ class Dispatcher:
         slots, was_served = None if is_urgent else self._slots, False
         if slots:
             began = self.runtime.now()
-            await slots.take(timeout)
+            await slots.take(timeout, until)
             # A request that has queued during an outage must not wait for a second timeout.
             timeout = max(timeout - (self.runtime.now() - began), min(timeout, ATTEMPT_S))
+        timeout = timeout + waits if until is None else until - self.runtime.now()
         try:
-            response = await self._retry(request, timeout + waits, ATTEMPT_S + waits, stopped)
+            response = await self._retry(request, timeout, ATTEMPT_S + waits, stopped)
             was_served = True
             return response
         except KahunaError as error:
             was_served = isinstance(error, (InvalidRequest, AccessDenied))
+            was_served |= error.reason == QUEUE_TIMEOUT
             if not request.again:
                 raise
-            raise UnknownOutcome(f"{error}; the write may have happened or may yet") from None
+            raise unknown_outcome(error, "the write may have happened or may yet") from None
         finally:
             if slots:
                 slots.give_back(was_served)
@@ -181,7 +192,8 @@ class Dispatcher:
     async def _retry(
         self, request: Request, timeout: float, attempt_timeout: float, stopped: Callable[[], bool]
     ) -> Response:
-        reasons: dict[str, str] = {}
+        reasons: dict[str, str] = {}  # for people, by endpoint
+        cause: str | None = None  # the last one that a node has named
         is_watch, member = request.kind == Kind.WATCH, self._watched_member
         members = [member] if is_watch and member else []
         with self._mutex:
@@ -217,7 +229,21 @@ class Dispatcher:
                     return response
                 is_first = not reasons
                 reasons[endpoint] = to_text(response.text)
-                _check_refusal(request, response)
+                check_refusal(request, response)
+                left = attempts.end - self.runtime.now()
+                # As in kahuna/node/client/late_refusal.h.
+                is_late = response.error in AFTER_A_WAIT and left < allowed / 4
+                if _is_queue_timeout(response):
+                    is_last = left < REQUEUE_S_MIN or (is_late and allowed == attempts.left)
+                    if is_last and not request.again:
+                        raise queue_timeout(request, response)
+                    if request.kind not in READS:  # the age keeps its place in the queue
+                        request.age = response.age or request.age
+                    members.append(endpoint)
+                    continue
+                cause = reason_of(response) or cause
+                if is_late and request.kind not in READS and not request.again:
+                    break
                 # The next endpoint may be the silent leader whose successor this node has found.
                 if (
                     is_first
@@ -231,7 +257,7 @@ class Dispatcher:
             if is_watch and endpoint in self._endpoints and reasons.keys() >= set(self._endpoints):
                 members = self.runtime.random.sample(self._members, len(self._members))
         details = "".join(f"; {endpoint}: {reason}" for endpoint, reason in reasons.items())
-        raise Unavailable(f"no node served the request in time{details}")
+        raise Unavailable(f"no node served the request in time{details}", reason=cause)
 
     def _check_replaced(self, endpoint: str) -> None:
         since = self._replaced_since = self._replaced_since or self.runtime.now()
@@ -265,7 +291,8 @@ class Dispatcher:
             elif is_retry:
                 await connection.ping_early()
             response = await self._exchange(connection, request, wait)
-            if response.error in _CUT_OFF and (is_retry or not _names_leader(response)):
+            is_cut_off = response.error in _CUT_OFF and not _is_queue_timeout(response)
+            if is_cut_off and (is_retry or not _names_leader(response)):
                 pool.on_refusal(connection)
             return response
         finally:
@@ -283,8 +310,8 @@ class Dispatcher:
         # This check follows the id, so a close knows the id of each request that is sent.
         if wait.stopped():
             raise Closed("the client or watch was closed")
-        # An eighth of the time is kept for the answer's way back.
-        request.timeout_us = max(1, int((wait.deadline - self.runtime.now()) * 875_000))
+        left = wait.deadline - self.runtime.now()
+        request.timeout_us = max(1, int((left - min(left / 8, WAY_BACK_S_MAX)) * 1e6))
         sent = request
         if self.ephemeral and request.kind not in _NEVER_EPHEMERAL:
             sent = replace(request, kind=request.kind | EPHEMERAL)
@@ -300,6 +327,7 @@ class Dispatcher:
             self._watermark = max(self._watermark, response.watermark, response.stamp, *stamps)
             # A listing of ephemeral keys names LATEST, which is no time.
             self._version = max(self._version, *(each for each in versions if each != LATEST), 0)
+            self.node_level = connection.hello.level if connection.hello else 0
             if response.route:
                 self._routes.learn(response.route)
         return response
@@ -339,16 +367,9 @@ class Dispatcher:
                 self.endpoint = self._routes.following(endpoint, self.runtime.now())
 
 
+def _is_queue_timeout(refusal: Response) -> bool:
+    return refusal.error in AFTER_A_WAIT and reason_of(refusal) == QUEUE_TIMEOUT
+
+
 def _names_leader(refusal: Response) -> bool:
     return refusal.error in _CUT_OFF and bool(refusal.route and refusal.route.leader)
-
-
-def _check_refusal(request: Request, refusal: Response) -> None:
-    """Prepares `request` for another attempt, or raises the refusal if it is final."""
-    code = refusal.error
-    if code == Code.UNKNOWN or code > max(Code):  # a newer code may mean anything
-        request.again = request.kind not in READS
-    if code not in _TRANSIENT or (code == Code.TOO_OLD and request.again):
-        raise _ERRORS.get(code, KahunaError)(to_text(refusal.text) or f"error {code}")
-    if code == Code.TOO_OLD:
-        request.client = 0  # no attempt was executed, so a new operation id is safe

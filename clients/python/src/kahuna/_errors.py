@@ -4,6 +4,13 @@
 class KahunaError(Exception):
     """The base of all errors of this package."""
 
+    reason: str | None = None
+    """The cause, for programs, such as "queue-timeout". None: the class says all that is known."""
+
+    def __init__(self, *args: object, reason: str | None = None) -> None:
+        super().__init__(*args)
+        self.reason = reason or self.reason
+
 
 class UnknownOutcome(KahunaError):
     """The write may have happened, or may yet happen, at most once. Do not repeat it blindly."""
@@ -16,6 +23,8 @@ class Unavailable(KahunaError):
 class WrongCluster(Unavailable):
     """Another cluster has taken the endpoints, as after a restore. Make a new client."""
 
+    reason = "other-cluster"
+
 
 class InvalidRequest(KahunaError, ValueError):
     """An argument is wrong or beyond a limit."""
@@ -27,6 +36,8 @@ class AccessDenied(KahunaError):
 
 class Closed(KahunaError):
     """The client or the watch was closed."""
+
+    reason = "client-closed"
 
 
 class ConditionFailed(KahunaError):
@@ -55,6 +66,8 @@ class LockLost(KahunaError):
 
 class LeaseLost(KahunaError):
     """The lease ended before its release, and its keys are deleted."""
+
+    reason = "lease-ended"
 
 
 class Compacted(KahunaError):

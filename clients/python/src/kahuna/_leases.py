@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from typing import Protocol
 
 from . import _schema
-from ._dispatcher import Dispatcher
+from ._dispatcher import Call, Dispatcher
 from ._errors import InvalidRequest, LeaseLost, Unavailable, UnknownOutcome
 from ._holds import SAFE_SHARE, Hold
 from ._protocol import Kind, Outcome
@@ -66,7 +66,7 @@ class LeaseInfo:
     """The keys that belong to it now."""
 
 
-def _key_of(lease: HasId | str) -> bytes:
+def key_of_lease(lease: HasId | str) -> bytes:
     name = getattr(lease, "id", lease)
     if not isinstance(name, str) or not re.fullmatch("[0-9a-fA-F]{1,16}", name.strip()):
         raise InvalidRequest(f"lease is {lease!r}; pass a Lease or its id")
@@ -79,7 +79,7 @@ async def show_lease(dispatcher: Dispatcher, lease: HasId | str) -> LeaseInfo | 
     while True:
         body = _schema.Show(page.next).encode()
         response = await dispatcher.call(
-            Request(kind=Kind.LEASE_SHOW, key=_key_of(lease), body=body)
+            Request(kind=Kind.LEASE_SHOW, key=key_of_lease(lease), body=body)
         )
         if response.outcome not in (Outcome.DONE, Outcome.FOUND):
             return None
@@ -92,27 +92,36 @@ async def show_lease(dispatcher: Dispatcher, lease: HasId | str) -> LeaseInfo | 
 
 
 async def revoke_lease(dispatcher: Dispatcher, lease: HasId | str) -> bool:
-    request = Request(kind=Kind.LEASE_REVOKE, key=_key_of(lease), body=_schema.Grant().encode())
+    body = _schema.Grant().encode()
+    request = Request(kind=Kind.LEASE_REVOKE, key=key_of_lease(lease), body=body)
     return (await dispatcher.call(request)).outcome == Outcome.DONE
 
 
+async def attach(call: Call, name: bytes, key: bytes) -> _schema.Attached:
+    """The lease lists the key before its write. The write carries the returned proof of that."""
+    request = Request(kind=Kind.LEASE_ATTACH, key=name, body=_schema.Attach(key).encode())
+    try:
+        response = await call(request)
+    except UnknownOutcome:
+        raise Unavailable("the lease did not answer in time; the key was not written") from None
+    if response.outcome != Outcome.DONE:
+        raise _ended(name)
+    return _schema.Attached.decode(response.body)
+
+
+def _ended(name: bytes) -> LeaseLost:
+    return LeaseLost(f"the lease {name.decode()} has ended, or was never acquired")
+
+
 async def put_under(dispatcher: Dispatcher, lease: HasId | str, put: Request) -> Response:
-    """The lease lists the key first. The put then carries the proof of that."""
-    name, attachments = _key_of(lease), 0
-    while True:
-        attach = Request(kind=Kind.LEASE_ATTACH, key=name, body=_schema.Attach(put.key).encode())
-        try:
-            response = await dispatcher.call(attach)
-        except UnknownOutcome:
-            raise Unavailable("the lease did not answer in time; the key was not written") from None
-        attachments += 1
-        if response.outcome != Outcome.DONE or attachments > ATTACHMENTS_MAX:
-            raise LeaseLost(f"the lease {name.decode()} has ended, or was never acquired")
-        proof = _schema.Attached.decode(response.body)
+    name = key_of_lease(lease)
+    for _ in range(ATTACHMENTS_MAX):
+        proof = await attach(dispatcher.call, name, put.key)
         body = _schema.Put(lease=int(name, 16), place=proof.place, attached=proof.stamp).encode()
         try:
             return await dispatcher.call(replace(put, kind=Kind.PUT, body=body))
         except InvalidRequest as error:
             # After a merge, the key's partition refuses earlier attachments of a living lease too.
-            if not str(error).startswith("its lease has ended"):
+            if error.reason != "lease-ended":
                 raise
+    raise _ended(name)

@@ -19,7 +19,7 @@ HOLD_MS, RENEWAL_S, RETRY_S = 600_000, 60.0, 1.0
 
 
 def entry_of(item: _schema.Item) -> Entry:
-    return make_entry(item.key, item.value, item.revision, item.version, item.ttl_ms)
+    return make_entry(item.key, item.value, item.revision, item.version, item.ttl_ms, item.lease)
 
 
 class _SnapshotHold:

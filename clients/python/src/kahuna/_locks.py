@@ -6,7 +6,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from . import _schema
-from ._dispatcher import Dispatcher
+from ._dispatcher import Call, Dispatcher
 from ._errors import InvalidRequest, KahunaError, LockBusy, LockLost
 from ._holds import SAFE_SHARE, WITHDRAW_S, Hold
 from ._listings import Names
@@ -137,12 +137,9 @@ class LockInfo:
     waiting: int
 
 
-async def show_lock(
-    dispatcher: Dispatcher, name: str, is_urgent: bool = False
-) -> tuple[LockInfo, int]:
+async def show_lock(call: Call, name: str) -> tuple[LockInfo, int]:
     """Also returns the revision of the lock's record."""
-    request = Request(kind=Kind.LOCK_SHOW, key=PREFIX + to_bytes(name))
-    response = await dispatcher.call(request, is_urgent=is_urgent)
+    response = await call(Request(kind=Kind.LOCK_SHOW, key=PREFIX + to_bytes(name)))
     held = _schema.Held.decode(response.body)
     holders = (Holder(to_text(h.about), h.token, h.shared, h.left_ms / 1000) for h in held.holders)
     return LockInfo(name, tuple(holders), held.waiting), response.revision
@@ -155,7 +152,7 @@ class HeldLocks(Pages[LockInfo]):
 
     async def _fetch(self) -> list[LockInfo]:
         async for key in self._names:
-            info, _ = await show_lock(self._dispatcher, key[len(PREFIX) :])
+            info, _ = await show_lock(self._dispatcher.call, key[len(PREFIX) :])
             if info.holders:
                 return [info]
         self._has_ended = True

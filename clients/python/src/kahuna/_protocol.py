@@ -7,6 +7,7 @@ from ._crc32c import crc32c
 
 PROTOCOL = 1
 LEVEL = 4
+LEVEL_OF_0_5 = 12  # a node of this level renews locks, and writes leases in a commit
 CLOSED_TIMESTAMP = 2  # as a request's limit: no later write gets a version below the timestamp
 FRESH = 2**64 - 2  # as `at` of a read: the node picks a new timestamp
 LATEST = 2**64 - 1
@@ -54,6 +55,8 @@ class Kind(IntEnum):
     SEQUENCE_NEXT = 37
     SEQUENCE_DELETE = 38
     COMMIT = 42
+    TXN_LOCK = 49
+    TXN_UNLOCK = 50
     TXN_READ = 51
     STAGE = 52
     CONFIRM = 60
@@ -69,6 +72,15 @@ READS = {
 class Outcome(IntEnum):
     DONE = 1
     FOUND = 4
+
+
+class Keeps(IntEnum):
+    """The part of a key that a write of a transaction leaves, as in partition::Keeps."""
+
+    NOTHING = 0
+    EXPIRY = 1
+    DEADLINE = 4
+    NEW_LEASE = 6
 
 
 class Queued(IntEnum):

@@ -4,6 +4,32 @@ from dataclasses import dataclass
 
 from ._tables import Table
 
+REASONS = {
+    1: "lease-ended",
+    2: "sequence-exhausted",
+    3: "versions-not-kept",
+    4: "no-memory",
+    5: "never-fits",
+    6: "reply-too-large",
+    7: "queue-timeout",
+    8: "queue-full",
+    9: "conflict",
+    10: "no-leader",
+    11: "quota",
+    12: "syntax",
+    13: "read-only",
+    14: "ephemeral-keys-apart",
+    15: "unknown-kind",
+    16: "last-attempt-unsupported",
+    17: "tls",
+    18: "other-cluster",
+    19: "client-closed",
+    20: "tls-mismatch",
+    21: "script-failed",
+    22: "unknown-field",
+    23: "locked",
+}
+
 
 @dataclass
 class Member(Table):
@@ -628,6 +654,9 @@ class Write(Table):
     identity: int = 0
     follows: bool = False
     events: bytes = b""
+    lease: int = 0
+    place: int = 0
+    attached: int = 0
     LAYOUT = (
         ("key", 0, "bytes"),
         ("value", 1, "bytes"),
@@ -640,6 +669,9 @@ class Write(Table):
         ("identity", 8, "Q"),
         ("follows", 9, "?"),
         ("events", 10, "bytes"),
+        ("lease", 11, "Q"),
+        ("place", 12, "Q"),
+        ("attached", 13, "Q"),
     )
 
 
@@ -842,6 +874,30 @@ class Claims(Table):
 
 
 @dataclass
+class TxnLock(Table):
+    session: int = 0
+    age: int = 0
+    from_: bytes = b""
+    to: bytes = b""
+    exclusive: bool = False
+    firm: bool = False
+    lasts_ms: int = 0
+    piece: bytes = b""
+    yields: bool = False
+    LAYOUT = (
+        ("session", 0, "Q"),
+        ("age", 1, "Q"),
+        ("from_", 2, "bytes"),
+        ("to", 3, "bytes"),
+        ("exclusive", 4, "?"),
+        ("firm", 5, "?"),
+        ("lasts_ms", 6, "Q"),
+        ("piece", 7, "bytes"),
+        ("yields", 8, "?"),
+    )
+
+
+@dataclass
 class Watch(Table):
     prefix: bool = False
     positions: tuple[tuple[int, int], ...] = ()
@@ -961,6 +1017,7 @@ class Ran(Table):
     timed_out: bool = False
     forgotten: bool = False
     needs_ms: int = 0
+    cause: int = 0
     LAYOUT = (
         ("kind", 0, "B"),
         ("reason", 1, "bytes"),
@@ -972,4 +1029,5 @@ class Ran(Table):
         ("timed_out", 8, "?"),
         ("forgotten", 6, "?"),
         ("needs_ms", 9, "I"),
+        ("cause", 10, "B"),
     )

@@ -3,10 +3,11 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from ._dispatcher import Attempts, Dispatcher
+from ._deadline import GRACE_S, Deadline
+from ._dispatcher import Dispatcher
 from ._errors import Conflict, ScriptError, UnknownOutcome
 from ._protocol import Kind
-from ._schema import Parameter, Ran, Request, Run
+from ._schema import REASONS, Parameter, Ran, Request, Run
 from ._values import Entry, to_bytes, to_text
 
 # ScriptOutcome::Kind of kahuna/client/scripts.h
@@ -43,7 +44,10 @@ class ScriptResult:
 
 
 async def run_script(
-    dispatcher: Dispatcher, text: str, parameters: Mapping[str, str | bytes | int], timeout: float
+    dispatcher: Dispatcher,
+    text: str,
+    parameters: Mapping[str, str | bytes | int],
+    timeout: float | None,
 ) -> ScriptResult:
     named = tuple(
         Parameter(
@@ -54,10 +58,12 @@ async def run_script(
     )
     source = to_bytes(text).removeprefix(b"\xef\xbb\xbf")  # a byte-order mark
     run, ran = Run(text=source, parameters=named, may_extend=True, reports_loss=True), Ran()
-    attempts, warning = Attempts(dispatcher.runtime, timeout), ""
+    attempts, warning = Deadline(dispatcher, timeout), ""
     while await attempts.next():
         request = Request(kind=Kind.SCRIPT, body=run.encode(), age=ran.age)
-        response = await dispatcher.call(request, waits=attempts.left)
+        response = await dispatcher.call(
+            request, waits=attempts.left, until=attempts.until(GRACE_S)
+        )
         ran = Ran.decode(response.body)
         if ran.needs_ms > run.extra_ms:
             run.extra_ms = ran.needs_ms
@@ -66,9 +72,9 @@ async def run_script(
             warning = to_text(response.value)
             break
     if ran.conflict or ran.timed_out or ran.needs_ms:
-        raise Conflict(to_text(ran.reason))
+        raise Conflict(to_text(ran.reason), reason="conflict" if ran.conflict else None)
     if ran.kind in _FAILURES:
-        raise ScriptError(to_text(ran.reason))
+        raise ScriptError(to_text(ran.reason), reason=REASONS.get(ran.cause))
     if ran.forgotten:
         raise UnknownOutcome(
             "the script has taken effect, but its reply was lost, and its result was too large or "

@@ -18,8 +18,8 @@ class Slots:
     def are_taken(self) -> bool:
         return not self._free
 
-    async def take(self, timeout: float) -> None:
-        """Raises Unavailable if no request is served for `timeout` seconds."""
+    async def take(self, timeout: float, until: float | None) -> None:
+        """Raises Unavailable at `until`, or else if no request is served for `timeout` seconds."""
         with self._mutex:
             if self._free:
                 self._free -= 1
@@ -28,8 +28,9 @@ class Slots:
             self._waiters[turn] = None
         try:
             served = self._served
+            timeout = timeout if until is None else max(0, until - self._runtime.now())
             while not await self._runtime.wait(turn, timeout):
-                if served == self._served:
+                if served == self._served or until is not None:
                     raise Unavailable("no node served the earlier requests in time")
                 served = self._served
         except BaseException:

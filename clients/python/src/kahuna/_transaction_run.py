@@ -3,11 +3,12 @@
 from contextlib import suppress
 
 from ._claims import Claims
-from ._dispatcher import Attempts, Dispatcher
-from ._errors import Conflict, InvalidRequest
+from ._deadline import Deadline
+from ._dispatcher import Dispatcher
+from ._errors import Conflict, InvalidRequest, KahunaError
 from ._protocol import FRESH, Outcome
-from ._transactions import ATTEMPT_S_MAX, Isolation, Overtaken, Restart, Transaction
-from ._values import to_text
+from ._transactions import ATTEMPT_S_MAX, Options, Overtaken, Restart, Transaction
+from ._values import check_flags
 
 IMMEDIATE_RETRIES_MAX = 8  # locks do not help against a condition that never holds
 
@@ -26,47 +27,79 @@ class Run:
         await run.close()
     """
 
-    def __init__(self, dispatcher: Dispatcher, isolation: Isolation, timeout: float) -> None:
-        if isolation not in ("serializable", "snapshot"):
-            raise InvalidRequest(f"isolation is {isolation!r}; pass 'serializable' or 'snapshot'")
-        self._dispatcher, self._isolation, self._timeout = dispatcher, isolation, timeout
-        self._attempts, self._restart = Attempts(dispatcher.runtime, timeout), Restart()
-        self._claims, self._retries = Claims(dispatcher), 0
+    def __init__(self, dispatcher: Dispatcher, options: Options, timeout: float | None) -> None:
+        _check(options, dispatcher.ephemeral)
+        self._dispatcher, self._options = dispatcher, options
+        self._deadline, self._restart = Deadline(dispatcher, timeout), Restart()
+        self._claims, self._retries = Claims(dispatcher, self._deadline), 0
+        self._error: Exception | None = None  # of a body whose reads may not fit together
+        self._attempts: list[Transaction] = []  # the last one, if there is any
         dispatcher.register(self._claims)
 
     async def begin(self) -> Transaction:
         # A reader whose confirmation has failed gets a certain snapshot, and needs no locks.
         if self._restart.failures or self._restart.is_reserved or not await self._claim():
             await self._pause()
-        is_serializable = self._isolation == "serializable"
-        self._attempt = Transaction(self._dispatcher, is_serializable, self._restart, self._claims)
-        return self._attempt
+        self._deadline.check()
+        attempt = Transaction(
+            self._dispatcher, self._options, self._deadline, self._restart, self._claims
+        )
+        self._attempts = [attempt]
+        return attempt
 
     def __enter__(self) -> None:
         pass
 
     def __exit__(self, kind: object, error: object, traceback: object) -> bool:
-        self._attempt._has_ended = True
-        return self._attempt._is_overtaken and isinstance(error, Exception)
+        [attempt] = self._attempts
+        attempt._end_body()
+        if not isinstance(error, Exception):
+            return False
+        # A coroutine such as commit() cannot raise StopIteration.
+        if attempt._has_several_times and not isinstance(error, (KahunaError, StopIteration)):
+            self._error = error
+            return True
+        return attempt._is_overtaken
 
     async def commit(self) -> bool:
-        if self._dispatcher.runtime.now() - self._attempt._began > ATTEMPT_S_MAX:
-            raise Conflict(f"the transaction took more than {ATTEMPT_S_MAX} s; do it in parts")
+        """False: the body must run again."""
+        [attempt], error, self._error = self._attempts, self._error, None
         restart: Restart | None = Restart()
-        if not self._attempt._is_overtaken:
+        if not attempt._is_overtaken and error:
+            restart = await self._validate(attempt, error)
+        elif self._dispatcher.runtime.now() - attempt._began > ATTEMPT_S_MAX:
+            raise Conflict(f"the transaction took more than {ATTEMPT_S_MAX} s; do it in parts")
+        elif not attempt._is_overtaken:
             with suppress(Overtaken):
-                restart = await self._attempt._commit()
+                restart = await attempt._commit()
         if restart is None:
             return True
         self._restart = restart
+        self._deadline.conflict = self._deadline.conflict or b""
         self._claims.is_reserved |= restart.is_reserved
-        self._attempts.extend(restart.extra_s)
+        await attempt._explicit.release()
         if not restart.is_reserved:
-            self._attempt._want_locks()
+            attempt._want_locks()
         return False
 
     async def close(self) -> None:
+        has_locks = any(each._explicit.session for each in self._attempts)
+        if has_locks or self._claims.needs_release:
+            await self._dispatcher.runtime.shield(self._release())
+        else:
+            await self._release()
+
+    async def _release(self) -> None:
+        for attempt in self._attempts:
+            await attempt._explicit.release()
         await self._claims.close()
+
+    async def _validate(self, attempt: Transaction, error: Exception) -> Restart:
+        """Raises the body's error, unless a lost lock may have caused it."""
+        with suppress(KahunaError):
+            if restart := await attempt._validate_reads():
+                return restart
+        raise error
 
     async def _claim(self) -> bool:
         """Waits for the locks of the earlier attempts' keys. False: the attempt runs without."""
@@ -74,9 +107,9 @@ class Run:
             self._retries += 1
             if self._retries > IMMEDIATE_RETRIES_MAX:
                 await self._pause()
-            elif not self._attempts.next_at_once():
-                raise self._timed_out()
-            response = await self._claims.take(self._attempts.left)
+            elif not self._deadline.next_at_once():
+                raise self._deadline.error()
+            response = await self._claims.take()
             if response is None:
                 self._retries = 0  # the caller pauses
                 break
@@ -89,13 +122,16 @@ class Run:
     async def _pause(self) -> None:
         """The first pause takes no time."""
         await self._claims.release()
-        if not await self._attempts.next():
-            raise self._timed_out()
+        if not await self._deadline.next():
+            raise self._deadline.error()
 
-    def _timed_out(self) -> Conflict:
-        key = to_text(self._claims.conflict)
-        place = f", last on the key {key!r}" if key else ""
-        return Conflict(
-            f"other writers overtook the transaction for {self._timeout} s{place}; "
-            "nothing was written"
-        )
+
+def _check(options: Options, is_ephemeral: bool) -> None:
+    isolation, locks, read_only = options
+    check_flags(locks=locks, read_only=read_only)
+    if isolation not in ("serializable", "snapshot"):
+        raise InvalidRequest(f"isolation is {isolation!r}; pass 'serializable' or 'snapshot'")
+    if locks and read_only:
+        raise InvalidRequest("locks and read_only exclude each other")
+    if locks and is_ephemeral:
+        raise InvalidRequest("ephemeral keys take only automatic locks; leave out `locks`")

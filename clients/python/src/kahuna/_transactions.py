@@ -1,27 +1,33 @@
 """Transactions, by the protocol of kahuna/txn/attempt.h.
 
-All reads see one snapshot. The commit writes only if the reads still hold. A
-transaction that only reads ends without a request, unless a read was uncertain
-(kahuna/node/transactions/read_confirmation.h). Ephemeral keys have no snapshots, so each of their
-reads checks the earlier ones. Contended keys are locked (kahuna/node/transactions/README.md).
+All reads see one snapshot, which an explicit lock moves to the present. The commit writes only
+if the reads still hold. A transaction that only reads ends without a request, unless it has several
+snapshots or an uncertain read (kahuna/node/transactions/read_confirmation.h). Ephemeral keys have
+no snapshots, so each of their reads checks the earlier ones. Contended keys are locked
+(kahuna/node/transactions/README.md).
 """
 
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from functools import partial
 from typing import Any, Literal, NamedTuple, Protocol, TypeVar
 
 from . import _schema
 from ._claims import QUEUED_READS_MAX, Claims, Range
+from ._deadline import Deadline
 from ._dispatcher import Dispatcher
 from ._errors import Conflict, InvalidRequest, LockLost
+from ._explicit_locks import ExplicitLocks
+from ._leases import HasId
 from ._listings import PAGE_KEYS, entry_of
 from ._locks import PREFIX, show_lock
-from ._positions import bucket_of, position_in, position_of
-from ._protocol import FRESH, LATEST, Kind, Outcome, Queued
+from ._positions import position_in, position_of
+from ._protocol import FRESH, LATEST, LEVEL_OF_0_5, Keeps, Kind, Outcome, Queued
+from ._renewal import Renewal
 from ._runtime import Signal
-from ._schema import Request, Response, TxnRead, Write
-from ._uploads import KEYS_MAX, Commit, too_large
-from ._values import Entry, bounds_of, make_entry, to_bytes, ttl_ms
+from ._schema import Request, Response, TxnRead
+from ._uploads import ENTRY_KEYS_MAX, KEYS_MAX, Commit, extra_time, too_large
+from ._values import Entry, bounds_of, check_flags, make_entry, to_bytes
+from ._write_set import WriteSet, entry_after
 
 Isolation = Literal["serializable", "snapshot"]
 T = TypeVar("T")
@@ -45,6 +51,14 @@ class Overtaken(Conflict):
     """A read has found that the attempt cannot commit."""
 
 
+class Options(NamedTuple):
+    """Those of Client.transaction()."""
+
+    isolation: Isolation = "serializable"
+    locks: bool = False
+    read_only: bool = False
+
+
 class Restart(NamedTuple):
     """The start of the next attempt."""
 
@@ -53,7 +67,30 @@ class Restart(NamedTuple):
     certain: frozenset[Range] = frozenset()  # reads that need no confirmation at `at`
     has_claimed: bool = False
     is_reserved: bool = False  # the leaders keep the keys of a large attempt, so it needs no claims
-    extra_s: float = 0  # that the earlier attempt adds to the timeout
+
+
+class _Part(NamedTuple):
+    """The keys of a bucket from `low` and below `high`."""
+
+    bucket: bytes
+    bounds: _schema.Range
+    low: bytes
+    high: bytes
+
+    @property
+    def span(self) -> Range:
+        return position_in(self.bucket, self.low), position_in(self.bucket, self.high)
+
+
+def _parts_of(bucket: bytes, start: str, end: str) -> Iterator[_Part]:
+    """The bucket "a/" means "a", unless it has keys such as "a//1". So it yields both."""
+    bucket, bounds = bounds_of(bucket, start, end)
+    bounds.in_transaction = True
+    while True:
+        yield _Part(bucket, bounds, bounds.from_ or bucket + b"/", bounds.to or bucket + b"0")
+        if start or end or not bucket.endswith(b"/"):
+            return
+        bucket = bucket[:-1]
 
 
 def identity_of(found: Response) -> int:
@@ -68,37 +105,38 @@ class Transaction:
     """One attempt of Client.transaction(). Reads see its own writes."""
 
     def __init__(
-        self, dispatcher: Dispatcher, is_serializable: bool, restart: Restart, claims: Claims
+        self,
+        dispatcher: Dispatcher,
+        options: Options,
+        deadline: Deadline,
+        restart: Restart,
+        claims: Claims,
     ) -> None:
-        self._dispatcher, self._is_serializable, self._restart = (
-            dispatcher,
-            is_serializable,
-            restart,
-        )
+        self._dispatcher, self._options, self._deadline = dispatcher, options, deadline
+        self._restart, self._claims, self._at = restart, claims, restart.at
         self._began = dispatcher.runtime.now()
-        self._claims, self._at = claims, restart.at
-        self._reads_begun = self._reads_open = 0
+        self._reads_begun = self._reads_open = self._locks_taken = 0
         self._first_read: Signal | None = None  # while it gets the timestamp
         self._anchor = b""
-        self._reads: dict[Range, TxnRead] = {}
-        self._locks: dict[tuple[str, int], TxnRead] = {}
+        self._reads: dict[Range, TxnRead] = {}  # each with the time of its first read
+        self._locked_reads: set[Range] = set()  # that an explicit lock has covered from the start
+        self._fences: dict[tuple[str, int], TxnRead] = {}
         self._unchecked: dict[tuple[str, int], None] = {}  # required holds, in order
-        self._found: dict[bytes, Response] = {}
-        self._writes: dict[bytes, Write] = {}
-        self._is_uncertain = self._is_overtaken = self._has_ended = False
+        self._found: dict[bytes, tuple[int, Response]] = {}  # with `_locks_taken` at the read
+        self._writes = WriteSet()
+        self._is_uncertain = self._is_overtaken = self._has_ended = self._has_several_times = False
+        self._explicit = ExplicitLocks(dispatcher, deadline, claims)
+        self._renewal = Renewal(dispatcher, deadline, claims)
+        if restart.has_claimed and claims.has_written:
+            self._renewal.add(claims.wanted.items())
 
     async def get(self, key: str) -> Entry | None:
         """Returns None if there is no such key."""
         name = self._name(key)
-        if own := self._writes.get(name):
-            return None if own.deletes else make_entry(name, own.value, -1, 0, own.ttl_ms)
-        found = await self._look(name)
-        if found.outcome != Outcome.FOUND:
-            return None
-        details: type[_schema.Checked | _schema.Details]
-        details = _schema.Checked if self._dispatcher.ephemeral else _schema.Details
-        left_ms = details.decode(found.body).ttl_ms if found.body else 0
-        return make_entry(name, found.value, found.revision, found.version, left_ms)
+        if not (own := self._writes.get(name)):
+            return await self._stored(name)
+        stored = await self._stored(name) if own.keeps == Keeps.DEADLINE else None
+        return None if own.deletes else entry_after(own, stored.ttl if stored else None)
 
     async def scan(
         self, bucket: str, *, start: str = "", end: str = "", limit: int | None = None
@@ -111,23 +149,56 @@ class Transaction:
             raise InvalidRequest(f"limit is {limit!r}; pass 1 or more, or None for all")
         if self._dispatcher.ephemeral:
             raise InvalidRequest("ephemeral keys have no snapshots; read their bucket in a script")
-        name, bounds = bounds_of(self._name(bucket), start, end)
-        bounds.in_transaction = True
-        entries = await self._run_read(partial(self._scan, name, bounds, limit))
-        while not entries and name.endswith(b"/") and not (start or end):
-            name = name[:-1]  # "a/" means "a", unless it has keys such as "a//1"
-            entries = await self._run_read(partial(self._scan, name, bounds, limit))
-        return entries
+        for part in _parts_of(self._name(bucket), start, end):
+            if (
+                self._options.locks
+                and part.low < part.high
+                and not self._explicit.covers(part.span)
+            ):
+                await self._lock(part.low, part.span, exclusive=True)
+            if entries := await self._run_read(partial(self._scan, part, limit)):
+                return entries
+        return []
 
-    def put(self, key: str, value: str | bytes, *, ttl: float | None = None) -> None:
-        """Writes the key at the commit. It expires `ttl` seconds later."""
-        name = self._name(key)
-        self._writes[name] = Write(name, to_bytes(value), ttl_ms=ttl_ms(ttl))
+    def put(
+        self,
+        key: str,
+        value: str | bytes,
+        *,
+        ttl: float | None = None,
+        keep_ttl: bool = False,
+        lease: HasId | str | None = None,
+    ) -> None:
+        """Writes the key at the commit. The options are those of Client.put().
+
+        If the lease has ended, the transaction raises LeaseLost and writes nothing.
+        """
+        if lease is not None and self._dispatcher.ephemeral:
+            raise InvalidRequest("ephemeral keys take no lease; pass a ttl")
+        self._writes.put(self._name_to("write", key), value, ttl, keep_ttl, lease)
 
     def delete(self, key: str) -> None:
         """Deletes the key at the commit."""
-        name = self._name(key)
-        self._writes[name] = Write(name, deletes=True)
+        self._writes.delete(self._name_to("write", key))
+
+    async def lock(self, key: str, shared: bool = False) -> None:
+        """Makes other writers of the key wait until the transaction ends.
+
+        An exclusive lock makes other locks wait too. Later reads are as new as the lock. An older
+        transaction takes the lock of a younger one, which then runs again, so none deadlocks.
+        """
+        check_flags(shared=shared)
+        name = self._name_to("lock", key)
+        await self._lock(name, (position_of(name), b""), not shared)
+
+    async def lock_bucket(
+        self, bucket: str, *, start: str = "", end: str = "", shared: bool = False
+    ) -> None:
+        """Locks the range that scan() reads, as lock() does. That includes its absent keys."""
+        check_flags(shared=shared)
+        for part in _parts_of(self._name_to("lock", bucket), start, end):
+            if part.low < part.high:
+                await self._lock(part.low, part.span, not shared)
 
     def require(self, lock: Fence) -> Coroutine[Any, Any, None]:
         """Commits only while that hold lasts: a Lock, or a lock's name and a token.
@@ -148,13 +219,13 @@ class Transaction:
         return self._check(name, token)
 
     async def _check(self, name: str, token: int) -> None:
-        info, revision = await show_lock(self._dispatcher, name, bool(self._claims.held))
+        info, revision = await show_lock(self._call, name)
         if all(holder.token != token for holder in info.holders):
             raise LockLost(f"the lock {name!r} is not held with the token {token}")
         position = position_of(PREFIX + to_bytes(name))
         # As in kahuna/partition/format/fence.h.
         fence = TxnRead(position, at=LATEST, revision=revision, identity=token + 1)
-        self._locks[name, token] = fence
+        self._fences[name, token] = fence
         self._unchecked.pop((name, token), None)
 
     def _name(self, key: str) -> bytes:
@@ -162,10 +233,42 @@ class Transaction:
             raise InvalidRequest("the transaction has ended; use it only inside its function")
         return to_bytes(key)
 
+    def _name_to(self, verb: str, key: str) -> bytes:
+        name = self._name(key)
+        if self._options.read_only:
+            text = f"a read-only transaction cannot {verb} {key!r}; leave out read_only"
+            raise InvalidRequest(text, reason="read-only")
+        return name
+
+    def _end_body(self) -> None:
+        self._has_ended = True
+        self._renewal.stop()
+        self._deadline.on_body_ended()
+
+    @property
+    def _has_locks(self) -> bool:
+        return bool(self._claims.held or self._explicit.session)
+
+    @property
+    def _validates_reads(self) -> bool:
+        is_snapshot = self._options.isolation == "snapshot" and not self._explicit.session
+        return not is_snapshot or self._dispatcher.ephemeral
+
     async def _call(self, request: Request) -> Response:
         # The waiters for its locks may fill all of this client's connections.
-        is_urgent = bool(self._claims.held) and self._reads_open <= URGENT_READS_MAX
-        return await self._dispatcher.call(request, is_urgent=is_urgent)
+        is_urgent = self._has_locks and self._reads_open <= URGENT_READS_MAX
+        return await self._deadline.call(request, is_urgent=is_urgent)
+
+    async def _lock(self, key: bytes, span: Range, exclusive: bool) -> None:
+        if self._dispatcher.ephemeral:
+            raise InvalidRequest("ephemeral keys take only automatic locks; read the key instead")
+        if self._explicit.covers(span, exclusive):
+            return
+        if not await self._explicit.take(key, span, exclusive):
+            raise self._overtaken(key)
+        self._renewal.add([(span, exclusive)])
+        self._at, self._restart = FRESH, self._restart._replace(certain=frozenset())
+        self._locks_taken += 1
 
     async def _run_read(self, read: Callable[[], Awaitable[T]]) -> T:
         """Runs a get or a scan. Without a snapshot, concurrent ones wait for it."""
@@ -185,21 +288,25 @@ class Transaction:
 
     async def _read(self, request: Request) -> Response:
         """Reads the snapshot. The first read gets its timestamp, and a queued read may move it."""
-        request.at, begun = self._at, self._reads_begun
-        if self._restart.is_reserved:
+        at = request.at = request.at or self._at
+        begun, locks = self._reads_begun, self._locks_taken
+        # With an age it aborts younger transactions, which may be waiting for its keys.
+        if self._restart.is_reserved or self._explicit.session:
             request.age = self._claims.age
         response = await self._call_queued(request)
-        if self._at == FRESH:
-            self._at = response.at
-            # Many transactions begin at one moment, but their ages must differ.
-            tie = self._dispatcher.runtime.random.getrandbits(16)
-            self._claims.age = self._claims.age or self._at & ~0xFFFF | tie
-        elif response.queued and response.at != self._at:
-            if begun != self._reads_begun:  # the leader has not validated the later reads
+        if at == FRESH:
+            self._claims.set_age(response.at)
+            if locks == self._locks_taken:  # otherwise it may be older than a lock
+                self._at = response.at
+        elif response.queued and response.at != at:
+            # The leader has not validated the later reads.
+            if begun != self._reads_begun or locks != self._locks_taken:
                 raise self._overtaken(request.key)
             self._at = response.at
             for read in self._reads.values():
                 read.at = self._at
+        else:
+            response.at = at
         return response
 
     def _queue_for(self, key: bytes) -> bytes:
@@ -210,6 +317,8 @@ class Transaction:
             or len(self._reads) > QUEUED_READS_MAX
             or self._restart.certain
             or self._restart.is_reserved
+            or self._options.read_only
+            or self._explicit.session
             or self._is_overtaken
             or self._has_ended
             or (position_of(key), b"") in claims.held
@@ -228,24 +337,48 @@ class Transaction:
         return response
 
     def _overtaken(self, key: bytes) -> Overtaken:
-        self._is_overtaken, self._claims.conflict = True, key
-        return Overtaken("another writer has changed a key that the transaction has read")
+        self._is_overtaken, self._deadline.conflict = True, key
+        text = "another writer has changed a key that the transaction has read"
+        return Overtaken(text, reason="conflict")
 
     def _note(self, key: bytes, read: TxnRead, is_uncertain: bool) -> None:
-        if len(self._reads) >= KEYS_MAX and (read.from_, read.to) not in self._reads:
+        span = read.from_, read.to
+        if len(self._reads) >= KEYS_MAX and span not in self._reads:
             raise too_large("reads", f"{KEYS_MAX} keys and ranges")
+        if len(self._reads) >= ENTRY_KEYS_MAX:
+            self._deadline.extend(extra_time(len(self._reads), 0))
+        if self._explicit.session and span not in self._reads and self._explicit.covers(span):
+            self._locked_reads.add(span)
         self._anchor = self._anchor or key
-        self._reads.setdefault((read.from_, read.to), read)
-        self._is_uncertain |= is_uncertain and (read.from_, read.to) not in self._restart.certain
+        self._reads.setdefault(span, read)
+        self._has_several_times |= read.at != next(iter(self._reads.values())).at
+        self._is_uncertain |= is_uncertain and span not in self._restart.certain
+
+    async def _stored(self, key: bytes) -> Entry | None:
+        found = await self._look(key)
+        if found.outcome != Outcome.FOUND:
+            return None
+        table: type[_schema.Checked | _schema.Details]
+        table = _schema.Checked if self._dispatcher.ephemeral else _schema.Details
+        its = table.decode(found.body) if found.body else table()
+        return make_entry(key, found.value, found.revision, found.version, its.ttl_ms, its.lease)
+
+    def _known(self, key: bytes) -> Response | None:
+        """The earlier read of the key, unless a lock has followed it."""
+        locks, found = self._found.get(key, (0, None))
+        return found if locks == self._locks_taken else None
 
     async def _look(self, key: bytes) -> Response:
-        if key in self._found:
-            return self._found[key]
+        if self._options.locks and not self._explicit.covers(span := (position_of(key), b"")):
+            await self._lock(key, span, exclusive=True)
+        if known := self._known(key):
+            return known
         return await self._run_read(partial(self._read_key, key))
 
     async def _read_key(self, key: bytes) -> Response:
-        if key in self._found:  # by a concurrent read
-            return self._found[key]
+        if known := self._known(key):  # by a concurrent read
+            return known
+        locks = self._locks_taken
         if self._dispatcher.ephemeral:
             found = await self._read_ephemeral(key)
             revision = found.revision if found.outcome == Outcome.FOUND else -1
@@ -255,9 +388,13 @@ class Transaction:
             request = Request(kind=Kind.READ, key=key, body=_schema.Read().encode())
             request.value = self._queue_for(key)
             found = await self._read(request)
-            read = TxnRead(position_of(key), at=self._at)
+            read = TxnRead(position_of(key), at=found.at)
         self._note(key, read, found.uncertain)
-        return self._found.setdefault(key, found)
+        first = self._found[key][1] if key in self._found else found
+        if (first.outcome, first.revision) != (found.outcome, found.revision):
+            raise self._overtaken(key)
+        self._found[key] = locks, first
+        return first
 
     async def _read_ephemeral(self, key: bytes, checks_only: bool = False) -> Response:
         body = _schema.LocalRead(tuple(self._reads.values()), checks_only).encode()
@@ -268,49 +405,55 @@ class Transaction:
             raise self._overtaken(checked.conflict)
         return response
 
-    async def _scan(self, bucket: bytes, bounds: _schema.Range, limit: int | None) -> list[Entry]:
-        low, high = bounds.from_ or bucket + b"/", bounds.to or bucket + b"0"
-        own = {k: w for k, w in self._writes.items() if low <= k < high and bucket_of(k) == bucket}
+    async def _scan(self, part: _Part, limit: int | None) -> list[Entry]:
+        own = self._writes.within(part.bucket, part.low, part.high)
         wanted = limit + len(own) if limit else None  # own deletions take their place in a page
         found: dict[bytes, Entry] = {}
-        cursor, is_uncertain = b"", False
+        cursor, is_uncertain, at = b"", False, 0
         while True:
             count = min(wanted - len(found), PAGE_KEYS) if wanted else PAGE_KEYS
-            request = Request(kind=Kind.RANGE, key=bucket, cursor=cursor, limit=count)
-            request.body = bounds.encode()
+            request = Request(kind=Kind.RANGE, key=part.bucket, cursor=cursor, limit=count, at=at)
+            request.body = part.bounds.encode()
             page = await self._read(request)
             found.update((item.key, entry_of(item)) for item in page.items)
-            cursor, is_uncertain = page.cursor, is_uncertain or page.uncertain
+            cursor, is_uncertain, at = page.cursor, is_uncertain or page.uncertain, page.at
+            if len(found) > ENTRY_KEYS_MAX:
+                self._deadline.extend(extra_time(len(found), 0))
             if not cursor or len(found) == wanted:
                 break
-        # The keys behind the last one do not matter to the transaction.
-        end = position_in(bucket, cursor) + b"\0\2" if cursor else position_in(bucket, high)
-        if low < high:
-            self._note(
-                bucket + b"/", TxnRead(position_in(bucket, low), end, self._at), is_uncertain
-            )
-        for key, write in own.items():
-            found.pop(key, None)
-            if not write.deletes and (not cursor or key <= cursor):
-                found[key] = make_entry(key, write.value, -1, 0, write.ttl_ms)
+        start, end = part.span
+        if cursor:  # the keys behind the last one do not matter to the transaction
+            end = position_in(part.bucket, cursor) + b"\0\2"
+        if part.low < part.high:
+            self._note(part.bucket + b"/", TxnRead(start, end, at), is_uncertain)
+        for write in own:
+            stored = found.pop(write.key, None)
+            if not write.deletes and (not cursor or write.key <= cursor):
+                found[write.key] = entry_after(write, stored.ttl if stored else None)
         return [found[key] for key in sorted(found)[:limit]]
+
+    async def _validate_reads(self) -> Restart | None:
+        """Returns None if all reads hold at one time."""
+        return await self._send(Commit(tuple(self._reads.values()), ()))
 
     async def _confirm(self) -> Restart | None:
         """Ends a transaction that has only read. One key alone is linearizable anyway."""
-        is_one_key = len(self._reads) == len(self._found) == 1
-        if self._dispatcher.ephemeral and self._reads:
+        reads = tuple(self._reads.values())
+        is_one_key = len(reads) == 1 and not reads[0].to
+        is_in_doubt = self._is_uncertain and self._validates_reads
+        if self._dispatcher.ephemeral and reads:
             await self._read_ephemeral(self._anchor, checks_only=True)
-        elif self._restart.is_reserved or (
-            self._is_uncertain and self._is_serializable and not is_one_key
-        ):
+        elif self._has_several_times:
+            return await self._validate_reads()
+        elif self._restart.is_reserved or (is_in_doubt and not is_one_key):
             # One request confirms only so many reads, and ends no reservation.
-            commit = Commit(tuple(self._reads.values()) if self._is_serializable else (), ())
+            commit = Commit(reads if self._validates_reads else (), ())
             if commit.is_large:
                 return await self._send(commit)
-            if not self._is_uncertain or not self._is_serializable:
+            if not is_in_doubt:
                 return None
             failures = self._restart.failures + 1
-            body = _schema.Confirm(self._at, tuple(self._reads.values()), attempt=failures).encode()
+            body = _schema.Confirm(reads[0].at, reads, attempt=failures).encode()
             request = Request(kind=Kind.CONFIRM, key=self._anchor, body=body, age=self._claims.age)
             response = await self._call(request)
             if response.outcome != Outcome.DONE:
@@ -322,39 +465,65 @@ class Transaction:
         """Returns None if it has committed."""
         for name, token in list(self._unchecked):
             await self._check(name, token)
-        if not self._writes and not self._locks:
+        if not self._writes and not self._fences:
             return await self._confirm()
-        if self._at == FRESH and not self._dispatcher.ephemeral:
+        reads = *(self._reads.values() if self._validates_reads else ()), *self._fences.values()
+        commit = Commit(reads, tuple(self._writes.values()))
+        self._deadline.extend(commit.extra_s)
+        if self._at == FRESH and not self._reads and not self._dispatcher.ephemeral:
             # A timestamp orders it after all transactions that have ended.
             await self._call(Request(kind=Kind.TIMESTAMP))
+        has_leases = await self._writes.attach_leases(self._call)
+        if has_leases and self._dispatcher.node_level < LEVEL_OF_0_5:
+            raise InvalidRequest(
+                "a lease in a transaction needs nodes of 0.5.0; upgrade them, or use a plain put",
+                reason="unknown-kind",
+            )
+        if self._reads:
+            self._date_writes()
+        return await self._send(commit)
+
+    def _date_writes(self) -> None:
+        """A write depends on the first read of its key, perhaps in a range."""
+        earlier = [read for read in self._reads.values() if read.to and read.at != self._at]
         for key, write in self._writes.items():
-            if self._reads and (read := self._reads.get((position_of(key), b""))):
+            position = position_of(key)
+            if read := self._reads.get((position, b"")):
                 write.at, write.revision = read.at, read.revision
-            elif self._reads and self._at != FRESH:
+            else:
                 write.at = self._at
-        validated = self._reads if self._is_serializable or self._dispatcher.ephemeral else {}
-        reads = *validated.values(), *self._locks.values()
-        return await self._send(Commit(reads, tuple(self._writes.values())))
+            times = (read.at for read in earlier if read.from_ <= position < read.to)
+            write.at = min((write.at, *times))
+            if write.at == FRESH:
+                write.at = 0
 
     async def _send(self, commit: Commit) -> Restart | None:
         # The key only chooses the partition that decides.
         anchor = next(iter(self._writes), self._anchor or b"/")
-        claims = self._claims
-        response = await commit.send(self._dispatcher, anchor, claims.age, bool(claims.held))
+        claims, session = self._claims, self._explicit.session
+        # A large attempt gets its reservation only if it restarts.
+        restarts = not session or commit.is_large
+        header = _schema.Transaction(claims.age, session=session, restarts=restarts)
+        response = await commit.send(
+            self._dispatcher, self._deadline, anchor, header, self._has_locks
+        )
         if response.outcome == Outcome.DONE:
-            if self._claims.held:  # the commit has released the locks of its writes
-                self._claims.held.difference_update(self._written())
+            if commit.has_writes and self._has_locks:  # it has released the locks of its writes
+                claims.held.difference_update(self._writes.ranges())
+                self._explicit.on_commit(self._writes.ranges())
             return None
         if response.body.startswith(_CONFLICT):
-            self._claims.conflict = response.body.removeprefix(_CONFLICT)
+            self._deadline.conflict = response.body.removeprefix(_CONFLICT)
         claims.age = claims.age or response.age
-        return Restart(is_reserved=commit.is_large and bool(response.age), extra_s=commit.extra_s)
-
-    def _written(self) -> list[Range]:
-        return [(position_of(key), b"") for key in self._writes]
+        return Restart(is_reserved=commit.is_large and bool(response.age))
 
     def _want_locks(self) -> None:
-        """Names the keys that the next attempt locks before it begins."""
-        self._claims.want(self._written(), exclusive=True)
-        if self._is_serializable or self._dispatcher.ephemeral or self._is_overtaken:
-            self._claims.want(self._reads, exclusive=False)
+        """Names the keys that the next attempt claims. The body takes its explicit locks anew."""
+        if self._options.read_only:
+            return
+        self._claims.has_written |= bool(self._writes)
+        written = (each for each in self._writes.ranges() if each not in self._locked_reads)
+        self._claims.want(written, exclusive=True)
+        if self._validates_reads or self._is_overtaken:
+            read = (each for each in self._reads if each not in self._locked_reads)
+            self._claims.want(read, exclusive=False)

@@ -1,9 +1,11 @@
 """Sends a commit. A large one goes in pieces, as in kahuna/txn/upload.h."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 
+from ._deadline import GRACE_S, Deadline
 from ._dispatcher import Dispatcher
-from ._errors import InvalidRequest, KahunaError
+from ._errors import InvalidRequest, KahunaError, Unavailable, UnknownOutcome
 from ._protocol import Kind, Outcome
 from ._schema import Request, Response, Transaction, TxnRead, Write
 
@@ -15,6 +17,11 @@ ITEM_BYTES = 96  # of the encoding
 
 def too_large(verb: str, limit: str) -> InvalidRequest:
     return InvalidRequest(f"the transaction {verb} more than {limit}; do it in parts")
+
+
+def extra_time(items: int, size: int) -> float:
+    """The seconds that a large transaction adds to its timeout, as in kahuna/txn/limits.h."""
+    return (items // 4 + size // 4096) / 1000
 
 
 def _size_of(item: TxnRead | Write) -> int:
@@ -33,24 +40,38 @@ class Commit:
         self._items: tuple[TxnRead | Write, ...] = reads + writes
         self._bytes = sum(map(_size_of, self._items))
         self.is_large = len(self._items) > ENTRY_KEYS_MAX or self._bytes > ENTRY_BYTES_MAX
-        # In addition to the usual timeout, as in kahuna/txn/limits.h.
-        self.extra_s = (len(self._items) // 4 + self._bytes // 4096) / 1000 if self.is_large else 0
+        self.has_writes = bool(writes)
+        self.extra_s = extra_time(len(self._items), self._bytes) if self.is_large else 0
 
     async def send(
-        self, dispatcher: Dispatcher, anchor: bytes, age: int, is_urgent: bool
+        self,
+        dispatcher: Dispatcher,
+        deadline: Deadline,
+        anchor: bytes,
+        header: Transaction,
+        is_urgent: bool,
     ) -> Response:
-        body = Transaction(age, self._reads, self._writes, restarts=True)
+        """`header` has the fields that are no lists."""
+        deadline.extend(self.extra_s)
+        body = replace(header, reads=self._reads, writes=self._writes)
         if self.is_large and not dispatcher.ephemeral:
             try:
-                upload = await self._upload(dispatcher, anchor)
-                body = Transaction(age, restarts=True, upload=upload)
+                body = replace(header, upload=await self._upload(dispatcher, deadline, anchor))
             except KahunaError as error:
                 # A cluster below level 11 may take it whole, and names its limit otherwise.
                 is_refused = type(error) in (KahunaError, InvalidRequest)
-                if not is_refused or self._bytes > 3 * ENTRY_BYTES_MAX or "memory" in str(error):
+                is_too_large = self._bytes > 3 * ENTRY_BYTES_MAX or error.reason == "never-fits"
+                if not is_refused or is_too_large:
                     raise
         request = Request(kind=Kind.COMMIT, key=anchor, body=body.encode())
-        return await dispatcher.call(request, waits=self.extra_s, is_urgent=is_urgent)
+        try:
+            return await deadline.call(
+                request, waits=self.extra_s, grace=GRACE_S, is_urgent=is_urgent
+            )
+        except UnknownOutcome as error:
+            if self.has_writes:
+                raise
+            raise Unavailable("no node validated the reads in time", reason=error.reason) from None
 
     def _pieces(self) -> Iterator[tuple[TxnRead | Write, ...]]:
         first = size = 0
@@ -61,17 +82,19 @@ class Commit:
             size += its
         yield self._items[first:]
 
-    async def _upload(self, dispatcher: Dispatcher, anchor: bytes) -> tuple[int, ...]:
+    async def _upload(
+        self, dispatcher: Dispatcher, deadline: Deadline, anchor: bytes
+    ) -> tuple[int, ...]:
         """Returns the Upload of schemas/txn.fbs. The commit of lost pieces is a conflict."""
         name, number, digest = dispatcher.runtime.random.getrandbits(64) | 1, 0, 0
-        totals, timeout = (len(self._writes), self._bytes), dispatcher.timeout + self.extra_s
+        totals = len(self._writes), self._bytes
         for items in self._pieces():
             piece = Transaction(upload=(name, number, digest, *totals))
             piece.reads = tuple(each for each in items if isinstance(each, TxnRead))
             piece.writes = tuple(each for each in items if isinstance(each, Write))
             request = Request(kind=Kind.STAGE, key=anchor, body=piece.encode())
             # The leader drops the pieces if the next one waits for long.
-            staged = await dispatcher.call(request, timeout, is_urgent=True)
+            staged = await deadline.call(request, extra=self.extra_s, is_urgent=True)
             if staged.outcome != Outcome.FOUND:
                 return 0, number, digest, *totals
             number, digest = number + 1, int(staged.value)

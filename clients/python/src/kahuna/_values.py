@@ -47,6 +47,12 @@ def ttl_ms(ttl: float | None) -> int:
     return 0 if ttl is None else round(seconds("ttl", ttl) * 1000)
 
 
+def check_expiry(ttl: float | None, keep_ttl: bool, lease: object) -> None:
+    check_flags(keep_ttl=keep_ttl)
+    if (ttl is not None) + bool(keep_ttl) + (lease is not None) > 1:
+        raise InvalidRequest("ttl, keep_ttl and lease exclude each other")
+
+
 def bounds_of(bucket: bytes, start: str, end: str) -> tuple[bytes, Range]:
     """Returns the bucket that the bounds lie in, which may be `bucket` without its final slash."""
     bounds = Range(to_bytes(start), to_bytes(end))
@@ -72,6 +78,8 @@ class Entry:
     """When it was written, for `at` and `after`; 0 if that is not reported."""
     ttl: float | None = field(default=None, compare=False, repr=False, kw_only=True)
     """The seconds that are left; None if it does not expire. Events and scripts report none."""
+    lease: str | None = field(default=None, compare=False, repr=False, kw_only=True)
+    """The id of the lease that the key belongs to. Events and scripts report none."""
 
     @property
     def text(self) -> str:
@@ -79,5 +87,12 @@ class Entry:
         return self.value.decode()
 
 
-def make_entry(key: bytes, value: bytes, revision: int, version: int, ttl_ms: int) -> Entry:
-    return Entry(to_text(key), value, revision, version=version, ttl=ttl_ms / 1000 or None)
+def lease_name(lease: int) -> str | None:
+    return f"{lease:016x}" if lease else None
+
+
+def make_entry(
+    key: bytes, value: bytes, revision: int, version: int, ttl_ms: int, lease: int
+) -> Entry:
+    ttl, name = ttl_ms / 1000 or None, lease_name(lease)
+    return Entry(to_text(key), value, revision, version=version, ttl=ttl, lease=name)

@@ -3,14 +3,13 @@
 from . import _schema
 from ._dispatcher import Dispatcher
 from ._errors import ConditionFailed
-from ._protocol import Kind, Outcome
+from ._protocol import Keeps, Kind, Outcome
 from ._schema import Request, Response, Write
 from ._transaction_run import Run
-from ._transactions import Fence
+from ._transactions import Fence, Options
 from ._values import to_bytes, to_text
 
 _IF_EXISTS, _IF_ABSENT, _IF_VALUE, _IF_REVISION = 1, 2, 4, 8
-_KEEPS_EXPIRY = 1  # partition::Keeps
 
 
 def set_conditions(
@@ -46,8 +45,8 @@ async def write_fenced(dispatcher: Dispatcher, request: Request, lock: Fence) ->
     """Runs the write as a transaction, since the lock may lie in another partition."""
     request.encode()  # refuses a revision that is no integer
     expiry = _schema.Put.decode(request.body) if request.body else _schema.Put()
-    deletes, keeps = request.kind == Kind.DELETE, _KEEPS_EXPIRY if expiry.keep_ttl else 0
-    run = Run(dispatcher, "serializable", dispatcher.timeout)
+    deletes, keeps = request.kind == Kind.DELETE, Keeps.EXPIRY if expiry.keep_ttl else 0
+    run = Run(dispatcher, Options(), None)
     try:
         while True:
             attempt = await run.begin()

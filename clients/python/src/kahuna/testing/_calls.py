@@ -142,7 +142,7 @@ def recorders() -> Iterator[tuple[type, str, Any]]:
     recorded: list[tuple[type, list[str], Callable[[Any], str]]] = [
         (_client.Client, requests, lambda _: ""),
         (_blocking.Client, ["transaction"], lambda _: ""),
-        (Transaction, ["get", "scan", "put", "delete"], lambda _: "  txn."),
+        (Transaction, ["get", "scan", "put", "delete", "lock", "lock_bucket"], lambda _: "  txn."),
         (Hold, ["acquire", "release"], _titled),
         (Lock, ["_extend"], _titled),
         (Lease, ["_extend"], _titled),

@@ -2,7 +2,7 @@
 import { Client } from '../../client';
 import { Dispatcher, PartialRequest } from '../../dispatcher';
 import { Election } from '../../elections';
-import { UnknownOutcome } from '../../errors';
+import { Unavailable, UnknownOutcome } from '../../errors';
 import { Hold } from '../../holds';
 import { Lock, lockKey } from '../../locks';
 import { Kind, Outcome } from '../../protocol';
@@ -54,10 +54,8 @@ function record(text: string, work: () => unknown, showResult = show): unknown {
     return value;
   };
   const fail = (error: unknown) => {
-    const { name, message } = toError(error);
-    const result = message.startsWith('no node served the request in time')
-      ? `${name} (timeout)`
-      : name;
+    const isTimeout = error instanceof Unavailable || error instanceof UnknownOutcome;
+    const result = toError(error).name + (isTimeout ? ' (timeout)' : '');
     machine.command('return', id, error instanceof UnknownOutcome ? UNKNOWN : FAILED, result);
     throw error;
   };
@@ -90,7 +88,7 @@ export function recordCalls(): void {
     lock lockInfo transaction run watch`;
   const recorded: [object, string, string][] = [
     [Client.prototype, '', requests],
-    [Transaction.prototype, '  txn.', 'get scan put delete'],
+    [Transaction.prototype, '  txn.', 'get scan put delete lock lockBucket'],
     [Hold.prototype, '', 'release'],
     [Sequence.prototype, 'sequence.', 'create alter next reserve delete'],
     [Election.prototype, 'election.', 'campaign leader'],

@@ -1,0 +1,60 @@
+"""Reads the error of a response."""
+
+from ._errors import AccessDenied, InvalidRequest, KahunaError, Unavailable, UnknownOutcome
+from ._protocol import READS, Code, Kind
+from ._schema import REASONS, Request, Response
+from ._values import to_text
+
+QUEUE_TIMEOUT = "queue-timeout"
+AFTER_A_WAIT = {Code.OVERLOADED, Code.TIMEOUT}  # with these codes the request has had no effect
+_ERRORS: dict[int, type[KahunaError]] = {
+    Code.INVALID: InvalidRequest,
+    Code.TOO_LARGE: InvalidRequest,
+    Code.UNAUTHENTICATED: AccessDenied,
+    Code.DENIED: AccessDenied,
+}
+_TRANSIENT = {code for code in Code if code not in _ERRORS}
+
+
+def reason_of(response: Response) -> str | None:
+    if response.reason:
+        return REASONS.get(response.reason)
+    return _reason_of_older_node(response.error, response.text)
+
+
+def _reason_of_older_node(code: int, text: bytes) -> str | None:
+    """A node before 0.5.0 sends only a text. No other function decides by such a text."""
+    if code in AFTER_A_WAIT and (b"timed out in a queue" in text or b"holds the lock on" in text):
+        return QUEUE_TIMEOUT
+    if code == Code.OVERLOADED and text.startswith(b"this node has no memory"):
+        return "no-memory"
+    if code == Code.TOO_LARGE and b"of this node's memory" in text:
+        return "never-fits"
+    return "lease-ended" if text.startswith(b"its lease has ended") else None
+
+
+def check_refusal(request: Request, refusal: Response) -> None:
+    """Prepares `request` for another attempt, or raises the refusal if it is final."""
+    code = refusal.error
+    if code == Code.UNKNOWN or code > max(Code):  # a newer code may mean anything
+        request.again = request.kind not in READS
+    if code not in _TRANSIENT or (code == Code.TOO_OLD and request.again):
+        text = to_text(refusal.text) or f"error {code}"
+        raise _ERRORS.get(code, KahunaError)(text, reason=reason_of(refusal))
+    if code == Code.TOO_OLD:
+        request.client = 0  # no attempt was executed, so a new operation id is safe
+
+
+def unknown_outcome(cause: KahunaError, effect: str) -> UnknownOutcome:
+    """It never has the reason of a queue's timeout, which promises that nothing was written."""
+    reason = None if cause.reason == QUEUE_TIMEOUT else cause.reason
+    return UnknownOutcome(f"{cause}; {effect}", reason=reason)
+
+
+def queue_timeout(request: Request, refusal: Response) -> Unavailable:
+    has_one_key = request.kind not in (Kind.COMMIT, Kind.SCRIPT, Kind.LIST)
+    place = f" for the key {to_text(request.key)!r}" if has_one_key else ""
+    return Unavailable(
+        f"the request{place} timed out, and nothing was written: {to_text(refusal.text)}",
+        reason=QUEUE_TIMEOUT,
+    )

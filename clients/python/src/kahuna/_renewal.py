@@ -1,0 +1,61 @@
+"""Keeps the locks of one attempt while its body runs, from a thread or task of its own.
+
+1. The first renewal follows the first lock after RENEWAL_S, so a quick body sends none.
+2. One renewal is in flight at a time, and none begins after the transaction's timeout.
+"""
+
+import sys
+from collections.abc import Iterable
+from contextlib import suppress
+
+from ._claims import Claims, Range, fitting
+from ._deadline import Deadline
+from ._dispatcher import Dispatcher
+from ._protocol import LEVEL_OF_0_5
+from ._runtime import Signal
+
+RENEWAL_S = 0.1
+OLD_CLAIM_S_MIN, OLD_CLAIM_S_MAX = 0.25, 1.0  # before 0.5.0; the transaction's age is added
+
+
+class Renewal:
+    def __init__(self, dispatcher: Dispatcher, deadline: Deadline, claims: Claims) -> None:
+        self._dispatcher, self._deadline, self._claims = dispatcher, deadline, claims
+        self._locks: list[tuple[Range, bool]] = []  # True: exclusive
+        self._stopped: Signal | None = None
+        self._has_ended = False
+
+    def add(self, locks: Iterable[tuple[Range, bool]]) -> None:
+        self._locks.extend(locks)
+        # A program that exits can start no thread. The commit validates the reads in any case.
+        if self._stopped or self._has_ended or sys.is_finalizing():
+            return
+        stopped = self._stopped = self._dispatcher.runtime.signal()
+        with suppress(RuntimeError):
+            self._dispatcher.runtime.spawn(lambda: self._run(stopped), "kahuna: renews locks")
+
+    def stop(self) -> None:
+        self._has_ended = True
+        if self._stopped:
+            self._stopped.set()
+
+    def _interval(self) -> float:
+        """A node before 0.5.0 releases the claims and takes them anew, and so an older waiter gets
+        them. There the renewal waits until they are about to expire.
+        """
+        if self._dispatcher.node_level >= LEVEL_OF_0_5:
+            return RENEWAL_S
+        return 0.8 * min(OLD_CLAIM_S_MIN + self._deadline.elapsed, OLD_CLAIM_S_MAX)
+
+    async def _run(self, stopped: Signal) -> None:
+        runtime, first = self._dispatcher.runtime, 0
+        due = runtime.now() + self._interval()
+        while not await runtime.wait(stopped, max(0, due - runtime.now())):
+            if runtime.now() >= self._deadline.end:
+                return
+            due = runtime.now() + self._interval()
+            # More locks than one request takes are renewed in turns.
+            part = list(fitting(self._locks[first:] + self._locks[:first]))
+            first = (first + len(part)) % len(self._locks)
+            if not await self._claims.renew(dict(part)):
+                return

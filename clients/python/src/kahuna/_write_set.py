@@ -1,0 +1,66 @@
+"""The writes of one attempt, which wait in the client until its commit."""
+
+from collections.abc import Iterator
+
+from ._dispatcher import Call
+from ._errors import InvalidRequest
+from ._leases import HasId, attach, key_of_lease
+from ._positions import bucket_of, position_of
+from ._protocol import Keeps
+from ._schema import Write
+from ._uploads import too_large
+from ._values import Entry, check_expiry, make_entry, to_bytes, ttl_ms
+
+LEASED_KEYS_MAX = 1000  # a lease detaches a key that is not written within two seconds
+
+
+def entry_after(write: Write, stored_ttl: float | None) -> Entry:
+    """The key as its own transaction reads it."""
+    left_ms = round((stored_ttl or 0) * 1000) if write.keeps == Keeps.DEADLINE else write.ttl_ms
+    return make_entry(write.key, write.value, -1, 0, left_ms, write.lease)
+
+
+class WriteSet(dict[bytes, Write]):
+    """The last write of each key, in the order of their first writes."""
+
+    def put(
+        self,
+        key: bytes,
+        value: str | bytes,
+        ttl: float | None,
+        keep_ttl: bool,
+        lease: HasId | str | None,
+    ) -> None:
+        check_expiry(ttl, keep_ttl, lease)
+        write = Write(key, to_bytes(value), ttl_ms=ttl_ms(ttl))
+        if lease is not None:
+            write.keeps, write.lease = Keeps.NEW_LEASE, int(key_of_lease(lease), 16)
+            if not write.lease:
+                raise InvalidRequest(f"lease is {lease!r}; pass a Lease or its id")
+        elif keep_ttl and (earlier := self.get(key)) and earlier.keeps != Keeps.DEADLINE:
+            write.ttl_ms = earlier.ttl_ms
+        elif keep_ttl:
+            write.keeps = Keeps.DEADLINE
+        self[key] = write
+
+    def delete(self, key: bytes) -> None:
+        self[key] = Write(key, deletes=True)
+
+    def within(self, bucket: bytes, low: bytes, high: bytes) -> list[Write]:
+        return [w for key, w in self.items() if low <= key < high and bucket_of(key) == bucket]
+
+    def ranges(self) -> Iterator[tuple[bytes, bytes]]:
+        return ((position_of(key), b"") for key in self)
+
+    async def attach_leases(self, call: Call) -> bool:
+        """Returns whether a write has a lease. Raises LeaseLost.
+
+        A lease that ends after this makes the commit a conflict, so the next attempt raises it.
+        """
+        leased = [write for write in self.values() if write.lease]
+        if len(leased) > LEASED_KEYS_MAX:
+            raise too_large("writes", f"{LEASED_KEYS_MAX} keys with a lease")
+        for write in leased:
+            proof = await attach(call, b"%016x" % write.lease, write.key)
+            write.place, write.attached = proof.place, proof.stamp
+        return bool(leased)

@@ -1,0 +1,64 @@
+// Reads the error of a response.
+import type { PartialRequest } from './dispatcher';
+import { AccessDenied, InvalidRequest, KahunaError, Unavailable, UnknownOutcome } from './errors';
+import { Code, Kind, READS } from './protocol';
+import { Reason, REASONS } from './reasons';
+import type { Response } from './schema';
+import { EMPTY } from './tables';
+import { toText } from './values';
+
+/** With these codes the request has had no effect. */
+export const AFTER_A_WAIT = new Set([Code.Overloaded, Code.Timeout]);
+const OF_SEVERAL_KEYS = new Set([Kind.Commit, Kind.Script, Kind.List]);
+
+/** Undefined for 0, and for the numbers of later versions. */
+export function reasonNamed(number: number): Reason | undefined {
+  return (REASONS as Record<number, Reason>)[number];
+}
+
+export function reasonOf({ reason, error, text }: Response): Reason | undefined {
+  return reason ? reasonNamed(reason) : reasonOfOlderNode(error, text.toString());
+}
+
+/** A node before 0.5.0 sends only a text. No other function decides by such a text. */
+function reasonOfOlderNode(code: Code, text: string): Reason | undefined {
+  if (AFTER_A_WAIT.has(code) && /timed out in a queue|holds the lock on/.test(text))
+    return 'queue-timeout';
+  if (code === Code.Overloaded && text.startsWith('this node has no memory')) return 'no-memory';
+  if (code === Code.TooLarge && text.includes("of this node's memory")) return 'never-fits';
+  return text.startsWith('its lease has ended') ? 'lease-ended' : undefined;
+}
+
+export function isQueueTimeout(refusal: Response): boolean {
+  return AFTER_A_WAIT.has(refusal.error) && reasonOf(refusal) === 'queue-timeout';
+}
+
+/** Prepares `request` for another attempt, or throws the refusal if it is final. */
+export function checkRefusal(request: PartialRequest, refusal: Response): void {
+  const code = refusal.error;
+  const [text, cause] = [refusal.text.toString() || `error ${code}`, { reason: reasonOf(refusal) }];
+  // A newer code may mean anything.
+  if (code === Code.Unknown || code > Code.Denied) request.again = !READS.has(request.kind);
+  if (code === Code.Invalid || code === Code.TooLarge) throw new InvalidRequest(text, cause);
+  if (code === Code.Unauthenticated || code === Code.Denied) throw new AccessDenied(text, cause);
+  if (!(code in Code) || (code === Code.TooOld && request.again))
+    throw new KahunaError(text, cause);
+  // No attempt was executed, so a new operation id is safe.
+  if (code === Code.TooOld) request.client = 0n;
+}
+
+export function queueTimeout(request: PartialRequest, refusal: Response): Unavailable {
+  const key = JSON.stringify(toText(request.key ?? EMPTY));
+  const place = OF_SEVERAL_KEYS.has(request.kind) ? '' : ` for the key ${key}`;
+  const text = `the request${place} timed out, and nothing was written: ${refusal.text}`;
+  return new Unavailable(text, { reason: 'queue-timeout' });
+}
+
+/** `cause` has ended a call that may have written. It may be any reason of a signal. */
+export function unknownOutcome(cause: unknown, effect: string): UnknownOutcome {
+  const text = (cause as Error | undefined)?.message ?? String(cause);
+  const reason = cause instanceof KahunaError ? cause.reason : undefined;
+  // A queue's timeout promises that nothing was written.
+  const details = { cause, reason: reason === 'queue-timeout' ? undefined : reason };
+  return new UnknownOutcome(`${text}; ${effect}`, details);
+}

@@ -1,0 +1,59 @@
+// Keeps the locks of one attempt while its body runs.
+//
+// 1. The first renewal follows the first lock after RENEWAL_MS, so a quick body sends none.
+// 2. One renewal is in flight at a time, and none begins after the transaction's timeout.
+import { Claims, fitting, LockedSpan } from './claims';
+import type { Deadline } from './deadline';
+import type { Sender } from './dispatcher';
+import { LEVEL_OF_0_5 } from './protocol';
+
+const RENEWAL_MS = 100;
+/** Before 0.5.0; the transaction's age is added. */
+const [OLD_CLAIM_MS_MIN, OLD_CLAIM_MS_MAX] = [250, 1000];
+
+export class Renewal {
+  private readonly locks: LockedSpan[] = [];
+  /** More locks than one request takes are renewed in turns. */
+  private first = 0;
+  private cancelTimer?: () => void;
+  private hasEnded = false;
+
+  constructor(
+    private readonly sender: Sender,
+    private readonly deadline: Deadline,
+    private readonly claims: Claims,
+  ) {}
+
+  add(lock: LockedSpan): void {
+    this.locks.push(lock);
+    if (!this.cancelTimer) this.schedule(this.intervalMs());
+  }
+
+  stop(): void {
+    this.hasEnded = true;
+    this.cancelTimer?.();
+  }
+
+  /**
+   * A node before 0.5.0 releases the claims and takes them anew, and so an older waiter gets them.
+   * There the renewal waits until they are about to expire.
+   */
+  private intervalMs(): number {
+    if (this.sender.nodeLevel >= LEVEL_OF_0_5) return RENEWAL_MS;
+    return 0.8 * Math.min(OLD_CLAIM_MS_MIN + this.deadline.elapsedMs, OLD_CLAIM_MS_MAX);
+  }
+
+  private schedule(ms: number): void {
+    if (!this.hasEnded)
+      this.cancelTimer = this.sender.runtime.setTimer(ms, () => this.renew(), false);
+  }
+
+  private async renew(): Promise<void> {
+    if (this.deadline.leftMs <= 0) return;
+    const { locks, sender } = this;
+    const due = sender.runtime.now() + this.intervalMs();
+    const part = fitting([...locks.slice(this.first), ...locks.slice(0, this.first)]);
+    this.first = (this.first + part.length) % locks.length;
+    if (await this.claims.renew(part)) this.schedule(Math.max(0, due - sender.runtime.now()));
+  }
+}
