@@ -112,6 +112,23 @@ def test_only_a_slow_writer_renews_and_only_until_its_timeout(sim: Simulation) -
 
 
 @alone
+def test_a_body_that_waits_for_its_own_claims_goes_on(sim: Simulation) -> None:
+    def body(txn: kahuna.Transaction) -> None:
+        runs.append(txn.get("k"))
+        txn.put("k", "0")
+        if len(runs) < 3:
+            write()
+
+    db = sim.client()
+    for each in (
+        lambda: db.add("k"),
+        lambda: db.transaction(lambda txn: txn.put("k", "1" if txn.get("k") else "")),
+    ):
+        write, runs = each, []
+        assert seconds_of(sim, db.transaction, body) < 3 and len(runs) == 3
+
+
+@alone
 def test_claims_of_a_reader_are_marked_and_not_renewed(sim: Simulation) -> None:
     def body(txn: kahuna.Transaction) -> None:
         runs.append(txn.get("a/1"))

@@ -467,7 +467,7 @@ class ClientTest(unittest.TestCase):
         self.assertRaises(StopIteration, db.transaction, lambda txn: next(iter([])))
         self.assertRaises(ZeroDivisionError, db.transaction, lambda txn: (txn.delete("guarded"), 1 / 0))
         with self.assertRaisesRegex(kahuna.Conflict, "guard/k"):
-            db.transaction(lambda txn: (txn.get("guard/k"), db.add("guard/k"), txn.delete("guarded")), timeout=0.1)
+            db.transaction(lambda txn: (txn.get("guard/k"), db.add("guard/k"), txn.delete("guarded")), timeout=3)
         self.assertEqual(db.get("guarded").text, "3")
 
     def test_transactions_with_locks_lose_no_update(self) -> None:

@@ -474,7 +474,10 @@ await test('a transaction retries when a key that it only read changes', async (
     return [(await txn.get('guarded')).text, await txn.get('gone')];
   };
   same(await db.transaction(overtakenUntil(3)), ['3', undefined]);
-  await rejects(db.transaction(overtakenUntil(Infinity), { timeoutMs: 100 }), /Conflict.*guard\/k/);
+  await rejects(
+    db.transaction(overtakenUntil(Infinity), { timeoutMs: 3000 }),
+    /Conflict.*guard\/k/,
+  );
   await rejects(
     db.transaction((txn) => [txn.delete('guarded'), 1n / 0n]),
     RangeError,

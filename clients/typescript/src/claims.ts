@@ -154,7 +154,7 @@ export class Claims {
     this.held.clear();
     try {
       const totalMs = deadline.totalMs();
-      return await sender.call(this.request(fields, claims), { timeoutMs, totalMs });
+      return await sender.call(this.request(fields, claims), { timeoutMs, totalMs, isClaim: true });
     } catch (error) {
       if (sender.signal?.aborted) this.holdWanted(); // the wait may have got them
       throwIfAborted(sender.signal);

@@ -9,6 +9,7 @@ import type { SecureContext } from 'node:tls';
 import { AbortOptions, checkSignal, throwIfAborted } from './aborts';
 import { Connection, ForeignNode, NoAnswer, Overtaken } from './connection';
 import { Closed, InvalidRequest, Unavailable, WrongCluster } from './errors';
+import { OUTSIDE_WRITES } from './outside-writes';
 import { Pool } from './pool';
 import {
   Code,
@@ -62,6 +63,8 @@ export interface CallOptions {
   /** It replaces the sum of `timeoutMs` and `waitsMs`. */
   totalMs?: number;
   signal?: AbortSignal;
+  /** The request waits for locks as a write does. */
+  isClaim?: boolean;
   /** The request goes on while the client closes. */
   isRelease?: boolean;
   /** The caller's object gets the operation id, for a later copy of the request. */
@@ -211,11 +214,18 @@ export class Dispatcher {
     const size = parts.reduce((sum, part) => sum + (part?.length ?? 0), 0);
     if (size > REQUEST_BYTES_MAX)
       throw new InvalidRequest(`the request has ${size} bytes; the limit is ${REQUEST_BYTES_MAX}`);
+    const { isClaim = false } = callOptions;
+    const isOutside = isClaim || !(READS.has(request.kind) || request.kind === Kind.TxnLock);
+    const outside = isOutside ? OUTSIDE_WRITES.getStore() : undefined;
+    const write = outside && { began: this.runtime.now() };
+    if (write) outside.add(write);
     try {
       return await this.retry(request, callOptions);
     } catch (error) {
       if (!request.again) throw error;
       throw unknownOutcome(error, 'the write may have happened or may yet');
+    } finally {
+      if (write) outside.delete(write);
     }
   }
 

@@ -2,9 +2,11 @@
 //
 // 1. The first renewal follows the first lock after RENEWAL_MS, so a quick body sends none.
 // 2. One renewal is in flight at a time, and none begins after the transaction's timeout.
+// 3. Claims are left out while a write of the body may be waiting for them (outside-writes.ts).
 import { Claims, fitting, LockedSpan } from './claims';
 import type { Deadline } from './deadline';
 import type { Sender } from './dispatcher';
+import { OUTSIDE_WRITES } from './outside-writes';
 import { LEVEL_OF_0_5 } from './protocol';
 
 const RENEWAL_MS = 100;
@@ -12,7 +14,9 @@ const RENEWAL_MS = 100;
 const [OLD_CLAIM_MS_MIN, OLD_CLAIM_MS_MAX] = [250, 1000];
 
 export class Renewal {
-  private readonly locks: LockedSpan[] = [];
+  private claimed: LockedSpan[] = [];
+  private readonly explicit: LockedSpan[] = [];
+  private readonly outsideWrites = new Set<{ began: number }>();
   /** More locks than one request takes are renewed in turns. */
   private first = 0;
   private cancelTimer?: () => void;
@@ -24,8 +28,15 @@ export class Renewal {
     private readonly claims: Claims,
   ) {}
 
+  /** Starts `body`, and renews the claims that the attempt began with. */
+  withClaims<T>(body: () => T): T {
+    this.claimed = [...this.claims.wanted.values()];
+    this.schedule(this.intervalMs());
+    return OUTSIDE_WRITES.run(this.outsideWrites, body);
+  }
+
   add(lock: LockedSpan): void {
-    this.locks.push(lock);
+    this.explicit.push(lock);
     if (!this.cancelTimer) this.schedule(this.intervalMs());
   }
 
@@ -50,7 +61,11 @@ export class Renewal {
 
   private async renew(): Promise<void> {
     if (this.deadline.leftMs <= 0) return;
-    const { locks, sender } = this;
+    const { sender } = this;
+    const [oldest] = this.outsideWrites;
+    const isBlocked = oldest && sender.runtime.now() - oldest.began >= RENEWAL_MS;
+    const locks = isBlocked ? this.explicit : [...this.explicit, ...this.claimed];
+    if (locks.length === 0) return this.schedule(this.intervalMs());
     const due = sender.runtime.now() + this.intervalMs();
     const part = fitting([...locks.slice(this.first), ...locks.slice(0, this.first)]);
     this.first = (this.first + part.length) % locks.length;

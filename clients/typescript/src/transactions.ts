@@ -160,8 +160,6 @@ export class Transaction {
     this.#at = start.at;
     this.#explicit = new ExplicitLocks(sender, deadline, claims);
     this.#renewal = new Renewal(sender, deadline, claims);
-    if (start.hasClaimed && claims.hasWritten)
-      for (const claim of claims.wanted.values()) this.#renewal.add(claim);
   }
 
   /** @internal `timeoutMs` is that of the caller. */
@@ -192,9 +190,12 @@ export class Transaction {
   ): Promise<{ result: T } | Restart> {
     const { runtime, signal } = this.#sender;
     const began = runtime.now();
+    const start = async () => body(this);
+    const renewsClaims = this.#start.hasClaimed && this.#claims.hasWritten;
     let result: T;
     try {
-      result = await untilAborted((async () => body(this))(), signal).finally(() => this.#end());
+      const running = renewsClaims ? this.#renewal.withClaims(start) : start();
+      result = await untilAborted(running, signal).finally(() => this.#end());
     } catch (error) {
       throwIfAborted(signal);
       if (this.#overtaken) return FIRST;

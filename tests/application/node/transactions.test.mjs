@@ -51,24 +51,26 @@ function abortAfter(ms) {
 test('a slow body commits at its second run, or with locks at its first', () =>
   calm(async (sim) => {
     await sim.client().put('stock', '0');
-    const restock = async (db) => {
-      for (;;) await db.add('stock').then(() => sleep(300));
+    const restock = async (db, stop) => {
+      while (!stop.now) await db.add('stock').then(() => sleep(300));
     };
-    const writer = sim.spawn(restock, { daemon: true });
     const order = (locks) => async (db) => {
       let runs = 0;
+      const [stop, writer] = [{}, sleep(1).then(() => restock(db, stop))];
       const body = async (txn) => {
         const left = Number((await txn.get('stock')).text);
         await sleep(3000);
         txn.put('stock', `${left - 1}`);
-        return ++runs;
+        runs++;
       };
-      return db.transaction(body, { locks, timeoutMs: 20_000 });
+      await db.transaction(body, { locks, timeoutMs: 20_000 });
+      stop.now = true;
+      return writer.then(() => runs);
     };
     for (const locks of [false, true]) {
       const process = sim.spawn(order(locks));
-      await sim.run(7000);
-      same([process.result, writer.error], [locks ? 1 : 2, undefined]);
+      await sim.run();
+      same(process.result, locks ? 1 : 2);
     }
   }));
 
@@ -88,6 +90,21 @@ test('only a slow writer renews, and only until its timeout', () =>
     };
     same([await renewals(50, 5000), await renewals(550, 5000)], [0, 5]);
     ok([7, 8, 9].includes(await renewals(3000, 1000)));
+  }));
+
+test('a body that waits for its own claims goes on', () =>
+  alone(async (sim) => {
+    const db = await connect(sim);
+    const nested = async (txn) => txn.put('k', (await txn.get('k')) ? '1' : '');
+    for (const write of [() => db.add('k'), () => db.transaction(nested)]) {
+      let runs = 0;
+      const body = async (txn) => {
+        await txn.get('k');
+        txn.put('k', '0');
+        if (++runs < 3) await write();
+      };
+      same([(await msOf(() => db.transaction(body))) < 3000, runs], [true, 3]);
+    }
   }));
 
 test('a reader marks its claims, and a read-only one sends none and cannot write', () =>

@@ -23,6 +23,7 @@ from ._errors import (
     Unavailable,
     WrongCluster,
 )
+from ._outside_writes import OUTSIDE_WRITES
 from ._pool import Pool
 from ._protocol import EPHEMERAL, LATEST, LEVEL, PAYLOAD_BYTES_MAX, PROTOCOL, READS, Code, Kind
 from ._refusals import (
@@ -48,6 +49,7 @@ REPLACED_S = 5.0  # one endpoint may be wrong while our own nodes restart
 PAUSE_S_MIN, PAUSE_S_MAX = 0.002, 0.2
 REQUEST_BYTES_MAX = PAYLOAD_BYTES_MAX - 1024
 _NEVER_EPHEMERAL = {Kind.TIMESTAMP, Kind.HOLD, Kind.SCRIPT}
+_OF_A_BODY = READS | {Kind.TXN_LOCK}  # the other kinds come from outside of a running transaction
 _CUT_OFF = {Code.NOT_LEADER, Code.UNAVAILABLE, Code.TIMEOUT, Code.UNKNOWN, Code.CLOSED}
 
 
@@ -175,6 +177,13 @@ class Dispatcher:
             # A request that has queued during an outage must not wait for a second timeout.
             timeout = max(timeout - (self.runtime.now() - began), min(timeout, ATTEMPT_S))
         timeout = timeout + waits if until is None else until - self.runtime.now()
+        # A claim that is urgent only renews or releases.
+        is_outside = request.kind not in _OF_A_BODY or (
+            request.kind == Kind.CLAIM and not is_urgent
+        )
+        outside = OUTSIDE_WRITES.get() if is_outside else None
+        if outside is not None:
+            outside.append(sent := self.runtime.now())
         try:
             response = await self._retry(request, timeout, ATTEMPT_S + waits, stopped)
             was_served = True
@@ -186,6 +195,8 @@ class Dispatcher:
                 raise
             raise unknown_outcome(error, "the write may have happened or may yet") from None
         finally:
+            if outside is not None:
+                outside.remove(sent)
             if slots:
                 slots.give_back(was_served)
 

@@ -2,10 +2,11 @@
 
 1. The first renewal follows the first lock after RENEWAL_S, so a quick body sends none.
 2. One renewal is in flight at a time, and none begins after the transaction's timeout.
+3. Claims are left out while a write of the body may be waiting for them (_outside_writes.py).
 """
 
 import sys
-from collections.abc import Iterable
+from collections.abc import Mapping
 from contextlib import suppress
 
 from ._claims import Claims, Range, fitting
@@ -21,12 +22,21 @@ OLD_CLAIM_S_MIN, OLD_CLAIM_S_MAX = 0.25, 1.0  # before 0.5.0; the transaction's 
 class Renewal:
     def __init__(self, dispatcher: Dispatcher, deadline: Deadline, claims: Claims) -> None:
         self._dispatcher, self._deadline, self._claims = dispatcher, deadline, claims
-        self._locks: list[tuple[Range, bool]] = []  # True: exclusive
+        self.outside_writes: list[float] | None = None  # set with the claims
+        self._claimed: list[tuple[Range, bool]] = []  # True: exclusive
+        self._explicit: list[tuple[Range, bool]] = []
         self._stopped: Signal | None = None
         self._has_ended = False
 
-    def add(self, locks: Iterable[tuple[Range, bool]]) -> None:
-        self._locks.extend(locks)
+    def add_claims(self, claims: Mapping[Range, bool]) -> None:
+        self._claimed, self.outside_writes = list(claims.items()), []
+        self._start()
+
+    def add_lock(self, span: Range, exclusive: bool) -> None:
+        self._explicit.append((span, exclusive))
+        self._start()
+
+    def _start(self) -> None:
         # A program that exits can start no thread. The commit validates the reads in any case.
         if self._stopped or self._has_ended or sys.is_finalizing():
             return
@@ -54,8 +64,12 @@ class Renewal:
             if runtime.now() >= self._deadline.end:
                 return
             due = runtime.now() + self._interval()
+            oldest = min((self.outside_writes or []).copy(), default=runtime.now())
+            locks = self._explicit + (self._claimed if runtime.now() - oldest < RENEWAL_S else [])
+            if not locks:
+                continue
             # More locks than one request takes are renewed in turns.
-            part = list(fitting(self._locks[first:] + self._locks[:first]))
-            first = (first + len(part)) % len(self._locks)
+            part = list(fitting(locks[first:] + locks[:first]))
+            first = (first + len(part)) % len(locks)
             if not await self._claims.renew(dict(part)):
                 return

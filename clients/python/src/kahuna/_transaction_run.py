@@ -6,6 +6,7 @@ from ._claims import Claims
 from ._deadline import Deadline
 from ._dispatcher import Dispatcher
 from ._errors import Conflict, InvalidRequest, KahunaError
+from ._outside_writes import OUTSIDE_WRITES
 from ._protocol import FRESH, Outcome
 from ._transactions import ATTEMPT_S_MAX, Options, Overtaken, Restart, Transaction
 from ._values import check_flags
@@ -48,11 +49,16 @@ class Run:
         return attempt
 
     def __enter__(self) -> None:
-        pass
+        [attempt] = self._attempts
+        self._outer_writes = OUTSIDE_WRITES.get()
+        if attempt._renewal.outside_writes is not None:
+            OUTSIDE_WRITES.set(attempt._renewal.outside_writes)
 
     def __exit__(self, kind: object, error: object, traceback: object) -> bool:
         [attempt] = self._attempts
         attempt._end_body()
+        if attempt._renewal.outside_writes is not None:
+            OUTSIDE_WRITES.set(self._outer_writes)
         if not isinstance(error, Exception):
             return False
         # A coroutine such as commit() cannot raise StopIteration.

@@ -128,7 +128,7 @@ class Transaction:
         self._explicit = ExplicitLocks(dispatcher, deadline, claims)
         self._renewal = Renewal(dispatcher, deadline, claims)
         if restart.has_claimed and claims.has_written:
-            self._renewal.add(claims.wanted.items())
+            self._renewal.add_claims(claims.wanted)
 
     async def get(self, key: str) -> Entry | None:
         """Returns None if there is no such key."""
@@ -266,7 +266,7 @@ class Transaction:
             return
         if not await self._explicit.take(key, span, exclusive):
             raise self._overtaken(key)
-        self._renewal.add([(span, exclusive)])
+        self._renewal.add_lock(span, exclusive)
         self._at, self._restart = FRESH, self._restart._replace(certain=frozenset())
         self._locks_taken += 1
 
