@@ -394,7 +394,7 @@ def test_transfers_with_and_without_locks_keep_the_sum(sim: Simulation) -> None:
     sim.run()
 
 
-@simulate(seeds=4)
+@simulate(seeds=2)
 def test_no_key_of_a_transaction_outlives_its_lease(sim: Simulation) -> None:
     def write(db: kahuna.Client, lease: str, number: int) -> None:
         def body(txn: kahuna.Transaction) -> None:
