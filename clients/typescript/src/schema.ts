@@ -794,6 +794,29 @@ export const Claims = new Table<Claims>([
   ['hasLost', 9, '?', false],
 ]);
 
+export interface TxnLock {
+  session: bigint;
+  age: bigint;
+  from: Buffer;
+  to: Buffer;
+  exclusive: boolean;
+  firm: boolean;
+  lastsMs: bigint;
+  piece: Buffer;
+  yields: boolean;
+}
+export const TxnLock = new Table<TxnLock>([
+  ['session', 0, 'Q', 0n],
+  ['age', 1, 'Q', 0n],
+  ['from', 2, 'bytes', EMPTY],
+  ['to', 3, 'bytes', EMPTY],
+  ['exclusive', 4, '?', false],
+  ['firm', 5, '?', false],
+  ['lastsMs', 6, 'Q', 0n],
+  ['piece', 7, 'bytes', EMPTY],
+  ['yields', 8, '?', false],
+]);
+
 export interface Watch {
   prefix: boolean;
   positions: [bigint, bigint][];

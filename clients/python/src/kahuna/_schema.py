@@ -4,6 +4,32 @@ from dataclasses import dataclass
 
 from ._tables import Table
 
+REASONS = {
+    1: "lease-ended",
+    2: "sequence-exhausted",
+    3: "versions-not-kept",
+    4: "no-memory",
+    5: "never-fits",
+    6: "reply-too-large",
+    7: "queue-timeout",
+    8: "queue-full",
+    9: "conflict",
+    10: "no-leader",
+    11: "quota",
+    12: "syntax",
+    13: "read-only",
+    14: "ephemeral-keys-apart",
+    15: "unknown-kind",
+    16: "last-attempt-unsupported",
+    17: "tls",
+    18: "other-cluster",
+    19: "client-closed",
+    20: "tls-mismatch",
+    21: "script-failed",
+    22: "unknown-field",
+    23: "locked",
+}
+
 
 @dataclass
 class Member(Table):
@@ -844,6 +870,30 @@ class Claims(Table):
         ("renews", 7, "?"),
         ("has_no_writes", 8, "?"),
         ("has_lost", 9, "?"),
+    )
+
+
+@dataclass
+class TxnLock(Table):
+    session: int = 0
+    age: int = 0
+    from_: bytes = b""
+    to: bytes = b""
+    exclusive: bool = False
+    firm: bool = False
+    lasts_ms: int = 0
+    piece: bytes = b""
+    yields: bool = False
+    LAYOUT = (
+        ("session", 0, "Q"),
+        ("age", 1, "Q"),
+        ("from_", 2, "bytes"),
+        ("to", 3, "bytes"),
+        ("exclusive", 4, "?"),
+        ("firm", 5, "?"),
+        ("lasts_ms", 6, "Q"),
+        ("piece", 7, "bytes"),
+        ("yields", 8, "?"),
     )
 
 
