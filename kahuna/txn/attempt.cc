@@ -1,6 +1,7 @@
 #include "kahuna/txn/attempt.h"
 
 #include "kahuna/txn/attempt_state.h"
+#include "runtime/check.h"
 #include "runtime/sync.h"
 
 namespace kahuna::txn {
@@ -35,7 +36,9 @@ bool Attempt::has_met_a_lock() const {
   return state_->has_met_a_lock();
 }
 bool Attempt::is_overtaken() const {
-  return state_->has_conflict();
+  return state_->has_conflict() || std::ranges::any_of(state_->included, [](const auto& each) {
+           return each.state->has_conflict();
+         });
 }
 
 void Attempt::look(std::string_view key, Callback<void(Result<Seen>)> done) {
@@ -133,6 +136,11 @@ void Attempt::keep_writes() {
 
 bool Attempt::writes(std::string_view key) const {
   return state_->writes.contains(key);
+}
+
+void Attempt::include(const Attempt& ephemeral, Timestamp as_of) {
+  CHECK(ephemeral.state_->is_single_partition());
+  state_->included.push_back({ephemeral.state_, as_of});
 }
 
 ReadSet Attempt::read_set() const {

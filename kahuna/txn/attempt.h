@@ -47,6 +47,9 @@ struct TransactionOptions {
   bool queues = false;  // reads take the automatic locks of contended keys
   // It takes no lock, and so delays no writer. A write makes its commit fail with kInvalid.
   bool read_only = false;
+  // With one_partition and checks_at_commit: another attempt will include() this one, so its keys
+  // may lie in any partitions.
+  bool is_included = false;
 };
 
 struct Committed {
@@ -169,6 +172,11 @@ class Attempt {
   // The writes so far keep revisions of their own if their keys are written again. Needs level 10.
   void keep_writes();
   bool writes(std::string_view key) const;
+
+  // Its commit also validates the reads of an attempt over ephemeral keys, and carries its writes.
+  // That attempt has one_partition, and never commits. No key that it reads may be newer than
+  // `as_of`. Needs level 12, and an anchor if either attempt writes.
+  void include(const Attempt& ephemeral, Timestamp as_of = kLatest);
 
   ReadSet read_set() const;
   // The time of its reads; 0: it has none.

@@ -68,14 +68,36 @@ std::string Attempt::State::body(const CommitAs& how, const Upload* upload) cons
         validates_reads() || reads.has_conditions() ? builder.CreateVector(all_reads) : 0;
     const auto its_writes = builder.CreateVector(all_writes);
     const auto receipts = put_receipts(builder, how.receipts);
+    ReadList other_reads;
+    WriteList other_writes;
+    for (const auto& [its, as_of] : included) {
+      for (auto [range, read] : its->reads.all()) {
+        read.at = as_of;
+        other_reads.push_back(put_read(builder, range, read));
+      }
+      for (const auto& [key, write] : its->writes.last())
+        its->put_writes(builder, key, write, other_writes);
+    }
+    const auto ephemeral_reads = other_reads.empty() ? 0 : builder.CreateVector(other_reads);
+    const auto ephemeral_writes = other_writes.empty() ? 0 : builder.CreateVector(other_writes);
     return CreateTransaction(builder, age_.value(), its_reads, its_writes, 0, 0, 0, locks.session(),
                              bytes_in(builder, how.note), how.records_outcome, receipts,
-                             takes_automatic_locks(), upload);
+                             takes_automatic_locks(), upload, ephemeral_reads, ephemeral_writes);
   });
 }
 
+Attempt::State::EphemeralSize Attempt::State::ephemeral_size() const {
+  EphemeralSize size;
+  for (const auto& [its, as_of] : included) {
+    size.reads += its->reads.all().size();
+    size.writes += its->writes.last().size();
+    size.bytes += its->commit_size().bytes;
+  }
+  return size;
+}
+
 CommitSize Attempt::State::commit_size() const {
-  CommitSize size{.bytes = writes.bytes()};
+  CommitSize size{.bytes = writes.bytes(), .ephemeral_bytes = ephemeral_size().bytes};
   for (const auto& [range, read] : reads.all())
     if (is_validated(read)) size.add(range.first.size() + range.second.size());
   // The record of a transaction over several partitions names each key again.

@@ -1,5 +1,6 @@
 // The steps of an Attempt that take locks (kahuna/node/transactions/README.md).
 #include "kahuna/txn/attempt_state.h"
+#include "kahuna/txn/ephemeral_locks.h"
 
 namespace kahuna::txn {
 
@@ -135,9 +136,24 @@ void Attempt::State::release() {
   locks.release(age_);
 }
 
+void Attempt::State::add_ephemeral_claims(ClaimSet& all) const {
+  for (const auto& [its, as_of] : included)
+    for (const auto& [range, claim] : its->claims.next(its->writes, &its->reads)) {
+      if (all.size() + kQueuedReadsMax + 1 >= kClaimsMax) return;
+      all[{ephemeral_lock_position(range.first), ephemeral_lock_position(range.second)}]
+          .exclusive |= claim.exclusive;
+    }
+}
+
 const Restart& Attempt::State::next_restart() {
-  if (!takes_automatic_locks() || next_.failures > 0 || next_.is_reserved) return next_;
+  if (!takes_automatic_locks()) return next_;
+  // Neither barriers nor reservations keep ephemeral keys.
+  if (next_.failures > 0 || next_.is_reserved) {
+    add_ephemeral_claims(next_.claims);
+    return next_;
+  }
   next_.claims = claims.next(writes, validates_reads() || has_conflict_ ? &reads : nullptr);
+  add_ephemeral_claims(next_.claims);
   // A node's own attempts are short, so only those of a program may hold a key without need.
   next_.has_no_writes = options.queues && writes.empty() && (is_first_ || earlier_.has_no_writes);
   return next_;

@@ -13,6 +13,9 @@ Result<> Attempt::State::check_writes() const {
       std::cmp_greater(std::ranges::count_if(writes.last(), is_key), options.keys_max))
     return too_much("writes", options.keys_max, "keys");
   if (writes.bytes() > options.bytes_max) return too_much("writes", options.bytes_max, "bytes");
+  if (const EphemeralSize size = ephemeral_size();
+      std::max(size.reads, size.writes) > kEntryKeysMax || size.bytes > kEntryBytesMax)
+    return fail(too_many_ephemeral_keys());
   return {};
 }
 
@@ -31,6 +34,11 @@ void Attempt::State::commit(CommitAs how, Done done) {
   const auto has_sum = [](const auto& read) { return read.second.sum.has_value(); };
   how.records_outcome |= how.takes_place && std::ranges::any_of(reads.all(), has_sum);
   const CommitSize size = commit_size();
+  if (size.ephemeral_bytes > 0) {
+    how.in_pieces |= size.bytes + size.ephemeral_bytes > kEntryBytesMax;
+    for (const Included& each : included) reads.note_key(each.state->reads.first_key());
+    return send_commit(std::move(how), size, std::move(done));
+  }
   // One request confirms only so many reads, and ends no reservation.
   const bool confirms_in_pieces =
       size.is_large() && (is_single_partition() || needs_confirmation() || earlier_.is_reserved);

@@ -76,7 +76,8 @@ void Attempt::State::read_single_partition(const std::string& key, bool checks_o
                                        " times at most; without naming a bucket it may read more"));
   Request request{.kind = kReadLocal, .key = key, .timeout = options.timeout};
   request.body = local_read_body(names_earlier, checks_only);
-  request.limit = checks_only ? 1 : 0;  // its leader confirms that it leads
+  // Its leader confirms that it leads. So the read also follows the writes that went before a claim.
+  request.limit = checks_only || options.is_included ? 1 : 0;
   send_read(std::move(request),
             [self = shared_from_this(), done = std::move(done)](Result<Reply> reply) mutable {
               if (!reply || reply->body.empty()) return done(std::move(reply));

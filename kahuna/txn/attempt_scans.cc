@@ -116,7 +116,8 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
         if (scan.options.limit > 0 && items.size() == scan.options.limit) break;
         items.push_back(std::move(item));
       }
-      if (!state.is_single_partition()) return scan.done(std::move(items));
+      if (!state.is_single_partition() || state.options.is_included)
+        return scan.done(std::move(items));
       // Its pages may be of several times, and what was read before of another.
       state.read_single_partition(
           scan.bucket + "/", true, [its_state, its_scan, items](Result<Reply> reply) {

@@ -74,6 +74,11 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   AttemptSnapshot snapshot;
   ExplicitLocks locks;
   AttemptClaims claims;
+  struct Included {
+    std::shared_ptr<const State> state;
+    Timestamp as_of;
+  };
+  std::vector<Included> included;  // attempts over ephemeral keys
 
   Timestamp age() const { return age_; }
   // It has seen that it cannot be committed.
@@ -137,6 +142,12 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   bool is_validated(const Read& read) const { return validates_reads() || read.at == kLatest; }
   bool needs_confirmation() const;
   Result<> check_writes() const;
+  // Of the included attempts.
+  struct EphemeralSize {
+    size_t reads = 0, writes = 0, bytes = 0;
+  };
+  EphemeralSize ephemeral_size() const;
+  void add_ephemeral_claims(ClaimSet& all) const;
   void end_reading(const std::string& anchor, Done done);
   void confirm(Done done);
   void send_commit(CommitAs how, CommitSize size, Done done);

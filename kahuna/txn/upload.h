@@ -16,6 +16,7 @@ struct Upload;  // schemas/txn.fbs
 struct CommitSize {
   static constexpr size_t kItemBytes = 96, kPieceItemsMax = 1024, kPieceBytesMax = 256 << 10;
   size_t items = 0, bytes = 0;
+  size_t ephemeral_bytes = 0;  // beside these; no piece carries them
 
   void add(size_t its_bytes) {
     ++items;

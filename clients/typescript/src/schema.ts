@@ -642,6 +642,8 @@ export interface Transaction {
   recordsOutcome: boolean;
   restarts: boolean;
   upload: bigint[] | undefined;
+  ephemeralReads: TxnRead[];
+  ephemeralWrites: Write[];
 }
 export const Transaction = new Table<Transaction>([
   ['age', 0, 'Q', 0n],
@@ -655,6 +657,8 @@ export const Transaction = new Table<Transaction>([
   ['recordsOutcome', 8, '?', false],
   ['restarts', 10, '?', false],
   ['upload', 11, 'struct', undefined],
+  ['ephemeralReads', 12, [TxnRead], []],
+  ['ephemeralWrites', 13, [Write], []],
 ]);
 
 export interface Found {

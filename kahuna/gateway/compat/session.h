@@ -2,8 +2,8 @@
 // (sessions.h) runs its requests one at a time.
 //
 // Writes are buffered until the commit. If all keys are ephemeral and lie in one bucket, they are
-// validated and written in one step. Other ephemeral keys are validated before the commit and
-// written after it, so they may change in between.
+// validated and written in one step. Other ephemeral keys take part in two-phase commit. Below
+// level 12 they are validated before the commit and written after it, so they may change in between.
 #pragma once
 
 #include <map>
@@ -104,7 +104,10 @@ class Session {
   static void put(txn::Attempt& attempt, const std::string& key, const Write& write);
   void pass_durable_writes(Suspend s);
   End try_commit(Suspend s, const std::string& anchor);
-  void write_behind(Suspend s);
+  // Returns the anchor of the commit.
+  std::string include_ephemeral_keys();
+  // False: some of the writes have failed.
+  bool write_behind(Suspend s);
 
   Cluster& cluster_;
   FailedReaders& failed_readers_;

@@ -4,6 +4,7 @@
 #include "kahuna/gateway/compat/orphans.h"
 #include "kahuna/gateway/compat/session.h"
 #include "kahuna/gateway/compat/session_id.h"
+#include "kahuna/node/api/ephemeral_intents.h"
 #include "kahuna/node/transactions/write_locks.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/txn/limits.h"
@@ -219,7 +220,9 @@ End Session::try_commit(Suspend s, const std::string& anchor) {
   pass_durable_writes(s);
   // Ephemeral keys of one bucket alone: they are validated, and all of it happens at once.
   const bool is_ephemeral = first_read_.empty() && anchor.empty() && ephemeral_.size() == 1;
-  if (!is_ephemeral && !ephemeral_reads_hold(s)) return outcome(Type::kAborted);
+  const bool is_behind =
+      !is_ephemeral && cluster_.service.view().level() < node::kEphemeralIntentsLevel;
+  if (is_behind && !ephemeral_reads_hold(s)) return outcome(Type::kAborted);
   txn::Attempt& attempt = is_ephemeral ? ephemeral_.begin()->second : *durable_;
   if (is_ephemeral) {
     attempt.took_lock(number_);
@@ -227,14 +230,15 @@ End Session::try_commit(Suspend s, const std::string& anchor) {
   }
   // Another node may ask the anchor about it (orphans.h), also if it writes nothing.
   txn::CommitAs how{.records_outcome = !anchor.empty()};
-  if (!is_ephemeral) how.anchor = anchor_;
+  if (!is_ephemeral) how.anchor = is_behind ? anchor_ : include_ephemeral_keys();
   auto committed = attempt.commit(s, how);
-  // The relay would resolve an unknown outcome too (orphans.h), but it lacks the ephemeral writes.
+  // The relay would resolve an unknown outcome too (orphans.h), but it lacks the ephemeral writes, and
+  // an anchor that the client does not know.
   if (!committed && committed.error().code == ErrorCode::kUnknown && !is_ephemeral &&
-      writes_ephemeral && !anchor_.empty()) {
+      writes_ephemeral && !how.anchor.empty()) {
     txn::Attempt fence(durable_client_, {.one_partition = true});
     auto resolved = fence.commit(
-        s, {.anchor = anchor_, .note = std::string(kGivenUp), .records_outcome = true});
+        s, {.anchor = how.anchor, .note = std::string(kGivenUp), .records_outcome = true});
     if (resolved) committed = std::move(resolved);
   }
   if (!committed) {
@@ -248,8 +252,15 @@ End Session::try_commit(Suspend s, const std::string& anchor) {
   if (attempt.restart().failures > 0)
     failed_readers_.add(user(), first_read_, attempt.restart(), cluster_.host.clock->now());
   if (!*committed || (*committed)->note == kGivenUp) return outcome(Type::kAborted);
-  if (!is_ephemeral && writes_ephemeral) write_behind(s);
+  if (is_behind && !write_behind(s)) return outcome(Type::kErrored);
   return outcome(Type::kCommitted, (*committed)->version);
+}
+
+std::string Session::include_ephemeral_keys() {
+  // Only the ephemeral writes are left.
+  for (const auto& [name, write] : writes_) put(attempt_for(name), name.second, write);
+  for (const auto& [bucket, attempt] : ephemeral_) durable_->include(attempt);
+  return anchor_.empty() && !writes_.empty() ? writes_.begin()->first.second : anchor_;
 }
 
 bool Session::ephemeral_reads_hold(Suspend s) {
@@ -260,7 +271,8 @@ bool Session::ephemeral_reads_hold(Suspend s) {
 }
 
 // Each bucket at once. If the node dies meanwhile, the remaining writes are lost.
-void Session::write_behind(Suspend s) {
+bool Session::write_behind(Suspend s) {
+  bool are_written = true;
   std::map<std::string, std::vector<const std::pair<const Name, Write>*>> buckets;
   for (const auto& write : writes_)
     if (write.first.first)
@@ -270,8 +282,10 @@ void Session::write_behind(Suspend s) {
     client.pass_locks();
     txn::Attempt attempt(client, {.one_partition = true});
     for (const auto* write : its) put(attempt, write->first.second, write->second);
-    (void)attempt.commit(s);
+    const auto committed = attempt.commit(s);
+    are_written &= committed && committed->has_value();
   }
+  return are_written;
 }
 
 }  // namespace kahuna::gateway::compat

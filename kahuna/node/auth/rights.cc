@@ -81,6 +81,8 @@ Result<> on_commit(Caller& caller, const Request& request) {
     if (MUTANT(only_first_write_checked)) break;
   }
   if (transaction->receipts()) RETURN_IF_ERROR(caller.may_administer("a commit with receipts"));
+  if (transaction->ephemeral_reads() || transaction->ephemeral_writes())
+    RETURN_IF_ERROR(caller.may_administer("a commit with both kinds of keys"));
   for (const txn::Condition* condition : all(transaction->conditions()))
     RETURN_IF_ERROR(caller.may(Right::kRead, view_of(condition->key())));
   for (const auto* steps : {transaction->then(), transaction->otherwise()})

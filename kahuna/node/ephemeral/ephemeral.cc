@@ -5,10 +5,12 @@
 #include <set>
 #include <utility>
 
+#include "kahuna/node/api/ephemeral_intents.h"
 #include "kahuna/node/scripting/turn/script_turn.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/format/restored.h"
 #include "kahuna/partition/format/rows.h"
+#include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/partition/state/kinds.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
@@ -98,6 +100,11 @@ void EphemeralMemory::account(partition::ForgottenNames& names) {
   if (table->bytes == 0) tables_.erase(table);
 }
 
+void EphemeralMemory::account_intents(size_t before, size_t now) {
+  bytes_ += now - before;
+  if (now < before) only_locks_ = false;
+}
+
 // The largest first, so that few partitions lose theirs.
 void EphemeralMemory::discard_tables() {
   while (is_full() && !tables_.empty()) {
@@ -158,25 +165,46 @@ Ephemeral::~Ephemeral() {
   for (auto& [position, use] : uses_) memory_.remove(use);
   forgotten_.discard();
   memory_.account(forgotten_);
+  memory_.account_intents(intent_bytes_, 0);
 }
 
 Result<ReadAnswer> Ephemeral::serve(const ReadRequest& request) {
   expire_for(request);
   if (FAULT_POINT(ephemeral_keys_are_forgotten_early)) drop(deleted_keys(state_, uses_));
   if (request.script) return run(*request.script);
-  if (request.command) {
-    if (partition::properties_of(request.command->kind).takes_memory) RETURN_IF_ERROR(make_room());
-    ASSIGN_OR_RETURN(partition::Reply reply, apply(*request.command));
-    arm();
-    ReadAnswer answer;
-    answer.reply = std::move(reply);
-    return answer;
-  }
+  if (request.command) return write(*request.command);
   if (const auto used = uses_.find(partition::position_of(request.query.key)); used != uses_.end())
     memory_.use(used->second);
   partition::Query query = request.query;
   query.now = log_time_();
-  return partition::read(state_, query);
+  Result<ReadAnswer> answer = partition::read(state_, query);
+  if (answer && answer->blocked_read) {
+    SOMETIMES(ephemeral_read_meets_an_intent);
+    answer->blocked_read->intent = as_ephemeral_intent(answer->blocked_read->intent);
+  }
+  return answer;
+}
+
+Result<ReadAnswer> Ephemeral::write(const partition::Command& command) {
+  if (partition::properties_of(command.kind).takes_memory) RETURN_IF_ERROR(make_room());
+  ASSIGN_OR_RETURN(partition::Reply reply, apply(command));
+  arm();
+  if (reply.outcome == partition::Outcome::kBlocked && !reply.body.empty())
+    reply.body = refused_body(as_ephemeral_intent(reply.body), partition::encode(command).view());
+  ReadAnswer answer;
+  answer.reply = std::move(reply);
+  return answer;
+}
+
+std::vector<std::string> Ephemeral::old_intents(Duration age, size_t count) const {
+  const uint64_t now = log_time_().value();
+  std::vector<std::string> old;
+  std::set<partition::TransactionName> seen;
+  for (const auto& [position, intent] : state_.transactions().intents())
+    if (old.size() < count && now > intent.since.value() + static_cast<uint64_t>(age.millis()) &&
+        seen.insert(partition::name_of(intent.id)).second)
+      old.push_back(as_ephemeral_intent(partition::encode_intent_owner(position, intent)));
+  return old;
 }
 
 void Ephemeral::observe(Timestamp version) {
@@ -237,6 +265,8 @@ void Ephemeral::note_changes() {
   }
   if (std::exchange(forgotten_bytes_, forgotten_.bytes()) != forgotten_.bytes())
     memory_.account(forgotten_);
+  if (const size_t bytes = state_.transactions().bytes(); bytes != intent_bytes_)
+    memory_.account_intents(std::exchange(intent_bytes_, bytes), bytes);
   for (std::string& lock : expiry_.take_ended()) ended_(std::move(lock));
 }
 
@@ -310,6 +340,7 @@ void Ephemeral::take_over(const std::vector<std::string>& parts, uint64_t losses
     const std::string_view position =
         kind == engine::RowKind::kRecord   ? partition::position_in_record_row(each.row)
         : kind == engine::RowKind::kMortal ? partition::read_mortal_row(each.row).second
+        : kind == engine::RowKind::kIntent ? each.row.substr(1)
         : kind == engine::RowKind::kReply  ? partition::position_in_reply_row(each.row)
                                            : std::string_view();
     if (position.empty() || descriptor_.contains(position)) batch.put(each.row, each.value);

@@ -10,7 +10,9 @@
 //        held locks and the most recently used keys;
 //   EPH5 a forgotten name continues above its last revision. A new name starts at 0 while the table of forgotten
 //        names is complete (partition/indexes/forgotten_names.h), and otherwise above all of them. A lost store or full
-//        memory discards the table.
+//        memory discards the table;
+//   EPH6 an intent (../transactions/ephemeral_commit.h) counts against the memory. Neither it nor its key is evicted,
+//        and the successor takes both over.
 #pragma once
 
 #include <cstdint>
@@ -55,10 +57,13 @@ class EphemeralMemory {
   // Counts the present size of a table of forgotten names. make_room() may discard the table.
   void account(partition::ForgottenNames& names);
 
+  // The intents of one store have changed their size.
+  void account_intents(size_t before, size_t now);
+
   void set_limit(size_t bytes_max) { bytes_max_ = bytes_max; }
-  // New keys find no room while only held locks are here.
+  // New keys find no room while only held locks and intents are here.
   bool is_full() const { return bytes_ > bytes_max_; }
-  // Evicts the least recently used keys until the memory is not full. False: only held locks are left.
+  // Evicts the least recently used keys until the memory is not full. False: nothing is left to evict.
   bool make_room();
   const Uses& uses() const { return uses_; }
   size_t bytes() const { return bytes_; }
@@ -99,8 +104,11 @@ class Ephemeral {
   Timestamp last_version() const { return state_.last_version(); }
   // No later write draws a lower version.
   void observe(Timestamp version);
-  bool empty() const { return uses_.empty(); }
-  // Evicts these positions, except held locks. Returns the number evicted.
+  bool empty() const { return uses_.empty() && !has_intents(); }
+  bool has_intents() const { return intent_bytes_ > 0; }
+  // One txn::Intent of each transaction whose intents are older than `age`; `count` at most.
+  std::vector<std::string> old_intents(Duration age, size_t count) const;
+  // Evicts these positions, except held locks and keys with intents. Returns the number evicted.
   size_t drop(const std::vector<std::string>& positions);
   // The state for the next leader, in parts of about that size; at least one. `level` is the
   // cluster's present one.
@@ -110,6 +118,7 @@ class Ephemeral {
  private:
   Result<partition::Reply> apply(const partition::Command& command);
   Result<> make_room();
+  Result<ReadAnswer> write(const partition::Command& command);
   Result<ReadAnswer> run(const ScriptTurn& script);
   void take_over(const std::vector<std::string>& parts, uint64_t losses);
   bool has_due_keys();
@@ -126,6 +135,7 @@ class Ephemeral {
   std::unique_ptr<engine::Engine> engine_;
   partition::ForgottenNames forgotten_;
   size_t forgotten_bytes_ = 0;  // at the last call of EphemeralMemory::account()
+  size_t intent_bytes_ = 0;     // likewise, of account_intents()
   partition::StateMachine state_;
   Expiry expiry_;
   const std::function<LogTime()> log_time_;

@@ -17,6 +17,8 @@ constexpr size_t kPartBytes = size_t{128} << 10;
 constexpr size_t kWaitingMax = 10'000;
 constexpr Duration kLimitInterval = Duration::millis(100),
                    kIdleLimitInterval = Duration::seconds(2);
+constexpr Duration kIntentsInterval = Duration::seconds(1), kOldIntent = Duration::seconds(5);
+constexpr size_t kOldIntentsMax = 64;
 
 }  // namespace
 
@@ -87,6 +89,8 @@ bool EphemeralStores::draw_version(Group& group, ReadRequest& request) {
 
 std::optional<Result<ReadAnswer>> EphemeralStores::execute(Group& group, ReadRequest& request) {
   Ephemeral& store = *own(group).store;
+  if (request.command && request.command->kind == partition::kPrepare)
+    intents_alarm_.within(kIntentsInterval);
   if (groups_.level_of(group) < kSpacingLevel) return store.serve(request);
   store.set_level(groups_.level_of(group));
   if (groups_.level_of(group) >= kUniqueVersionsLevel) {
@@ -127,6 +131,16 @@ void EphemeralStores::update_limit() {
     limit_alarm_.within(bytes() > options_.ephemeral_bytes ? kLimitInterval : kIdleLimitInterval);
 }
 
+void EphemeralStores::report_old_intents() {
+  if (groups_.stopped()) return;
+  for (auto& group : groups_) {
+    if (!group->leadership || !own(*group).store || !own(*group).store->has_intents()) continue;
+    intents_alarm_.within(kIntentsInterval);
+    for (std::string& intent : own(*group).store->old_intents(kOldIntent, kOldIntentsMax))
+      groups_.publish(AbandonedTransaction{std::move(intent)});
+  }
+}
+
 // The first entry of a term records whether the previous leader's store is lost.
 void EphemeralStores::begin(Group& group, EphemeralBegin how) {
   own(group).begins = host_.clock->now();
@@ -154,6 +168,7 @@ void EphemeralStores::on_applied(Group& group, Index applied) {
           groups_.publish(LockExpired{lock, /*ephemeral=*/true});
         });
     own(group).store->observe(proposer_.observed());  // SV4
+    if (own(group).store->has_intents()) intents_alarm_.within(kIntentsInterval);
   }
   auto requests = std::exchange(own(group).requests, {});
   for (auto& [request, done] : requests) {

@@ -45,6 +45,8 @@ class EphemeralStores {
   void write_next_part(Group& group);
   bool propose_part(Group& group, size_t number, bool is_last, std::string_view bytes);
   void update_limit();
+  // Publishes the intents whose coordinators seem to have failed.
+  void report_old_intents();
 
   Host& host_;
   GroupTable& groups_;
@@ -53,6 +55,7 @@ class EphemeralStores {
   Proposer& proposer_;
   Alarm limit_alarm_{*host_.clock, [this] { update_limit(); }};
   Time limit_expires_;
+  Alarm intents_alarm_{*host_.clock, [this] { report_old_intents(); }};
   std::map<PartitionId, std::unique_ptr<Ephemeral>> outlived_;  // for a planted bug
 };
 

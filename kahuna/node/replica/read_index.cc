@@ -57,7 +57,7 @@ Result<> ReadIndex::read(PartitionId id, Token token, Timestamp at, const partit
     return {};
   }
   // The new holder of a lock waits only for the writes that went before it.
-  if (query && query->kind == partition::kTxnCheck && at == kLatest) {
+  if (query && query->kind == partition::kTxnCheck && at == kLatest && query->limit == 0) {
     repeat_after(id, token,
                  group->leadership->proposals->last_writes.before(
                      *query, group->replica.status().last.index));

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kahuna/node/api/ephemeral_intents.h"
 #include "kahuna/node/cluster/roster.h"
 #include "kahuna/node/routing/pieces.h"
 #include "kahuna/node/routing/request_keys.h"
@@ -574,8 +575,9 @@ void Service::on_refused(Token token, const partition::Reply& reply) {
   }
   const Timestamp age = partition::age_of(refused->command);
   await_intent(token, refused->intent, age, reply.body.size(),
-               [this, token, partition, command = std::move(refused->command)]() mutable {
-                 write(token, partition, command, /*ephemeral=*/false);
+               [this, token, partition, ephemeral = is_ephemeral_intent(refused->intent),
+                command = std::move(refused->command)]() mutable {
+                 write(token, partition, command, ephemeral);
                });
 }
 
@@ -620,7 +622,9 @@ void Service::on_read(Token token, Result<ReadAnswer>&& found) {
     const size_t bytes = blocked_read->query.key.size() + blocked_read->query.body.size();
     return await_intent(token, blocked_read->intent, blocked_read->query.age, bytes,
                         [this, token, partition, blocked_read] {
-                          read(token, {.partition = partition, .query = std::move(blocked_read->query)});
+                          read(token, {.partition = partition,
+                                       .query = std::move(blocked_read->query),
+                                       .ephemeral = is_ephemeral_intent(blocked_read->intent)});
                         });
   }
   if (!found)

@@ -1,6 +1,7 @@
 #include "kahuna/node/scripting/script_direct.h"
 
 #include "kahuna/txn/timeline.h"
+#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/counters_generated.h"
 #include "schemas/keys_generated.h"
@@ -29,7 +30,33 @@ Result<int64_t> integer(const script::Value& value, std::string_view of) {
                                        std::string(script::name_of(value.type())));
 }
 
-}  // namespace
+class ScriptDirect final : public script::Commands {
+ public:
+  // `store`: for reads of the past, values of sequences and the time.
+  ScriptDirect(Suspend s, RouterSender& durable, RouterSender& ephemeral, script::Store& store)
+      : s_(s), durable_(durable), ephemeral_(ephemeral), store_(store) {}
+
+  Result<script::Outcome> carry_out(const script::Command& command, const std::string& key,
+                                    std::span<const script::Value> values) override;
+  Result<> sleep(int64_t ms) override { return store_.sleep(ms); }
+  Result<> pause(Duration work) override { return store_.pause(work); }
+  void set_time(script::RunContext& around) override { store_.set_time(around); }
+
+  // Of the write.
+  Timestamp version() const { return version_; }
+  bool replayed() const { return replayed_; }
+  // Nothing was written, because a transaction has locked the key.
+  bool is_locked() const { return locked_; }
+
+ private:
+  Result<txn::Reply> write(bool ephemeral, txn::Request request);
+
+  Suspend s_;
+  RouterSender &durable_, &ephemeral_;
+  script::Store& store_;
+  Timestamp version_;
+  bool replayed_ = false, locked_ = false;
+};
 
 Result<txn::Reply> ScriptDirect::write(bool ephemeral, txn::Request request) {
   request.writes = true;
@@ -108,6 +135,37 @@ Result<Outcome> ScriptDirect::carry_out(const script::Command& command, const st
       return workspace.carry_out(command, key, values);
     }
   }
+}
+
+}  // namespace
+
+bool is_plain(const script::Program& program) {
+  return program.is_single && program.commands[0].what != What::kBucket &&
+         program.commands[0].what != What::kPrefix;
+}
+
+Response run_plain(Suspend s, const ScriptRunner& runner, const ScriptCall& call) {
+  ScriptStore store(s, store_of(runner, call, {}));
+  ScriptDirect direct(s, runner.durable, runner.ephemeral, store);
+  script::Memory memory(runner.memory.bytes_max(), &runner.memory);
+  auto outcome = script::Machine(call.program, call.parameters, direct, memory).run();
+  // The lock has kept the write from finding an earlier run.
+  if (direct.is_locked() && call.again)
+    return {.error = {ErrorCode::kUnavailable, "a transaction has locked the key"}};
+  if (direct.is_locked()) {
+    Response response = script_answer(
+        ran_of({.outcome = aborted("Transaction aborted: another one has locked the key"),
+                .conflict = true}));
+    response.provisional = true;
+    return response;
+  }
+  // The write is on its way, so a timeout aborts nothing.
+  if (!outcome && call.may_write() && did_it_happen(outcome.error().code) == Happened::kUnknown &&
+      !MUTANT(single_command_denies_its_write))
+    return {.error = std::move(outcome.error())};
+  if (!outcome) return failed_script(runner, call, std::move(outcome.error()));
+  return script_answer(ran_of({.outcome = *std::move(outcome)}), direct.version(),
+                       direct.replayed());
 }
 
 }  // namespace kahuna::node

@@ -1,10 +1,11 @@
-// Runs one script in a fiber: the script reads and computes, and then all its writes are committed.
+// The steps of a script in a fiber: it reads and computes, and then passes its writes to attempts.
 #pragma once
 
 #include <string>
 #include <vector>
 
 #include "kahuna/node/scripting/script_store.h"
+#include "kahuna/node/scripting/turn/script_answer.h"
 #include "kahuna/script/settings.h"
 
 namespace kahuna::node {
@@ -14,12 +15,12 @@ struct ScriptCall {
   const std::vector<script::Parameter>& parameters;
   const script::Settings& settings;
   const std::string& anchor;
-  bool in_one_partition = false;  // all its keys
-  bool is_ephemeral = false;      // ... which are ephemeral ones
-  bool again = false;             // an earlier run may have been committed
-  Timestamp age, at;              // at: ScriptStore::World
-  Caller* caller = nullptr;       // for computed keys; null: trusted
-  bool may_extend = false;        // SCR7
+  bool again = false;        // an earlier run may have been committed
+  Timestamp at;              // as in ScriptStore::World
+  Caller* caller = nullptr;  // for computed keys; null: trusted
+  bool may_extend = false;   // SCR7
+
+  bool may_write() const { return program.may_write || program.may_write_ephemeral; }
 };
 
 struct ScriptRunner {
@@ -28,35 +29,28 @@ struct ScriptRunner {
   RouterSender &durable, &ephemeral;
   script::Memory& memory;
   std::function<Timestamp()> observed;
-  // A timestamp that is issued after this call.
-  std::function<void(Callback<void(Timestamp)>)> request_time;
   Time deadline;
   SemanticLevel level;                // the cluster's
   size_t noted_commit_bytes_max = 0;  // transactions/note_room.h
 };
 
-// --- the steps of a run ---
+script::Outcome aborted(std::string reason);
+ScriptEnd timeout_end();
 
 struct ScriptEffects {
   script::Outcome outcome;
   std::vector<script::Workspace::Write> writes;
 };
 ScriptStore::World store_of(const ScriptRunner& runner, const ScriptCall& call,
-                            txn::Attempt& attempt);
+                            ScriptAttempts attempts);
 Result<ScriptEffects> evaluate_script(Suspend s, const ScriptRunner& runner, const ScriptCall& call,
                                       ScriptStore& store);
 void put_write(txn::Attempt& attempt, const script::Workspace::Write& write, SemanticLevel level);
-// Moves the writes of one kind of keys into the attempt, and returns the others.
+// Moves the writes into the attempts, and returns those whose kind has none.
 std::vector<script::Workspace::Write> put_writes(Suspend s, const ScriptRunner& runner,
-                                                 txn::Attempt& attempt,
-                                                 std::vector<script::Workspace::Write> writes,
-                                                 bool ephemeral);
-// Writes ephemeral keys after the commit, each bucket atomically. Reads there are not validated, and
-// a crash of this node loses the remaining writes.
-void put_behind(Suspend s, const ScriptRunner& runner,
-                const std::vector<script::Workspace::Write>& writes);
-
-// All steps, under the client's id. The client runs the script again after a conflict.
-Response run_script(Suspend s, const ScriptRunner& runner, const ScriptCall& call);
+                                                 ScriptAttempts attempts,
+                                                 std::vector<script::Workspace::Write> writes);
+// The response of a script that has failed with that error, and has had no effect in this run.
+Response failed_script(const ScriptRunner& runner, const ScriptCall& call, Error error);
 
 }  // namespace kahuna::node

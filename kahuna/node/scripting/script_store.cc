@@ -47,6 +47,11 @@ void ScriptStore::forget_earlier_reads() {
   if (world_.durable.charge) world_.durable.charge->set(0);
 }
 
+txn::Attempt* ScriptStore::attempt_for(bool ephemeral, const Past& past) const {
+  const bool is_past = past.revision || past.as_of_ms != 0 || (world_.at && !ephemeral);
+  return is_past ? nullptr : world_.attempts.of(ephemeral);
+}
+
 Timestamp ScriptStore::time_of(bool ephemeral, const Past& past) const {
   if (ephemeral || past.revision) return kLatest;
   // Includes all writes of that millisecond.
@@ -98,12 +103,16 @@ void ScriptStore::apply(const script::Workspace::Write& write, Seen& key) const 
 Result<ScriptStore::Seen> ScriptStore::read(bool ephemeral, const std::string& key,
                                             const Past& past) {
   if (world_.shared) return world_.shared->at(key);
-  if (is_of_attempt(ephemeral, past)) {
-    ASSIGN_OR_RETURN(const txn::Attempt::Seen found, world_.attempt.look(s_, key));
-    forget_earlier_reads();
-    if (!found.exists) return Seen{.revision = found.value.revision.value()};
-    return seen(found.value, found.ttl);
-  }
+  txn::Attempt* attempt = attempt_for(ephemeral, past);
+  if (!attempt) return read_outside(ephemeral, key, past);
+  ASSIGN_OR_RETURN(const txn::Attempt::Seen found, attempt->look(s_, key));
+  forget_earlier_reads();
+  if (!found.exists) return Seen{.revision = found.value.revision.value()};
+  return seen(found.value, found.ttl);
+}
+
+Result<ScriptStore::Seen> ScriptStore::read_outside(bool ephemeral, const std::string& key,
+                                                    const Past& past) {
   if (ephemeral && past.as_of_ms != 0)
     return fail(ErrorCode::kInvalid, "Ephemeral keys have no snapshots: read them at a revision");
   txn::Request request{.kind = kReadKind, .key = key, .at = time_of(ephemeral, past)};
@@ -119,13 +128,13 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::bucket(bool ephemeral,
   std::vector<Listed> found;
   size_t taken = 0;
   forget_earlier_reads();
-  if (is_of_attempt(ephemeral, past)) {
+  if (txn::Attempt* attempt = attempt_for(ephemeral, past)) {
     ASSIGN_OR_RETURN(std::vector<txn::Item> items,
-                     world_.attempt.scan(s_, bucket,
-                                         {.limit = limited_ ? kLongListKeys : 0,
-                                          .bytes = bytes,
-                                          .is_exact = true,
-                                          .only_keys = past.only_keys}));
+                     attempt->scan(s_, bucket,
+                                   {.limit = limited_ ? kLongListKeys : 0,
+                                    .bytes = bytes,
+                                    .is_exact = true,
+                                    .only_keys = past.only_keys}));
     has_stopped_ = limited_ && items.size() == kLongListKeys;
     if (has_stopped_) return too_late();
     for (txn::Item& item : items) {
@@ -166,7 +175,6 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::prefix(bool ephemeral,
   std::vector<Listed> found;
   size_t taken = 0;
   forget_earlier_reads();
-  Past same = past;
   for (std::string from;;) {
     txn::Request request{
         .kind = uint8_t(kListRequest), .limit = kPageMax, .at = time_of(ephemeral, past)};
@@ -180,7 +188,7 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::prefix(bool ephemeral,
     for (const keys::Listed* item : all((*listing)->items())) {
       Seen its{.exists = true, .revision = item->revision()};
       if (!past.only_keys) {
-        ASSIGN_OR_RETURN(its, read(ephemeral, std::string(view_of(item->key())), same));
+        ASSIGN_OR_RETURN(its, read_outside(ephemeral, std::string(view_of(item->key())), past));
       }
       taken += view_of(item->key()).size() + its.value.size();
       if (taken > bytes) return too_much();
@@ -224,7 +232,7 @@ Result<> ScriptStore::require(const std::string& lock, int64_t token) {
   if (!newest)
     return fail(ErrorCode::kInvalid,
                 "The lock '" + lock + "' is not held with the token " + std::to_string(token));
-  world_.attempt.require(lock, Revision(token), newest);
+  world_.attempts.persistent->require(lock, Revision(token), newest);
   return {};
 }
 

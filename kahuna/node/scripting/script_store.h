@@ -15,18 +15,22 @@ namespace kahuna::node {
 // The keys as the earlier scripts of a shared commit have left them.
 using SharedKeys = std::map<std::string, script::Store::Seen, std::less<>>;
 
+// The attempt for each kind of keys. Either may be null.
+struct ScriptAttempts {
+  txn::Attempt* persistent = nullptr;
+  txn::Attempt* ephemeral = nullptr;
+
+  txn::Attempt* of(bool is_ephemeral) const { return is_ephemeral ? ephemeral : persistent; }
+};
+
 class ScriptStore final : public script::Store {
  public:
   struct World {
     Host& host;
     const Clock& agreed_clock;
     RouterSender &durable, &ephemeral;
-    txn::Attempt& attempt;
-    // True: the attempt covers ephemeral keys, and no others are read. False: reads of ephemeral keys are not
-    // validated.
-    bool attempt_is_ephemeral = false;
-    bool is_plain = false;  // reads return the latest version, outside the attempt
-    Timestamp at;           // of all reads; 0: that of the attempt
+    ScriptAttempts attempts;  // without one, reads return the latest version and are not validated
+    Timestamp at;             // of all persistent reads; 0: that of the attempt
     Time deadline;
     std::function<Timestamp()> observed;
     Caller* caller = nullptr;            // null: trusted
@@ -56,10 +60,9 @@ class ScriptStore final : public script::Store {
   void apply(const script::Workspace::Write& write, Seen& key) const;
 
  private:
-  bool is_of_attempt(bool ephemeral, const Past& past) const {
-    return !world_.is_plain && ephemeral == world_.attempt_is_ephemeral && !past.revision &&
-           past.as_of_ms == 0 && !world_.at;
-  }
+  // Null: the read lies outside the attempts.
+  txn::Attempt* attempt_for(bool ephemeral, const Past& past) const;
+  Result<Seen> read_outside(bool ephemeral, const std::string& key, const Past& past);
   // Empties the charge for responses. The script's own memory counts the data that it has kept.
   void forget_earlier_reads();
   Timestamp time_of(bool ephemeral, const Past& past) const;

@@ -1,6 +1,10 @@
 // A script as a unit of the runner (SCR6 of scripts.h).
 #include <algorithm>
+#include <optional>
 
+#include "kahuna/node/api/ephemeral_intents.h"
+#include "kahuna/node/scripting/script_behind.h"
+#include "kahuna/node/scripting/script_direct.h"
 #include "kahuna/node/scripting/scripts.h"
 #include "kahuna/node/scripting/turn/script_answer.h"
 #include "kahuna/node/transactions/runner.h"
@@ -12,17 +16,17 @@ namespace kahuna::node {
 class Scripts::Unit final : public TxnUnit {
  public:
   Unit(Scripts& scripts, Shared job) : scripts_(scripts), job_(std::move(job)) {
-    receipt =
-        MUTANT(script_runs_under_new_ids) ? scripts.new_id() : job_->request.command.operation;
+    if (job_->may_write())
+      receipt =
+          MUTANT(script_runs_under_new_ids) ? scripts.new_id() : job_->request.command.operation;
     may_have_run = job_->may_have_run;
     no_wait = job_->no_wait;
-    // It ends early enough for a response that says that it had no effect.
-    const Duration left = job_->request.timeout - Duration::millis(job_->settings.timeout_ms);
-    const Duration margin = std::min(job_->request.timeout / 10, Duration::millis(200));
-    deadline = job_->deadline - (left < margin ? margin : Duration());
+    is_ephemeral = job_->is_ephemeral();
+    deadline = std::min(job_->deadline, job_->request_deadline.end_of_wait());
     observed = job_->request.command.heard;
     bytes = job_->request.command.body.size();
-    written = job_->written;
+    if (!job_->settings.locks) written = job_->written;
+    if (!job_->program->may_write) return;
     // A commit in one partition needs it for its order among the transactions of others.
     scripts.world_.timestamps.request(
         [issued = issued_](Timestamp now) {
@@ -34,23 +38,29 @@ class Scripts::Unit final : public TxnUnit {
 
   Result<AttemptEnd> attempt(Batch& batch) override {
     const bool is_shared = batch.is_shared();
-    const bool is_one = !job_->program->computes_keys && job_->durable.size() == 1;
-    ASSIGN_OR_RETURN(
-        txn::Attempt * attempt,
-        batch.begin({.one_partition = is_one, .checks_at_commit = is_shared && is_one}));
+    const txn::TransactionOptions options = options_for(batch);
+    ASSIGN_OR_RETURN(txn::Attempt * attempt, batch.begin(options));
     const std::vector<Unit*> units = batch.units<Unit>();
     // The scripts of a shared commit send no request of their own.
     Context context(scripts_, *job_);
     context.runner.deadline = batch.deadline();
+    RETURN_IF_ERROR(scripts_.take_snapshot(batch.s, *job_, context.call));
+    const ScriptAttempts attempts = attempts_for(*attempt, context);
     SharedKeys keys;
     if (is_shared)
       RETURN_IF_ERROR(read_all(batch, *attempt, context, keys));
     else
       batch.sender().charge = context.durable.charge;
 
-    txn::CommitAs how{.takes_place = !MUTANT(script_reads_have_no_place)};
+    txn::CommitAs how{.takes_place = !is_ephemeral && !MUTANT(script_reads_have_no_place)};
     for (Unit* unit : units) {
-      Result<> ran = unit->evaluate(batch, *attempt, context.runner, is_shared ? &keys : nullptr);
+      Result<> ran = unit->evaluate(batch, attempts, context, is_shared ? &keys : nullptr);
+      if (!ran && options.locks) attempt->unlock();
+      if (!ran && options.locks && no_wait && attempt->is_overtaken()) {
+        attempt->give_up();
+        abort("another transaction has locked one of its keys", /*is_recorded=*/false);
+        return AttemptEnd::kDone;
+      }
       if (!ran && (attempt->is_overtaken() || !batch.is_queued()))
         return kahuna::fail(std::move(ran.error()));
       if (!ran) {
@@ -61,7 +71,7 @@ class Scripts::Unit final : public TxnUnit {
     }
     ASSIGN_OR_RETURN(const auto committed, batch.commit(std::move(how)));
     if (!committed) return AttemptEnd::kConflict;
-    put_behind(batch.s, context.runner, behind_);
+    put_behind(batch.s, context.runner, behind_, end_.outcome);
     for (Unit* unit : units)
       unit->finish(script_answer(ran_of(unit->end_), committed->version), unit->is_recorded_);
     return AttemptEnd::kDone;
@@ -73,18 +83,17 @@ class Scripts::Unit final : public TxnUnit {
   }
 
   void fail(Error error) override {
-    if (scripts_.world_.host.clock->now() < deadline || job_->request.again ||
-        did_it_happen(error.code) == Happened::kUnknown)
+    const bool may_have_written =
+        job_->may_write() &&
+        (job_->request.again || did_it_happen(error.code) == Happened::kUnknown);
+    if (scripts_.world_.host.clock->now() < deadline || may_have_written)
       return finish({.error = std::move(error)});
-    finish(script_answer(ran_of({.outcome = {.kind = script::Kind::kAborted,
-                                             .reason = "Transaction aborted by timeout"},
-                                 .timed_out = true})),
-           /*is_final=*/false);
+    finish(script_answer(ran_of(timeout_end())), /*is_final=*/false);
   }
 
   void abort(std::string reason, bool is_recorded) override {
     // An earlier run may have been committed, or may be yet.
-    if (job_->request.again && !is_recorded)
+    if (job_->request.again && job_->may_write() && !is_recorded)
       return finish({.error = {ErrorCode::kUnavailable, "the script has not run: " + reason}});
     ScriptEnd end = conflict_end();
     end.outcome.reason = "Transaction aborted: " + reason;
@@ -92,12 +101,37 @@ class Scripts::Unit final : public TxnUnit {
   }
 
  private:
+  // Another attempt reads and writes its ephemeral keys.
+  bool has_two_attempts() const {
+    return !job_->ephemeral.empty() && !is_ephemeral && job_->level >= kEphemeralIntentsLevel;
+  }
+
+  txn::TransactionOptions options_for(const Batch& batch) const {
+    const bool is_one = job_->is_in_one_partition();
+    // Explicit locks keep no writer from an ephemeral key, but the claims after a conflict do.
+    const bool claims = has_two_attempts() && batch.conflicts() > 0;
+    return {.one_partition = is_one,
+            .locks = job_->settings.locks && !is_one && !claims,
+            .checks_at_commit = batch.is_shared() && is_one};
+  }
+
+  ScriptAttempts attempts_for(txn::Attempt& attempt, Context& context) const {
+    if (is_ephemeral) return {.ephemeral = &attempt};
+    if (!has_two_attempts()) return {.persistent = &attempt};
+    txn::Attempt& ephemeral = context.included.emplace(
+        context.ephemeral,
+        txn::TransactionOptions{
+            .one_partition = true, .checks_at_commit = true, .is_included = true});
+    attempt.include(ephemeral, context.call.at ? context.call.at : kLatest);
+    return {.persistent = &attempt, .ephemeral = &ephemeral};
+  }
+
   static Result<> read_all(Batch& batch, txn::Attempt& attempt, Context& context,
                            SharedKeys& keys) {
     constexpr size_t kReadsAtOnce = 64, kBytesMax = size_t{4} << 20;
     for (const Unit* unit : batch.units<Unit>())
       for (const std::string& key : unit->job_->keys) keys[key];
-    const ScriptStore store(batch.s, store_of(context.runner, context.call, attempt));
+    const ScriptStore store(batch.s, store_of(context.runner, context.call, {}));
     size_t size = 0;
     for (auto next = keys.begin(); next != keys.end();) {
       std::vector<std::string_view> names;
@@ -116,21 +150,23 @@ class Scripts::Unit final : public TxnUnit {
   }
 
   // Runs the script, and passes its writes to the attempt.
-  Result<> evaluate(Batch& batch, txn::Attempt& attempt, const ScriptRunner& runner,
+  Result<> evaluate(Batch& batch, ScriptAttempts attempts, const Context& context,
                     SharedKeys* keys) {
     const Job& job = *job_;
+    const ScriptRunner& runner = context.runner;
     const ScriptCall call{.program = *job.program,
                           .parameters = job.parameters,
                           .settings = job.settings,
                           .anchor = job.anchor,
+                          .at = context.call.at,
                           .caller = job.request.caller.get(),
                           .may_extend = job.may_extend};
-    ScriptStore::World world = store_of(runner, call, attempt);
+    ScriptStore::World world = store_of(runner, call, attempts);
     world.shared = keys;
     world.delays_others = batch.is_queued();
     ScriptStore store(batch.s, std::move(world));
     ASSIGN_OR_RETURN(ScriptEffects effects, evaluate_script(batch.s, runner, call, store));
-    if (!MUTANT(script_asks_no_time)) {
+    if (job.program->may_write && !MUTANT(script_asks_no_time)) {
       if (!issued_->first && !issued_->second.wait(batch.s, deadline))
         return kahuna::fail(ErrorCode::kTimeout, "the cluster's clock did not answer in time");
       batch.sender().observe(issued_->first);
@@ -138,17 +174,18 @@ class Scripts::Unit final : public TxnUnit {
     end_.outcome = std::move(effects.outcome);
     // A receipt also stops an earlier run that is still under way.
     is_recorded_ =
-        !effects.writes.empty() || (job.request.again && !MUTANT(script_outcome_not_final));
+        receipt.client != 0 &&
+        (!effects.writes.empty() || (job.request.again && !MUTANT(script_outcome_not_final)));
     if (keys)
       for (const script::Workspace::Write& write : effects.writes)
         store.apply(write, keys->at(write.key));
-    behind_ = put_writes(batch.s, runner, attempt, std::move(effects.writes), /*ephemeral=*/false);
-    attempt.keep_writes();
+    behind_ = put_writes(batch.s, runner, attempts, std::move(effects.writes));
+    if (keys) attempts.persistent->keep_writes();
     return {};
   }
 
   void finish(Response response, bool is_final = true) {
-    response.provisional = !is_final;
+    response.provisional = !is_final && job_->may_write();
     --scripts_.running_;
     job_->done(std::move(response));
   }
@@ -160,15 +197,15 @@ class Scripts::Unit final : public TxnUnit {
   // Of the last attempt.
   ScriptEnd end_;
   bool is_recorded_ = false;
-  std::vector<script::Workspace::Write> behind_;
+  std::vector<script::Workspace::Write> behind_;  // below level 12
 };
 
-// The others meet no conflict, or take explicit locks.
-bool Scripts::is_unit(const Job& job) const {
+bool Scripts::is_unit(const Job& job) {
   const script::Program& program = *job.program;
-  return program.may_write && !program.is_single && !program.has_prefix && !job.settings.locks &&
+  if (job.level >= kEphemeralIntentsLevel) return !is_plain(program);
+  return program.may_write && !program.is_single && !job.settings.locks &&
          job.settings.snapshot_ms == 0 && job.request.command.operation.client != 0 &&
-         world_.service.view().level() >= kQueueLevel;
+         job.level >= kQueueLevel;
 }
 
 // Its keys can be read before it runs, and it waits for nothing else.
@@ -178,7 +215,8 @@ bool Scripts::may_share(const Job& job) {
     return (command.writes() || command.what == kGet || command.what == kExists) &&
            !command.ephemeral && command.at == 0 && command.as_of == 0;
   };
-  return !job.program->sleeps && !job.program->computes_keys && job.keys.size() <= kSharedKeysMax &&
+  return job.program->may_write && !job.settings.locks && job.settings.snapshot_ms == 0 &&
+         !job.program->sleeps && !job.program->computes_keys && job.keys.size() <= kSharedKeysMax &&
          std::ranges::all_of(job.program->commands, is_simple);
 }
 

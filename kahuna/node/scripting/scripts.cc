@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/node/api/ephemeral_intents.h"
 #include "kahuna/node/auth/rights.h"
+#include "kahuna/node/scripting/script_behind.h"
+#include "kahuna/node/scripting/script_direct.h"
 #include "kahuna/node/scripting/turn/script_answer.h"
 #include "kahuna/node/scripting/turn/script_turn.h"
 #include "kahuna/node/transactions/note_room.h"
@@ -15,6 +18,7 @@
 #include "runtime/await_until.h"
 #include "runtime/digest.h"
 #include "runtime/probe.h"
+#include "runtime/reason.h"
 #include "schemas/body.h"
 #include "schemas/scripts_generated.h"
 #include "schemas/tables.h"
@@ -30,6 +34,12 @@ Response refused(Error error) {
 
 Response split_meanwhile() {
   return refused({ErrorCode::kWrongPartition, "the script's partition was split; try again"});
+}
+
+// A node of 0.4.0 sends no reason.
+bool are_keys_apart(const Error& error) {
+  return error.reason == Reason::kEphemeralKeysApart ||
+         (error.reason == Reason::kNone && error.text == kEphemeralKeysApart);
 }
 
 // An error in the script itself, which no retry cures.
@@ -186,6 +196,8 @@ void Scripts::begin(Request&& request, const std::string& hash, Program program,
       return job->done(refused(std::move(allowed.error())));
   job->deadline = world_.host.clock->now() +
                   std::min(Duration::millis(settings->timeout_ms), job->request.timeout);
+  job->request_deadline = Deadline(world_.host.clock->now(), job->request.timeout);
+  job->level = world_.service.view().level();
   job->no_wait = (*body)->no_wait();
   job->is_unit = is_unit(*job);
 
@@ -216,6 +228,7 @@ Result<> Scripts::locate_keys(Job& job) const {
     if (std::find(to.begin(), to.end(), id) == to.end()) to.push_back(id);
   };
   std::string ephemeral_anchor;
+  std::optional<std::string> bucket;  // of the first ephemeral key
   for (const script::Command& command : job.program->commands) {
     ASSIGN_OR_RETURN(std::string key, script::key_of(command, job.parameters));
     if (command.what == What::kPrefix || command.what == What::kNext) continue;
@@ -224,6 +237,11 @@ Result<> Scripts::locate_keys(Job& job) const {
       if (command.writes() && job.anchor.empty())
         job.anchor = partition::validate_key(key) ? key : "script";
       continue;
+    }
+    if (command.ephemeral) {
+      const std::string_view its = command.what == What::kBucket ? key : partition::space_of(key);
+      if (!bucket) bucket = its;
+      job.has_one_bucket &= its == *bucket;
     }
     std::vector<PartitionId>& partitions = command.ephemeral ? job.ephemeral : job.durable;
     if (command.what == What::kBucket) {
@@ -251,6 +269,16 @@ Result<> Scripts::locate_keys(Job& job) const {
   return {};
 }
 
+bool Scripts::Job::is_ephemeral() const {
+  return !program->computes_keys && !program->has_prefix && durable.empty() &&
+         ephemeral.size() == 1 && (has_one_bucket || level < kEphemeralIntentsLevel);
+}
+
+bool Scripts::Job::is_in_one_partition() const {
+  return is_ephemeral() ||
+         (!program->computes_keys && durable.size() == 1 && program->may_write && !settings.locks);
+}
+
 std::optional<PartitionId> Scripts::sole_partition_of(const Job& job) const {
   if (job.program->computes_keys) return std::nullopt;
   // Only this loop can check the caller's rights again after the sleep.
@@ -266,7 +294,8 @@ bool Scripts::fits_one_turn(const Job& job) {
   if (program.sleeps || program.has_next || program.has_prefix || job.settings.snapshot_ms != 0 ||
       job.durable.size() + job.ephemeral.size() != 1)
     return false;
-  if (job.durable.empty()) return !job.settings.only_durable;
+  if (job.durable.empty())
+    return !job.settings.only_durable && (job.is_ephemeral() || !job.may_write());
   // A single command runs as a plain request, and a read-only script needs no validation.
   const auto needs_lock = [](const script::Command& command) {
     return command.what == What::kRequire;
@@ -287,7 +316,7 @@ std::shared_ptr<const ScriptTurn> Scripts::turn_of(const Job& job) const {
                  .observed = job.request.command.heard,
                  .wall = world_.service.agreed_clock().wall(),
                  .again = job.request.again,
-                 .has_receipt = job.is_unit,
+                 .has_receipt = job.is_unit && job.request.command.operation.client != 0,
                  .noted_commit_bytes_max = noted_commit_bytes_max(world_.service),
                  .budget = world_.host.scheduler->budget});
 }
@@ -421,9 +450,8 @@ void Scripts::run_in_fiber(const Shared& job) {
   ++running_;
   if (job->is_unit) return run_as_unit(job);
   world_.fibers.spawn("script", [this, job](Suspend s) {
-    Response response = carry_out(s, *job);
-    if (response.error.code == ErrorCode::kInvalid && response.error.text == kEphemeralKeysApart)
-      response = split_meanwhile();
+    Response response = run_without_runner(s, *job);
+    if (are_keys_apart(response.error)) response = split_meanwhile();
     --running_;
     job->done(std::move(response));
   });
@@ -449,10 +477,6 @@ Scripts::Context::Context(Scripts& scripts, const Job& job)
              .ephemeral = ephemeral,
              .memory = memory,
              .observed = [&scripts] { return scripts.world_.service.view().marks().version; },
-             .request_time =
-                 [&scripts, &job](Callback<void(Timestamp)> done) {
-                   scripts.world_.timestamps.request(std::move(done), job.deadline);
-                 },
              .deadline = job.deadline,
              .level = scripts.world_.service.view().level(),
              .noted_commit_bytes_max = noted_commit_bytes_max(scripts.world_.service)},
@@ -461,19 +485,12 @@ Scripts::Context::Context(Scripts& scripts, const Job& job)
            .settings = job.settings,
            .anchor = job.anchor,
            .again = job.request.again,
-           .age = job.request.age,
            .caller = job.request.caller.get(),
            .may_extend = job.may_extend} {
-  const bool has_known_keys = !job.program->computes_keys;
-  call.is_ephemeral = has_known_keys && job.durable.empty() && job.ephemeral.size() == 1 &&
-                      !job.program->has_prefix;
-  // A read-only script is ordered by its snapshot.
-  call.in_one_partition = call.is_ephemeral || (has_known_keys && job.durable.size() == 1 &&
-                                                job.program->may_write && !job.settings.locks);
   if (job.no_wait) {
     durable.refuse_to_wait();
-    // Ephemeral keys beside persistent ones are written after the commit, and must not be refused then.
-    if (call.is_ephemeral) ephemeral.refuse_to_wait();
+    // Ephemeral writes that follow a commit must not be refused.
+    if (job.is_ephemeral()) ephemeral.refuse_to_wait();
   }
   memory.charge = MemoryCharge(
       make_counted<MemoryAccount>(scripts.world_.service.budget(), MemoryAccount::Kind::kSignedIn));
@@ -484,15 +501,24 @@ Scripts::Context::Context(Scripts& scripts, const Job& job)
       });
 }
 
-Response Scripts::carry_out(Suspend s, const Job& job) {
+Result<> Scripts::take_snapshot(Suspend s, const Job& job, ScriptCall& call) {
+  if (!job.program->has_prefix || job.settings.snapshot_ms != 0) return {};
+  ASSIGN_OR_RETURN(call.at, world_.timestamps.next(s, job.deadline));
+  return {};
+}
+
+Response Scripts::run_without_runner(Suspend s, const Job& job) {
   Context context(*this, job);
-  if (job.program->has_prefix && job.settings.snapshot_ms == 0) {
-    // Listings and the other reads share one snapshot.
-    const auto now = world_.timestamps.next(s, job.deadline);
-    if (!now) return refused(now.error());
-    context.call.at = *now;
-  }
-  return run_script(s, context.runner, context.call);
+  if (is_plain(*job.program)) return run_plain(s, context.runner, context.call);
+  if (auto taken = take_snapshot(s, job, context.call); !taken) return refused(taken.error());
+  const auto request_time = [&](Callback<void(Timestamp)> done) {
+    world_.timestamps.request(std::move(done), job.deadline);
+  };
+  return run_script(s, context.runner, context.call,
+                    {.in_one_partition = job.is_in_one_partition(),
+                     .is_ephemeral = job.is_ephemeral(),
+                     .age = job.request.age,
+                     .request_time = request_time});
 }
 
 }  // namespace kahuna::node

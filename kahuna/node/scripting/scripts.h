@@ -3,17 +3,19 @@
 //   SCR1 a script's anchor is the first key that its text may write, whatever a run writes. So a retry finds the
 //        first run, and gets its reply. A reply that the anchor has not stored is provisional;
 //   SCR2 a script whose keys lie in one partition runs on that partition's leader, on its loop;
-//   SCR3 if these keys are ephemeral, the whole script runs in one turn of the leader's loop (ephemeral.h);
+//   SCR3 if these keys are ephemeral, the whole script runs in one turn of the leader's loop (ephemeral.h). A script
+//        that writes needs one bucket for that, since a split must not move its stored outcome to a persistent anchor;
 //   SCR4 other scripts run in fibers. Long ones yield, so that requests are served between them;
 //   SCR5 a script that computes keys runs where it has entered, since only that loop knows its caller's rights;
-//   SCR6 a script that writes persistent keys is a unit of the runner (../transactions/runner.h), at its anchor's leader.
-//        Without contention its first attempt takes one turn;
+//   SCR6 a script in a fiber is a unit of the runner (../transactions/runner.h), unless it is one command. Without
+//        contention the first attempt of a writer in one partition takes one turn;
 //   SCR7 a client cannot know the size of a script's transaction. So a run that grows large stops early, and the client
 //        sends the script again with the time of the largest transaction.
 #pragma once
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -26,6 +28,7 @@
 #include "kahuna/node/transactions/txn_locks.h"
 #include "kahuna/partition/format/map.h"
 #include "kahuna/script/settings.h"
+#include "runtime/deadline.h"
 #include "runtime/fiber.h"
 #include "runtime/timer.h"
 
@@ -74,11 +77,20 @@ class Scripts {
     std::string anchor;                           // the first key that it may write
     std::vector<PartitionId> durable, ephemeral;  // each once
     std::vector<std::string> keys, written;       // persistent ones, as far as the text names them
+    bool has_one_bucket = true;                   // of ephemeral keys
+    SemanticLevel level;                          // the cluster's, when it has arrived
+    Deadline request_deadline;
     Time deadline;
     bool may_have_run = false;  // as in TxnUnit
     bool is_unit = false;
     bool may_extend = false;  // SCR7
     bool no_wait = false;     // a held lock is a conflict at once
+
+    bool may_write() const { return program->may_write || program->may_write_ephemeral; }
+    // All its keys lie in one ephemeral store, which also keeps its outcome.
+    bool is_ephemeral() const;
+    // Its commit validates revisions. A read-only script is ordered by its snapshot instead.
+    bool is_in_one_partition() const;
   };
   using Shared = std::shared_ptr<Job>;
   // The senders and the memory of a job in a fiber.
@@ -88,11 +100,12 @@ class Scripts {
     script::Memory memory;
     ScriptRunner runner;
     ScriptCall call;
+    std::optional<txn::Attempt> included;  // for ephemeral keys beside others
   };
 
   // script_unit.cc
   class Unit;
-  bool is_unit(const Job& job) const;
+  static bool is_unit(const Job& job);
   static bool may_share(const Job& job);
   void run_as_unit(const Shared& job);
 
@@ -109,7 +122,9 @@ class Scripts {
   void plan_in_one_turn(const Shared& job, PartitionId target);
   void commit(const Shared& job, partition::Answer plan, Timestamp now);
   void run_in_fiber(const Shared& job);
-  Response carry_out(Suspend s, const Job& job);
+  Response run_without_runner(Suspend s, const Job& job);
+  // Listings and the other reads share one snapshot.
+  Result<> take_snapshot(Suspend s, const Job& job, ScriptCall& call);
   OperationId new_id() { return {client_, ++sequence_, world_.service.view().watermark()}; }
   RouterSender new_sender(const Job& job, bool ephemeral);
 

@@ -3,13 +3,17 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/node/api/ephemeral_intents.h"
 #include "kahuna/node/transactions/blocking_intents.h"
+#include "kahuna/node/transactions/ephemeral_commit.h"
 #include "kahuna/node/transactions/large_commit.h"
 #include "kahuna/node/transactions/read_confirmation.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/txn/receipts.h"
+#include "runtime/check.h"
+#include "runtime/deadline.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -52,6 +56,8 @@ struct Coordinator::Work {
   OperationId of;  // the client's
   std::string anchor;
   Timestamp age, observed;
+  Timestamp began;        // issued for this run; 0: it has needed none
+  size_t unprepared = 0;  // persistent writes, and the record
   Time deadline;
   uint64_t session = 0;
   bool records_outcome = false;  // its outcome is stored although it writes nothing
@@ -59,15 +65,18 @@ struct Coordinator::Work {
   bool restarts = false;
   std::vector<CheckedRead> reads;
   std::vector<Write> writes;
+  std::optional<EphemeralCommit> ephemeral;
   std::vector<txn::Receipt> receipts;
   std::string note;
   std::string refusal;  // the body of the reply after a conflict
 
+  // As its record names them.
   std::vector<std::string_view> keys() const {
     std::vector<std::string_view> keys;
     keys.reserve(writes.size());
     for (const Write& write : writes)
       if (keys.empty() || keys.back() != write.key) keys.push_back(write.key);
+    keys.insert(keys.end(), ephemeral->names().begin(), ephemeral->names().end());
     return keys;
   }
 
@@ -158,7 +167,7 @@ Result<> Coordinator::read(const Request& request, Work& work) {
   work.no_wait = request.age == kNoWait;
   work.session = (*body)->session();
   work.records_outcome = (*body)->records_outcome();
-  work.deadline = host_.clock->now() + request.timeout;
+  work.deadline = Deadline(host_.clock->now(), request.timeout).end_of_wait();
   for (const txn::Read* read : all((*body)->reads())) work.reads.push_back(checked_read(*read));
   for (const txn::Write* write : all((*body)->writes()))
     work.writes.push_back({.key = view_of(write->key()),
@@ -175,7 +184,7 @@ Result<> Coordinator::read(const Request& request, Work& work) {
   work.receipts = txn::receipts_of(**body);
   work.note = text_of((*body)->note());
   work.restarts = (*body)->restarts();
-  return {};
+  return work.ephemeral.emplace(messages_, map_, request, **body).validate(service_.view().level());
 }
 
 Response Coordinator::run(Suspend s, Request& request) {
@@ -183,7 +192,9 @@ Response Coordinator::run(Suspend s, Request& request) {
   Work work;
   const auto refuse = [](Error error) { return Response{.error = std::move(error)}; };
   if (auto understood = read(request, work); !understood) return refuse(understood.error());
-  if (work.writes.empty() && !work.records_outcome) return check_read_only(s, work);
+  if (work.writes.empty() && !work.ephemeral->writes() && !work.records_outcome)
+    return check_read_only(s, work);
+  CHECK_EQ(work.id.client, client_);  // TXC3
   const Result<Timestamp> early =
       MUTANT(commit_time_taken_early) ? timestamps_.next(s, work.deadline) : Timestamp();
   Timestamp commit;  // 0: it is to be aborted
@@ -192,6 +203,8 @@ Response Coordinator::run(Suspend s, Request& request) {
   Result<bool> valid = prepare(s, work);
   if (valid && *valid) {
     SOMETIMES(transaction_is_prepared);
+    CHECK_EQ(work.unprepared, 0U);         // TXC1
+    CHECK(work.ephemeral->is_prepared());  // TXC1
     const auto now = early && *early ? early : timestamps_.next(s, work.deadline);
     valid = now ? check(s, work, *now) : fail(now.error());
     if (valid && *valid) {
@@ -202,6 +215,7 @@ Response Coordinator::run(Suspend s, Request& request) {
   const Time until = std::max(work.deadline, host_.clock->now() + Duration::seconds(1));
   const auto outcome = messages_.decide(s, work.id, work.anchor, commit, until,
                                         commit ? work.note : std::string(), work.of, work.receipts);
+  if (outcome && outcome->is_this_run) CHECK_EQ(outcome->commit, commit);  // TXC2
   // Another run of the same operation may have committed instead.
   if (outcome)
     resolver_.resolve(work.id, work.anchor, outcome->is_this_run ? commit : Timestamp(),
@@ -258,12 +272,14 @@ Response Coordinator::serve_txn_read(Suspend s, const Request& request) {
 Result<> Coordinator::begin(Suspend s, Work& work) {
   // A transaction in one bucket knows revisions, and no times.
   const auto is_blind = [](const Work::Write& write) { return !write.at || write.at == kLatest; };
-  if (work.age && std::none_of(work.writes.begin(), work.writes.end(), is_blind)) return {};
+  if (work.age && std::ranges::none_of(work.writes, is_blind) && !work.ephemeral->writes())
+    return {};
   const auto now = timestamps_.next(s, work.deadline);
   if (!now) return fail(now.error());
   if (!work.age) work.age = locks_.new_age();
   for (Work::Write& write : work.writes)
     if (is_blind(write)) write.at = *now;
+  work.began = *now;
   work.observed = std::max(work.observed, *now);
   return {};
 }
@@ -274,7 +290,16 @@ ReadCheck Coordinator::new_check(Timestamp age, Time deadline) {
 
 // --- the phases ---
 
+// Both kinds go at once, because the first Prepare in a partition ends all locks of its session.
 Result<bool> Coordinator::prepare(Suspend s, Work& work) {
+  work.ephemeral->send_prepares({work.id, work.age, work.began, work.deadline});
+  Result<bool> persistent = prepare_persistent(s, work);
+  // Also after a conflict, so that no intent arrives after its resolution.
+  Result<bool> ephemeral = work.ephemeral->await_prepares(s, work.refusal);
+  return persistent && *persistent ? ephemeral : persistent;
+}
+
+Result<bool> Coordinator::prepare_persistent(Suspend s, Work& work) {
   size_t bytes = 0;
   for (const Work::Write& write : work.writes) bytes += 2 * write.key.size() + write.value.size();
   if (bytes > bytes_max_)
@@ -282,6 +307,7 @@ Result<bool> Coordinator::prepare(Suspend s, Work& work) {
                                           std::to_string(bytes_max_) + " bytes");
   std::vector<const Work::Write*> left{nullptr};
   for (const Work::Write& write : work.writes) left.push_back(&write);
+  work.unprepared = left.size();
   for (Regrouping regrouping(work.deadline);;) {
     std::map<PartitionId, std::vector<const Work::Write*>> parts;
     for (const Work::Write* write : std::exchange(left, {})) {
@@ -294,23 +320,30 @@ Result<bool> Coordinator::prepare(Suspend s, Work& work) {
     for (Response& response : messages_.cluster().call_all(s, std::move(requests), work.deadline)) {
       const auto& part = (next++)->second;
       if (response.error.code == ErrorCode::kWrongPartition) {
-        if (!MUTANT(refused_writes_are_prepared)) left.insert(left.end(), part.begin(), part.end());
+        if (MUTANT(refused_writes_are_prepared))
+          work.unprepared -= part.size();
+        else
+          left.insert(left.end(), part.begin(), part.end());
         continue;
       }
       if (!response.ok()) return fail(std::move(response.error));
       // The anchor will repeat a known outcome.
-      if (response.body.starts_with(static_cast<char>(Verdict::kPrepared))) continue;
+      if (response.body.starts_with(static_cast<char>(Verdict::kPrepared))) {
+        work.unprepared -= part.size();
+        continue;
+      }
       // Only a batch tells a lock from a conflict.
       if (work.restarts || !response.is_locked()) work.refusal = std::move(response.body);
       return false;
     }
+    CHECK_EQ(left.size(), work.unprepared);  // TXC4
     if (left.empty()) return true;
     RETURN_IF_ERROR(regrouping.pause(s));
   }
 }
 
-Result<bool> Coordinator::check(Suspend s, Work& work, Timestamp commit) {
-  if (work.reads.empty() || MUTANT(reads_not_checked)) return true;
+void Coordinator::drop_guarded_reads(Work& work) {
+  if (work.reads.empty()) return;
   std::map<std::string, std::pair<int64_t, uint64_t>>
       written;  // with the revision and identity that Prepare has required
   for (const Work::Write& write : work.writes)
@@ -322,10 +355,16 @@ Result<bool> Coordinator::check(Suspend s, Work& work, Timestamp commit) {
            (write->second == std::pair(read.revision, read.identity) ||
             MUTANT(written_keys_not_checked));
   });
+}
+
+Result<bool> Coordinator::check(Suspend s, Work& work, Timestamp commit) {
+  if (MUTANT(reads_not_checked)) return true;
+  drop_guarded_reads(work);
   std::string changed;
-  Result<bool> holds =
-      check_reads(s, {messages_, map_, work.id, work.age, commit, work.deadline, &changed},
-                  std::move(work.reads));
+  const ReadCheck at_commit{messages_, map_, work.id, work.age, commit, work.deadline, &changed};
+  // The ephemeral ones first, since every write until their check is a conflict.
+  Result<bool> holds = work.ephemeral->check(s, at_commit);
+  if (holds && *holds) holds = check_reads(s, at_commit, std::move(work.reads));
   if (changed.empty()) return holds;
   locks_.on_conflict(changed);
   work.refusal = partition::conflict_body(changed);
@@ -363,13 +402,16 @@ void Coordinator::resolve_abandoned(Suspend s, const TxnRef& txn) {
   }
   const bool is_record = txn.key.empty();
   partition::PositionRange range = is_record ? shown->extent : partition::PositionRange();
-  if (!is_record && lists_intents) range.start = range.end = partition::position_of(txn.key);
-  const bool is_resolved =
-      range.start.empty() ? messages_.resolve(s, txn.id, outcome,
-                                              is_record ? shown->keys : std::vector{txn.key}, until)
-                          : PieceSender(s, messages_.cluster(), map_, bytes_max_)
-                                .resolve(txn.id, outcome.commit, range, kRecoveryTimeout)
-                                .has_value();
+  std::vector<std::string> keys = is_record ? shown->keys : std::vector<std::string>();
+  if (!is_record && lists_intents && !intent_key(txn.key).ephemeral)
+    range.start = range.end = partition::position_of(txn.key);
+  else if (!is_record)
+    keys.push_back(txn.key);
+  bool is_resolved = messages_.resolve(s, txn.id, outcome, keys, until);
+  if (!range.start.empty())
+    is_resolved &= PieceSender(s, messages_.cluster(), map_, bytes_max_)
+                       .resolve(txn.id, outcome.commit, range, kRecoveryTimeout)
+                       .has_value();
   if (is_record && is_resolved)
     (void)messages_.forget(s, txn.id, txn.anchor, host_.clock->now() + kRecoveryTimeout);
 }

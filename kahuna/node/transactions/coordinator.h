@@ -1,6 +1,6 @@
 // The coordinator runs two-phase commit for transactions that do not fit one log entry of one partition: their keys
-// lie in several partitions, or they have read very many. The leader of the anchor's partition coordinates. Each
-// transaction is a fiber on that partition's loop, with these steps:
+// lie in several partitions, they have read very many, or some are ephemeral (ephemeral_commit.h). The leader of the
+// anchor's partition coordinates. Each transaction is a fiber on that partition's loop, with these steps:
 //
 //   prepare all partitions; take the commit time; validate the reads at that time; have the anchor decide; reply;
 //   resolve the intents.
@@ -71,7 +71,9 @@ class Coordinator {
   Response check_read_only(Suspend s, Work& work);
   Response serve_txn_read(Suspend s, const Request& request);
   Result<bool> prepare(Suspend s, Work& work);
+  Result<bool> prepare_persistent(Suspend s, Work& work);
   Result<bool> check(Suspend s, Work& work, Timestamp commit);
+  static void drop_guarded_reads(Work& work);
   ReadCheck new_check(Timestamp age, Time deadline);
   void resolve_abandoned(Suspend s, const TxnRef& txn);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/node/api/ephemeral_intents.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/state/kinds.h"
 #include "runtime/probe.h"
@@ -20,7 +21,8 @@ void IntentResolver::resolve(const OperationId& id, const std::string& anchor, T
   std::string position;
   for (const std::string_view key : keys) {
     partition::assign_position(key, position);
-    (anchor_range.contains(position) ? txn->with_anchor : others.keys).emplace_back(key);
+    const bool is_resolved = !intent_key(key).ephemeral && anchor_range.contains(position);
+    (is_resolved ? txn->with_anchor : others.keys).emplace_back(key);
   }
   if (MUTANT(forgotten_before_resolved)) forget_soon(txn);
   txn->left = 1;
@@ -28,18 +30,20 @@ void IntentResolver::resolve(const OperationId& id, const std::string& anchor, T
 }
 
 void IntentResolver::divide(Part part) {
-  std::map<PartitionId, std::vector<std::string>> parts;
+  std::map<Store, std::vector<std::string>> parts;
   std::string position;
-  for (std::string& key : part.keys) {
+  for (std::string& name : part.keys) {
+    const auto [key, ephemeral] = intent_key(name);
     partition::assign_position(key, position);
-    parts[map_.owner_of(position).id].push_back(std::move(key));
+    if (ephemeral) position.resize(partition::space_start(position).size());
+    parts[{map_.owner_of(position).id, ephemeral}].push_back(std::move(name));
   }
   part.txn->left += parts.size();
   if (--part.txn->left == 0) forget_soon(part.txn);
-  for (auto& [partition, its] : parts) {
-    Queue& queue = queues_[partition];
+  for (auto& [store, its] : parts) {
+    Queue& queue = queues_[store];
     if (queue.parts.size() < kQueuedMax) queue.parts.push_back({part.txn, std::move(its)});
-    send(partition);
+    send(store);
   }
 }
 
@@ -50,10 +54,10 @@ void IntentResolver::divide_soon(Part part) {
   arm();
 }
 
-void IntentResolver::send(PartitionId partition) {
-  Queue& queue = queues_[partition];
+void IntentResolver::send(Store store) {
+  Queue& queue = queues_[store];
   if (queue.busy) return;
-  if (queue.parts.empty()) return void(queues_.erase(partition));
+  if (queue.parts.empty()) return void(queues_.erase(store));
   queue.busy = true;
   size_t count = 0;
   for (size_t bytes = 0; count < std::min(queue.parts.size(), kAtOnce) && bytes < kBytesAtOnce;
@@ -69,11 +73,8 @@ void IntentResolver::send(PartitionId partition) {
     std::vector<flatbuffers::Offset<txn::Resolution>> all;
     for (const Part& part : parts) {
       std::vector<flatbuffers::Offset<txn::Key>> keys;
-      for (const std::string& key : part.keys) {
-        const auto bytes =
-            builder.CreateVector(reinterpret_cast<const uint8_t*>(key.data()), key.size());
-        keys.push_back(txn::CreateKey(builder, bytes));
-      }
+      for (const std::string& key : part.keys)
+        keys.push_back(txn::CreateKey(builder, present_bytes_in(builder, intent_key(key).key)));
       const auto list = builder.CreateVector(keys);
       const txn::Id name = txn_id_of(part.txn->id);
       all.push_back(txn::CreateResolution(builder, &name, part.txn->commit.value(), list));
@@ -81,18 +82,20 @@ void IntentResolver::send(PartitionId partition) {
     }
     return txn::CreateResolve(builder, builder.CreateVector(all));
   });
-  Request request = txn_request(partition::kResolve, parts[0].txn->id, parts[0].keys[0], body);
+  Request request = txn_request(partition::kResolve, parts[0].txn->id,
+                                std::string(intent_key(parts[0].keys[0]).key), body);
+  request.ephemeral = store.second;
   request.command.heard = observed;
   request.regroups = true;
   router_.send(std::move(request), host_.clock->now() + kTimeout,
-               [this, partition, parts = std::move(parts)](Response&& response) {
-                 queues_[partition].busy = false;
+               [this, store, parts = std::move(parts)](Response&& response) {
+                 queues_[store].busy = false;
                  if (response.error.code == ErrorCode::kWrongPartition)
                    for (const Part& part : parts) divide_soon(part);
                  if (response.ok())
                    for (const Part& part : parts)
                      if (--part.txn->left == 0) forget_soon(part.txn);
-                 send(partition);
+                 send(store);
                });
 }
 

@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "kahuna/node/client/router.h"
@@ -29,7 +30,8 @@ class IntentResolver {
   IntentResolver(Host& host, Router& router, const partition::Map& map)
       : host_(host), router_(router), map_(map) {}
 
-  // `keys`: all that the transaction writes. Decide has resolved those in the anchor's partition.
+  // `keys`: all that the transaction writes, as its record names them. Decide has resolved the
+  // persistent ones in the anchor's partition.
   void resolve(const OperationId& id, const std::string& anchor, Timestamp commit,
                const std::vector<std::string_view>& keys);
 
@@ -46,22 +48,23 @@ class IntentResolver {
     std::shared_ptr<Decided> txn;
     std::vector<std::string> keys;
   };
+  using Store = std::pair<PartitionId, bool>;  // true: the ephemeral one
   struct Queue {
     std::vector<Part> parts;
     bool busy = false;
   };
-  // Replaces a part by one for each of its partitions.
+  // Replaces a part by one for each of its stores.
   void divide(Part part);
   void divide_soon(Part part);
   void arm();
-  void send(PartitionId partition);
+  void send(Store store);
   void forget_soon(const std::shared_ptr<Decided>& txn);
   void forget(std::vector<std::shared_ptr<Decided>> all);
 
   Host& host_;
   Router& router_;
   const partition::Map& map_;
-  std::map<PartitionId, Queue> queues_;
+  std::map<Store, Queue> queues_;
   // By the partition of the anchor.
   std::map<PartitionId, std::vector<std::shared_ptr<Decided>>> resolved_;
   std::vector<Part> refused_;  // by their partitions, as out of range

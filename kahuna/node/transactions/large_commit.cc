@@ -6,6 +6,8 @@
 #include "kahuna/txn/limits.h"
 #include "kahuna/txn/receipts.h"
 #include "kahuna/txn/timeline.h"
+#include "runtime/check.h"
+#include "runtime/deadline.h"
 #include "runtime/probe.h"
 #include "schemas/tables.h"
 
@@ -31,10 +33,15 @@ LargeCommit::LargeCommit(Suspend s, Service& service, TxnMessages& messages, Tim
       request_(request),
       header_(Body<txn::Transaction>::read_again(request.command.body)),
       id_(id),
-      deadline_(now() + request.timeout * 9 / 10),
+      deadline_(Deadline(now(), request.timeout).end_of_wait()),
       progress_(progress),
-      sender_(s, messages.cluster(), map_, bytes_max) {
+      sender_(s, messages.cluster(), map_, bytes_max),
+      ephemeral_(messages, map_, request, *header_) {
   sender_.after_round = [this] { on_progress(); };
+}
+
+bool LargeCommit::has_outcome() const {
+  return !writes_.empty() || ephemeral_.writes() || header_->records_outcome();
 }
 
 Response LargeCommit::run(const Uploaded* uploaded, Timestamp new_age) {
@@ -46,20 +53,19 @@ Response LargeCommit::run(const Uploaded* uploaded, Timestamp new_age) {
       TxnOutcome{.verdict = commit_ ? partition::Verdict::kCommitted : partition::Verdict::kAborted,
                  .commit = commit_,
                  .is_this_run = true};
-  if (!uploaded || !writes_.empty() || header_->records_outcome())
+  if (!uploaded || has_outcome())
     outcome = messages_.decide(s_, id_, request_.command.key, commit_,
                                std::max(deadline_, now() + Duration::seconds(1)), note,
                                request_.command.operation, txn::receipts_of(*header_));
+  if (outcome && outcome->is_this_run) CHECK_EQ(outcome->commit, commit_);  // TXC2
   const bool restarts = (header_->restarts() || (writes_.empty() && size_.is_large())) && valid &&
                         outcome && outcome->verdict == partition::Verdict::kAborted &&
                         refusal_ != txn::kLockedBody;
   if (!restarts) reserve({});
   if (commit_ && header_->session() != 0) unlock();
-  if (outcome && has_record_) resolve(outcome->is_this_run ? commit_ : Timestamp());
+  if (outcome && (has_record_ || ephemeral_.writes()))
+    resolve(outcome->is_this_run ? commit_ : Timestamp());
   if (restarts) reserve(time_of_next_attempt());
-  // The abort is recorded, whatever has become of a Prepare.
-  if (!valid && did_it_happen(valid.error().code) == Happened::kUnknown)
-    valid.error().code = ErrorCode::kTimeout;
   Response response = commit_response(outcome, std::move(valid), note, refusal_);
   response.stamp = service_.view().watermark();
   response.age = age_;
@@ -67,12 +73,20 @@ Response LargeCommit::run(const Uploaded* uploaded, Timestamp new_age) {
 }
 
 Result<bool> LargeCommit::prepare_and_check(const Uploaded& uploaded) {
+  RETURN_IF_ERROR(ephemeral_.validate(service_.view().level()));
   RETURN_IF_ERROR(index(uploaded));
   reserve(kReservationLasts);
   ASSIGN_OR_RETURN(began_, timestamps_.next(s_, deadline_));
-  if (!keys_.empty() || header_->records_outcome())
+  // The ephemeral keys come first, because a piece ends the claims in its partition.
+  ephemeral_.send_prepares({id_, age_, began_, deadline_});
+  if (auto prepared = ephemeral_.await_prepares(s_, refusal_); !prepared || !*prepared)
+    return prepared;
+  if (has_outcome())
     if (auto prepared = prepare(); !prepared || !*prepared) return prepared;
   ASSIGN_OR_RETURN(const Timestamp at, timestamps_.next(s_, deadline_));
+  if (auto holds = ephemeral_.check(s_, {messages_, map_, id_, age_, at, deadline_});
+      !holds || !*holds)
+    return holds;
   for (const Request& piece : uploaded.pieces) {
     if (auto holds = check(piece, at); !holds || !*holds) return holds;
     if (MUTANT(only_the_first_piece_is_checked)) break;
@@ -201,8 +215,13 @@ Request LargeCommit::prepare_request(PieceSender::Keys keys) const {
           bytes_in(builder, keys_.empty() ? "" : std::string(keys_.back().position) + '\0');
       extent = txn::CreateExtent(builder, from, to, builder.CreateVectorOfStructs(operations));
     }
+    std::vector<flatbuffers::Offset<txn::Key>> names;
+    if (keys.empty())
+      for (const std::string& name : ephemeral_.names())
+        names.push_back(txn::CreateKey(builder, bytes_in(builder, name)));
+    const auto all_keys = names.empty() ? 0 : builder.CreateVector(names);
     const auto anchor = bytes_in(builder, command.key);
-    return txn::CreatePrepare(builder, age_.value(), anchor, builder.CreateVector(list), 0,
+    return txn::CreatePrepare(builder, age_.value(), anchor, builder.CreateVector(list), all_keys,
                               header_->session(), command.operation.client, header_->restarts(),
                               /*is_piece=*/true, extent);
   });
@@ -261,7 +280,9 @@ Result<bool> LargeCommit::check(const Request& piece, Timestamp at) {
 void LargeCommit::resolve(Timestamp commit) {
   SOMETIMES(large_transaction_is_decided);
   const Time until = now() + (deadline_ - now()) / 2;
-  if (sender_.resolve(id_, commit, std::span(keys_).first(prepared_), until))
+  const bool is_resolved =
+      messages_.resolve(s_, id_, {.commit = commit}, ephemeral_.names(), until);
+  if (sender_.resolve(id_, commit, std::span(keys_).first(prepared_), until) && is_resolved)
     (void)messages_.forget(s_, id_, request_.command.key, until);
 }
 

@@ -1,7 +1,7 @@
 // One run of a transaction that has arrived in pieces. Its steps are those of coordinator.h, after it
 // has reserved its keys (reservations.h) and written its record. Lives on a fiber's stack.
 //
-//   LRG1 the record precedes all intents, and names a range of positions that contains them;
+//   LRG1 the record precedes all persistent intents, and names a range of positions that contains them;
 //   LRG2 the record is deleted only after every intent of a commit is resolved;
 //   LRG3 the response waits for the resolution while it has time, so that the client's next
 //        requests meet no intents.
@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "kahuna/node/clock/timestamps.h"
+#include "kahuna/node/transactions/ephemeral_commit.h"
 #include "kahuna/node/transactions/piece_sender.h"
 #include "kahuna/node/transactions/reservations.h"
 #include "kahuna/node/transactions/uploads.h"
@@ -32,6 +33,8 @@ class LargeCommit {
 
  private:
   Time now() const { return s_.fibers().clock().now(); }
+  // Whether the anchor decides it.
+  bool has_outcome() const;
   Result<> index(const Uploaded& uploaded);
   void add_reserved(std::string_view key, std::string_view position);
   void reserve(Duration lasts);
@@ -57,6 +60,7 @@ class LargeCommit {
   const Time deadline_;
   Time& progress_;
   PieceSender sender_;
+  EphemeralCommit ephemeral_;
 
   std::vector<const txn::Write*> writes_;
   std::map<std::string, PieceKey, std::less<>> by_position_;

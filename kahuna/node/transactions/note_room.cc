@@ -18,9 +18,9 @@ txn::CommitAs fit_notes(txn::CommitAs how, const txn::Attempt& attempt, size_t c
   const auto free_bytes = [&] {
     constexpr size_t kReceiptBytes = 320, kOtherBytes = 1024;
     const txn::CommitSize size = attempt.commit_size();
-    // The last request of a large commit has no reads and no writes.
-    const size_t used =
-        kOtherBytes + (how.receipts.size() * kReceiptBytes) + (size.is_large() ? 0 : size.bytes);
+    // The last request of a large commit has no persistent reads and writes.
+    const size_t used = kOtherBytes + (how.receipts.size() * kReceiptBytes) + size.ephemeral_bytes +
+                        (size.is_large() ? 0 : size.bytes);
     return commit_bytes_max - std::min(used, commit_bytes_max);
   };
   std::optional<size_t> room;

@@ -42,6 +42,8 @@ Request check_request(const ReadCheck& check, PartitionId partition,
   request.at = check.at;
   request.age = check.age;
   request.regroups = true;
+  request.ephemeral = check.ephemeral;
+  request.limit = check.ephemeral ? 1 : 0;  // its leader confirms that it leads
   return request;
 }
 
@@ -55,7 +57,12 @@ Result<Body<txn::Checked>> checked_in(const Response& response) {
 }
 
 // The part of a read that lies in the partition of its start.
-std::pair<PartitionId, CheckedRead> first_part(const partition::Map& map, CheckedRead read) {
+std::pair<PartitionId, CheckedRead> first_part(const partition::Map& map, CheckedRead read,
+                                               bool ephemeral) {
+  if (ephemeral) {
+    const PartitionId id = map.owner_of(partition::space_start(read.from)).id;
+    return {id, std::move(read)};
+  }
   const partition::Descriptor& owner = map.owner_of(read.from);
   if (!owner.end.empty() && read.to > owner.end) read.to = owner.end;
   return {owner.id, std::move(read)};
@@ -66,7 +73,7 @@ Result<bool> check_sum(Suspend s, const ReadCheck& check, CheckedRead read) {
   const uint64_t expected = std::exchange(*read.sum, 0);
   Regrouping regrouping(check.deadline);
   while (read.from < read.to) {
-    const auto [partition, part] = first_part(check.map, read);
+    const auto [partition, part] = first_part(check.map, read, check.ephemeral);
     const Response response =
         check.messages.cluster().call(s, check_request(check, partition, {part}), check.deadline);
     if (response.error.code == ErrorCode::kWrongPartition) {
@@ -83,7 +90,7 @@ Result<bool> check_sum(Suspend s, const ReadCheck& check, CheckedRead read) {
 
 // Leaves the refused parts in `reads`.
 Result<bool> check_once(Suspend s, const ReadCheck& check, std::vector<CheckedRead>& reads) {
-  const auto parts = by_partition(check.map, std::exchange(reads, {}));
+  const auto parts = by_partition(check.map, std::exchange(reads, {}), check.ephemeral);
   std::vector<Request> requests;
   for (const auto& [partition, its] : parts)
     requests.push_back(check_request(check, partition, its));
@@ -106,11 +113,12 @@ Result<bool> check_once(Suspend s, const ReadCheck& check, std::vector<CheckedRe
 }  // namespace
 
 std::map<PartitionId, std::vector<CheckedRead>> by_partition(const partition::Map& map,
-                                                             std::vector<CheckedRead> reads) {
+                                                             std::vector<CheckedRead> reads,
+                                                             bool ephemeral) {
   std::map<PartitionId, std::vector<CheckedRead>> parts;
   for (CheckedRead& read : reads) {
     do {
-      auto [partition, part] = first_part(map, read);
+      auto [partition, part] = first_part(map, read, ephemeral);
       read.from = part.to;
       parts[partition].push_back(std::move(part));
     } while (read.from < read.to);

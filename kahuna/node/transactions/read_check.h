@@ -32,6 +32,7 @@ struct ReadCheck {
   Timestamp age, at;
   Time deadline;
   std::string* conflict = nullptr;  // gets the key that has changed
+  bool ephemeral = false;           // then `at` is kLatest
 };
 
 CheckedRead checked_read(const txn::Read& read);
@@ -42,7 +43,8 @@ Request check_request(const ReadCheck& check, PartitionId partition,
 
 // The parts of the reads by partition.
 std::map<PartitionId, std::vector<CheckedRead>> by_partition(const partition::Map& map,
-                                                             std::vector<CheckedRead> reads);
+                                                             std::vector<CheckedRead> reads,
+                                                             bool ephemeral = false);
 
 Result<bool> check_reads(Suspend s, const ReadCheck& check, std::vector<CheckedRead> reads);
 

@@ -239,6 +239,7 @@ Result<> Batch::find_earlier_runs() {
     requests.push_back(
         txn_request(partition::kTxnShow, unit->receipt, anchor_,
                     make_body([&](auto& builder) { return txn::CreateShow(builder, &id); })));
+    requests.back().ephemeral = unit->is_ephemeral;
   }
   if (requested.empty()) return {};
   auto next = requested.begin();
@@ -292,7 +293,7 @@ Result<txn::Attempt*> Batch::begin(txn::TransactionOptions options) {
   sender_ = std::make_unique<RouterSender>(
       runner_.router_, runner_.host_.random("attempt", id.sequence),
       has_own_id_ ? units_.front()->receipt : id, new_id, observed,
-      restart.claims.empty() ? deadline_ : first_deadline, /*ephemeral=*/false);
+      restart.claims.empty() ? deadline_ : first_deadline, units_.front()->is_ephemeral);
   sender_->charge = std::make_shared<MemoryCharge>(
       make_counted<MemoryAccount>(service.budget(), MemoryAccount::Kind::kSignedIn));
   if (is_shared() || units_.front()->no_wait) sender_->refuse_to_wait();

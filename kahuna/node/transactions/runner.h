@@ -56,6 +56,7 @@ class TxnUnit {
   OperationId receipt;        // client 0: it has none
   bool may_have_run = false;  // the anchor is asked first
   bool no_wait = false;       // an explicit lock aborts it
+  bool is_ephemeral = false;  // its keys and its receipt lie in one ephemeral store; it runs alone
   Time deadline;
   Timestamp observed;  // its writes get higher versions
   size_t bytes = 0;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "kahuna/node/api/ephemeral_intents.h"
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/txn/receipts.h"
 #include "runtime/probe.h"
@@ -48,8 +49,11 @@ Response commit_response(const std::optional<TxnOutcome>& outcome, Result<bool> 
                       "the transaction's id is too old for its anchor; whether an earlier attempt "
                       "was committed is not known"}};
   if (outcome->verdict != Verdict::kCommitted) {
-    if (!valid) return {.error = std::move(valid.error())};
-    return {.answer = Answer::kNotSet, .body = refusal};
+    if (valid) return {.answer = Answer::kNotSet, .body = refusal};
+    // The abort is recorded, whatever has become of a Prepare.
+    if (did_it_happen(valid.error().code) == Happened::kUnknown)
+      valid.error().code = ErrorCode::kTimeout;
+    return {.error = std::move(valid.error())};
   }
   return {.answer = Answer::kDone,
           .version = outcome->commit,
@@ -133,7 +137,8 @@ std::optional<TxnOutcome> TxnMessages::decide(Suspend s, const OperationId& id,
 bool TxnMessages::resolve(Suspend s, const OperationId& id, const TxnOutcome& outcome,
                           const std::vector<std::string>& keys, Time deadline) {
   std::vector<Request> requests;
-  for (const std::string& key : keys) {
+  for (const std::string& each : keys) {
+    const auto [key, ephemeral] = intent_key(each);
     const std::string body = make_body([&](auto& builder) {
       const std::vector its{txn::CreateKey(builder, present_bytes_in(builder, key))};
       const auto list = builder.CreateVector(its);
@@ -142,7 +147,8 @@ bool TxnMessages::resolve(Suspend s, const OperationId& id, const TxnOutcome& ou
           txn::CreateResolution(builder, &name, outcome.commit.value(), list)};
       return txn::CreateResolve(builder, builder.CreateVector(settled));
     });
-    requests.push_back(txn_request(partition::kResolve, id, key, body));
+    requests.push_back(txn_request(partition::kResolve, id, std::string(key), body));
+    requests.back().ephemeral = ephemeral;
     requests.back().command.heard = outcome.commit;
   }
   bool all = true;

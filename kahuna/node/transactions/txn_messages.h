@@ -28,7 +28,7 @@ struct TxnRef {
   OperationId id;
   std::string anchor;
   Timestamp age;
-  std::string key;  // where the intent lies; empty: of a record
+  std::string key;  // where the intent lies (../api/ephemeral_intents.h); empty: of a record
 
   // From txn::Intent.
   static TxnRef read(std::string_view body);
@@ -41,7 +41,7 @@ struct TxnOutcome {
   std::string note;               // of a committed one
   // Set by decide(): this run has committed, and not an earlier run of the same operation.
   bool is_this_run = false;
-  partition::PositionRange extent;  // of its record, in place of `keys`
+  partition::PositionRange extent;  // of its record, in place of the persistent `keys`
 
   bool is_decided() const { return verdict != partition::Verdict::kUndecided; }
 };

@@ -102,7 +102,8 @@ std::optional<Response> TxnService::refuse_split_ephemeral(const Request& reques
                                                            PartitionId partition) const {
   if (!request.ephemeral || is_single_partition(request, partition)) return std::nullopt;
   if (partition::properties_of(request.kind()).writes())
-    return Response{.error = {ErrorCode::kInvalid, std::string(kEphemeralKeysApart)}};
+    return Response{.error = {ErrorCode::kInvalid, Reason::kEphemeralKeysApart,
+                              std::string(kEphemeralKeysApart)}};
   // A split has separated the buckets of a script. The script starts again, as after a conflict.
   const auto conflict = [](auto& builder) { return txn::CreateChecked(builder, /*holds=*/false); };
   return Response{.answer = Answer::kFound, .body = make_body(conflict)};

@@ -3,6 +3,7 @@
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/partition/state/steps.h"
+#include "kahuna/txn/ephemeral_locks.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
@@ -10,17 +11,16 @@
 namespace kahuna::node {
 namespace {
 
-constexpr size_t kSpacePrefixBytes = 10;  // kahuna/partition/format/position.h
-// Inside a key, 00 is followed by FF or 01.
-constexpr std::string_view kEphemeralMark("\0\4", 2);
+using txn::kEphemeralMark;
+using txn::kSpacePrefixBytes;
+
 // Then the waiters meet the intent itself, and recover its transaction.
 constexpr Duration kWriteLasts = Duration::millis(500);
 
 }  // namespace
 
 std::string lock_position(std::string position, bool ephemeral) {
-  if (ephemeral && position.size() >= kSpacePrefixBytes)
-    position.insert(kSpacePrefixBytes, kEphemeralMark);
+  if (ephemeral) return txn::ephemeral_lock_position(std::move(position));
   return position;
 }
 

@@ -214,6 +214,14 @@ Result<Answer> read_check(StateMachine& state, const Query& query) {
       ASSIGN_OR_RETURN(sum,
                        state.sum_of(range, rows, query.at, {read->sum(), read->identity() != 0}));
       if (rows == 0) return too_wide();
+      // A sum of the latest state misses a key that was deleted after the read's time.
+      if (holds && query.at == kLatest && Timestamp(read->at()) != kLatest) {
+        std::string next;
+        size_t its_rows = kCheckedRowsMax;
+        ASSIGN_OR_RETURN(holds,
+                         state.is_unchanged(range, Timestamp(read->at()), kLatest, its_rows, next));
+        if (!next.empty()) return too_wide();
+      }
     } else if (read->to() && query.at == kLatest) {
       newest = state.last_version();
     } else if (read->to()) {

@@ -369,6 +369,7 @@ bool lies_in(const Descriptor& partition, std::string_view body) {
   const auto read = verified<txn::Transaction>(body);
   if (!read) return true;  // its partition refuses it
   const txn::Transaction& transaction = **read;
+  if (transaction.ephemeral_reads() || transaction.ephemeral_writes()) return false;
   for (const txn::Read* each : all(transaction.reads()))
     if (each->to() && !partition.end.empty() && view_of(each->to()) > partition.end) return false;
   return all_positions(transaction, [&](std::string_view at) { return partition.contains(at); });

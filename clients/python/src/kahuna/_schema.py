@@ -686,6 +686,8 @@ class Transaction(Table):
     records_outcome: bool = False
     restarts: bool = False
     upload: tuple[int, ...] = ()
+    ephemeral_reads: tuple[TxnRead, ...] = ()
+    ephemeral_writes: tuple[Write, ...] = ()
     LAYOUT = (
         ("age", 0, "Q"),
         ("reads", 1, [TxnRead]),
@@ -698,6 +700,8 @@ class Transaction(Table):
         ("records_outcome", 8, "?"),
         ("restarts", 10, "?"),
         ("upload", 11, "struct"),
+        ("ephemeral_reads", 12, [TxnRead]),
+        ("ephemeral_writes", 13, [Write]),
     )
 
 

@@ -38,7 +38,7 @@ class TurnStore final : public script::Store {
     uint64_t identity = 0;  // as in txn::Read
   };
 
-  // `records_reads`: the commit validates the reads, so they must not meet an intent.
+  // `records_reads`: the commit validates the reads. A turn cannot wait for an intent.
   TurnStore(partition::StateMachine& state, const ScriptTurn& turn, LogTime now, bool records_reads)
       : state_(state),
         budget_(turn.budget),
@@ -51,6 +51,8 @@ class TurnStore final : public script::Store {
     if (records_reads_ && (past.as_of_ms != 0 || past.revision)) return too_long();
     if (past.as_of_ms != 0)
       return fail(ErrorCode::kInvalid, "Ephemeral keys have no snapshots: read them at a revision");
+    std::string position = partition::position_of(key);
+    if (state_.transactions().find(position)) return too_long();
     if (past.revision) {
       ASSIGN_OR_RETURN(const auto versions, state_.history(key, Revision(*past.revision), 2));
       for (const partition::Version& version : versions)
@@ -58,8 +60,6 @@ class TurnStore final : public script::Store {
           return seen(version.record);
       return Seen();
     }
-    std::string position = partition::position_of(key);
-    if (records_reads_ && state_.transactions().find(position)) return too_long();
     ASSIGN_OR_RETURN(const auto record, state_.get(key));
     int64_t revision = -1;
     if (!record) {
@@ -81,7 +81,7 @@ class TurnStore final : public script::Store {
     if (past.as_of_ms != 0) return fail(ErrorCode::kInvalid, "Ephemeral keys have no snapshots");
     const partition::PositionRange range{partition::position_in(bucket, bucket + "/"),
                                          partition::position_in(bucket, bucket + "0")};
-    if (records_reads_ && state_.transactions().blocker_of(range, kLatest)) return too_long();
+    if (state_.transactions().blocker_of(range, kLatest)) return too_long();
     const bool has_identities = state_.level() >= kIdentityLevel;
     uint64_t sum = 0;
     std::vector<Listed> found;
@@ -265,6 +265,8 @@ Result<partition::Reply> run_in_turn(
         return commit_of({}, ended->writes, note, true);
       })};
   ASSIGN_OR_RETURN(partition::Reply reply, apply(commit));
+  if (reply.outcome == partition::Outcome::kBlocked)
+    return partition::Reply{.outcome = partition::Outcome::kWaits};
   if (reply.outcome == partition::Outcome::kDone && !reply.replayed) reply.body = std::move(ran);
   return reply;
 }

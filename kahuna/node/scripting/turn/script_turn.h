@@ -33,7 +33,7 @@ struct ScriptTurn {
 };
 
 // Of ephemeral keys. The reply's body is scripts::Ran. Its outcome is kNotSet if that is provisional, and kWaits if
-// the script takes too long for one turn: then it has done nothing. `apply` carries out a commit.
+// the script takes too long for one turn or meets an intent: then it has done nothing. `apply` carries out a commit.
 Result<partition::Reply> run_in_turn(
     const ScriptTurn& turn, partition::StateMachine& state, LogTime now,
     const std::function<Result<partition::Reply>(const partition::Command&)>& apply);
