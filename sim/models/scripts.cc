@@ -244,7 +244,7 @@ class ScriptModel {
   uint64_t nestings_ = 0;
 };
 
-// Ephemeral keys of several buckets are written after the commit, and only a crash prevents that.
+// Below level 12 ephemeral keys of several buckets are written after the commit, and a crash prevents that.
 void write_both_stores(ModelTest& test) {
   constexpr int kBitsBelowLosses = 32;
   const auto add = [&](const std::string& command, int amount) {
@@ -262,7 +262,8 @@ void write_both_stores(ModelTest& test) {
   const bool is_refused = text.contains("eadd") && test.random().chance(1, 4);
   if (is_refused) text = "begin (decisionDurability=durable) " + text + "commit end";
   const ScriptOutcome outcome = run_model_script(test, text);
-  if (outcome.replayed) test.abandon();  // its first run may still be writing
+  if (outcome.replayed && test.state().workload.may_lack(kUniqueVersionsLevel))
+    test.abandon();  // its first run may still be writing
   test.expect_equal(outcome.ok(), !is_refused, "whether a script writes ephemeral keys");
   for (const auto& [command, before] : losses) {
     const ScriptOutcome::Item item = add(command, 0);

@@ -27,6 +27,7 @@ constexpr std::array kModelSubjects{ModelSubject{"keys", test_keys},
                                     ModelSubject{"transactions", test_transactions},
                                     ModelSubject{"undo", test_undo},
                                     ModelSubject{"watches", test_watches},
+                                    ModelSubject{"both stores", test_both_stores},
                                     ModelSubject{"import", test_import},
                                     ModelSubject{"transaction locks", test_transaction_locks},
                                     ModelSubject{"old events", test_old_events}};

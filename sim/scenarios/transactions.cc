@@ -1,4 +1,10 @@
 // Transactions in the situations that are the most likely to break them.
+#include "kahuna/partition/indexes/transactions.h"
+
+#include <fmt/core.h>
+
+#include "kahuna/client/scripts.h"
+#include "sim/scenarios/own_clients.h"
 #include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
@@ -64,7 +70,85 @@ void oracles_are_deposed(Stage& s) {
   s.writes_go_on("transactions go on");
 }
 
+// A script writes a persistent key of partition 1 and an ephemeral key of partition 2.
+class BothKinds {
+ public:
+  static constexpr size_t kCoordinator = 0, kStore = 1, kThird = 2;
+
+  // Returns when the script has succeeded. Its resolution does not reach the ephemeral store.
+  explicit BothKinds(Stage& s) : s_(s), clients_(s, {kCoordinator, kStore, kThird}) {
+    s.lead(kStore, kMeta);
+    s.lead(kCoordinator, 1);
+    s.lead(kStore, 2);
+    if (!s.going()) return;
+    persistent_ = key_in(1);
+    ephemeral_ = key_in(2);
+    s.prove("the key is set", clients_.succeeds(run(kStore, "eset '" + ephemeral_ + "' 'old'")));
+    const uint64_t before = s.probe("reads_hold_at_the_commit_time");
+    const auto written =
+        run(kCoordinator, fmt::format("set '{}' 'new' eset '{}' 'new'", persistent_, ephemeral_));
+    s.until("the transaction is checked",
+            [&] { return s.probe("reads_hold_at_the_commit_time") > before; });
+    s.cut(kCoordinator, kStore);
+    s.prove("the script succeeds", clients_.succeeds(written));
+  }
+
+  void expect_both_writes(size_t node) {
+    for (const std::string& get : {"eget '" + ephemeral_ + "'", "get '" + persistent_ + "'"}) {
+      const auto found = run(node, get);
+      s_.must("the write is there: " + get, clients_.succeeds(found) && ***found == "new");
+    }
+    s_.prove("the reader has met the intent", s_.probe("ephemeral_read_meets_an_intent") > 0);
+    s_.must("the anchor deletes the record", [&] {
+      const auto leader = s_.leader_but(kCoordinator);
+      return leader && s_.state(*leader, 1)->transactions().empty();
+    });
+  }
+
+ private:
+  std::string key_in(uint64_t group) const {
+    for (int i = 0;; ++i)
+      if (std::string key = fmt::format("both{}", i); s_.owner(key) == group) return key;
+  }
+
+  OwnClients::Outcome run(size_t node, std::string text) {
+    return clients_.start(
+        node, [text](Suspend s, Host& host, client::Client& client) -> Result<std::string> {
+          ASSIGN_OR_RETURN(const auto outcome,
+                           await<Result<client::ScriptOutcome>>(s, [&](auto done) {
+                             client::run_script(host, client, {.text = text}, std::move(done));
+                           }));
+          if (!outcome.ok()) return fail(ErrorCode::kTimeout, outcome.reason);
+          return outcome.items.empty() ? "" : outcome.items[0].value.value_or("");
+        });
+  }
+
+  Stage& s_;
+  OwnClients clients_;
+  std::string persistent_, ephemeral_;
+};
+
+void coordinator_dies_before_the_resolution(Stage& s) {
+  BothKinds script(s);
+  s.crash(BothKinds::kCoordinator);
+  script.expect_both_writes(BothKinds::kStore);
+}
+
+void ephemeral_intent_is_handed_over(Stage& s) {
+  BothKinds script(s);
+  s.pause(BothKinds::kCoordinator);
+  s.hand_over(2, BothKinds::kThird);
+  s.until("the store has another leader", [&] { return s.leader(2) == BothKinds::kThird; });
+  script.expect_both_writes(BothKinds::kThird);
+  s.resume(BothKinds::kCoordinator);
+}
+
 constexpr Scenario kTransactionsScenarios[] = {
+    {"txn-ephemeral-failover", "",
+     "a coordinator dies between its decision and the resolution of an ephemeral write",
+     "groups=2,slow-disk-after-ms=0", "", coordinator_dies_before_the_resolution},
+    {"txn-ephemeral-hand-over", "", "a leader hands its ephemeral store over, with an intent",
+     "groups=2,slow-disk-after-ms=0", "", ephemeral_intent_is_handed_over},
     {"txn-lagging-clock", "X-1",
      "a partition that has observed no timestamp is written by a transaction that read elsewhere",
      "groups=3,append=200,skew=100,rate=60", "delay",

@@ -2,8 +2,8 @@
 // checker derives their order from the lists.
 //
 //   scripts   over persistent keys, in one partition or in several;
-//   turns     over ephemeral keys of one bucket, each in one turn of its leader: for runs in which no node goes
-//             (--faults off --spec heal-all=on).
+//   turns     over ephemeral keys of one bucket, each in one turn of its leader, and from level 12 on also over
+//             keys of both kinds in several buckets: for runs in which no node goes (--faults off --spec heal-all=on).
 //
 // If a script were run a second time after a lost answer, its number would be in a list twice.
 
@@ -69,11 +69,13 @@ return [a, to_string(b)])";
 // A node runs a single command as a plain write.
 constexpr std::string_view kSingle = "SET @a @value nx";
 
-std::string text_for(std::string_view script, bool ephemeral) {
+// All parameters but @b lie in the bucket of @a.
+std::string text_for(std::string_view script, bool is_a_ephemeral, bool is_b_ephemeral) {
   std::string text(script);
   for (const std::string_view word : {"GET", "SET"})
     for (size_t at = 0; (at = text.find(word, at)) != std::string::npos; at += 4)
-      if (ephemeral) text.insert(at, "e");
+      if (text.compare(at + word.size(), 3, " @b") == 0 ? is_b_ephemeral : is_a_ephemeral)
+        text.insert(at, "e");
   return text;
 }
 
@@ -96,11 +98,13 @@ class ScriptsGenerator final : public Generator {
     const uint64_t era = arrival / kScriptsPerEra;
     const uint64_t first = random.below(kScriptKeys),
                    second = (first + 1 + random.below(kScriptKeys - 1)) % kScriptKeys;
-    const std::string b = key_of(era, second);
+    const bool is_mixed = ephemeral_ && random.chance(1, 2) &&
+                          !issuer_.state().workload.may_lack(kUniqueVersionsLevel);
+    const std::string b = key_of(era, second, is_mixed);
     uint64_t which = random.below(10) % 6;
     if (which == 4 && !b.contains('/')) which = 0;
     // A single command can only begin a list, so it takes a new key.
-    const std::string a = key_of(era, which == 5 ? kScriptKeys + (arrival / 8) : first);
+    const std::string a = key_of(era, which == 5 ? kScriptKeys + (arrival / 8) : first, is_mixed);
     if (!ephemeral_) return run(arrival, which, a, b);
     // Clusters of older programs have no ephemeral keys, and none is to be looked for at the end.
     issuer_.ephemeral_client().get(a, std::nullopt,
@@ -111,12 +115,18 @@ class ScriptsGenerator final : public Generator {
 
   void read(std::string_view key, Issuer::Done done) override {
     const OperationNumber number = issuer_.begin_transaction({.family = family_});
-    read_list(issuer_, ephemeral_ ? issuer_.ephemeral_client() : issuer_.client(), number, key,
-              std::move(done));
+    read_list(issuer_, is_ephemeral(key) ? issuer_.ephemeral_client() : issuer_.client(), number,
+              key, std::move(done));
   }
 
  private:
-  std::string key_of(uint64_t era, uint64_t number) const {
+  bool is_ephemeral(std::string_view key) const { return ephemeral_ && !key.contains("-kept"); }
+
+  std::string key_of(uint64_t era, uint64_t number, bool is_mixed) const {
+    constexpr std::array kMixedBuckets{"kept", "left", "left", "right"};
+    if (is_mixed)
+      return fmt::format("{}{}-{}/{}", family_->name(), era,
+                         kMixedBuckets.at(number % kMixedBuckets.size()), number);
     // Keys without a common bucket lie in any partitions.
     return fmt::format("{}{}{}{}", family_->name(), era, ephemeral_ || era % 2 == 1 ? "/" : "-",
                        number);
@@ -137,8 +147,8 @@ class ScriptsGenerator final : public Generator {
     if (which == 2 || which == 5) history.set_steps(number, {to_first});
     const bool computes = !ephemeral_ && arrival % 3 == 0;
     client::Script script{
-        .text =
-            computes ? with_computed_keys(kScripts[which]) : text_for(kScripts[which], ephemeral_),
+        .text = computes ? with_computed_keys(kScripts[which])
+                         : text_for(kScripts[which], is_ephemeral(a), is_ephemeral(b)),
         .parameters = {
             {"@a", a}, {"@b", b}, {"@aside", a + "aside"}, {"@value", fmt::format("{} ", value)}}};
     script.parameters.emplace_back("@bucket", History::bucket_of(a));

@@ -349,11 +349,13 @@ void compare_keys(Comparison& test) {
 }
 
 void compare_session(Comparison& test) {
-  test.timeout = Duration::seconds(8);  // an ephemeral write behind a slower commit may time out
+  // Below level 12 an ephemeral write follows its commit, and may time out behind a slow one.
+  const bool writes_behind = test.state().workload.may_lack(kUniqueVersionsLevel);
+  if (writes_behind) test.timeout = Duration::seconds(8);
   std::vector<SessionBucket> buckets;
   buckets.emplace_back(test, "a/");
   // Such a write may also be refused as too old, if the run drops its records of operations.
-  if (test.chance(2) && !test.state().workload.limits.drops_operation_records)
+  if (test.chance(2) && !(writes_behind && test.state().workload.limits.drops_operation_records))
     buckets.emplace_back(test, "b/");
   const Fields session = begin_session(test, {{"LockingType", test.arrival.draw(0, 1)}});
   for (int step = 0; step < 8; ++step)
@@ -361,6 +363,54 @@ void compare_session(Comparison& test) {
   const int64_t type = test.compat(test.chance(5) ? kRollBack : kCommit, session).type();
   for (SessionBucket& bucket : buckets) bucket.finish(type == kCommitted);
   if (test.going() && type == kCommitted) SOMETIMES(sim_http_sessions_match);
+}
+
+// Two sessions add to one ephemeral counter, and each writes another key. Both commit at once.
+void compare_rival_sessions(Comparison& test) {
+  const Workload& workload = test.state().workload;
+  if (workload.may_lack(kUniqueVersionsLevel) || workload.limits.evicts_ephemeral_keys) return;
+  const Fields counter{{"Key", test.name + "c/n"}, {"Durability", 0}};
+  const int64_t first = test.compat(kSetKey, joined(counter, {{"Value", "0"}}))["Revision"].number;
+  const auto get = [&](const Fields& key) {
+    return test.compat(kGetKey, joined(key, {{"Revision", -1}}));
+  };
+  struct Rival {
+    Fields session, key;
+    Call commit;
+  };
+  std::array<Rival, 2> rivals;
+  for (Rival& rival : rivals) {
+    rival.session = begin_session(test, {{"LockingType", 1}});
+    rival.key = {{"Key", fmt::format("{}{}/k", test.name, &rival - rivals.data())},
+                 {"Durability", test.chance(4) ? 0 : kPersistent}};
+    const std::string count = get(joined(counter, rival.session))["Value"].text;
+    for (const Fields& key : {counter, rival.key})
+      if (test.compat(kSetKey, joined(joined(key, rival.session), {{"Value", count + "1"}}))
+              .type() != kSet)
+        test.abandon();
+  }
+  if (!test.going()) return;
+  Arrival& arrival = test.arrival;
+  for (Rival& rival : rivals)
+    rival.commit =
+        arrival.caller.start(arrival.caller.draw_route(arrival.random), kCommit, rival.session);
+  std::string expected = "0";
+  for (const Rival& rival : rivals) {
+    const Result<Message> reply = arrival.caller.finish(arrival.s, rival.commit);
+    if (!reply && reply.error().code != Caller::kWasAborted) test.abandon();
+    const bool is_committed = reply && reply->type() == kCommitted;
+    if (is_committed) expected += '1';
+    // Another store may have lost the key.
+    if (!is_committed || rival.key[1].number == kPersistent)
+      test.expect_equal(get(rival.key).type() != kDoesNotExist, is_committed,
+                        "whether a session has written its other key");
+  }
+  const std::string found = get(counter)["Value"].text;
+  constexpr int kBitsBelowLosses = 32;
+  const int64_t last = test.compat(kSetKey, joined(counter, {{"Value", "0"}}))["Revision"].number;
+  if (last >> kBitsBelowLosses != first >> kBitsBelowLosses) test.abandon();
+  test.expect_equal(found, expected, "the ephemeral counter of two sessions");
+  if (test.going() && expected != "0") SOMETIMES(sim_http_rival_sessions_match);
 }
 
 }  // namespace kahuna::sim::http

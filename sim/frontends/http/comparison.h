@@ -95,6 +95,7 @@ void compare_pages(Comparison& test);
 // compare_keys.cc
 void compare_keys(Comparison& test);
 void compare_session(Comparison& test);
+void compare_rival_sessions(Comparison& test);
 // Each in the file of its name.
 void compare_session_locks(Comparison& test);
 void compare_transactions(Comparison& test);

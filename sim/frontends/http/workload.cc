@@ -109,7 +109,8 @@ class HttpGenerator final : public Generator {
     constexpr std::array kModels{compare_keys,          compare_keys,         compare_session,
                                  compare_session,       compare_locks,        compare_leases,
                                  compare_sequence,      compare_holds,        compare_pages,
-                                 compare_session_locks, compare_transactions, compare_transactions};
+                                 compare_session_locks, compare_transactions, compare_transactions,
+                                 compare_rival_sessions};
     constexpr uint64_t kUsersMax = 6;  // of all hosts; their record must fit into a small segment
     const Workload& workload = issuer_.state().workload;
     if (workload.may_lack(kLargeTransactionsLevel) ||
