@@ -98,8 +98,11 @@ class ScriptsGenerator final : public Generator {
     const uint64_t era = arrival / kScriptsPerEra;
     const uint64_t first = random.below(kScriptKeys),
                    second = (first + 1 + random.below(kScriptKeys - 1)) % kScriptKeys;
-    const bool is_mixed = ephemeral_ && random.chance(1, 2) &&
-                          !issuer_.state().workload.may_lack(kUniqueVersionsLevel);
+    // With only a few records of operations, contended two-phase commits are too old in turn.
+    const Workload& workload = issuer_.state().workload;
+    const bool is_mixed = ephemeral_ && random.chance(1, 3) &&
+                          !workload.may_lack(kUniqueVersionsLevel) &&
+                          !workload.limits.drops_operation_records;
     const std::string b = key_of(era, second, is_mixed);
     uint64_t which = random.below(10) % 6;
     if (which == 4 && !b.contains('/')) which = 0;

@@ -37,6 +37,7 @@ class Scripts::Unit final : public TxnUnit {
   }
 
   Result<AttemptEnd> attempt(Batch& batch) override {
+    if (is_locked_out_) return end_locked_out(batch);
     const bool is_shared = batch.is_shared();
     const txn::TransactionOptions options = options_for(batch);
     ASSIGN_OR_RETURN(txn::Attempt * attempt, batch.begin(options));
@@ -58,8 +59,8 @@ class Scripts::Unit final : public TxnUnit {
       if (!ran && options.locks) attempt->unlock();
       if (!ran && options.locks && no_wait && attempt->is_overtaken()) {
         attempt->give_up();
-        abort("another transaction has locked one of its keys", /*is_recorded=*/false);
-        return AttemptEnd::kDone;
+        is_locked_out_ = true;
+        return AttemptEnd::kAgain;
       }
       if (!ran && (attempt->is_overtaken() || !batch.is_queued()))
         return kahuna::fail(std::move(ran.error()));
@@ -101,6 +102,21 @@ class Scripts::Unit final : public TxnUnit {
   }
 
  private:
+  // A retry stores this outcome, so that it finds an earlier run, and stops one that is under way.
+  Result<AttemptEnd> end_locked_out(Batch& batch) {
+    const bool records = job_->request.again && receipt.client != 0;
+    if (records) {
+      if (const auto begun = batch.begin({.one_partition = true}); !begun)
+        return kahuna::fail(begun.error());
+      txn::CommitAs how;
+      how.receipts.push_back({receipt, note_of(conflict_end())});
+      ASSIGN_OR_RETURN(const auto committed, batch.commit(std::move(how)));
+      if (!committed) return AttemptEnd::kConflict;
+    }
+    abort("another transaction has locked one of its keys", records);
+    return AttemptEnd::kDone;
+  }
+
   // Another attempt reads and writes its ephemeral keys.
   bool has_two_attempts() const {
     return !job_->ephemeral.empty() && !is_ephemeral && job_->level >= kEphemeralIntentsLevel;
@@ -194,6 +210,7 @@ class Scripts::Unit final : public TxnUnit {
   const Shared job_;
   const std::shared_ptr<std::pair<Timestamp, Notify>> issued_ =
       std::make_shared<std::pair<Timestamp, Notify>>();
+  bool is_locked_out_ = false;  // it does not wait, and a lock was refused
   // Of the last attempt.
   ScriptEnd end_;
   bool is_recorded_ = false;
