@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <string>
 
+#include "runtime/memory_refusals.h"
 #include "runtime/probe.h"
+#include "runtime/reason.h"
 
 namespace kahuna {
 namespace {
@@ -22,7 +24,7 @@ size_t share_before_sign_in(size_t capacity) {
 }
 
 std::unexpected<Error> beyond_any_request(const MemoryBudget& budget) {
-  return fail(ErrorCode::kTooLarge,
+  return fail(ErrorCode::kTooLarge, Reason::kNeverFits,
               "the request needs more than " + std::to_string(budget.request_bytes_max() >> 20) +
                   " MiB of this node's memory; send or read less at a time, or raise " +
                   std::string(kBudgetOption));
@@ -31,7 +33,20 @@ std::unexpected<Error> beyond_any_request(const MemoryBudget& budget) {
 }  // namespace
 
 bool is_beyond_memory_budget(const Error& error) {
-  return error.text.ends_with(kBudgetOption);
+  return error.reason == Reason::kNeverFits;
+}
+
+Error no_memory() {
+  return {ErrorCode::kOverloaded, Reason::kNoMemory,
+          "this node has no memory for more requests; try again later"};
+}
+
+Error refusal_for_request(Error refusal, const CountedPtr<MemoryAccount>& account, size_t bytes) {
+  if (refusal.code != ErrorCode::kOverloaded || refusal.reason != Reason::kNoMemory) return refusal;
+  // The request's own bytes count twice here, so one that is too large is refused for certain.
+  Result<> whole = MemoryCharge(account).admit(bytes);
+  return !whole && is_beyond_memory_budget(whole.error()) ? std::move(whole.error())
+                                                          : std::move(refusal);
 }
 
 Duration MemoryAccount::output_timeout(Duration usual) const {
@@ -60,13 +75,15 @@ Result<> MemoryAccount::admit(size_t more, size_t held, size_t margin) const {
   if (!is_signed_in() && pending_sign_ins == 0 && bytes_ + more > share_before_sign_in(capacity))
     return fail(ErrorCode::kUnauthenticated,
                 "this cluster has users: present a password, a token or a certificate");
-  if (more > budget.request_bytes_max() + margin) return beyond_any_request(budget);
+  // A buffer, which has a margin, passes its own size as `held`.
+  if ((margin > 0 ? held : more) > budget.request_bytes_max() + margin)
+    return beyond_any_request(budget);
   // One request may have several accounts, so its own bytes may be the cause.
   if (held > capacity / 4)
-    return fail(ErrorCode::kOverloaded, "this node has no memory for so much now; raise " +
-                                            std::string(kBudgetOption) +
-                                            ", send less at a time, or try again later");
-  return fail(ErrorCode::kOverloaded, "this node has no memory for more requests; try again later");
+    return fail(ErrorCode::kOverloaded, Reason::kNoMemory,
+                "this node has no memory for so much now; raise " + std::string(kBudgetOption) +
+                    ", send less at a time, or try again later");
+  return fail(no_memory());
 }
 
 Result<> MemoryCharge::admit(size_t more) const {

@@ -4,7 +4,9 @@
 
 #include <vector>
 
+#include "runtime/memory_refusals.h"
 #include "runtime/random.h"
+#include "runtime/reason.h"
 
 namespace kahuna {
 namespace {
@@ -49,6 +51,25 @@ TEST_F(Budget, ARequestThatCanNeverFitIsTooLarge) {
   EXPECT_EQ(charge.bytes(), budget->request_bytes_max());
   EXPECT_EQ(code_of(taken), ErrorCode::kTooLarge);
   EXPECT_TRUE(is_beyond_memory_budget(taken.error()));
+}
+
+TEST_F(Budget, ABufferThatGrowsBeyondTheBudgetIsTooLarge) {
+  MemoryCharge buffer = open();
+  Result<> held;
+  while (held) held = buffer.hold(buffer.bytes() + kMiB);
+  EXPECT_EQ(held.error().reason, Reason::kNeverFits);
+}
+
+TEST_F(Budget, ARequestWithSeveralChargesIsTooLargeByTheirSum) {
+  MemoryCharge first = open(), second = open();
+  ASSERT_TRUE(first.take(200 * kMiB));
+  const Result<> taken = second.take(200 * kMiB);
+  ASSERT_EQ(taken.error().reason, Reason::kNoMemory);
+  const auto reason_for = [&](size_t bytes) {
+    return refusal_for_request(taken.error(), second.account(), bytes).reason;
+  };
+  EXPECT_EQ(reason_for(400 * kMiB), Reason::kNeverFits);
+  EXPECT_EQ(reason_for(200 * kMiB), Reason::kNoMemory) << "the first charge is another client's";
 }
 
 TEST_F(Budget, ClientsHaveASmallShareUntilTheySignIn) {

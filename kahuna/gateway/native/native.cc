@@ -8,6 +8,7 @@
 #include "kahuna/node/transport/wire_requests.h"
 #include "runtime/actor.h"
 #include "runtime/check.h"
+#include "runtime/memory_refusals.h"
 #include "runtime/probe.h"
 #include "runtime/timer.h"
 
@@ -54,7 +55,10 @@ class Responder final : public node::Responder {
   // Charges for a request of that size until its response. Returns the id for the service.
   Result<uint64_t> begin(uint64_t client_id, size_t payload_bytes) {
     const size_t bytes = kRequestBytes + kPayloadCopies * payload_bytes;
-    if (charge_.account()) RETURN_IF_ERROR(charge_.account()->admit(bytes));
+    if (charge_.account())
+      if (Result<> admitted = charge_.account()->admit(bytes); !admitted)  // its frame counts too
+        return fail(refusal_for_request(std::move(admitted.error()), charge_.account(),
+                                        bytes + payload_bytes));
     charge_.add(bytes);
     if (free_.empty()) {
       free_.push_back(pending_.size());

@@ -15,6 +15,7 @@
 #include "net/codec/http/charged_exchange.h"
 #include "net/codec/http/limits.h"
 #include "runtime/check.h"
+#include "runtime/memory_refusals.h"
 
 namespace kahuna::gateway::v1 {
 namespace {
@@ -63,7 +64,12 @@ Result<> translate_in_pieces(Pacer& pacer, Arrival& arrival) {
   constexpr size_t kPieceBytesMax = size_t{16} << 20;
   constexpr Duration kWorkPerByte = Duration::nanos(10);
   MemoryCharge translated(arrival.settings.charge->account());
-  RETURN_IF_ERROR(translated.take(arrival.body.size()));
+  const auto refuse_for = [&](Error refusal, size_t more) {
+    return fail(refusal_for_request(std::move(refusal), translated.account(),
+                                    arrival.long_body.bytes() + translated.bytes() + more));
+  };
+  if (Result<> taken = translated.take(arrival.body.size()); !taken)
+    return refuse_for(std::move(taken.error()), arrival.body.size());
   std::string message;
   message.reserve(arrival.body.size());
   for (JsonPieces pieces(arrival.body, kJsonPieceBytes); !pieces.at_end();) {
@@ -71,8 +77,10 @@ Result<> translate_in_pieces(Pacer& pacer, Arrival& arrival) {
     if (!piece)
       return fail(ErrorCode::kInvalid, "a field or item of the request has more than 16 MiB");
     pacer.spend(kWorkPerByte * std::ssize(*piece));
-    RETURN_IF_ERROR(translated.admit((http::kRequestCopies * piece->size()) +
-                                     text::Reader::memory_for(*piece, 0)));
+    const size_t more =
+        (http::kRequestCopies * piece->size()) + text::Reader::memory_for(*piece, 0);
+    if (Result<> admitted = translated.admit(more); !admitted)
+      return refuse_for(std::move(admitted.error()), more);
     ASSIGN_OR_RETURN(const std::string fields,
                      json_to_protobuf(Schema::get().dialect(), *piece, arrival.route->request));
     message += fields;
@@ -110,7 +118,10 @@ Result<> decode(Pacer& pacer, Arrival& arrival) {
   constexpr size_t kStepBytes = 256;
   const size_t item_bytes = items <= shape.size() ? 0 : may_be_long ? kStepBytes : http::kItemBytes;
   const size_t more = (items * item_bytes) + arrival.long_body.bytes();
-  return http::charge_items(charge, more);
+  Result<> charged = http::charge_items(charge, more);
+  if (charged) return {};
+  return fail(refusal_for_request(std::move(charged.error()), charge.account(),
+                                  arrival.long_body.bytes() + charge.bytes() + more));
 }
 
 Outcome run(Suspend s, Backend& backend, Arrival& arrival) {
