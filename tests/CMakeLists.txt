@@ -104,8 +104,6 @@ kahuna_script_test(redis_messages gateway/redis_messages.py ${server} PACKAGES r
 kahuna_script_test(redis_failures gateway/redis_failures.py ${server} ${redis})
 kahuna_script_test(redis_clients redis_clients/run.py ${server} ${scratch}/redis-clients --quick LABELS gateway TIMEOUT 1800
                    PACKAGES redis-tools ${pip} npm default-jdk-headless maven ruby-sidekiq)
-# A command times out after 2.5 s, and the workers of a job queue end at their first error.
-set_tests_properties(redis_clients PROPERTIES RUN_SERIAL ON)
 
 foreach(story recorded statements failures keyspaces edges operating)
   kahuna_script_test(etcd_${story} etcd/${story}.py ${server} PACKAGES etcd-client curl openssl COVERS kahuna/gateway/etcd kahuna/keyspace)

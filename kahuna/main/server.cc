@@ -172,7 +172,8 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
         protection.around_http(gateway::http::open_http(*options.http, protection.around(site), limits)));
   if (options.redis)
     result.fronts.push_back(protection.around_redis(gateway::redis::open_redis(
-        *options.redis, limits, {options.redis_master_name, redis_address(options, advertised)})));
+        *options.redis, limits, {options.redis_master_name, redis_address(options, advertised)},
+        options.redis_leader_timeout)));
   if (options.etcd.listen)
     result.fronts.push_back(
         protection.around_etcd(etcd_front(options, limits, protection, log)));

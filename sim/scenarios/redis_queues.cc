@@ -5,6 +5,9 @@
 #include <set>
 #include <string>
 
+#include "kahuna/client/transactions.h"
+#include "runtime/sync.h"
+#include "sim/scenarios/own_clients.h"
 #include "sim/scenarios/redis_connection.h"
 #include "sim/scenarios/scenario.h"
 
@@ -12,6 +15,8 @@ namespace kahuna::sim {
 namespace {
 
 using Replies = RedisConnection::Replies;
+
+constexpr Duration kLeaderTimeout = Duration::millis(2500);
 
 // Each pipeline adds 1 to the same counters, so its replies are equal, and no other one has them.
 void conflicting_pipelines(Stage& s) {
@@ -103,7 +108,6 @@ void leader_of_a_large_script_dies(Stage& s) {
 
 // The script's first key has an intent, and its last one only a reservation.
 void writers_wait_for_a_large_commit(Stage& s) {
-  constexpr Duration kUnitTimeout = Duration::millis(2250);  // at the leader
   s.settle();
   s.lead_all(0);
   s.set_latency(Duration::millis(2), 0);
@@ -118,11 +122,11 @@ void writers_wait_for_a_large_commit(Stage& s) {
                    R"(redis.call('zadd', 'big/a', 0, 0) redis.call('zadd', 'big/z', 0, 0) " 0)");
   s.until("it has intents", [&] { return s.probe("piece_is_prepared") > pieces + 10; });
   const auto replies = std::make_shared<Replies>();
-  const auto timeouts = std::make_shared<std::set<Duration>>();
+  const auto longest = std::make_shared<Duration>();
   for (size_t i = 0; i < writers.size(); ++i) {
-    const auto on_reply = [&s, i, replies, timeouts, sent = s.now()](Replies all) {
-      replies->push_back(all.empty() ? "" : all[0]);
-      if (i % 2 == 0 && replies->back().starts_with('-')) timeouts->insert(s.now() - sent);
+    const auto on_reply = [&s, replies, longest, sent = s.now()](Replies all) {
+      replies->push_back(all.empty() ? "-closed" : all[0]);
+      *longest = std::max(*longest, s.now() - sent);
     };
     s.as_client([&](Host&) {
       writers[i].send({i % 2 == 0 ? "ZADD big/a 1 1" : "ZADD big/z 1 1"}, on_reply);
@@ -132,11 +136,8 @@ void writers_wait_for_a_large_commit(Stage& s) {
   s.must("the writers are answered", [&] { return replies->size() == writers.size(); });
   s.hold("prepared_piece_is_short", 0, false);
   for (const std::string& reply : *replies)
-    s.must("a writer succeeds or may try again: " + reply,
-           !reply.starts_with('-') || reply.starts_with("-TRYAGAIN"));
-  s.prove("a writer has waited in vain", !timeouts->empty());
-  s.must("no writer waits at an intent until the deadline of a later one",
-         timeouts->empty() || *timeouts->rbegin() < kUnitTimeout + Duration::millis(50));
+    s.must("each writer succeeds: " + reply, !reply.starts_with('-'));
+  s.prove("a writer has waited for several rounds", *longest > kLeaderTimeout);
   s.must("the script ends", [&] { return !ended->empty(); });
 }
 
@@ -183,8 +184,10 @@ void burst_on_one_key(Stage& s) {
   constexpr size_t kClients = 60;
   Workers workers(s, kClients);
   s.set_latency(Duration::millis(10), 0);
+  const TrueTime began = s.now();
   for (size_t client = 0; client < kClients; ++client) workers.start(client, 1);
   workers.must_all_commit();
+  s.must("the transactions share commits", s.now() - began < kLeaderTimeout);
 }
 
 // A batch takes longer than Runner::kStallMin.
@@ -203,6 +206,207 @@ void slow_batches(Stage& s) {
   const Duration round = (s.now() - began) / kRounds;
   s.prove("the batches are slow", round > Duration::millis(600));
   s.must("a transaction waits for about one other batch", round < Duration::millis(1700));
+}
+
+// The replies to pipelines of several connections.
+class Collected {
+ public:
+  explicit Collected(Stage& s) : s_(s) {}
+
+  void send(size_t node, const std::vector<std::string>& commands) {
+    RedisConnection& client = clients_.emplace_back(s_, node);
+    pipelines_.emplace_back(&client, commands);
+  }
+  // All begin at once.
+  void start() {
+    began_ = s_.now();
+    s_.as_client([this](Host&) {
+      for (const auto& [client, commands] : pipelines_)
+        client->send(commands, [this](const Replies& all) {
+          ++answered_;
+          longest = s_.now() - began_;
+          replies.insert(all.begin(), all.end());
+          if (all.empty()) replies.insert("-closed");
+        });
+    });
+  }
+  void must_all_succeed() {
+    s_.must("the commands are answered", [this] { return answered_ == pipelines_.size(); });
+    for (const std::string& reply : replies)
+      s_.must("no command fails: " + reply, !reply.starts_with('-'));
+  }
+
+  std::multiset<std::string> replies;
+  Duration longest;
+
+ private:
+  Stage& s_;
+  std::deque<RedisConnection> clients_;
+  std::vector<std::pair<RedisConnection*, std::vector<std::string>>> pipelines_;
+  TrueTime began_;
+  size_t answered_ = 0;
+};
+
+// Each script takes a job, and reads five keys that are named after it.
+void busy_workers(Stage& s) {
+  constexpr size_t kPipelines = 4, kDepth = 50, kSingles = 60;
+  const std::string take =
+      R"(EVAL "local id = redis.call('incr', KEYS[1]) for i = 1, 5 do )"
+      R"(redis.call('exists', id .. ':' .. i) end redis.call('set', 'job' .. id, 1) return id" 1 next)";
+  s.settle();
+  for (uint64_t group = 1; group <= 4; ++group) s.lead(group % 3, group);
+  Collected workers(s);
+  for (size_t i = 0; i < kPipelines + kSingles; ++i)
+    workers.send(i % 3, std::vector(i < kPipelines ? kDepth : 1, take));
+  s.set_latency(Duration::millis(2), 0);
+  workers.start();
+  workers.must_all_succeed();
+  for (size_t id = 1; id <= (kPipelines * kDepth) + kSingles; ++id)
+    s.must("each job is taken once", workers.replies.count(std::to_string(id)) == 1);
+  s.prove("the queue was long", workers.longest > kLeaderTimeout);
+}
+
+// A native transaction holds its locks for several rounds.
+void commands_behind_a_lock(Stage& s) {
+  constexpr Duration kHold = Duration::seconds(8);
+  s.settle();
+  RedisConnection reader(s, 0);
+  must_answer(s, reader, {"RPUSH list a b"}, "2");
+  Collected waiting(s);
+  const std::vector<std::string> pipelines[] = {
+      {"INCR count"},
+      {"INCR count", "INCR count"},
+      {"MULTI", "INCR count", "SET other 1", "EXEC"},
+      {"INCR a", "INCR b", "INCR c", "INCR d", "INCR e", "INCR count"},
+      {R"(EVAL "return redis.call('incr', KEYS[1]) " 1 count)"},
+      {"BLPOP list 0"},
+      {"LPOP list"}};
+  for (const auto& commands : pipelines) waiting.send(s.random().below(3), commands);
+  s.set_latency(Duration::millis(2), 0);
+  OwnClients native(s, {0});
+  const auto held = native.start(
+      0, [kHold](Suspend fiber, Host& host, client::Client& client) -> Result<std::string> {
+        txn::Attempt attempt(client, {.locks = true});
+        for (const char* key : {"count", "list"}) RETURN_IF_ERROR(attempt.lock(fiber, key));
+        fiber.sleep_until(host.clock->now() + kHold);
+        attempt.give_up();
+        return "";
+      });
+  s.run(Duration::millis(300));
+  waiting.start();
+  for (const char* command : {"INCRBY count 100", "RPUSH list gone", "MSET count 100 other 2"}) {
+    RedisConnection gone(s, s.random().below(3));
+    send_command(s, gone, command);
+  }
+  waiting.must_all_succeed();
+  s.prove("the locks were held", native.succeeds(held) && waiting.longest > kHold / 2);
+  s.run(Duration::seconds(1));
+  must_answer(s, reader, {"GET count", "LLEN list"}, "6 | 0");
+}
+
+// Scripts queue at a key, and another client increments it in a loop of WATCH.
+class WatchLoop {
+ public:
+  static constexpr size_t kScriptClients = 4;
+
+  explicit WatchLoop(Stage& s) {
+    s.settle();
+    for (uint64_t group = 1; group <= 4; ++group) s.lead(group % 3, group);
+    for (size_t i = 0; i < kScriptClients; ++i) scripts_.emplace_back(s, i % 3);
+    for (size_t i = 0; i < 2; ++i) pool_.emplace_back(s, 1);
+    s.set_latency(Duration::millis(2), 0);
+    s.as_client([this](Host&) {
+      for (RedisConnection& client : scripts_) run_script(client);
+    });
+  }
+
+  // Each round takes another connection. An idle watcher stays silent once it has lost.
+  void watch(size_t round = 0) {
+    RedisConnection& client = pool_[round % 2];
+    client.send({"WATCH stock", "GET stock"}, [this, &client, round](const Replies& read) {
+      if (read.size() != 2 || is_stopped) return;
+      if (is_idle && round % 2 == 1) return watch(round + 1);
+      const std::string next = std::to_string(std::atoi(read[1].c_str()) + 1);
+      client.send({"MULTI", "SET stock " + next, "EXEC"}, [this, round](const Replies& replies) {
+        if (replies.empty()) return;
+        if (replies.back() == "OK") ++by_watch;
+        watch(round + 1);
+      });
+    });
+  }
+
+  size_t by_scripts = 0, by_watch = 0, errors = 0;
+  bool is_idle = false, is_stopped = false;
+
+ private:
+  void run_script(RedisConnection& client) {
+    client.send({R"(EVAL "redis.call('incr', KEYS[2]) return redis.call('incr', KEYS[1]) " )"
+                 "2 stock orders"},
+                [this, &client](const Replies& replies) {
+                  ++(replies.empty() || replies[0].starts_with('-') ? errors : by_scripts);
+                  if (!replies.empty() && !is_stopped) run_script(client);
+                });
+  }
+
+  std::deque<RedisConnection> scripts_, pool_;
+};
+
+void watch_beside_scripts(Stage& s) {
+  constexpr Duration kPhase = Duration::seconds(3);
+  WatchLoop loop(s);
+  s.run(kPhase);
+  const size_t alone = loop.by_scripts;
+  s.as_client([&](Host&) { loop.watch(); });
+  s.run(kPhase);
+  const size_t beside = loop.by_scripts - alone, won = loop.by_watch;
+  s.must("the loop gets a tenth of a script client's share",
+         won > 0 && won * WatchLoop::kScriptClients * 10 >= beside);
+  loop.is_idle = true;
+  s.run(kPhase);
+  const size_t beside_idle = loop.by_scripts - alone - beside;
+  s.measured("scripts: " + std::to_string(alone) + " alone, " + std::to_string(beside) +
+             " beside " + std::to_string(won) + " of WATCH, " + std::to_string(beside_idle) +
+             " beside an idle watcher");
+  s.must("a watcher that does not write costs the scripts little", beside_idle * 3 >= alone * 2);
+  loop.is_stopped = true;
+  s.run(Duration::seconds(2));
+  s.must("no script fails", loop.errors == 0);
+  RedisConnection reader(s, 0);
+  must_answer(s, reader, {"GET stock"}, std::to_string(loop.by_scripts + loop.by_watch));
+}
+
+// The pipelines of one loop share their transactions, and half of them name a lost partition.
+void pipelines_beside_a_lost_partition(Stage& s) {
+  s.settle(kMeta);
+  const uint64_t lost = s.split("keys/m");
+  s.place(s.owner("keys/a"), {0, 1, 2});
+  s.place(lost, {3, 4});
+  s.lead_among_replicas(0, kMeta);
+  const auto pipeline = [](const std::string& name, const std::string& second) {
+    std::vector<std::string> commands;
+    for (int i = 0; i < 6; ++i)
+      commands.push_back("APPEND keys/a" + name + std::to_string(i) + " x");
+    commands.insert(commands.begin() + 1, second);
+    return commands;
+  };
+  s.crash(4);
+  s.run(Duration::seconds(3));
+  for (const char* stranger : {"SET keys/z 1", "INCR keys/z", "GET keys/z"}) {
+    Collected others(s), strangers(s);
+    for (int i = 0; i < 3; ++i) {
+      others.send(0,
+                  pipeline("other" + std::to_string(i), "SET keys/b" + std::to_string(i) + " 1"));
+      strangers.send(0, pipeline("stranger" + std::to_string(i), stranger));
+    }
+    strangers.start();
+    others.start();
+    others.must_all_succeed();
+    s.must("the others do not wait for that partition", others.longest < Duration::seconds(1));
+    s.run(Duration::seconds(4));
+    s.must("the strangers get their errors in time",
+           strangers.longest > Duration() && strangers.longest < Duration::seconds(3));
+  }
+  s.start(4);
 }
 
 constexpr std::string_view kDistant =
@@ -227,7 +431,7 @@ constexpr Scenario kScenarios[] = {
      "slow-disk-after-ms=0,timeouts-vary=off,value-bytes-max=1048576,net.ns_per_kib=800,"
      "net.window_bytes=4194304,retention=100s,operation-records-max=65536",
      "", leader_of_a_large_script_dies},
-    {"redis-large-waiters", "R-10-waiters", "writers of one key time out behind a large commit",
+    {"redis-large-waiters", "R-10-waiters", "writers of one key wait behind a large commit",
      "groups=1,protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,disk.tail_per_million=0,"
      "slow-disk-after-ms=0,timeouts-vary=off,value-bytes-max=200000,net.ns_per_kib=800,"
      "net.window_bytes=4194304,append-bytes-max=262144,retention=100s,loop-frame-bytes=33554432,"
@@ -237,6 +441,16 @@ constexpr Scenario kScenarios[] = {
      burst_on_one_key},
     {"redis-slow-batches", "R-10-slow", "transactions keep sharing commits over slow links",
      kDistant, "", slow_batches},
+    {"redis-busy-workers", "", "260 scripts with dependent reads queue at one key, across zones",
+     kDistant, "", busy_workers},
+    {"redis-long-lock", "", "commands of every kind wait for a lock, and those of gone clients end",
+     kDistant, "", commands_behind_a_lock},
+    {"redis-watch-turns", "", "a loop of WATCH gets its turns beside scripts, across zones",
+     kDistant, "", watch_beside_scripts},
+    {"redis-lost-partition", "", "pipelines share a loop with others that name a lost partition",
+     "nodes=5,repartitions=on,loops=1,protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,"
+     "disk.tail_per_million=0,slow-disk-after-ms=0,timeouts-vary=off,value-bytes-max=200000",
+     "", pipelines_beside_a_lost_partition},
 };
 
 }  // namespace

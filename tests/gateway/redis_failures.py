@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """redis_failures.py KAHUNA [-k NAME]: Redis clients of three real nodes, which are killed, exported and restored."""
 import pathlib
-import re
 import select
 import sys
 import time
@@ -11,27 +10,13 @@ from typing import Any
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import TIMEOUT_S, Cluster, until
-from harness.resp import Argument, Client, ErrorReply, Refused
+from harness.resp import Argument, Client, ErrorReply
 from redis_loads import Channel, Limiter, Queue
 
 PROGRAM = sys.argv.pop(1)
 DATABASES = (0, 2, 15)
 READS: dict[str, list[Argument]] = {"string": ["GET"], "list": ["LRANGE", 0, -1], "set": ["SMEMBERS"], "hash": ["HGETALL"],
                                 "zset": ["ZRANGE", 0, -1, "WITHSCORES"], "stream": ["XINFO", "FULL", "COUNT", 0]}
-
-
-class RetryingClient(Client):
-    """Repeats a command that has timed out without effect, as large commands do on a loaded machine."""
-
-    def __call__(self, *arguments: Argument) -> Any:
-        deadline = time.monotonic() + TIMEOUT_S
-        while True:
-            try:
-                return super().__call__(*arguments)
-            except ErrorReply as error:
-                has_timed_out = isinstance(error, Refused) or re.search("to end in time|did not end within", str(error))
-                if not has_timed_out or time.monotonic() > deadline:
-                    raise
 
 
 def fill(client: Client, command: str, key: Argument, words: Sequence[Argument]) -> None:
@@ -66,7 +51,7 @@ class Nodes(unittest.TestCase):
         self.cluster.check()
 
     def connect(self, node: int, database: int = 0) -> Client:
-        client = self.enterContext(RetryingClient(self.cluster.ports("redis")[node]))
+        client = self.enterContext(Client(self.cluster.ports("redis")[node]))
         client("SELECT", database)
         return client
 

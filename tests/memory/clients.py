@@ -50,7 +50,8 @@ class SingleNode(Cluster):
         connection = http.client.HTTPConnection("127.0.0.1", port or self.http, timeout=120)
         try:
             connection.request(method, path, body if body is None or isinstance(body, bytes) else json.dumps(body),
-                               {"authorization": f"Bearer {self.token}"} if self.token else {})
+                               ({"authorization": f"Bearer {self.token}"} if self.token else {}) |
+                               ({"content-type": "application/json"} if path.startswith("/kahuna.v1.") else {}))
             response = connection.getresponse()
             return response.status, response.read()
         finally:

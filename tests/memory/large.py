@@ -4,6 +4,7 @@
   large.py KAHUNA
 """
 import base64
+import contextlib
 import json
 import pathlib
 import sys
@@ -16,7 +17,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from clients import BATCH, MIB, Http2, SingleNode, b64, batch_get, connect, grpc_get, read_exactly
 from harness import until
 from harness.http2 import field, message
-from harness.resp import Client, ErrorReply, encode
+from harness.resp import Client, ErrorReply, Refused, encode
 
 KEYS, VALUE = 140, bytes(1_000_000)
 SET, ABORTED, INVALID_INPUT = 0, 102, 100
@@ -117,6 +118,31 @@ class Large(unittest.TestCase):
                 redis("SET", f"multi/{i}", bytes(5 * MIB))
             self.assertRaisesRegex(ErrorReply, "ERR .* --request-memory-mib", redis, "EXEC")
             self.assertEqual(redis("EXISTS", "multi/0"), 0)
+
+    def test_a_redis_command_beyond_the_budget_is_not_retryable(self) -> None:
+        redis = self.enterContext(Client(self.node.redis))
+        redis("AUTH", self.node.token)
+        for count in 45, 70:
+            words = [word for i in range(count) for word in (f"many/{i}", VALUE)]
+            self.assertRaisesRegex(ErrorReply, "^ERR .* --request-memory-mib", redis, "MSET", *words)
+
+    def test_a_json_transaction_beyond_the_budget_is_not_retryable(self) -> None:
+        for count in 36, 60:  # the commit finds no room; the translation finds none
+            steps = [{"put": {"key": f"many/{i}", "value": "A" * MIB}} for i in range(count)]
+            status, answer = self.node.ask("POST", "/kahuna.v1.Transactions/Run", {"then": steps})
+            self.assertIn(status, range(400, 500), answer)
+            self.assertIn(b"--request-memory-mib", answer)
+
+    def test_redis_readers_of_one_key_do_not_share_a_limit(self) -> None:
+        readers = [self.enterContext(Client(self.node.redis)) for _ in range(60)]
+        for reader in readers:
+            reader("AUTH", self.node.token)
+        readers[0]("HSET", "hash", "field", VALUE)
+        for reader in readers:
+            reader.send("HGETALL", "hash")
+        for reader in readers:
+            with contextlib.suppress(Refused):  # the unread replies of the others may fill the budget
+                self.assertEqual(reader.reply(), [b"field", VALUE])
 
     def test_a_listing_may_be_larger_than_the_budget(self) -> None:
         for query, count in (("", KEYS), ("&limit=33", 33)):

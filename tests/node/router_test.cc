@@ -1,6 +1,7 @@
-// The errors of a router whose request ids are too old for the partition.
+// The retries of a router: with ids that are too old for the partition, and in queues.
 #include <gtest/gtest.h>
 
+#include "kahuna/node/client/unknown_outcome.h"
 #include "tests/node/txn_node.h"
 
 namespace kahuna::node_test {
@@ -32,6 +33,70 @@ TEST(Router, AnIdOfTheCallerStaysTooOld) {
 
 TEST(Router, AnOldIdAfterALostReplyHasAnUnknownOutcome) {
   EXPECT_EQ(route_old_id(ErrorCode::kUnknown, /*is_own=*/false), ErrorCode::kUnknown);
+}
+
+// Each attempt gets the next of `errors` shortly before its deadline, and then one succeeds.
+struct RouterInQueues : ::testing::Test {
+  static constexpr Timestamp kAge{77};
+  const Error queued{ErrorCode::kOverloaded, Reason::kQueueTimeout, "queued"};
+
+  void submit(Request&& request, CountedPtr<node::Responder> responder, uint64_t id) {
+    const size_t attempt = ages.size();
+    ages.push_back(request.age);
+    if (attempt == errors.size()) return responder->answer(id, {});
+    const Error& error = errors[attempt];
+    const Duration wait = request.timeout * (error.code == ErrorCode::kUnknown ? 10 : 9) / 10;
+    node.host().clock->call_at(node.host().clock->now() + wait, [responder, id, error] {
+      responder->answer(id, {.error = error, .age = kAge});
+    });
+  }
+  Error put(std::vector<Error> all, std::shared_ptr<MemoryCharge> charge = nullptr) {
+    errors = std::move(all);
+    ages.clear();
+    Error result(ErrorCode::kClosed);
+    router.send(
+        {.command = {.kind = CommandKind::kSet, .operation = TxnNode::next_id(), .key = "k"}},
+        node.host().clock->now() + 1_s, [&](const Response& response) { result = response.error; },
+        std::move(charge));
+    node.advance(20_s);
+    return result;
+  }
+
+  TxnNode node;
+  node::Router router{node.host(), node.service(), std::bind_front(&RouterInQueues::submit, this)};
+  std::vector<Error> errors;
+  std::vector<Timestamp> ages;
+};
+
+TEST_F(RouterInQueues, AFixedDeadlineEndsWithTheLateRefusal) {
+  EXPECT_TRUE(node::is_queue_timeout(put({queued})));
+  EXPECT_EQ(ages.size(), 1U);
+}
+
+TEST_F(RouterInQueues, AWriteComesBackWithItsAgeUntilItsClientLeaves) {
+  router.wait_in_queues(1_s);
+  EXPECT_EQ(put({queued, queued, queued}).code, ErrorCode::kOk);
+  EXPECT_EQ(ages, (std::vector{Timestamp(), kAge, kAge, kAge}));
+  const auto charge = std::make_shared<MemoryCharge>();
+  charge->set_abandoned_check([this] { return ages.size() > 1; });
+  EXPECT_TRUE(node::is_queue_timeout(put({queued, queued, queued}, charge)));
+  EXPECT_EQ(ages.size(), 2U);
+}
+
+TEST_F(RouterInQueues, AnOutageEndsTheWaitAlsoIfItsLastAttemptMeetsAQueue) {
+  router.wait_in_queues(1_s);
+  const Error lost(ErrorCode::kUnavailable, "no leader"), unknown(ErrorCode::kUnknown, "expired");
+  EXPECT_EQ(put({queued, lost}).code, ErrorCode::kUnavailable);
+  const Error last = put({queued, unknown, lost, queued, queued, queued, queued, queued});
+  EXPECT_EQ(last.code, ErrorCode::kUnknown);
+  EXPECT_EQ(last.reason, Reason::kNone);
+}
+
+TEST_F(RouterInQueues, AWriteThatLeavesItsQueueLateStillLearnsItsOutcome) {
+  router.wait_in_queues(1_s);
+  const Error unknown(ErrorCode::kUnknown, "expired");
+  EXPECT_EQ(put({queued, unknown}).code, ErrorCode::kOk);
+  EXPECT_EQ(put({unknown}).code, ErrorCode::kUnknown);
 }
 
 }  // namespace

@@ -18,7 +18,7 @@ from typing import Any
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import Process, until
-from harness.resp import Client, ErrorReply
+from harness.resp import Client, ErrorReply, encode
 from operations.servers import PROGRAM, WithNodes, fetch
 
 GOAL_KEYS = int(sys.argv[2]) if sys.argv[1:2] == ["--keys"] else 0
@@ -264,6 +264,9 @@ class Quotas(WithClients):
         for line in "GETEX text EX 1000", "GETDEL text", "DEL other":
             with self.subTest(line):
                 self.assertTrue(redis(*line.split()))
+        # A push does not pass with the pop beside it, and the pop does not fail with the push.
+        redis.socket.sendall((encode("LPOP", "paged:RPUSH") + encode("RPUSH", "paged:RPUSH", "a")) * 4)
+        self.assertEqual([redis.frame()[0] for _ in range(8)], ["$", "-"] * 4)
         self.assertEqual(self.redis()("SET", "text", 1), "OK")
         redis("FLUSHDB")
         until("writes return", lambda: not is_refused("SET", "text", "1"))

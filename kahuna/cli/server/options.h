@@ -30,6 +30,7 @@ struct ServerOptions {
   std::optional<Address> redis;      // none: no listener for Redis' protocol
   std::optional<Address> redis_advertise;
   std::string redis_master_name = "mymaster";
+  Duration redis_leader_timeout = Duration::millis(2'500);
   std::string data;
   std::vector<std::pair<std::string, Address>> founders;
   bool joins = false;         // a cluster that exists; then there are no founders

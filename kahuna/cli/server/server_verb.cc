@@ -67,6 +67,9 @@ void ServerVerb::declare_listeners(Syntax& syntax) {
                 "HOST:PORT that Sentinel replies name for this node (none: that of --redis)");
   syntax.option("--redis-master-name", options_.redis_master_name,
                 "the master name that Sentinel clients ask for");
+  number(syntax, "--redis-leader-timeout-ms", options_.redis_leader_timeout, {1'000, 60'000},
+         "milliseconds that a Redis command waits for a leader or for memory; a wait behind "
+         "other clients does not count");
   syntax.option("--etcd", raw_.etcd, "HOST:PORT for etcd's clients (none: no such port)",
                 Takes::kTextOrNone);
   syntax.option("--etcd-advertise", raw_.etcd_advertise,

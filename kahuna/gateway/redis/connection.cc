@@ -9,6 +9,7 @@
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/node/client/late_refusal.h"
 #include "runtime/check.h"
+#include "runtime/memory_refusals.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
@@ -25,10 +26,6 @@ bool is_read(const Entry& entry) {
 
 bool runs_in_transaction(const Command& command) {
   return command.run || command.runs_at_leader;
-}
-
-Result<> budget_is_full() {
-  return fail(ErrorCode::kOverloaded, "this node has no memory for more requests; try again later");
 }
 
 }  // namespace
@@ -58,6 +55,12 @@ Connection::~Connection() {
   context_.subscriptions.remove_all(client_.id, *this);
   for (const CountedPtr<Entry>& entry : entries_)
     if (entry) entry->end();
+  // The node may be ending, so no request leaves from here.
+  if (watcher_ && watcher_->turn)
+    context_.cluster.host.scheduler->post(
+        [context = context_.weak_from_this(), watcher = std::move(watcher_)] {
+          if (const auto alive = context.lock()) end_turn(*alive, *watcher);
+        });
 }
 
 // --- input ---
@@ -73,10 +76,10 @@ void Connection::take(ByteView bytes) {
   advance();
   reader_.keep();
   Result<> held = input_.hold(reader_.memory_bytes());
-  if (reader_.is_midway() && FAULT_POINT(redis_input_finds_no_memory)) held = budget_is_full();
+  if (reader_.is_midway() && FAULT_POINT(redis_input_finds_no_memory)) held = fail(no_memory());
   if (!held) {
     SOMETIMES(redis_half_a_command_refused_for_memory);
-    if (wants_input()) reader_.refuse(reply_of(held.error()).text);
+    if (wants_input()) reader_.refuse(refusal_for(held.error(), reader_.memory_bytes()));
     advance();
     reader_.keep();
   }
@@ -167,6 +170,12 @@ bool Connection::read() {
   return any;
 }
 
+std::string Connection::refusal_for(Error refusal, size_t bytes) const {
+  return reply_of(refusal_for_request(std::move(refusal), account(),
+                                      bytes + (queued_ ? queued_->memory : 0)))
+      .text;
+}
+
 void Connection::add(Reader::Found found) {
   rest_due_ = Time::max();
   CountedPtr<Entry> entry;
@@ -182,14 +191,15 @@ void Connection::add(Reader::Found found) {
   for (const std::string_view arg : reader_.args()) bytes += arg.size();
   Result<> admitted =
       account() ? account()->admit(Entry::memory_for(bytes, reader_.args().size())) : Result<>();
-  if (FAULT_POINT(redis_command_finds_no_memory)) admitted = budget_is_full();
+  if (FAULT_POINT(redis_command_finds_no_memory)) admitted = fail(no_memory());
   entry->begin(this, admitted ? Args(reader_.args()) : Args(),
                admitted && found == Reader::Found::kRequest ? reader_.blocks() : nullptr);
   if (found == Reader::Found::kTooLarge) entry->refusal = reader_.refusal();
   if (found == Reader::Found::kRequest && admitted) validate(*entry);
   if (found == Reader::Found::kRequest && !admitted) {
     SOMETIMES(redis_command_refused_for_memory);
-    entry->refusal = reply_of(admitted.error()).text;
+    entry->refusal = refusal_for(admitted.error(),
+                                 input_.bytes() + Entry::memory_for(bytes, reader_.args().size()));
   }
   entry->is_dropped =
       found == Reader::Found::kTooLarge || (found == Reader::Found::kRequest && !admitted);
@@ -263,6 +273,7 @@ void Connection::start(const CountedPtr<Entry>& entry) {
   if (input_ended_) half_closed_since_ = transport_.now();
   if (signs_in(entry)) return;
   authorize(*entry);
+  entry->has_turn = watcher_ && watcher_->turn;
   const Command* command = entry->command;
   if (!command) {
     if (queued_) queued_->is_void = true;
@@ -387,15 +398,15 @@ void Connection::send_request(const CountedPtr<Entry>& entry) {
     request.command.operation = entry->operation;
     if (context_.event_setting.needs_events()) add_events(request.command);
   }
-  request.timeout = kRequestTimeout;
+  request.timeout = context_.cluster.timeout();
   entry->until = context_.cluster.deadline();
   context_.cluster.service.ask(std::move(request), entry, 0);
 }
 
 // A request that was refused for the moment waits there for another leader, with the same id.
-void Connection::retry(Entry& entry) {
+void Connection::retry(Entry& entry, Timestamp age) {
   entry.is_retried = true;
-  node::Request request{.hides_versions = true};
+  node::Request request{.age = age, .hides_versions = true};
   CHECK(make_request(entry.job(), context_.cluster.service.view().level(), request.command));
   if (MUTANT(redis_retries_with_new_id)) entry.operation = context_.cluster.next_operation();
   request.command.operation = entry.operation;
@@ -406,7 +417,7 @@ void Connection::retry(Entry& entry) {
       [entry = CountedPtr<Entry>(&entry)](node::Response&& response) {
         entry->answer(0, std::move(response));
       },
-      entry.make_charge());
+      entry.until_leaving(entry.make_charge()));
 }
 
 // --- replies ---
@@ -418,9 +429,13 @@ void Connection::on_response(Entry& entry, node::Response&& response) {
       const bool is_too_old = code == ErrorCode::kTooOld;
       if (is_too_old) entry.operation = context_.cluster.next_operation();
       entry.is_doubtful = node::may_have_run(code);
-      const bool is_late = node::is_late_refusal(code, kRequestTimeout,
-                                                 entry.until - context_.cluster.host.clock->now());
-      if (is_too_old || (may_retry(code) != Retry::kNever && !is_late)) return retry(entry);
+      const Cluster& cluster = context_.cluster;
+      const bool has_queued = node::is_queue_timeout(response.error);
+      if (has_queued && !is_leaving()) entry.until = cluster.deadline();  // RE2
+      const bool is_late =
+          node::is_late_refusal(code, cluster.timeout(), entry.until - cluster.host.clock->now());
+      if (is_too_old || (may_retry(code) != Retry::kNever && !is_late))
+        return retry(entry, has_queued && entry.command->writes ? response.age : Timestamp());
     } else if (entry.is_doubtful) {
       response.error.code = ErrorCode::kUnknown;
     }

@@ -67,6 +67,8 @@ class Connection final : public http::Protocol, private Sender, private Subscrib
   // True: the pipeline has had its share of this turn, and continues in a later one.
   bool yields();
 
+  // The reply for a command of that size, which has found no room.
+  std::string refusal_for(Error refusal, size_t bytes) const;
   void add(Reader::Found found);
   void validate(Entry& entry) const;
   void start(const CountedPtr<Entry>& entry);
@@ -78,7 +80,7 @@ class Connection final : public http::Protocol, private Sender, private Subscrib
   void end_round(Outcomes outcomes);
   void start_writes(const CountedPtr<Entry>& first);
   void send_request(const CountedPtr<Entry>& entry);
-  void retry(Entry& entry);
+  void retry(Entry& entry, Timestamp age);
   // rights.cc
   std::shared_ptr<node::Caller> make_caller(access::Credentials credentials) const;
   // True: the next command must wait; flush() follows.
@@ -145,9 +147,10 @@ class Connection final : public http::Protocol, private Sender, private Subscrib
   };
   std::unique_ptr<Settings> before_exec_;  // null: no queued command changes them
   bool has_failed_watch_ = false;
-  std::unique_ptr<Queued> queued_;  // since MULTI; null outside
-  WatchList watched_;               // null: nothing
-  size_t watched_memory_ = 0;       // counts while watched_ is set
+  std::unique_ptr<Queued> queued_;    // since MULTI; null outside
+  WatchList watched_;                 // null: nothing
+  std::shared_ptr<Watcher> watcher_;  // null: it has never watched a key
+  size_t watched_memory_ = 0;         // counts while watched_ is set
   bool is_leaving_ = false;   // nothing more is read, and the connection ends after the replies
   bool drops_input_ = false;  // then: the client's input is malformed
   bool has_ended_ = false;

@@ -31,7 +31,8 @@ void Connection::control(const CountedPtr<Entry>& entry) {
         return entry->reply(
             Reply::error("ERR too many keys are watched; at most " + std::to_string(kKeysMax)));
       watched_memory_ += entry->memory();
-      return run_watch(context_, entry, watched_);
+      if (!watcher_) watcher_ = std::make_shared<Watcher>();
+      return run_watch(context_, entry, watched_, watcher_);
     case Control::kUnwatch:
       if (queued_) return queue(*entry);
       unwatch();
@@ -102,7 +103,7 @@ void Connection::exec(const CountedPtr<Entry>& entry) {
     if (each->command->run_locally) reply = each->command->run_locally(each->args(), client_);
     if (each->command->control == Control::kUnwatch) reply = Reply::ok();
   }
-  run_exec(context_, entry, std::move(*queued), std::move(watched));
+  run_exec(context_, entry, std::move(*queued), std::move(watched), watcher_);
 }
 
 void Connection::on_state_reply(const Entry& entry, const Reply& reply) {
@@ -124,6 +125,7 @@ void Connection::on_state_reply(const Entry& entry, const Reply& reply) {
 void Connection::end_transaction(const Reply& reply) {
   // A refused EXEC or DISCARD ends its transaction, too.
   if (std::exchange(queued_, nullptr)) unwatch();
+  if (watcher_ && !watched_) end_turn(context_, *watcher_);
   const std::unique_ptr<Settings> before = std::move(before_exec_);
   if (!before || reply.kind == Reply::Kind::kList || MUTANT(redis_aborted_exec_selects)) return;
   client_.name = std::move(before->name);
@@ -136,6 +138,7 @@ void Connection::end_transaction(const Reply& reply) {
 
 void Connection::unwatch() {
   watched_.reset();
+  if (watcher_) end_turn(context_, *watcher_);
   has_failed_watch_ = false;
 }
 

@@ -47,8 +47,8 @@ Result<ScriptText> find_script(Scope& scope, const std::string& sha) {
   if (ScriptText text = context.port->scripts.find(sha)) return text;
   if (ScriptText text = context.port->scripts.find(unstored_name(sha))) return text;
   if (sha.size() != kShaDigits || !context.cluster.is_upgraded()) return nullptr;
-  node::Response response = context.cluster.call(
-      scope.s, {.command = {.kind = partition::CommandKind::kGet, .key = script_key(sha)}});
+  node::Response response = call_beside(
+      scope, {.command = {.kind = partition::CommandKind::kGet, .key = script_key(sha)}});
   if (!response.ok()) return fail(std::move(response.error));
   if (response.answer != node::Answer::kFound) return nullptr;
   SOMETIMES(redis_script_is_read_from_the_cluster);
@@ -79,7 +79,7 @@ Result<> store_script(Scope& scope, const lua::Script& script, bool is_loaded) {
           make_body([](auto& builder) { return keys::CreatePut(builder, kEvaluatedKeptMs); });
       put.conditions.if_absent = true;
     }
-    const node::Response response = context.cluster.call(scope.s, {.command = std::move(put)});
+    const node::Response response = call_beside(scope, {.command = std::move(put)});
     // EVAL itself does not need it. To write it again does no harm.
     if (!response.ok() && !is_loaded) return {};
     if (!response.ok())
@@ -150,16 +150,10 @@ class ScriptHost final : public lua::Host {
   }
 
   Result<> pause(size_t bytes) override {
-    Cluster& cluster = scope_.context.cluster;
     if (scope_.delays_others && ++pauses_ > kPausesInBatchMax) {
       outer_.is_slow = true;
       return fail(ErrorCode::kOverloaded, "the script is too slow for a batch");
     }
-    if (cluster.host.clock->now() >= scope_.txn->limit().deadline() &&
-        !scope_.txn->limit().is_large())
-      return fail(ErrorCode::kTooLarge, "the script did not end within " +
-                                            std::to_string(kRequestTimeout.millis()) +
-                                            " ms; nothing was done");
     if (bytes > memory_.bytes()) RETURN_IF_ERROR(memory_.take(bytes - memory_.bytes()));
     return scope_.txn->spend(kPauseWork);
   }

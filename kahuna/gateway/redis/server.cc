@@ -31,7 +31,7 @@ void serve_other_nodes(const std::shared_ptr<ServerContext>& shared) {
 
 ServerContext::ServerContext(Host& host, Fibers& fibers, node::FrontendApi& service,
                              const http::Limits& its_limits, std::shared_ptr<PortState> its_port)
-    : cluster(host, fibers, service),
+    : cluster(host, fibers, service, its_port->leader_timeout),
       port(std::move(its_port)),
       commands(service.view().agreed_clock()),
       seen(host.random("redis reads").next()),
@@ -66,8 +66,10 @@ void ServerContext::close_clients() {
   for (const auto& [id, client] : clients) client->subscriber->close();
 }
 
-node::OpenFrontend open_redis(Address listen, http::Limits limits, SentinelOptions sentinel) {
+node::OpenFrontend open_redis(Address listen, http::Limits limits, SentinelOptions sentinel,
+                              Duration leader_timeout) {
   const auto port = std::make_shared<PortState>();
+  port->leader_timeout = leader_timeout;
   if (sentinel.advertise.host.empty()) sentinel.advertise.host = listen.host;
   port->sentinel.options = std::move(sentinel);
   return [listen = std::move(listen), limits = http::for_all_loops(std::move(limits)), port](

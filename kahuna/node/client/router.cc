@@ -5,6 +5,7 @@
 #include "kahuna/node/client/late_refusal.h"
 #include "kahuna/node/client/unknown_outcome.h"
 #include "runtime/probe.h"
+#include "runtime/reason.h"
 #include "runtime/retry_pause.h"
 
 namespace kahuna::node {
@@ -16,7 +17,16 @@ bool reads_a_page(partition::CommandKind kind) {
          (row.keys == partition::KeyPlace::kInKeyspace && row.read);
 }
 
+// The age of any other read would abort younger transactions.
+bool takes_a_place(const Request& request) {
+  return request.command.operation.client != 0 || request.kind() == kRedisReadRequest;
+}
+
 }  // namespace
+
+bool is_queue_timeout(const Error& error) {
+  return error.reason == Reason::kQueueTimeout && did_it_happen(error.code) == Happened::kNo;
+}
 
 class Router::Attempt final : public Responder {
  public:
@@ -37,10 +47,18 @@ class Router::Attempt final : public Responder {
 };
 
 void Router::send(Request request, Time deadline, Callback<void(Response&&)> done,
-                  std::shared_ptr<MemoryCharge> charge) {
+                  std::shared_ptr<MemoryCharge> charge, RetryLimits limits) {
   const uint64_t number = next_++;
-  pending_.emplace(number,
-                   Pending{std::move(request), deadline, std::move(done), std::move(charge)});
+  const bool has_queued = request.age > kNoWait && request.command.operation.client != 0;
+  pending_.emplace(number, Pending{.request = std::move(request),
+                                   .deadline = deadline,
+                                   .done = std::move(done),
+                                   .charge = std::move(charge),
+                                   .refusals_until = limits.refusals_for > Duration()
+                                                         ? host_.clock->now() + limits.refusals_for
+                                                         : Time::max(),
+                                   .outcome_until = limits.outcome_until,
+                                   .has_queued = has_queued});
   attempt(number);
 }
 
@@ -98,12 +116,47 @@ void Router::attempt(uint64_t number) {
   service_.ask(std::move(request), std::move(responder), number);
 }
 
+void Router::move_deadline(Pending& pending, const Response& response) const {
+  const Time now = host_.clock->now();
+  if (pending.in_doubt) pending.deadline = std::max(pending.deadline, pending.outcome_until);
+  const bool has_queued = is_queue_timeout(response.error);
+  if (has_queued && takes_a_place(pending.request) && !pending.request.age)
+    pending.request.age = response.age;
+  // The last, short attempts of an outage may end in a queue that the same outage has stalled.
+  pending.is_in_outage |=
+      !has_queued &&
+      is_late_refusal(response.error.code, pending.request.timeout, pending.deadline - now);
+  // The request may have left a long queue just before the attempt ended.
+  const bool is_cut_short =
+      pending.has_queued && response.error.code == ErrorCode::kUnknown && now >= pending.deadline;
+  pending.has_queued = has_queued;
+  if (renewal_ == Duration() || !(has_queued || is_cut_short) || pending.is_in_outage ||
+      (pending.charge && pending.charge->is_abandoned()))
+    return;
+  pending.deadline = std::max(pending.deadline, now + renewal_);
+  pending.pauses = 0;
+}
+
+bool Router::is_final(const Pending& pending, const Error& error) const {
+  if (pending.in_doubt || pending.request.ephemeral) return false;
+  const Time now = host_.clock->now();
+  if (pending.refusals_until != Time::max() &&
+      (now >= pending.refusals_until || error.reason == Reason::kNoMemory))
+    return true;
+  // A leader with room takes over within these pauses. Afterwards only an operator can help.
+  constexpr uint32_t kFullDiskPausesMax = 14;
+  if (error.code == ErrorCode::kNoSpace) return pending.pauses > kFullDiskPausesMax;
+  return (takes_a_place(pending.request) || error.code == ErrorCode::kOverloaded) &&
+         is_late_refusal(error.code, pending.request.timeout, pending.deadline - now);
+}
+
 void Router::on_response(uint64_t number, Response&& response) {
   Pending& pending = pending_.at(number);
   if (pending.request.command.operation.client != 0 && FAULT_POINT(routed_reply_is_lost)) {
     // The second loss stands for a last attempt that no leader takes. An ephemeral write behind a
     // commit may fail only at its real deadline.
-    if (pending.in_doubt && !pending.request.ephemeral) pending.deadline = host_.clock->now();
+    if (pending.in_doubt && !pending.request.ephemeral)
+      pending.deadline = pending.outcome_until = host_.clock->now();
     response = {.error = {pending.in_doubt ? ErrorCode::kUnavailable : ErrorCode::kUnknown,
                           "a fault point"}};
   }
@@ -116,22 +169,15 @@ void Router::on_response(uint64_t number, Response&& response) {
   if (!response.ok() && !(is_misplaced && pending.request.regroups)) {
     const bool is_gone = is_misplaced && !service_.view().map()->find(pending.request.partition);
     pending.in_doubt |= may_have_run(code);
+    move_deadline(pending, response);
     const Time again = host_.clock->now() + retry_pause(pending.pauses++, code, random_);
     // An operation that is too old and has never run may take a new start watermark.
     // The id of an `own` request belongs to a client or a transaction, and others may have sent it.
     const bool is_reborn = code == ErrorCode::kTooOld && !pending.in_doubt &&
                            !pending.request.again && !pending.request.own;
     if (is_reborn) pending.request.command.operation.birth = service_.view().watermark();
-    // A leader with room takes over within these pauses. Afterwards only an operator can help.
-    constexpr uint32_t kFullDiskPausesMax = 14;
-    const bool stays_full = code == ErrorCode::kNoSpace && pending.pauses > kFullDiskPausesMax &&
-                            !pending.in_doubt && !pending.request.ephemeral;
-    const bool is_late =
-        (pending.request.command.operation.client != 0 || code == ErrorCode::kOverloaded) &&
-        !pending.in_doubt && !pending.request.ephemeral &&
-        is_late_refusal(code, pending.request.timeout, pending.deadline - host_.clock->now());
     if ((is_reborn || may_retry(code) != Retry::kNever) && again < pending.deadline && !is_gone &&
-        !stays_full && !is_late) {
+        !is_final(pending, response.error)) {
       SOMETIMES(router_retries);
       host_.clock->call_at(again, lifetime_.guard([this, number] { attempt(number); }));
       return;

@@ -5,7 +5,8 @@
 //   RTR2 once an attempt may have run, only the answer to a later attempt gives the outcome. Otherwise the result
 //        is kUnknown. A request that regroups is exempt: repeating it must be harmless;
 //   RTR3 a listing, a scan or a keyspace's read whose charge is abandoned fails with kTimeout, and is not sent. So every
-//        loop over pages ends within one page after its client has gone. Other requests are sent all the same.
+//        loop over pages ends within one page after its client has gone. Other requests are sent all the same;
+//   RTR4 a write that has timed out in a queue is sent again with its age, and so keeps its place.
 //
 // Lives on the loop of its FrontendApi.
 #pragma once
@@ -25,6 +26,17 @@ inline bool may_have_run(ErrorCode code) {
   return code != ErrorCode::kTooOld && did_it_happen(code) == Happened::kUnknown;
 }
 
+// True: the cluster is healthy, and other requests have held the keys. Nothing was done.
+bool is_queue_timeout(const Error& error);
+
+// For a request that serves several clients, whose deadlines differ.
+struct RetryLimits {
+  // A refusal is final after this time, and one for memory at once. 0: only at the deadline.
+  Duration refusals_for;
+  // The deadline once an attempt may have run, if this is later.
+  Time outcome_until;
+};
+
 class Router {
  public:
   static constexpr Duration kPauseMin = Duration::millis(5), kPauseMax = Duration::millis(200);
@@ -39,10 +51,14 @@ class Router {
         submit_(std::move(submit)),
         random_(host.random("router")) {}
 
+  // For clients without a timeout. From now on a queue timeout moves the request's deadline to
+  // `timeout` from then, unless its charge is abandoned.
+  void wait_in_queues(Duration timeout) { renewal_ = timeout; }
+
   // `done` runs once, unless the node ends. The response is added to `charge`, and a read waits
   // until that has room.
   void send(Request request, Time deadline, Callback<void(Response&&)> done,
-            std::shared_ptr<MemoryCharge> charge = nullptr);
+            std::shared_ptr<MemoryCharge> charge = nullptr, RetryLimits limits = {});
   // The same in a fiber, for one request or for many at once. The responses are in the order of the requests.
   Response call(Suspend s, Request request, Time deadline,
                 std::shared_ptr<MemoryCharge> charge = nullptr);
@@ -58,17 +74,25 @@ class Router {
     Time deadline;
     Callback<void(Response&&)> done;
     std::shared_ptr<MemoryCharge> charge;
+    Time refusals_until = Time::max(), outcome_until;  // RetryLimits
     uint32_t pauses = 0;
-    bool in_doubt = false;  // RTR2
+    bool in_doubt = false;      // RTR2
+    bool has_queued = false;    // the last attempt has timed out in a queue
+    bool is_in_outage = false;  // an attempt has waited in vain, and not in a queue
   };
   class Attempt;
   void attempt(uint64_t number);
   void on_response(uint64_t number, Response&& response);
+  // After a failed attempt.
+  void move_deadline(Pending& pending, const Response& response) const;
+  // Whether this refusal ends the request before its deadline.
+  bool is_final(const Pending& pending, const Error& error) const;
 
   Host& host_;
   FrontendApi& service_;
   const Submit submit_;
   RandomStream random_;
+  Duration renewal_;  // 0: deadlines are fixed
   std::map<uint64_t, Pending> pending_;
   uint64_t next_ = 1;
   Lifetime lifetime_;

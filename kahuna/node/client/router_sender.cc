@@ -67,7 +67,7 @@ void RouterSender::ask(txn::Request request, Callback<void(Result<txn::Reply>)> 
   auto on_response = [done = std::move(done)](Response&& response) mutable {
     done(reply_of(std::move(response)));
   };
-  router_.send(std::move(sent), deadline, std::move(on_response), charge);
+  router_.send(std::move(sent), deadline, std::move(on_response), charge, limits);
 }
 
 }  // namespace kahuna::node

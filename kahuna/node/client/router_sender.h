@@ -39,6 +39,7 @@ class RouterSender final : public txn::RequestSender {
   void use_own_ids() { has_own_ids_ = true; }
 
   std::shared_ptr<MemoryCharge> charge;  // for the responses; may be null
+  RetryLimits limits;
 
  private:
   Router& router_;

@@ -10,6 +10,7 @@
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/txn/receipts.h"
+#include "runtime/deadline.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -158,7 +159,7 @@ Result<> Coordinator::read(const Request& request, Work& work) {
   work.no_wait = request.age == kNoWait;
   work.session = (*body)->session();
   work.records_outcome = (*body)->records_outcome();
-  work.deadline = host_.clock->now() + request.timeout;
+  work.deadline = Deadline(host_.clock->now(), request.timeout).end_of_wait();
   for (const txn::Read* read : all((*body)->reads())) work.reads.push_back(checked_read(*read));
   for (const txn::Write* write : all((*body)->writes()))
     work.writes.push_back({.key = view_of(write->key()),

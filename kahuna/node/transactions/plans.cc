@@ -7,8 +7,12 @@
 #include "kahuna/node/ordering/shown_versions.h"
 #include "kahuna/node/transactions/txn_messages.h"
 #include "kahuna/node/transactions/uploads.h"
+#include "kahuna/partition/format/position.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/partition/state/steps.h"
+#include "runtime/deadline.h"
+#include "runtime/memory_refusals.h"
+#include "runtime/reason.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "schemas/tables.h"
@@ -18,6 +22,16 @@ namespace kahuna::node {
 namespace {
 
 using StepKind = partition::Step::What;
+
+// True for the condition of a compare-and-swap, whose client has read the key before.
+bool follows_a_read(const txn::Condition& condition) {
+  using enum partition::Condition::Of;
+  const partition::Condition::Of of{condition.of()};
+  return partition::Condition::Relation{condition.relation()} ==
+             partition::Condition::Relation::kEqual &&
+         (of == kValue || (of == kVersion && condition.number() != 0) ||
+          (of == kRevision && condition.number() >= 0));
+}
 
 // The keys as the plans of one attempt see and change them. Their deadlines count from 0.
 class PlanKeys {
@@ -108,11 +122,15 @@ class PlanUnit final : public TxnUnit {
         receipt = request.command.operation;
     }
     no_wait = request.age == kNoWait;
-    deadline = now + request.timeout * 9 / 10;
+    age = request.age;
+    deadline = Deadline(now, request.timeout).end_of_wait();
     observed = request.command.heard;
     bytes = request.command.body.size();
     for (const std::string& position : partition::positions_written(request.command))
       written.push_back(partition::key_of(position));
+    is_optimistic = !uploaded_ && !written.empty() &&
+                    std::ranges::any_of(all(parts_[0]->conditions()),
+                                        [](const auto* each) { return follows_a_read(*each); });
   }
 
   // The writes of a shared commit have one version.
@@ -121,22 +139,30 @@ class PlanUnit final : public TxnUnit {
   Result<AttemptEnd> attempt(Batch& batch) override {
     ASSIGN_OR_RETURN(txn::Attempt * attempt,
                      batch.begin({.keys_max = SIZE_MAX, .bytes_max = SIZE_MAX}));
-    const std::vector<PlanUnit*> units = batch.units<PlanUnit>();
+    std::vector<PlanUnit*> units = batch.units<PlanUnit>();
     PlanKeys::Needed needed;
     for (const PlanUnit* unit : units) unit->add_needed(batch.s, needed);
     PlanKeys keys(batch.s, *attempt);
     RETURN_IF_ERROR(keys.read(needed));
     txn::CommitAs how{.in_pieces = uploaded_ != nullptr};
-    for (PlanUnit* unit : units) {
+    batch.begin_execution();
+    for (size_t ran = 0; ran < units.size(); ++ran) {
+      if (ran > 0 && batch.is_spent()) {
+        batch.keep_first(ran);
+        units.resize(ran);
+        break;
+      }
+      PlanUnit* unit = units[ran];
       unit->has_unique_versions_ = batch.level() >= kUniqueVersionsLevel;
       ASSIGN_OR_RETURN(unit->held_, unit->evaluate(batch.s, keys, batch.is_shared()));
       attempt->keep_writes();
+      if (!unit->held_ && unit->is_optimistic) unit->request_turns(batch);
     }
     if (batch.is_shared() && has_unique_versions_) find_overwritten(units);
     for (const PlanUnit* unit : units)
       if (unit->receipt.client != 0)
         how.receipts.push_back({unit->receipt, unit->note(), unit->is_overwritten_});
-    ASSIGN_OR_RETURN(const auto committed, batch.commit(std::move(how)));
+    ASSIGN_OR_RETURN(const auto committed, commit(batch, std::move(how)));
     if (!committed) return AttemptEnd::kConflict;
     for (PlanUnit* unit : units)
       unit->respond({unit->is_overwritten_ ? partition::unusable_version(committed->version)
@@ -147,7 +173,14 @@ class PlanUnit final : public TxnUnit {
   }
 
   void replay(Suspend /*s*/, const txn::Committed& first) override { respond(first, first.note); }
-  void fail(Error error) override { call_.done({.error = std::move(error)}); }
+  void fail(Error error) override {
+    const Timestamp place = is_queue_timeout(error) ? age : Timestamp();
+    call_.done({.error = std::move(error), .age = place});
+  }
+  void time_out(std::string reason) override {
+    fail({ErrorCode::kTimeout, Reason::kQueueTimeout,
+          "the transaction was not committed: " + reason});
+  }
   void abort(std::string reason, bool is_recorded) override {
     if (is_recorded) return call_.done({.answer = Answer::kNotSet});
     fail({ErrorCode::kTimeout, "the transaction was not committed: " + reason});
@@ -159,6 +192,45 @@ class PlanUnit final : public TxnUnit {
       return partition::has_results(held_ ? part->then() : part->otherwise());
     };
     return partition::note_of_plan(held_, results_, std::ranges::any_of(parts_, has_results));
+  }
+
+  // The commit of an uploaded plan takes twice its size, and a frontend on this node holds another
+  // copy. If these leave no room, a wait for memory would end only at the deadline.
+  Result<std::optional<txn::Committed>> commit(Batch& batch, txn::CommitAs how) const {
+    constexpr size_t kCopies = 4;
+    if (!uploaded_) return batch.commit(std::move(how));
+    const MemoryCharge& pieces = uploaded_->charge;
+    Error refusal = refusal_for_request(no_memory(), pieces.account(), kCopies * pieces.bytes());
+    if (!is_beyond_memory_budget(refusal)) return batch.commit(std::move(how));
+    batch.sender().limits.refusals_for = call_.request.timeout;
+    auto committed = batch.commit(std::move(how));
+    if (committed || committed.error().reason != Reason::kNoMemory ||
+        committed.error().code != ErrorCode::kOverloaded)
+      return committed;
+    return kahuna::fail(std::move(refusal));
+  }
+
+  // The client's next reads of the compared keys hold other writers off. An older node would
+  // take the request for a claim.
+  void request_turns(Batch& batch) {
+    constexpr size_t kTurnsMax = 256;
+    if (batch.level() < kUniqueVersionsLevel || std::exchange(has_requested_turns_, true)) return;
+    txn::Request request{.kind = static_cast<uint8_t>(partition::kTxnClaim)};
+    request.body = make_body([&](auto& builder) {
+      std::vector<flatbuffers::Offset<txn::Claim>> list;
+      for (const txn::Condition* each : all(parts_[0]->conditions())) {
+        if (!follows_a_read(*each) || list.size() == kTurnsMax) continue;
+        request.key = view_of(each->key());
+        const auto position = bytes_in(builder, partition::position_of(request.key));
+        list.push_back(txn::CreateClaim(builder, position, 0, /*exclusive=*/true));
+      }
+      const auto keys = builder.CreateVector(list);
+      txn::ClaimsBuilder claims(builder);
+      claims.add_claims(keys);
+      claims.add_has_lost(true);
+      return claims.Finish();
+    });
+    batch.sender().ask(std::move(request), [](const Result<txn::Reply>&) {});
   }
 
   static void find_overwritten(const std::vector<PlanUnit*>& units) {
@@ -240,7 +312,7 @@ class PlanUnit final : public TxnUnit {
   Call call_;
   const std::shared_ptr<const Uploaded> uploaded_;  // null: the request has the whole plan
   std::vector<Body<txn::Transaction>> parts_;
-  bool shows_versions_ = false;
+  bool shows_versions_ = false, has_requested_turns_ = false;
   // The last attempt sets the following.
   bool has_unique_versions_ = false, held_ = false;
   bool is_overwritten_ = false;     // a later plan of the same commit writes one of its keys

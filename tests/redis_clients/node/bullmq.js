@@ -13,7 +13,7 @@ const sentinels = sentinelPorts.map(each => ({ host, port: Number(each) }));
 const connection = losesNode ? { sentinels, name: 'mymaster' } : { host, port: Number(port) };
 // A job whose reply was lost runs again when its lock has expired.
 const recovery = losesNode ? { lockDuration: 5000, stalledInterval: 2000, maxStalledCount: 10, runRetryDelay: 500 } : {};
-// An error reply to a job's completion, such as TRYAGAIN, costs the job an attempt.
+// An error reply to a job's completion, such as CLUSTERDOWN in a slow election, costs the job an attempt.
 const attempts = losesNode ? 10 : 1;
 
 // BullMQ catches the exceptions of its listeners, so they cannot fail by throwing.

@@ -1,7 +1,9 @@
 // The cluster client of the Redis frontend, and the translation of errors into Redis replies.
 //
 //   RE1 an error that makes clients resend a command (CLUSTERDOWN, TRYAGAIN, LOADING) means that
-//       the command had no effect. An unknown outcome is reported as "ERR outcome unknown".
+//       the command had no effect. An unknown outcome is reported as "ERR outcome unknown";
+//   RE2 a command has no timeout of its own. A round that ends in a queue is sent again with its
+//       age, until the client leaves. Any other wait ends after timeout() without progress.
 //
 // Runs on one loop, and lives as long as the port.
 #pragma once
@@ -19,9 +21,13 @@ node::Ending ending_of(const Reply& reply);
 
 class Cluster : public Requests {
  public:
-  Cluster(Host& its_host, Fibers& its_fibers, node::FrontendApi& its_service)
-      : Requests(its_host, its_fibers, its_service, "redis", kRequestTimeout) {}
+  // A command waits for a leader for `timeout`.
+  Cluster(Host& its_host, Fibers& its_fibers, node::FrontendApi& its_service, Duration timeout)
+      : Requests(its_host, its_fibers, its_service, "redis", timeout), leader_timeout_(timeout) {
+    router.wait_in_queues(timeout);
+  }
 
+  Duration timeout() const { return leader_timeout_; }
   // kVersion: a member lacks that level. The default has databases, collections and messages.
   Result<> is_upgraded(SemanticLevel level = kDatabasesLevel) const;
   // The fiber keeps `owner` alive.
@@ -33,6 +39,9 @@ class Cluster : public Requests {
 
   std::weak_ptr<void> owner;  // of this object
   RandomStream random = host.random("redis choices");
+
+ private:
+  const Duration leader_timeout_;
 };
 
 Reply reply_of(const Error& error);

@@ -64,7 +64,7 @@ class Entry final : public node::Responder {
     }
     command = state_command = nullptr;
     refusal.clear();
-    is_done = is_sent = is_dropped = is_retried = is_doubtful = false;
+    is_done = is_sent = is_dropped = is_retried = is_doubtful = has_turn = false;
     operation = {};
     grants.reset();
   }
@@ -102,6 +102,11 @@ class Entry final : public node::Responder {
   std::shared_ptr<MemoryCharge> make_charge() const {
     return std::make_shared<MemoryCharge>(sender_ ? sender_->account() : nullptr);
   }
+  // The charge is abandoned once the client leaves, which ends its waits in queues (RE2).
+  std::shared_ptr<MemoryCharge> until_leaving(std::shared_ptr<MemoryCharge> charge) {
+    charge->set_abandoned_check([self = CountedPtr<Entry>(this)] { return self->is_leaving(); });
+    return charge;
+  }
   size_t capacity() const {
     return std::max(size_, bytes_.capacity()) + args_.capacity() * sizeof(std::string_view);
   }
@@ -132,6 +137,7 @@ class Entry final : public node::Responder {
   bool is_dropped = false;  // the node had no room for its arguments
   // From the moment when it is authorized:
   int database = 0;
+  bool has_turn = false;                         // its connection's WATCH holds a claim
   std::shared_ptr<const access::Grants> grants;  // of a command with a scope (unit.h)
   std::function<void()> on_leaving;              // of a blocked command
   // For a command that is one request to the service:

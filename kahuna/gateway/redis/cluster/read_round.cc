@@ -75,11 +75,11 @@ class ReadRound final : public node::Responder {
       return finish(i, std::move(response));
     if (can_wait) return count_down();
     cluster_.router.send(
-        request_of(i), deadline_,
+        request_of(i), node::is_queue_timeout(response.error) ? cluster_.deadline() : deadline_,
         [self = CountedPtr<ReadRound>(this), i](node::Response&& last) {
           self->finish(i, std::move(last));
         },
-        reads_[i].entry->make_charge());
+        reads_[i].entry->until_leaving(reads_[i].entry->make_charge()));
   }
 
  private:
@@ -97,7 +97,7 @@ class ReadRound final : public node::Responder {
     request.command.kind = kReadWithRevision;
     request.command.key = reads_[i].entry->key();
     request.command.body = kNewest;
-    request.timeout = kRequestTimeout;
+    request.timeout = cluster_.timeout();
     return request;
   }
 

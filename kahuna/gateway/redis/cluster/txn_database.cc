@@ -10,6 +10,7 @@
 #include "kahuna/gateway/redis/protocol/limits.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/txn/upload.h"
+#include "runtime/check.h"
 #include "runtime/probe.h"
 #include "runtime/sync.h"
 
@@ -32,6 +33,11 @@ std::optional<Duration> duration_of(std::optional<int64_t> ttl_ms) {
   return Duration::millis(std::max<int64_t>(*ttl_ms, 1));
 }
 
+Error too_long(const std::string& limit) {
+  return {ErrorCode::kTooLarge, "the command, script or transaction did not end within " + limit +
+                                    "; nothing was done; do it in parts"};
+}
+
 }  // namespace
 
 Result<> TxnDatabase::note_found(std::string_view key, txn::Attempt::Seen&& its, bool keeps_value) {
@@ -40,7 +46,8 @@ Result<> TxnDatabase::note_found(std::string_view key, txn::Attempt::Seen&& its,
                      ((size > kShortValueBytes && bytes_ > kPeekedBytesMax) ||
                       FAULT_POINT(redis_peeked_value_is_dropped));
   (drops ? dropped_bytes_ : bytes_) += size;
-  limit_.earn(1, size);
+  progress_.count(1, size);
+  has_read_ = true;
   if (drops) {
     std::string().swap(its.value.value);
     charge_.set(charge_.bytes() - std::min(charge_.bytes(), kReplyCopies * size));
@@ -66,7 +73,8 @@ TxnDatabase::Slot& TxnDatabase::slot_to_write(std::string_view key) {
   ++writes_;
   pacer_.spend(kSlotWork);
   Slot& slot = slot_of(key);
-  if (!slot.is_written()) limit_.earn(1, 0);
+  if (!slot.is_written()) progress_.count(1, 0);
+  if (quotas_) note_for_quotas(key, slot);
   return slot;
 }
 
@@ -107,7 +115,7 @@ Result<> TxnDatabase::fetch_at_once(const std::vector<std::string_view>& keys, b
   RETURN_IF_ERROR(spend(kReadWork * std::ssize(keys)));
   const Time sent = cluster_.host.clock->now();
   ASSIGN_OR_RETURN(auto seen, attempt_.look_all(s_, keys));
-  if (!MUTANT(redis_joint_reads_earn_no_time)) limit_.earn(0, 0, cluster_.host.clock->now() - sent);
+  progress_.count(0, 0, cluster_.host.clock->now() - sent);
   for (size_t i = 0; i < keys.size(); ++i)
     RETURN_IF_ERROR(note_found(keys[i], std::move(seen[i]), keeps_values));
   return {};
@@ -142,7 +150,7 @@ Result<Database::Seen> TxnDatabase::read(std::string_view key, bool needs_value)
   if ((!slot.found || reads_again) && !slot.is_whole()) {
     const Time sent = cluster_.host.clock->now();
     ASSIGN_OR_RETURN(auto seen, attempt_.look(s_, key));
-    limit_.earn(0, 0, cluster_.host.clock->now() - sent);
+    progress_.count(0, 0, cluster_.host.clock->now() - sent);
     RETURN_IF_ERROR(note_found(key, std::move(seen), needs_value));
   }
   if (slot.removes) return Seen();
@@ -161,35 +169,43 @@ Result<> TxnDatabase::spend(Duration work) {
     RETURN_IF_ERROR(charge_.admit(0));
     admitted_ = charge_.bytes();
   }
-  // With less work, the cluster has caused the delay, and the commit reports it.
-  constexpr Duration kLongWork = Duration::millis(10);
-  return pacer_.done() < kLongWork && !limit_.is_large() ? Result<>() : check_time();
+  const Time now = cluster_.host.clock->now();
+  const Duration taken = now - progress_.began();
+  if (pacer_.done() > kWorkMax)
+    return fail(too_long(std::to_string(kWorkMax.millis()) + " ms of work"));
+  if (taken > kAttemptMax) return fail(too_long(std::to_string(kAttemptMax.millis()) + " ms"));
+  if (needs_more_time_ || !progress_.advance(now)) return fail(ask_for_more_time());
+  // A small attempt keeps its claims only while it reads.
+  constexpr Duration kRenewal = Duration::millis(100);
+  const bool renews = progress_.is_large() || (!progress_.is_fixed() && has_read_);
+  if (renews && taken >= kRenewal && now >= renews_at_) {
+    renews_at_ = now + kRenewal;
+    has_read_ = false;
+    attempt_.renew_claims();
+  }
+  return {};
 }
 
-Result<> TxnDatabase::check_time() {
-  constexpr Duration kCommitTime = Duration::seconds(1), kRenewal = Duration::millis(100);
-  const Time now = cluster_.host.clock->now();
-  if (limit_.is_large()) {
-    needs_more_time_ = limit_.is_fixed() && now + kCommitTime >= limit_.deadline();
-    if (now >= renews_at_ && std::exchange(renews_at_, now + kRenewal) != Time())
-      attempt_.renew_claims();
-  }
-  if (now < limit_.deadline() && !needs_more_time_) return {};
-  return fail(ErrorCode::kTooLarge, "the command, script or transaction did not end within " +
-                                        std::to_string(kRequestTimeout.millis()) + " ms" +
-                                        (limit_.is_large() ? " and the time for its size" : "") +
-                                        "; nothing was done; do it in parts");
+Error TxnDatabase::ask_for_more_time() {
+  needs_more_time_ = true;
+  return too_long("the time of its batch");
+}
+
+Result<> TxnDatabase::take_for_reply(size_t bytes) {
+  Result<> taken = charge_.take(kReplyCopies * bytes);
+  if (!taken) refused_bytes_ = kReplyCopies * bytes;
+  return taken;
 }
 
 Result<> TxnDatabase::reserve(size_t bytes) {
-  RETURN_IF_ERROR(charge_.take(kReplyCopies * bytes));
+  RETURN_IF_ERROR(take_for_reply(bytes));
   reserved_ += bytes;
   return spend(collections::work_of_bytes(bytes));
 }
 
 Result<> TxnDatabase::charge_for(const Reply& reply) {
   release_reserved();
-  return charge_.take(kReplyCopies * reply_bytes(reply));
+  return take_for_reply(reply_bytes(reply));
 }
 
 size_t TxnDatabase::release_reserved() {
@@ -202,7 +218,7 @@ void TxnDatabase::set_value(Slot& slot, std::string_view value) {
   const size_t before = slot.value ? slot.value->capacity() : 0;
   slot.value = value;
   charge_.add(slot.value->capacity() - before);
-  limit_.earn(0, slot.value->capacity() - before);
+  progress_.count(0, slot.value->capacity() - before);
 }
 
 void TxnDatabase::put(std::string_view key, std::string_view value, std::optional<int64_t> ttl_ms) {
@@ -245,19 +261,29 @@ void TxnDatabase::remove(std::string_view key) {
   slot.removes = slot.leaves_lease = true;
 }
 
-// Below full prefixes a transaction may remove elements and move them, so that queues can drain.
-Result<> TxnDatabase::admit_by_quotas() const {
-  if (!cluster_.service.view().quotas().has_full_prefix()) return {};
-  const std::shared_ptr<const node::Quotas> quotas = cluster_.service.view().quotas().get();
+std::shared_ptr<const node::Quotas> TxnDatabase::full_quotas() const {
+  const node::SharedQuotas& quotas = cluster_.service.view().quotas();
+  return quotas.has_full_prefix() ? quotas.get() : nullptr;
+}
+
+void TxnDatabase::note_for_quotas(std::string_view key, const Slot& slot) {
+  if (!unadmitted_.contains(key) && !quotas_->admit(key))
+    unadmitted_.emplace(key, slot.removes ? std::optional(std::string()) : slot.value);
+}
+
+// Below full prefixes a unit may remove elements and move them, so that queues can drain.
+Result<> TxnDatabase::admit_by_quotas() {
   Result<> refusal;
   uint64_t added = 0, removed = 0;
-  for (const auto& [key, slot] : slots_) {
-    if (!slot.value && !slot.removes) continue;
-    Result<> admitted = quotas->admit(key);
-    if (admitted) continue;
-    if (slot.found && slot.value && collections::only_drains(slot.found->seen.value, *slot.value))
+  for (const auto& [key, earlier] : std::exchange(unadmitted_, {})) {
+    const Slot& slot = slot_of(key);
+    const std::string* old = earlier ? &*earlier : slot.found ? &slot.found->seen.value : nullptr;
+    // Only its expiry has changed.
+    if ((!slot.value && !slot.removes) || (earlier && !earlier->empty() && slot.value == earlier))
       continue;
-    const uint64_t before = slot.found ? collections::size_of(slot.found->seen.value) : 0;
+    Result<> admitted = quotas_->admit(key);
+    if (old && slot.value && collections::only_drains(*old, *slot.value)) continue;
+    const uint64_t before = old ? collections::size_of(*old) : 0;
     const uint64_t after = slot.value ? collections::size_of(*slot.value) : 0;
     if (slot.value && (after == 0 || after == before)) return admitted;
     (after > before ? added : removed) += std::max(after, before) - std::min(after, before);
@@ -277,8 +303,8 @@ void TxnDatabase::write_value(std::string_view key, const Slot& slot) {
 }
 
 Result<> TxnDatabase::finish(size_t other_bytes) {
-  RETURN_IF_ERROR(spend({}));  // a command may have turned the timeout into its reply
-  RETURN_IF_ERROR(admit_by_quotas());
+  RETURN_IF_ERROR(spend({}));  // a command may have turned such an error into its reply
+  CHECK(unadmitted_.empty());
   size_t keys = 0, pages = 0, bytes = 0;
   txn::CommitSize commit;  // as the attempt will count it
   for (auto& [key, slot] : slots_) {
@@ -318,7 +344,7 @@ Result<> TxnDatabase::check_size(size_t keys, size_t bytes, size_t entry_bytes, 
   const bool has_level = cluster_.service.view().level() >= kLargeTransactionsLevel;
   if (has_level && (keys > kKeysMax || bytes > kWrittenBytesMax))
     return too_large(kKeysMax, kWrittenBytesMax);
-  if (has_level && !limit_.is_fixed()) return {};
+  if (has_level && !progress_.is_fixed()) return {};
   // A commit in pieces would outlast a fixed deadline.
   if (keys <= txn::kEntryKeysMax && entry_bytes <= txn::kEntryBytesMax &&
       !(has_level && needs_pieces))

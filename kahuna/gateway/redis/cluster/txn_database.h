@@ -8,11 +8,12 @@
 #include <string_view>
 #include <vector>
 
-#include "kahuna/gateway/redis/cluster/time_limit.h"
+#include "kahuna/gateway/redis/cluster/attempt_progress.h"
 #include "kahuna/gateway/redis/cluster/txn_events.h"
 #include "kahuna/gateway/redis/cluster/unit.h"
 #include "kahuna/gateway/redis/commands/database.h"
 #include "kahuna/gateway/redis/protocol/reply.h"
+#include "kahuna/node/api/quotas.h"
 #include "kahuna/txn/attempt.h"
 #include "runtime/memory_budget.h"
 #include "runtime/pacer.h"
@@ -27,21 +28,23 @@ class TxnDatabase final : public Database {
  public:
   // `sender` is the attempt's. Written values and replies are added to `charge`.
   TxnDatabase(Suspend s, Cluster& cluster, txn::RequestSender& sender, txn::Attempt& attempt,
-              MemoryCharge& charge, TimeLimit limit)
+              MemoryCharge& charge, AttemptProgress progress)
       : s_(s),
         cluster_(cluster),
         sender_(sender),
         attempt_(attempt),
         charge_(charge),
-        limit_(std::move(limit)) {}
+        progress_(std::move(progress)) {}
 
   using Names = std::set<std::string, std::less<>>;
   // Reads them together, so that lookup() need not wait for each. Without `keeps_values`, that
   // holds only for peek() and for short values.
   Result<> fetch(const Names& keys, bool keeps_values = true);
-  TimeLimit& limit() { return limit_; }
-  // It has failed because its deadline is fixed, and its work is large.
+  AttemptProgress& progress() { return progress_; }
+  // It has failed because its deadline is fixed.
   bool needs_more_time() const { return needs_more_time_; }
+  // Makes it so, and returns the error that ends the attempt.
+  Error ask_for_more_time();
   // Of a key that was fetched. None: this transaction has written it.
   std::optional<KeyState> state_of(std::string_view key) const;
   // Whether the key's last write came from a Redis client, after lookup().
@@ -58,6 +61,8 @@ class TxnDatabase final : public Database {
   // Counts the calls that write.
   size_t writes() const { return writes_; }
   MemoryCharge& charge() { return charge_; }
+  // The size of the last reply that has found no room.
+  size_t refused_bytes() const { return refused_bytes_; }
   TxnEvents& events() { return events_; }
 
   Result<Seen> lookup(std::string_view key) override { return read(key, true); }
@@ -86,6 +91,8 @@ class TxnDatabase final : public Database {
   Result<> spend(Duration work) override;
   Duration work() const { return pacer_.done(); }
 
+  // After each unit, for its writes alone. kTooLarge: they add to a full prefix.
+  Result<> admit_by_quotas();
   // After each command. An error: the memory budget has no room for it.
   Result<> charge_for(const Reply& reply);
   // After a script's command, whose reply is gone. Returns the bytes.
@@ -121,7 +128,9 @@ class TxnDatabase final : public Database {
   };
   Result<> fetch_at_once(const std::vector<std::string_view>& keys, bool keeps_values);
   Result<Seen> read(std::string_view key, bool needs_value);
-  Result<> check_time();
+  Result<> take_for_reply(size_t bytes);
+  std::shared_ptr<const node::Quotas> full_quotas() const;
+  void note_for_quotas(std::string_view key, const Slot& slot);
   Result<> check_size(size_t keys, size_t bytes, size_t entry_bytes, bool needs_pieces);
   Result<> note_found(std::string_view key, txn::Attempt::Seen&& seen, bool keeps_value);
   Slot& slot_of(std::string_view key);
@@ -136,7 +145,6 @@ class TxnDatabase final : public Database {
                                        const std::vector<collections::PageId>& ids);
   void count_page(Slot& slot, size_t bytes);
   std::string_view keep_page(Slot& slot, collections::PageId id, std::string bytes);
-  Result<> admit_by_quotas() const;
   void forget_read_pages();
   // Returns their number, and adds their names and contents to `bytes`.
   size_t finish_pages(const std::string& key, Slot& slot, size_t& bytes);
@@ -147,17 +155,21 @@ class TxnDatabase final : public Database {
   txn::RequestSender& sender_;
   txn::Attempt& attempt_;
   MemoryCharge& charge_;
-  TimeLimit limit_;
+  AttemptProgress progress_;
   Time renews_at_;          // its automatic locks
+  bool has_read_ = false;   // since their last renewal
   size_t admitted_ = 0;     // the charge when the budget was last asked
   size_t page_charge_ = 0;  // for pages that were read
   size_t reserved_ = 0;     // by the command that runs
   std::map<std::string, Slot, std::less<>> slots_;
+  // The keys written since admit_by_quotas(), with the values that earlier units had left.
+  std::map<std::string, std::optional<std::string>, std::less<>> unadmitted_;
+  std::shared_ptr<const node::Quotas> quotas_ = full_quotas();  // null: no prefix is full
   std::vector<std::string> ending_;
   TxnEvents events_;
   size_t bytes_ = 0, dropped_bytes_ = 0;  // read
   size_t page_bytes_ = 0;                 // read since forget_read_pages()
-  size_t reads_ = 0, writes_ = 0;
+  size_t reads_ = 0, writes_ = 0, refused_bytes_ = 0;
   bool is_overtaken_ = false, needs_more_time_ = false;
 };
 

@@ -104,7 +104,7 @@ Result<std::string_view> TxnDatabase::fetch_pages(std::string_view key,
                 });
   reads->pending.wait(s_);
   charge_.set(charged);  // count_page() charges for them
-  limit_.earn(0, 0, cluster_.host.clock->now() - sent);
+  progress_.count(0, 0, cluster_.host.clock->now() - sent);
   ASSIGN_OR_RETURN(txn::Reply needed, std::move(reads->replies.front()));
   if (!snapshot && !is_page_current(needed)) {
     is_overtaken_ = true;
@@ -125,7 +125,8 @@ Result<std::string_view> TxnDatabase::fetch_pages(std::string_view key,
 // The charge covers the kept pages, and the string or node that a command joins from them.
 void TxnDatabase::count_page(Slot& slot, size_t bytes) {
   page_bytes_ += bytes;
-  limit_.earn(1, bytes);
+  progress_.count(1, bytes);
+  has_read_ = true;
   slot.largest_page = std::max(slot.largest_page, bytes);
   if (page_charge_ >= 2 * collections::kStringBytesMax) return;
   page_charge_ += 2 * bytes;
@@ -167,7 +168,7 @@ void TxnDatabase::write_page(std::string_view key, collections::PageId id, std::
   ++writes_;
   pacer_.spend(collections::work_of_bytes(bytes.size()));
   std::optional<std::string>& written = slot_of(key).pages[id].written;
-  if (!written) limit_.earn(1, bytes.size());
+  if (!written) progress_.count(1, bytes.size());
   charge_.add(bytes.size() - (written ? written->size() : 0));
   written = std::move(bytes);
 }

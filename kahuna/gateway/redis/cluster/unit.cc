@@ -1,5 +1,7 @@
 #include "kahuna/gateway/redis/cluster/unit.h"
 
+#include <algorithm>
+
 #include "kahuna/gateway/redis/commands/commands.h"
 #include "kahuna/gateway/redis/protocol/packing.h"
 #include "kahuna/partition/format/hidden_keys.h"
@@ -16,6 +18,10 @@ std::string first_key(const Unit& unit) {
     if (!first.empty()) break;
   }
   return first;
+}
+
+bool writes(const Unit& unit) {
+  return std::ranges::any_of(unit.jobs, [](const Job& job) { return job.command->writes; });
 }
 
 std::vector<std::string> written_keys(const Unit& unit) {

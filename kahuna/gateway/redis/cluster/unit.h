@@ -10,6 +10,7 @@
 
 #include "kahuna/access/users.h"
 #include "kahuna/gateway/redis/commands/command.h"
+#include "kahuna/txn/attempt.h"
 
 namespace kahuna::gateway::redis {
 
@@ -52,6 +53,14 @@ struct Unit {
   std::shared_ptr<const access::Grants> grants;  // for its scripts; null: the cluster has no users
   Ticket ticket;
   bool is_pipeline = false;  // its commands need not be atomic, and have no key in common
+  // Its commands need not be atomic, and a batch may end after any of them. Its outcome then has
+  // the replies of the first ones, and the others have not run.
+  bool is_divisible = false;
+  // Its client holds a claim, for which the queues of leaders may be waiting. So it runs on its
+  // client's node. The unit of an EXEC takes over the claim. pack() leaves these out.
+  bool has_turn = false;
+  Timestamp age;
+  txn::ClaimSet held;
 };
 
 // The replies, in the order of the jobs. None: a watched key has changed, or other clients are ahead
@@ -67,7 +76,8 @@ struct Outcome {
 
 // The first key that it names, with the prefix of its database; empty: there is none.
 std::string first_key(const Unit& unit);
-// Those of its commands that may write, likewise. It stops at the keys of one log entry.
+bool writes(const Unit& unit);
+// The keys of its commands that may write, with their prefixes, up to those of one log entry.
 std::vector<std::string> written_keys(const Unit& unit);
 
 struct UnitSize {

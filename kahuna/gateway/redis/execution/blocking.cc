@@ -129,7 +129,7 @@ class BlockedCommand {
                          .key = partition::database_key(entry_.database, read_->keys[i])}});
     if (requests.empty()) return ids;
     std::vector<node::Response> responses = cluster_.router.call_all(
-        s_, std::move(requests), cluster_.deadline(), entry_.make_charge());
+        s_, std::move(requests), cluster_.deadline(), entry_.until_leaving(entry_.make_charge()));
     for (auto next = responses.begin(); std::string& id : ids) {
       if (!streams::is_relative_id(id)) continue;
       if (!next->ok()) return fail(std::move(next->error));
@@ -175,7 +175,7 @@ class BlockedCommand {
       for (const auto& [key, its] : state_->polls)
         if (its.place < place)
           reads.push_back({.command = {.kind = partition::CommandKind::kExists, .key = key}});
-      if (std::ranges::count(cluster_.router.call_all(s_, std::move(reads), until),
+      if (std::ranges::count(cluster_.router.call_all(s_, std::move(reads), until, s_.charge()),
                              node::Answer::kFound, &node::Response::answer) == 0)
         break;
       state_->changed.wait(s_, now() + kYieldPause);
@@ -288,6 +288,7 @@ void run_blocking(ServerContext& context, CountedPtr<Entry> entry,
     return entry->reply(nothing ? *nothing : reply_of(nothing.error()));
   context.cluster.spawn("redis blocking", [&context, read, entry = std::move(entry),
                                            caller = std::move(caller)](Suspend s) {
+    serve_client(s, *entry);
     ++context.port->blocked;
     const auto blocked = [&] { return BlockedCommand(s, context, *entry, caller.get()); };
     const std::optional<Reply> reply = read ? blocked().read(*read) : blocked().pop();

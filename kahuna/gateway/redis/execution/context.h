@@ -18,6 +18,7 @@
 #include "kahuna/gateway/redis/execution/executor.h"
 #include "kahuna/gateway/redis/execution/pipeline_conflicts.h"
 #include "kahuna/gateway/redis/execution/text_cache.h"
+#include "kahuna/gateway/redis/execution/watch_turns.h"
 #include "kahuna/gateway/redis/lua/interpreter.h"
 #include "kahuna/gateway/redis/protocol/writer.h"
 #include "kahuna/gateway/redis/pubsub/publisher.h"
@@ -42,6 +43,8 @@ struct PortState {
   std::atomic<uint64_t> last_client = 0, refused_clients = 0;
   std::atomic<uint16_t> number = 0;
   SentinelState sentinel;
+  WatchTurns turns;
+  Duration leader_timeout = kRequestTimeout;
 };
 
 // For INFO.

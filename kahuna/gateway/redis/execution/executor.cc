@@ -8,6 +8,7 @@
 #include "kahuna/gateway/redis/protocol/packing.h"
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/client/unknown_outcome.h"
+#include "runtime/deadline.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
@@ -70,6 +71,7 @@ Result<Outcome> execute_with_receipt(Suspend s, ServerContext& context, const Un
   auto outcome = await<Result<Outcome>>(s, [&](auto done) {
     auto execution =
         std::make_shared<Execution>(context, unit, context.cluster.deadline(), std::move(done));
+    execution->client = s.charge();
     execution->origin = origin;
     execution->receipt = receipt;
     execution->again = execution->may_have_run = true;
@@ -79,13 +81,12 @@ Result<Outcome> execute_with_receipt(Suspend s, ServerContext& context, const Un
   return outcome;
 }
 
-// The request's body has the node of a pipeline, and whether the unit may move. The response for a
-// unit that must move has no value.
+// The request's body has the node of a pipeline, whether the unit may move, and whether it is
+// divisible. The response for a unit that must move has no value.
 Result<Outcome> forward(Suspend s, ServerContext& context, const Unit& unit, const std::string& key,
-                        Time deadline, bool may_move) {
+                        bool may_move) {
   Cluster& cluster = context.cluster;
-  const bool writes =
-      std::ranges::any_of(unit.jobs, [](const Job& job) { return job.command->writes; });
+  const bool writes = redis::writes(unit);
   node::Request request{
       .command = {.kind = writes ? node::kRedisRunRequest : node::kRedisReadRequest,
                   .key = key,
@@ -95,11 +96,14 @@ Result<Outcome> forward(Suspend s, ServerContext& context, const Unit& unit, con
   const auto& view = cluster.service.view();
   const NodeId origin =
       unit.is_pipeline && view.level() >= kLargeValuesLevel ? view.self() : NodeId();
-  if (origin) request.command.body = Packer().number(origin.value()).bytes;
+  request.command.body = Packer()
+                             .number(origin.value())
+                             .number(may_move ? 1 : 0)
+                             .number(unit.is_divisible ? 1 : 0)
+                             .bytes;
   const OperationId id = writes ? cluster.next_operation() : OperationId();
   request.command.operation = id;
-  if (may_move) request.command.body = Packer().number(0).number(1).bytes;
-  node::Response response = cluster.call(s, std::move(request), deadline - cluster.deadline());
+  node::Response response = cluster.call(s, std::move(request));
   // The leader has no Redis port, or the unit is large.
   if (response.error.code == ErrorCode::kVersion) return execute(s, context, unit);
   if (node::was_last_attempt_unsupported(response.error) && !MUTANT(redis_returned_unit_is_unknown))
@@ -112,34 +116,35 @@ Result<Outcome> forward(Suspend s, ServerContext& context, const Unit& unit, con
     if (Result<> fetched = fetch_parts(s, context, response); !fetched)
       return fail(writes ? ErrorCode::kUnknown : fetched.error().code, fetched.error().text);
   std::optional<Outcome> outcome = unpack_outcome(response.value);
-  if (!outcome || (outcome->replies && outcome->replies->size() != unit.jobs.size()))
+  const size_t replies = outcome && outcome->replies ? outcome->replies->size() : unit.jobs.size();
+  if (!outcome || replies > unit.jobs.size() ||
+      replies < (unit.is_divisible ? 1 : unit.jobs.size()))
     return fail(ErrorCode::kUnknown, "the leader's answer is malformed");
   return *std::move(outcome);
 }
 
 Result<Outcome> run_unit_at_leader(Suspend s, ServerContext& context, const Unit& unit,
                                    std::string_view key) {
+  if (unit.has_turn) return execute(s, context, unit);
   const UnitSize size = unit_size(unit);
   if ((unit.is_pipeline && key.empty()) || size.args > kForwardedArgsMax ||
       size.bytes > kSentBytesMax || !context.cluster.is_upgraded())
     return execute(s, context, unit);
   node::Runner& runner = context.cluster.service.runner();
-  const Time deadline = context.cluster.deadline();
   const std::vector<std::string> written = written_keys(unit);
   // A blocked client has its place among the waiters of the key that it names.
   const bool may_move = unit.ticket.since_ns == 0;
   if (key.empty() && may_move) key = runner.most_contended(written);
-  if (!key.empty())
-    return forward(s, context, unit, std::string(key), deadline, /*may_move=*/false);
+  if (!key.empty()) return forward(s, context, unit, std::string(key), /*may_move=*/false);
 
   Result<Outcome> outcome =
       std::ranges::any_of(unit.jobs, [](const Job& job) { return job.command->runs_at_leader; })
-          ? forward(s, context, unit, first_key(unit), deadline,
+          ? forward(s, context, unit, first_key(unit),
                     may_move && (written.size() > 1 || unit.jobs.size() > 1))
           : execute(s, context, unit, may_move);
   if (!outcome || !outcome->must_move) return outcome;
   runner.note_contended(outcome->contended);
-  return forward(s, context, unit, outcome->contended, deadline, /*may_move=*/false);
+  return forward(s, context, unit, outcome->contended, /*may_move=*/false);
 }
 
 }  // namespace
@@ -157,7 +162,7 @@ Result<Replies> submit(Suspend s, ServerContext& context, const Unit& unit, std:
   ASSIGN_OR_RETURN(const std::vector<int64_t> receivers,
                    context.publisher.publish(s, std::move(outcome.messages)));
   // A PUBLISH of an EXEC has replied with the place of its message.
-  for (size_t i = 0; outcome.replies && i < unit.jobs.size(); ++i) {
+  for (size_t i = 0; outcome.replies && i < outcome.replies->size(); ++i) {
     Reply& reply = (*outcome.replies)[i];
     if (unit.jobs[i].command->run_in_scope == publish && reply.kind == Reply::Kind::kInteger)
       reply.number = receivers.at(reply.number);
@@ -169,6 +174,7 @@ struct Executor::Pending {
   node::Call call;
   MemoryCharge charge;
   Time deadline;
+  Timestamp age;  // of its unit in the runner
   std::vector<std::string_view> args;
   Unit unit;
 
@@ -189,7 +195,7 @@ Executor::Executor(ServerContext& context) : context_(context) {
 void Executor::serve(node::Call&& call) {
   Cluster& cluster = context_.cluster;
   // The unit ends early enough for a response that says that it had no effect.
-  const Time deadline = cluster.host.clock->now() + call.request.timeout * 9 / 10;
+  const Time deadline = Deadline(cluster.host.clock->now(), call.request.timeout).end_of_wait();
   const auto pending =
       std::make_shared<Pending>(std::move(call),
                                 MemoryCharge(make_counted<MemoryAccount>(
@@ -205,7 +211,8 @@ void Executor::serve(node::Call&& call) {
     return pending->call.done({.error = {ErrorCode::kUnavailable, "the leader is being upgraded"}});
   if (!unpack(request.command.value, context_.commands, pending->unit, pending->args))
     return pending->call.done({.error = {ErrorCode::kVersion, "the commands are malformed"}});
-  if (pending->unit.ticket.since_ns == 0 || request.again) return enqueue(pending);
+  // A pop with an age was admitted in an earlier round.
+  if (pending->unit.ticket.since_ns == 0 || request.again || request.age) return enqueue(pending);
   context_.waiters.admit(pending->key(), pending->unit.ticket, [this, pending](bool may_pop) {
     if (may_pop) return enqueue(pending);
     pending->call.done({.answer = node::Answer::kDone, .value = pack(Outcome())});
@@ -217,23 +224,33 @@ void Executor::enqueue(const Shared& pending) {
       context_, pending->unit, pending->deadline,
       [this, pending](Result<Outcome> result) { finish(*pending, std::move(result)); });
   execution->is_forwarded = true;
-  if (const node::Request& request = pending->call.request;
-      request.kind() == node::kRedisRunRequest) {
-    Unpacker body(request.command.body);
-    execution->origin = NodeId(body.number());
-    execution->may_move = body.number() != 0;
+  const node::Request& request = pending->call.request;
+  Unpacker body(request.command.body);
+  execution->origin = NodeId(body.number());
+  const bool may_move = body.number() != 0;
+  pending->unit.is_divisible = body.number() != 0;
+  execution->age = request.age;
+  if (request.kind() == node::kRedisRunRequest) {
+    execution->may_move = may_move;
     execution->receipt = request.command.operation;
     execution->again = execution->may_have_run = request.again;
   }
-  context_.cluster.service.runner().enqueue(node::Runner::Type::kRedis, pending->key(),
-                                            std::move(execution));
+  context_.cluster.service.runner().enqueue(node::Runner::Type::kRedis, pending->key(), execution);
+  pending->age = execution->age;
 }
 
 void Executor::finish(Pending& pending, Result<Outcome> result) {
   if (pending.unit.ticket.since_ns != 0)
     context_.waiters.on_popped(pending.key(), pending.unit.ticket,
                                result && result->replies && !is_nil(result->replies->front()));
-  if (!result) return pending.call.done({.error = std::move(result.error())});
+  if (!result) {
+    // These concern another partition of the unit, for which it has waited until its deadline.
+    if (ErrorCode& code = result.error().code;
+        code == ErrorCode::kNotLeader || code == ErrorCode::kWrongPartition)
+      code = ErrorCode::kUnavailable;
+    const Timestamp age = node::is_queue_timeout(result.error()) ? pending.age : Timestamp();
+    return pending.call.done({.error = std::move(result.error()), .age = age});
+  }
   if (result->must_move)
     return pending.call.done({.answer = node::Answer::kDone, .body = std::move(result->contended)});
   node::Response response{.answer = node::Answer::kDone, .value = pack(*result)};

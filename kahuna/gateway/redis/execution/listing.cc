@@ -40,7 +40,7 @@ Result<NamePage> list_page(Scope& scope, const std::string& prefix, const std::s
   });
   const std::shared_ptr<MemoryCharge>& charge = scope.s.charge();
   const size_t charged = charge ? charge->bytes() : 0;
-  const node::Response response = scope.context.cluster.call(scope.s, std::move(request));
+  const node::Response response = call_beside(scope, std::move(request));
   if (charge) charge->set(charged);  // the caller charges for the keys that it keeps
   if (!response.ok()) return fail(response.error);
   const auto listing = Body<keys::Listing>::read(response.body);
@@ -56,8 +56,7 @@ Result<> visit_names(Scope& scope, const std::string& prefix,
                      const std::function<bool(const std::string& key)>& take) {
   NamePage page{.at = kLatest};
   do {
-    if (scope.txn && scope.context.cluster.host.clock->now() >= scope.deadline)
-      return fail(ErrorCode::kTooLarge, "a transaction cannot list so many keys in time; use SCAN");
+    if (scope.txn) RETURN_IF_ERROR(scope.txn->spend({}));
     ASSIGN_OR_RETURN(page, list_page(scope, prefix, page.next, kPageMax, page.at));
     if (!std::ranges::all_of(page.keys, take)) break;
   } while (!page.next.empty());
@@ -71,8 +70,8 @@ Result<std::vector<int64_t>> count_databases(Scope& scope) {
   for (int attempt = 0; attempt < kCountAttempts; ++attempt) {
     const std::string body = make_body(
         [](auto& builder) { return keys::CreateList(builder, 0, 0, false, /*counts=*/true); });
-    const node::Response response = scope.context.cluster.call(
-        scope.s, {.command = {.kind = node::kListRequest, .body = body}});
+    const node::Response response =
+        call_beside(scope, {.command = {.kind = node::kListRequest, .body = body}});
     if (!response.ok()) return fail(response.error);
     const auto listing = Body<keys::Listing>::read(response.body);
     if (!listing || (*listing)->count() < 0) continue;

@@ -6,6 +6,7 @@
 
 #include "kahuna/gateway/redis/cluster/request.h"
 #include "kahuna/gateway/redis/cluster/txn_database.h"
+#include "runtime/check.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
@@ -98,15 +99,18 @@ class Run {
   Run(Suspend s, ServerContext& context, const Entries& entries)
       : s_(s), context_(context), entries_(entries) {}
 
-  void run() {
+  // Returns the number of entries that it has answered, at least one.
+  size_t run() {
     std::vector<Step> steps = steps_of(context_, entries_, kStepsMax);
     const bool is_spread = std::any_of(steps.begin(), steps.end(), [](const Step& step) {
       return step.kind == Step::Kind::kTransaction && !step.partition;
     });
     const bool is_forced = steps.size() > 1 && FAULT_POINT(redis_pipelines_seem_to_conflict);
-    if ((is_spread || steps.size() > kStepsMax || is_forced) &&
-        run_as_one((is_forced || prefers_common_queue(steps)) && !has_scripts()))
-      return;
+    if (is_spread || steps.size() > kStepsMax || is_forced) {
+      const size_t answered =
+          run_as_one((is_forced || prefers_common_queue(steps)) && !has_scripts());
+      if (answered > 0) return answered;
+    }
     if (steps.back().end < entries_.size()) steps = steps_of(context_, entries_, SIZE_MAX);
     for (const Step& step : steps) {
       if (failure_) {
@@ -120,6 +124,7 @@ class Run {
         default: execute_step(step.begin, step.end);
       }
     }
+    return entries_.size();
   }
 
  private:
@@ -140,36 +145,46 @@ class Run {
     return std::ranges::any_of(entries_, [](const auto& entry) { return !entry->command->run; });
   }
 
-  // False: nothing was done.
-  bool run_as_one(bool in_common_queue) {
+  // Returns the number of entries that it has answered. 0: nothing was done.
+  size_t run_as_one(bool in_common_queue) {
     if (in_common_queue) SOMETIMES(redis_pipeline_joins_the_common_queue);
     Unit unit = unit_of(entries_);
-    unit.is_pipeline = true;
-    // After a long wait the steps would outlast the timeouts of clients.
-    const Time late = context_.cluster.deadline() - kRequestTimeout / 2;
+    unit.is_pipeline = unit.is_divisible = true;
     const Result<Replies> replies =
         submit(s_, context_, unit, in_common_queue ? kCommonAnchor : "");
-    if (!replies &&
-        (is_own_fault(replies.error()) || (replies.error().code == ErrorCode::kOverloaded &&
-                                           context_.cluster.host.clock->now() < late)))
-      return false;
-    for (size_t i = 0; i < entries_.size(); ++i)
-      entries_[i]->reply(replies ? (**replies)[i] : reply_of(replies.error()));
-    return true;
+    if (!replies && (is_own_fault(replies.error()) || is_too_much(replies.error()))) return 0;
+    return answer(0, entries_.size(), replies);
+  }
+
+  // The commands may succeed one by one.
+  static bool is_too_much(const Error& error) {
+    return error.code == ErrorCode::kOverloaded && !node::is_queue_timeout(error);
+  }
+
+  // Returns the end of the entries that it has answered.
+  size_t answer(size_t begin, size_t end, const Result<Replies>& replies) {
+    if (replies) end = begin + (*replies)->size();
+    CHECK_GT(end, begin);
+    for (size_t i = begin; i < end; ++i)
+      entries_[i]->reply(replies ? (**replies)[i - begin] : reply_of(replies.error()));
+    return end;
   }
 
   void execute_step(size_t begin, size_t end) {
-    if (failure_) return refuse(begin, end);
-    const Result<Replies> replies =
-        submit(s_, context_, unit_of(std::span(entries_).subspan(begin, end - begin)));
-    if (!replies && !is_own_fault(replies.error())) failure_ = replies.error();
-    // One of them is at fault, or they are too large together.
-    if (!replies && !failure_ && end - begin > 1) {
-      execute_step(begin, (begin + end) / 2);
-      return execute_step((begin + end) / 2, end);
+    while (begin < end) {
+      if (failure_) return refuse(begin, end);
+      Unit unit = unit_of(std::span(entries_).subspan(begin, end - begin));
+      unit.is_divisible = true;
+      const Result<Replies> replies = submit(s_, context_, unit);
+      if (!replies && !is_own_fault(replies.error())) failure_ = replies.error();
+      if (replies || failure_ || end - begin == 1) {
+        begin = answer(begin, end, replies);
+        continue;
+      }
+      // One of them is at fault, or they are too large together.
+      const size_t middle = (begin + end) / 2;
+      execute_step(std::exchange(begin, middle), middle);
     }
-    for (size_t i = begin; i < end; ++i)
-      entries_[i]->reply(replies ? (**replies)[i - begin] : reply_of(replies.error()));
   }
 
   void read(const Step& step) {
@@ -244,7 +259,11 @@ class Run {
 }  // namespace
 
 void write_in_order(Suspend s, ServerContext& context, const Entries& entries) {
-  Run(s, context, entries).run();
+  size_t answered = Run(s, context, entries).run();
+  while (answered < entries.size()) {
+    const Entries rest(entries.begin() + static_cast<ptrdiff_t>(answered), entries.end());
+    answered += Run(s, context, rest).run();
+  }
 }
 
 }  // namespace kahuna::gateway::redis

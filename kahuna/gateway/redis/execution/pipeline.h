@@ -7,7 +7,8 @@
 //       a loop share. If that is refused, the steps run one by one;
 //   PL3 when the cluster fails to execute a step, the later steps do not begin;
 //   PL4 the wide transactions of two loops abort each other over a single key. So a loop with
-//       frequent conflicts sends its pipelines to one common queue, where they share commits.
+//       frequent conflicts sends its pipelines to one common queue, where they share commits;
+//   PL5 a batch may end between two commands. The others then go to the end of the queue.
 #pragma once
 
 #include "kahuna/gateway/redis/execution/context.h"

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "kahuna/gateway/redis/cluster/unit.h"
+#include "kahuna/node/api/request.h"
 #include "runtime/fiber.h"
 
 namespace kahuna::gateway::redis {
@@ -14,7 +15,6 @@ struct Scope {
   Suspend s;
   ServerContext& context;
   int database = 0;
-  Time deadline;
   // These are for a command inside a transaction: of EXEC, or of a script.
   TxnDatabase* txn = nullptr;
   const access::Grants* grants = nullptr;    // null: all rights
@@ -26,5 +26,7 @@ struct Scope {
 
 // Runs a command that has `run` or `run_in_scope` inside the scope's transaction.
 Result<Reply> run_inside(const Command& command, Args args, Scope& scope);
+// Sends a request that is no part of the transaction. A fixed deadline allows only a brief wait.
+node::Response call_beside(Scope& scope, node::Request request);
 
 }  // namespace kahuna::gateway::redis

@@ -7,23 +7,33 @@
 
 namespace kahuna::gateway::redis {
 
+// The charge has no account, so it refuses no response.
+void serve_client(Suspend s, Entry& entry) {
+  s.set_charge(entry.until_leaving(std::make_shared<MemoryCharge>()));
+}
+
 Unit unit_of(std::span<const CountedPtr<Entry>> entries) {
   Unit unit;
   for (const CountedPtr<Entry>& entry : entries) {
     if (entry->command->run || entry->command->run_in_scope) unit.jobs.push_back(entry->job());
     if (entry->grants) unit.grants = entry->grants;
+    unit.has_turn |= entry->has_turn;
   }
+  // A write waits for the claim in any place.
+  unit.has_turn = unit.has_turn && !writes(unit);
   return unit;
 }
 
 void run_writes(ServerContext& context, Entries entries) {
   context.cluster.spawn("redis writes", [&context, entries = std::move(entries)](Suspend s) {
+    serve_client(s, *entries.back());
     write_in_order(s, context, entries);
   });
 }
 
 void run_transaction(ServerContext& context, CountedPtr<Entry> entry) {
   context.cluster.spawn("redis", [&context, entry = std::move(entry)](Suspend s) {
+    serve_client(s, *entry);
     const Result<Replies> replies = submit(s, context, unit_of({&entry, 1}));
     replies ? entry->reply(s, (**replies)[0]) : entry->reply(reply_of(replies.error()));
   });
@@ -45,24 +55,31 @@ void run_in_scope(ServerContext& context, CountedPtr<Entry> entry) {
   });
 }
 
-void run_watch(ServerContext& context, CountedPtr<Entry> entry, WatchList list) {
-  context.cluster.spawn(
-      "redis watch", [&context, entry = std::move(entry), list = std::move(list)](Suspend s) {
-        auto watched = watch(s, context.cluster, entry->database, entry->args().subspan(1));
-        if (!watched) return entry->reply(reply_of(watched.error()));
-        for (Watched& each : *watched) list->push_back(std::move(each));
-        entry->reply(Reply::ok());
-      });
+void run_watch(ServerContext& context, CountedPtr<Entry> entry, WatchList list,
+               std::shared_ptr<Watcher> watcher) {
+  context.cluster.spawn("redis watch", [&context, entry = std::move(entry), list = std::move(list),
+                                        watcher = std::move(watcher)](Suspend s) {
+    serve_client(s, *entry);
+    auto watched = watch(s, context, *watcher, entry->database, entry->args().subspan(1));
+    if (!watched || !entry->is_there()) end_turn(context, *watcher);
+    if (!watched) return entry->reply(reply_of(watched.error()));
+    for (Watched& each : *watched) list->push_back(std::move(each));
+    entry->reply(Reply::ok());
+  });
 }
 
-void run_exec(ServerContext& context, CountedPtr<Entry> exec, Queued queued, WatchList watched) {
+void run_exec(ServerContext& context, CountedPtr<Entry> exec, Queued queued, WatchList watched,
+              std::shared_ptr<Watcher> watcher) {
   context.cluster.spawn("redis exec", [&context, exec = std::move(exec), queued = std::move(queued),
-                                       watched = std::move(watched)](Suspend s) mutable {
+                                       watched = std::move(watched),
+                                       watcher = std::move(watcher)](Suspend s) mutable {
+    serve_client(s, *exec);
     const std::shared_ptr<MemoryCharge> charge = exec->make_charge();
     charge->set(queued.memory);  // its connection has charged for it until now
     Unit unit = unit_of(queued.entries);
     unit.watched = std::move(*watched);
-    Result<Replies> replies = submit(s, context, unit);
+    Result<Replies> replies = unit.watched.empty() ? submit(s, context, unit)
+                                                   : submit_watched(s, context, *watcher, unit);
     if (!replies) return exec->reply(reply_of(replies.error()));
     if (!*replies) return exec->reply({.kind = Reply::Kind::kNilList});
     std::vector<Reply> all;

@@ -9,8 +9,12 @@
 #include "kahuna/gateway/redis/cluster/txn_database.h"
 #include "kahuna/gateway/redis/execution/context.h"
 #include "kahuna/gateway/redis/execution/transaction.h"
+#include "kahuna/gateway/redis/execution/watch.h"
 
 namespace kahuna::gateway::redis {
+
+// The fiber's waits in queues end when the client of this entry leaves.
+void serve_client(Suspend s, Entry& entry);
 
 // Leaves out the commands that need no cluster.
 Unit unit_of(std::span<const CountedPtr<Entry>> entries);
@@ -25,7 +29,8 @@ void run_blocking(ServerContext& context, CountedPtr<Entry> entry,
 
 using WatchList = std::shared_ptr<std::vector<Watched>>;
 // Adds the keys of `entry` to the list.
-void run_watch(ServerContext& context, CountedPtr<Entry> entry, WatchList list);
+void run_watch(ServerContext& context, CountedPtr<Entry> entry, WatchList list,
+               std::shared_ptr<Watcher> watcher);
 
 // Commands that were queued between MULTI and EXEC.
 struct Queued {
@@ -35,6 +40,8 @@ struct Queued {
   size_t memory = 0;     // the charge for all
   bool is_void = false;  // a command was wrong
 };
-void run_exec(ServerContext& context, CountedPtr<Entry> exec, Queued queued, WatchList watched);
+// `watcher` may be null if no key is watched.
+void run_exec(ServerContext& context, CountedPtr<Entry> exec, Queued queued, WatchList watched,
+              std::shared_ptr<Watcher> watcher);
 
 }  // namespace kahuna::gateway::redis

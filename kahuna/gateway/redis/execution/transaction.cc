@@ -8,7 +8,9 @@
 #include "kahuna/gateway/redis/execution/receipt_notes.h"
 #include "kahuna/gateway/redis/execution/scope.h"
 #include "kahuna/node/client/router_sender.h"
+#include "runtime/memory_refusals.h"
 #include "runtime/probe.h"
+#include "runtime/reason.h"
 
 namespace kahuna::gateway::redis {
 namespace {
@@ -20,8 +22,8 @@ constexpr size_t kEndingAttemptsMax = 3;
 // A unit with more work leaves its key's queue, and runs alone.
 constexpr Duration kQueuedWorkMax = Duration::millis(50);
 constexpr Duration kArgumentWork = Duration::nanos(200);
-// So many attempts of a unit earn time, and so many arguments earn that of a key.
-constexpr size_t kTimedAttemptsMax = 3, kArgumentsPerKey = 4;
+// So many attempts of a large unit go on after its client's input has ended.
+constexpr size_t kLargeAttemptsMax = 3;
 
 // One attempt at the units of a batch.
 class SharedRun {
@@ -46,41 +48,39 @@ class SharedRun {
                                    .checks_at_commit = !reads_snapshot,
                                    .flushable = true}));
     open_ = batch_.units<Execution>();
-    TxnDatabase db(s_, cluster_, batch_.sender(), *attempt, *batch_.sender().charge, time_limit());
+    MemoryCharge& charge = *batch_.sender().charge;
+    TxnDatabase db(s_, cluster_, batch_.sender(), *attempt, charge, new_progress());
     Result<End> end = try_once(*attempt, db);
-    if (db.limit().is_large()) db.clear();
-    if (!end && db.needs_more_time() && !batch_.is_shared() && open_.front()->is_forwarded)
-      return return_to_sender(*open_.front());
+    const bool is_large = db.progress().is_large();
+    if (!end && !batch_.is_shared()) {
+      Execution& only = *open_.front();
+      if (db.needs_more_time() && only.is_forwarded) end = return_to_sender(only);
+      // Its arguments stay in memory as long as it runs.
+      if (!end && end.error().reason == Reason::kNoMemory) {
+        const UnitSize size = unit_size(only.unit);
+        end = fail(refusal_for_request(
+            std::move(end.error()), charge.account(),
+            Entry::memory_for(size.bytes, size.args) + charge.bytes() + db.refused_bytes()));
+      }
+    }
+    if (is_large) db.clear();
     // A reader of a snapshot needs no locks.
-    batch_.needs_snapshot |= (batch_.conflicts() > 0 && db.writes() == 0) ||
-                             db.limit().is_large() ||
+    batch_.needs_snapshot |= (batch_.conflicts() > 0 && db.writes() == 0) || is_large ||
                              db.reads() > TxnDatabase::kReadsWithoutSnapshotMax;
+    if (end != End::kDone) open_.front()->is_large = is_large;
     return !end && db.is_overtaken() ? End::kConflict : std::move(end);
   }
 
  private:
-  TimeLimit time_limit() {
+  AttemptProgress new_progress() {
     const Execution& first = *open_.front();
+    const Time now = cluster_.host.clock->now();
     if (first.is_forwarded || first.unit.is_pipeline) {
-      TimeLimit fixed(batch_.deadline());
+      AttemptProgress fixed(now, batch_.first_deadline());
       fixed.may_be_large = !first.unit.is_pipeline;  // it can run in steps
       return fixed;
     }
-    // Earlier attempts may have used all of their time.
-    const Duration earlier = batch_.conflicts() < kTimedAttemptsMax
-                                 ? batch_.deadline() - first.usual_deadline
-                                 : Duration();
-    TimeLimit limit(batch_.deadline(), [this, earlier](Duration earned) {
-      const auto attempts =
-          static_cast<int64_t>(std::min(batch_.conflicts() + 1, kTimedAttemptsMax));
-      const Duration all = std::max(earned * attempts, earlier + earned);
-      batch_.extend_deadline(open_.front()->usual_deadline +
-                             std::min(all, TimeLimit::kEarnedMax * 2));
-      return batch_.deadline();
-    });
-    const UnitSize size = unit_size(first.unit);
-    limit.earn(size.args / kArgumentsPerKey, size.bytes);
-    return limit;
+    return {now, [this] { batch_.extend_deadline(cluster_.deadline()); }};
   }
 
   // RT4. The sender treats it as a leader that cannot run the unit.
@@ -140,7 +140,18 @@ class SharedRun {
     return is_one;
   }
 
+  bool is_spent(const TxnDatabase& db) const {
+    return batch_.is_spent() || db.work() >= node::Batch::kExecutionMax;
+  }
+
+  Result<> admit_by_quotas(TxnDatabase& db) {
+    Result<> admitted = db.admit_by_quotas();
+    is_over_quota_ = !admitted;
+    return admitted;
+  }
+
   Result<Outcome> run_unit(const Unit& unit, Scope& scope) {
+    TxnDatabase& db = *scope.txn;
     Outcome outcome;
     const bool has_changed = std::ranges::any_of(unit.watched, [&](const Watched& each) {
       (void)scope.txn->spend(kArgumentWork);  // finish() reports its error
@@ -154,19 +165,25 @@ class SharedRun {
     for (const Job& job : unit.jobs) {
       scope.database = job.database;
       ASSIGN_OR_RETURN(Reply reply, run_inside(*job.command, job.args, scope));
-      RETURN_IF_ERROR(scope.txn->charge_for(reply));
+      RETURN_IF_ERROR(db.charge_for(reply));
       outcome.replies->push_back(std::move(reply));
+      if (!unit.is_divisible) continue;
+      RETURN_IF_ERROR(admit_by_quotas(db));
+      if (is_spent(db)) break;
+      scope.earlier_work = db.work();
     }
+    RETURN_IF_ERROR(admit_by_quotas(db));
     return outcome;
   }
 
-  // RT3. The error counts only if the state that has caused it was real.
-  Result<End> refuse(Execution& execution, Error error, txn::Attempt& attempt) {
-    if (may_retry(error.code) != Retry::kNever && error.code != ErrorCode::kOverloaded)
-      return fail(std::move(error));
+  // RT3. The batch handles the errors that another unit or the cluster may have caused.
+  Result<End> refuse(Execution& execution, Error error, bool is_slow, txn::Attempt& attempt) {
     if (error.code == ErrorCode::kInvalid) {
+      // The error counts only if the state that has caused it was real.
       ASSIGN_OR_RETURN(const auto checked, attempt.commit(s_));
       if (!checked) return End::kConflict;
+    } else if (!is_slow && !is_over_quota_) {
+      return fail(std::move(error));
     }
     execution.fail(std::move(error));
     batch_.remove(execution);
@@ -180,27 +197,11 @@ class SharedRun {
     for (const std::string& key : db.ending())
       requests.push_back({.command = {.kind = partition::CommandKind::kExists, .key = key}});
     return std::ranges::any_of(
-        cluster_.router.call_all(s_, std::move(requests), batch_.deadline()),
+        cluster_.router.call_all(s_, std::move(requests), batch_.first_deadline()),
         [](const node::Response& each) { return each.answer != node::Answer::kFound; });
   }
 
-  // A read may wait for an intent until the batch's deadline, which is that of its last unit.
-  // Earlier units leave meanwhile, so that their senders learn in time that nothing was done.
-  void abort_units_when_due(Timer& timer) {
-    const Time due = std::ranges::min(open_, {}, &Execution::deadline)->deadline;
-    if (open_.size() == 1 || MUTANT(redis_unit_waits_for_its_batch)) return;
-    timer.start_at(due, [this, &timer] {
-      const auto first = std::ranges::min_element(open_, {}, &Execution::deadline);
-      (*first)->abort("it timed out behind other requests", /*is_recorded=*/false);
-      batch_.remove(**first);
-      open_.erase(first);
-      abort_units_when_due(timer);
-    });
-  }
-
   Result<> fetch_keys(TxnDatabase& db) {
-    Timer timer(*cluster_.host.clock);
-    abort_units_when_due(timer);
     // Few keys share one round trip.
     if (!to_read_.empty() && to_peek_.size() <= kSinglePartitionKeysMax) to_read_.merge(to_peek_);
     RETURN_IF_ERROR(db.fetch(std::exchange(to_read_, {})));
@@ -211,12 +212,13 @@ class SharedRun {
     RETURN_IF_ERROR(fetch_keys(db));
     std::vector<Outcome> outcomes;
     txn::CommitAs how;
+    batch_.begin_execution();
     for (Execution* each : open_) {
+      if (!outcomes.empty() && is_spent(db)) break;
       const size_t writes = db.writes();
-      if (batch_.is_shared()) db.limit().forget_work();
+      if (batch_.is_shared()) db.progress().forget_work();
       Scope scope{.s = s_,
                   .context = context_,
-                  .deadline = batch_.deadline(),
                   .txn = &db,
                   .delays_others = batch_.is_queued(),
                   .earlier_work = db.work()};
@@ -231,11 +233,15 @@ class SharedRun {
         batch_.separate(*each);
         return End::kAgain;
       }
-      if (!outcome) return refuse(*each, std::move(outcome.error()), attempt);
+      if (!outcome) return refuse(*each, std::move(outcome.error()), scope.is_slow, attempt);
       // A receipt also stops an earlier attempt that is still under way.
       if (each->receipt.client != 0 && (db.writes() > writes || each->again))
         how.receipts.push_back({each->receipt, make_note(context_, *outcome, each->origin)});
       outcomes.push_back(*std::move(outcome));
+    }
+    if (outcomes.size() < open_.size()) {
+      open_.resize(outcomes.size());
+      batch_.keep_first(outcomes.size());
     }
     if (awaits_expiry(db)) return End::kAgain;
     RETURN_IF_ERROR(db.finish(how.receipts.size() * kPerReceiptBytes));
@@ -259,6 +265,7 @@ class SharedRun {
   node::Batch& batch_;
   std::vector<Execution*> open_;
   TxnDatabase::Names to_read_, to_peek_;
+  bool is_over_quota_ = false;  // the unit that has run last
 };
 
 }  // namespace
@@ -269,7 +276,6 @@ Result<Reply> run_inside(const Command& command, Args args, Scope& scope) {
     return fail(ErrorCode::kOverloaded, "the transaction is too slow for a batch");
   }
   RETURN_IF_ERROR(scope.txn->spend(kArgumentWork * std::ssize(args)));
-  scope.deadline = scope.txn->limit().deadline();
   scope.txn->events().begin(command, args,
                             command.writes && scope.context.event_setting.needs_events());
   if (!command.run) return command.run_in_scope(args, scope);
@@ -278,28 +284,63 @@ Result<Reply> run_inside(const Command& command, Args args, Scope& scope) {
   return command.run(args, db);
 }
 
+node::Response call_beside(Scope& scope, node::Request request) {
+  Cluster& cluster = scope.context.cluster;
+  if (!scope.txn || !scope.txn->progress().is_fixed())
+    return cluster.call(scope.s, std::move(request));
+  if (cluster.service.handlers().writes(request.kind()))
+    request.command.operation = cluster.next_operation();
+  // The router keeps a request in a queue until its charge is abandoned.
+  Clock& clock = *cluster.host.clock;
+  const auto charge = std::make_shared<MemoryCharge>();
+  charge->set_abandoned_check(
+      [&clock, from = clock.now() + node::Batch::kOutageMax / 2] { return clock.now() >= from; });
+  node::Response response = cluster.router.call(scope.s, std::move(request),
+                                                clock.now() + node::Batch::kOutageMax, charge);
+  if (response.ok() || may_retry(response.error.code) == Retry::kNever) return response;
+  return {.error = scope.txn->ask_for_more_time()};
+}
+
 Execution::Execution(ServerContext& its_context, const Unit& its_unit, Time until,
                      Callback<void(Result<Outcome>)> its_done)
     : context(its_context.shared_from_this()),
       unit(its_unit),
       done(std::move(its_done)),
-      usual_deadline(until) {
+      first_deadline(until) {
+  const Time now = context->cluster.host.clock->now();
   deadline = until;
+  waits_until = now + (until - now) / 2;
+  age = unit.age;
+  held = unit.held;
   written = written_keys(unit);
   bytes = (written.size() * kPerKeyBytes) + unit_size(unit).bytes;
 }
 
 Result<node::AttemptEnd> Execution::attempt(node::Batch& batch) {
   const std::string_view key = batch.foreign_conflict();
-  const bool moves = may_move && !key.empty() && !again && !batch.is_shared() &&
-                     deadline == usual_deadline &&
-                     deadline - context->cluster.host.clock->now() > kRequestTimeout / 3 &&
+  ++attempts;
+  const bool moves = may_move && !key.empty() && !again && !batch.is_shared() && !is_large &&
                      std::ranges::find(written, key) != written.end();
   if (!moves || MUTANT(redis_unit_stays_after_a_conflict)) return SharedRun(*context, batch).run();
   SOMETIMES(redis_unit_moves_to_a_queue);
   done(Outcome{.contended = std::string(key), .must_move = true});
   batch.remove(*this);
   return node::AttemptEnd::kAgain;
+}
+
+void Execution::time_out(std::string reason) {
+  fail({ErrorCode::kOverloaded, Reason::kQueueTimeout, reason + "; nothing was done"});
+}
+
+bool Execution::wait_longer(Time now) {
+  if (!client) return false;
+  // A client that has only closed its sending side looks the same, and still expects its reply.
+  const bool has_chance = now < first_deadline || (is_large && attempts < kLargeAttemptsMax);
+  if (client->is_abandoned() && !has_chance) return false;
+  const Duration timeout = context->cluster.timeout();
+  deadline = std::max(deadline, now + timeout);
+  waits_until = now + timeout / 2;
+  return true;
 }
 
 void Execution::replay(Suspend s, const txn::Committed& first) {
@@ -311,40 +352,12 @@ Result<Outcome> execute(Suspend s, ServerContext& context, const Unit& unit, boo
     node::Runner& runner = context.cluster.service.runner();
     auto execution =
         std::make_shared<Execution>(context, unit, context.cluster.deadline(), std::move(done));
+    execution->client = s.charge();
     execution->may_move = may_move;
     if (unit.is_pipeline)
       return runner.enqueue(node::Runner::Type::kRedis, {}, std::move(execution));
     runner.run_alone({}, std::move(execution));
   });
-}
-
-Result<std::vector<Watched>> watch(Suspend s, Cluster& cluster, int database,
-                                   std::span<const std::string_view> keys) {
-  const OperationId id = cluster.next_operation();
-  node::RouterSender sender(cluster.router, cluster.host.random("redis watch", id.sequence), id, {},
-                            {}, cluster.deadline(), /*ephemeral=*/false);
-  sender.charge = std::make_shared<MemoryCharge>(
-      make_counted<MemoryAccount>(cluster.service.budget(), MemoryAccount::Kind::kSignedIn));
-  txn::Attempt attempt(sender, {.timeout = kRequestTimeout, .keys_max = kKeysMax});
-  const auto extend = [&sender, usual = cluster.deadline()](Duration earned) {
-    sender.extend_deadline(usual + earned);
-    return usual + earned;
-  };
-  TxnDatabase db(s, cluster, sender, attempt, *sender.charge,
-                 TimeLimit(cluster.deadline(), extend));
-  TxnDatabase::Names names;
-  for (const std::string_view key : keys) {
-    RETURN_IF_ERROR(db.spend(kArgumentWork));
-    names.insert(partition::database_key(database, key));
-  }
-  RETURN_IF_ERROR(db.fetch(names, /*keeps_values=*/false));
-  std::vector<Watched> watched;
-  for (const std::string& name : names) {
-    RETURN_IF_ERROR(db.spend(kArgumentWork));
-    watched.push_back({name, db.state_of(name).value_or(KeyState())});
-  }
-  db.clear();
-  return watched;
 }
 
 }  // namespace kahuna::gateway::redis

@@ -5,12 +5,13 @@
 //       still run, as in Redis' MULTI;
 //   RT3 a unit that passes a limit has no effect, and the transaction runs again without it;
 //   RT4 only a unit that runs alone on its client's node has a deadline that grows. A leader
-//       returns a unit that turns out large, without any effect.
+//       returns a unit that turns out large, without any effect;
+//   RT5 a unit on its client's node waits in queues until the client leaves. A forwarded unit
+//       leaves them after half of its time, so that a commit has the other half.
 #pragma once
 
 #include <cstdint>
 #include <optional>
-#include <span>
 #include <string_view>
 #include <vector>
 
@@ -22,7 +23,7 @@ namespace kahuna::gateway::redis {
 
 class Execution final : public node::TxnUnit {
  public:
-  // `its_unit` lives until `its_done` runs, or the node ends. kOverloaded: every attempt met a conflict.
+  // `its_unit` lives until `its_done` runs, or the node ends.
   Execution(ServerContext& its_context, const Unit& its_unit, Time until,
             Callback<void(Result<Outcome>)> its_done);
 
@@ -32,22 +33,24 @@ class Execution final : public node::TxnUnit {
   void abort(std::string reason, bool /*is_recorded*/) override {
     fail({ErrorCode::kOverloaded, reason + "; nothing was done"});
   }
+  void time_out(std::string reason) override;
+  bool wait_longer(Time now) override;
 
   const std::shared_ptr<ServerContext> context;
   const Unit& unit;
   Callback<void(Result<Outcome>)> done;
-  const Time usual_deadline;
-  bool is_forwarded = false;   // to the queue of a leader
-  bool may_move = false;       // EXE4
-  NodeId origin;               // of a pipeline in the common queue
-  bool again = false;          // it may have run before
+  const Time first_deadline;
+  std::shared_ptr<const MemoryCharge> client;  // abandoned when it leaves; null: it is forwarded
+  bool is_large = false;                       // in an earlier attempt
+  bool is_forwarded = false;                   // to the queue of a leader
+  bool may_move = false;                       // EXE4
+  NodeId origin;                               // of a pipeline in the common queue
+  bool again = false;                          // it may have run before
+  size_t attempts = 0;                         // as the first unit of its batch
   size_t ending_attempts = 0;  // that began again because a key of the snapshot may have ended
 };
 
-// Runs one unit on this node.
+// Runs one unit on this node. The fiber's charge is abandoned when its client leaves.
 Result<Outcome> execute(Suspend s, ServerContext& context, const Unit& unit, bool may_move = false);
-
-Result<std::vector<Watched>> watch(Suspend s, Cluster& cluster, int database,
-                                   std::span<const std::string_view> keys);
 
 }  // namespace kahuna::gateway::redis

@@ -70,9 +70,11 @@ inline constexpr size_t kOutcomesMax = 20'000, kOutcomeBytesMax = size_t{16} << 
 // Channels and patterns of one connection, and the messages that it has not read.
 inline constexpr size_t kSubscriptionsMax = 100'000, kUnreadMessagesBytesMax = size_t{32} << 20;
 
-// How long the cluster may take over a command when it has no leader, or others change the same
-// keys. Clients send a command again when they have waited for 3 seconds: they must have learnt of
-// an unknown outcome by then. Large work gets more (cluster/time_limit.h).
+// One attempt of a command, script or EXEC: its counted work, and its time with all round trips.
+inline constexpr Duration kWorkMax = Duration::seconds(10), kAttemptMax = Duration::seconds(120);
+
+// The timeout of the port's own requests, and the default of a command's wait for a leader. Clients
+// send a command again after 3 seconds, so they must have learnt of an unknown outcome by then.
 inline constexpr Duration kRequestTimeout = Duration::millis(2'500);
 
 }  // namespace kahuna::gateway::redis
