@@ -54,5 +54,6 @@ inline constexpr SemanticLevel kStreamsLevel{11};            // Redis streams
 
 inline constexpr SemanticLevel kUniqueVersionsLevel{12};  // a version names one write of its key
 inline constexpr SemanticLevel kKeptRepliesLevel{12};     // replies stay by time, long ones too
+inline constexpr SemanticLevel kDueKeysLevel{12};         // no commit builds on an unread due key
 
 }  // namespace kahuna

@@ -137,8 +137,9 @@ bool Attempt::writes(std::string_view key) const {
 
 ReadSet Attempt::read_set() const {
   const State& state = *state_;
-  return {state.snapshot.at(),       state.reads.is_uncertain(), state.reads.first_key(),
-          state.reads.ranges(),      state.certain_reads(),      state.claims.all(),
+  const bool is_uncertain = state.reads.is_uncertain() || state.snapshot.has_later_reads();
+  return {state.snapshot.at(),       is_uncertain,          state.reads.first_key(),
+          state.reads.ranges(),      state.certain_reads(), state.claims.all(),
           state.claims.has_claimed()};
 }
 
@@ -147,7 +148,7 @@ Timestamp Attempt::snapshot() const {
 }
 
 void Attempt::adopt(const ReadSet& reads) {
-  state_->snapshot.set(reads.at);
+  state_->snapshot.adopt(reads.at);
   state_->reads.note_key(reads.first_key);
   state_->reads.adopt(reads.ranges, reads.at, reads.is_uncertain);
   state_->claims.adopt(reads);

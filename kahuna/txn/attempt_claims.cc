@@ -62,7 +62,8 @@ void Attempt::State::send_read(Request request, Callback<void(Result<Reply>)> do
 
 std::optional<std::set<Range>> Attempt::State::add_queue(Request& request) const {
   if (!takes_automatic_locks() || request.limit > 0 || reads_open_ > 0 || earlier_.is_reserved ||
-      reads.all().size() > kQueuedReadsMax || !earlier_.certain.empty())
+      reads.all().size() > kQueuedReadsMax || !earlier_.certain.empty() ||
+      snapshot.has_later_reads())
     return std::nullopt;
   if (const Range range{partition::position_of(request.key), {}};
       reads.all().contains(range) || claims.holds(range))

@@ -116,6 +116,40 @@ Attempt::Seen Attempt::State::seen_in(Reply& reply, Read& read) const {
   return seen;
 }
 
+bool Attempt::State::must_repeat(Timestamp mark, Timestamp first_snapshot) const {
+  // A later read is validated, so the keys that keep falling due would starve these two kinds of
+  // retry. They go by the start of the first attempt, which lies in the millisecond of their age.
+  constexpr uint64_t kTie = 0xffff;
+  const bool is_retry = claims.has_claimed() || earlier_.is_reserved || earlier_.failures > 0;
+  if (age_ && (options.read_only || (snapshot.is_adopted() && is_retry)))
+    first_snapshot = std::min(first_snapshot, Timestamp(age_.value() | kTie));
+  return was_due_before(mark, first_snapshot);
+}
+
+void Attempt::State::ask_later(Request request, Callback<void(Result<Reply>)> done) {
+  snapshot.on_later_read(options.isolation == Isolation::kSerializable);
+  request.timeout = options.timeout;
+  send_read(std::move(request), std::move(done));
+}
+
+void Attempt::State::read_snapshot(const std::string& key, Callback<void(Result<Reply>)> done) {
+  const auto read_of = [](std::string name) {
+    return Request{.kind = kRead,
+                   .key = std::move(name),
+                   .body = make_body([](auto& builder) { return keys::CreateRead(builder); }),
+                   .at = kFresh};
+  };
+  ask(read_of(key), [self = shared_from_this(), key, read_of,
+                     done = std::move(done)](Result<Reply> reply) mutable {
+    if (!reply || !self->must_repeat(due_mark(*reply), reply->at)) return done(std::move(reply));
+    self->ask_later(read_of(key), [self, key, done = std::move(done)](Result<Reply> later) mutable {
+      // A new value does not belong to the state that the other reads show.
+      if (later && later->done) return done(self->conflict_at(key));
+      done(std::move(later));
+    });
+  });
+}
+
 void Attempt::State::look(const std::string& key, Callback<void(Result<Seen>)> done) {
   reads.note_key(key);
   // The request validates only the reads that have ended by now.
@@ -139,9 +173,7 @@ void Attempt::State::look(const std::string& key, Callback<void(Result<Seen>)> d
     done(std::move(seen));
   };
   if (is_single_partition()) return read_single_partition(key, false, std::move(on_reply));
-  Request request{.kind = kRead, .key = key};
-  request.body = make_body([](auto& builder) { return keys::CreateRead(builder); });
-  ask(std::move(request), std::move(on_reply));
+  read_snapshot(key, std::move(on_reply));
 }
 
 }  // namespace kahuna::txn

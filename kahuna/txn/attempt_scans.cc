@@ -1,5 +1,6 @@
 // The scans of an Attempt.
 #include "kahuna/txn/attempt_state.h"
+#include "kahuna/txn/timeline.h"
 
 namespace kahuna::txn {
 
@@ -14,6 +15,29 @@ struct Scan {
   size_t bytes = 0;
   bool uncertain = false;
   Callback<void(Result<std::vector<Item>>)> done;
+  // A pass that has shown a due key is repeated (due_keys.h).
+  Timestamp first_snapshot;
+  bool has_due_keys = false;
+  int passes = 1;
+  uint64_t pages = 0;
+  // Set while the scan is read later than the attempt's snapshot: its items at that snapshot.
+  std::optional<std::map<std::string, Item>> at_snapshot;
+
+  // Whether the later pass shows the snapshot, but for keys that have expired.
+  bool differs_by_expiry_alone() const {
+    const auto is_old = [&](const auto& each) {
+      return each.second.value.version <= first_snapshot;
+    };
+    // The cluster's clock may be slower than the leader's.
+    const auto passed_ms = static_cast<int64_t>(millis_of(at) - millis_of(first_snapshot));
+    const Duration ended = Duration::millis(2 * (passed_ms + 1));
+    const auto is_kept = [&](const auto& each) {
+      const Duration ttl = each.second.ttl;
+      return found.contains(each.first) || (ttl > Duration() && ttl <= ended) ||
+             (!cursor.empty() && each.first > cursor);
+    };
+    return std::ranges::all_of(found, is_old) && std::ranges::all_of(*at_snapshot, is_kept);
+  }
 
   bool covers(const std::string& key) const {
     const std::string prefix = bucket + "/";
@@ -45,6 +69,7 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
       const size_t most = FAULT_POINT(transaction_page_is_short) ? 2 : kPageMax;
       Request request{.kind = kRange,
                       .key = scan->bucket,
+                      .timeout = state->options.timeout,
                       .of_a_bucket = true,
                       .cursor = scan->cursor,
                       .limit = static_cast<uint32_t>(std::min(left, most))};
@@ -54,7 +79,7 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
         return keys::CreateRange(builder, from, to, false, scan->options.only_keys ? 1 : 0, 0, 0,
                                  /*in_transaction=*/true);
       });
-      auto on_reply = [state, scan, wanted](Result<Reply> reply) {
+      auto on_reply = [state, scan, wanted, request](Result<Reply> reply) mutable {
         if (!reply) return scan->done(fail(std::move(reply.error())));
         for (Item& item : reply->page.items) {
           std::string key = item.key;
@@ -69,13 +94,43 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
         if (!scan->at) scan->at = reply->at;
         scan->uncertain |= reply->uncertain;
         state->reads.note_key(scan->bucket + "/");
-        if (scan->cursor.empty() || (wanted > 0 && scan->found.size() >= wanted))
-          return finish(state, scan);
-        page(state, scan, wanted);
+        if (!scan->first_snapshot) scan->first_snapshot = reply->at;
+        if (!state->must_repeat(due_mark(*reply), scan->first_snapshot))
+          return go_on(state, scan, wanted);
+        // A read of the newest state has the due keys of its page expired first.
+        scan->has_due_keys = true;
+        state->sender.ask(std::move(request), [state, scan, wanted](Result<Reply> newest) {
+          newest ? go_on(state, scan, wanted) : scan->done(fail(std::move(newest.error())));
+        });
       };
-      if (!state->is_single_partition()) return state->ask(std::move(request), std::move(on_reply));
-      request.timeout = state->options.timeout;
-      state->sender.ask(std::move(request), std::move(on_reply));
+      if (state->is_single_partition())
+        return state->sender.ask(std::move(request), std::move(on_reply));
+      if (scan->at_snapshot) {
+        request.at = scan->at ? scan->at : kFresh;
+        return state->ask_later(std::move(request), std::move(on_reply));
+      }
+      ++scan->pages;
+      state->ask(std::move(request), std::move(on_reply));
+    }
+    static void go_on(const std::shared_ptr<State>& state, const std::shared_ptr<Scan>& scan,
+                      size_t wanted) {
+      if (!scan->cursor.empty() && (wanted == 0 || scan->found.size() < wanted))
+        return page(state, scan, wanted);
+      if (!std::exchange(scan->has_due_keys, false) || ++scan->passes > kDueRoundsMax) {
+        if (!scan->at_snapshot || scan->differs_by_expiry_alone()) return finish(state, scan);
+        return scan->done(state->conflict_at(scan->bucket + "/"));
+      }
+      // The attempt's only read can take a new snapshot.
+      if (state->reads.all().empty() && state->snapshot.serves_only(scan->pages))
+        state->snapshot.set({});
+      else if (!scan->at_snapshot)
+        scan->at_snapshot = std::move(scan->found);
+      scan->found.clear();
+      scan->cursor.clear();
+      scan->at = {};
+      scan->bytes = 0;
+      scan->uncertain = false;
+      page(state, scan, wanted);
     }
     static void finish(const std::shared_ptr<State>& its_state,
                        const std::shared_ptr<Scan>& its_scan) {

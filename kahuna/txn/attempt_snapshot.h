@@ -2,7 +2,9 @@
 //
 //   AS1 one request at a time takes the timestamp. Only then do other reads wait, and its end always
 //       releases or drops them;
-//   AS2 after an explicit lock the next read takes a timestamp that is issued after the grant.
+//   AS2 after an explicit lock the next read takes a timestamp that is issued after the grant;
+//   AS3 a read that shows a due key is repeated at a later timestamp. The snapshot stays, and moves
+//       no more.
 #pragma once
 
 #include <memory>
@@ -50,13 +52,28 @@ class AttemptSnapshot {
   Timestamp at() const { return at_; }
   bool is_requested() const { return is_requested_; }
   bool has_followed_a_lock() const { return locks_ > 0; }
-  // The reads are no snapshot, since a lock came between two of them.
+  // The reads are no snapshot, since a lock or an expiry came between two of them.
   bool has_several_times() const { return has_several_times_; }
+  bool has_later_reads() const { return has_later_reads_; }
+  // The reads go on to another Attempt, where they all count as reads of this one timestamp.
+  bool is_adopted() const { return is_adopted_; }
+  // Whether nothing but so many reads of this attempt depends on the timestamp.
+  bool serves_only(uint64_t reads) const { return reads == reads_ && !is_shared_; }
 
   void set(Timestamp at) { at_ = at; }
-  void on_read() { has_read_ = true; }
+  void adopt(Timestamp at) {
+    at_ = at;
+    is_adopted_ = true;
+    is_shared_ = at != Timestamp();
+  }
+  void on_read() { ++reads_; }
+  // AS3. The snapshot without its due keys is good enough for snapshot isolation.
+  void on_later_read(bool is_serializable) {
+    has_later_reads_ = true;
+    has_several_times_ |= is_serializable;
+  }
   void on_lock() {
-    has_several_times_ |= has_read_;
+    has_several_times_ |= reads_ > 0;
     at_ = {};
     ++locks_;
   }
@@ -67,8 +84,9 @@ class AttemptSnapshot {
 
  private:
   Timestamp at_;
-  bool is_requested_ = false, has_read_ = false, has_several_times_ = false;
-  uint64_t locks_ = 0;
+  bool is_requested_ = false, has_several_times_ = false;
+  bool has_later_reads_ = false, is_adopted_ = false, is_shared_ = false;
+  uint64_t locks_ = 0, reads_ = 0;
   std::vector<Callback<void()>> waiting_;
 };
 

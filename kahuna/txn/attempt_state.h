@@ -12,6 +12,7 @@
 #include "kahuna/txn/attempt_reads.h"
 #include "kahuna/txn/attempt_snapshot.h"
 #include "kahuna/txn/attempt_writes.h"
+#include "kahuna/txn/due_keys.h"
 #include "kahuna/txn/upload.h"
 #include "runtime/probe.h"
 #include "runtime/reason.h"
@@ -88,10 +89,16 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   void look(const std::string& key, Callback<void(Result<Seen>)> done);
   // Sends a read of the snapshot. The first one obtains the timestamp, and others wait for it.
   void ask(Request request, Callback<void(Result<Reply>)> done);
+  // Whether a reply with that due mark shows a key that must be absent (due_keys.h).
+  bool must_repeat(Timestamp mark, Timestamp first_snapshot) const;
+  // Sends a read at its own `at`, which is later than the snapshot (AS3).
+  void ask_later(Request request, Callback<void(Result<Reply>)> done);
   // Reads the newest value of a key, or nothing, and checks that all earlier reads still hold.
   void read_single_partition(const std::string& key, bool checks_only,
                              Callback<void(Result<Reply>)> done);
   Result<> note(Range range, Read read, bool uncertain);
+  // `key` may be empty.
+  std::unexpected<Error> conflict_at(std::string key);
   // Returns whether there was one.
   bool forget_conflict() { return std::exchange(has_conflict_, false); }
 
@@ -115,8 +122,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   using ReadList = std::vector<flatbuffers::Offset<txn::Read>>;
   using WriteList = std::vector<flatbuffers::Offset<txn::Write>>;
 
-  // `key` may be empty.
-  std::unexpected<Error> conflict_at(std::string key);
+  void read_snapshot(const std::string& key, Callback<void(Result<Reply>)> done);
   void assign_age(Timestamp now);
   void take_certain_time(std::string key);
   Seen seen_in(Reply& reply, Read& read) const;

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "kahuna/node/expiry/expiry_pace.h"
+#include "kahuna/node/expiry/timestamp_history.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/lease.h"
 #include "kahuna/partition/state/kinds.h"
@@ -62,6 +63,35 @@ TEST_F(ExpiryTest, GetsThroughManyAtOnceBeforeTheyAreSaved) {
   EXPECT_TRUE(replica_.get("later").has_value());
   expire(1501);
   EXPECT_FALSE(replica_.get("later").has_value());
+}
+
+TEST_F(ExpiryTest, SetsAHeldKeyAsideUntilItsHoldEnds) {
+  put("held", 100, 1000);
+  put("free", 100, 1000);
+  expiry_.begin();
+  load();
+  const Expiry::IsHeld is_held = [](const std::string& position) {
+    return position == partition::position_of("held");
+  };
+  apply(expiry_.name(LogTime(1200), {}, Expiry::kNamedMax, is_held), 1200);
+  expiry_.review_held(is_held);
+  EXPECT_EQ(expire(1300), 0u);
+  EXPECT_FALSE(replica_.get("free").has_value());
+  EXPECT_TRUE(replica_.get("held").has_value());
+  EXPECT_TRUE(expiry_.may_have_due(LogTime(1300)));
+  expiry_.review_held([](const std::string&) { return false; });
+  EXPECT_EQ(expire(1300), 1u);
+  EXPECT_FALSE(replica_.get("held").has_value());
+}
+
+TEST(TimestampHistory, StaysSmallAndNeverKnowsATimestampTooEarly) {
+  TimestampHistory history;
+  constexpr int64_t kSamples = 10'000;
+  for (int64_t i = 1; i <= kSamples; ++i) history.add(Timestamp(i), Time::from_nanos(i));
+  EXPECT_LE(history.size(), TimestampHistory::kSamplesMax);
+  for (int64_t i = 0; i <= kSamples; ++i)
+    ASSERT_LE(history.known_at(Time::from_nanos(i)), Timestamp(i));
+  EXPECT_EQ(history.known_at(Time::from_nanos(kSamples - 100)), Timestamp(kSamples - 100));
 }
 
 TEST_F(ExpiryTest, NamesFewDroppedTreesBeyondThoseThatACommandRemoves) {

@@ -153,8 +153,7 @@ export class Client {
   /** Yields all keys that begin with `prefix`, in order, as of one moment. */
   async *keys(prefix = '', options: ReadOptions = {}): AsyncGenerator<string, void> {
     checkOptions(options, 'at');
-    const timestamp = async () => (await this.#dispatcher.call({ kind: Kind.Timestamp })).version;
-    const at = versionOf(options) ?? (this.#dispatcher.ephemeral ? 0n : await timestamp());
+    const at = versionOf(options) ?? (this.#dispatcher.ephemeral ? 0n : FRESH);
     yield* listKeys(this.#dispatcher, toBytes(prefix), at);
   }
 

@@ -3,7 +3,7 @@ import type { Dispatcher } from './dispatcher';
 import { AccessDenied, Closed, InvalidRequest } from './errors';
 import { withJson } from './json';
 import { SLASH } from './positions';
-import { Kind } from './protocol';
+import { FRESH, Kind } from './protocol';
 import { randomBytes } from './runtime';
 import * as schema from './schema';
 import { EMPTY } from './tables';
@@ -82,7 +82,9 @@ export async function* listKeys(
   try {
     do {
       const body = schema.List.encode({ prefix, from });
-      const response = await dispatcher.call({ kind: Kind.List, limit: PAGE_KEYS, at, body });
+      const request = { kind: Kind.List, limit: PAGE_KEYS, at: at === FRESH ? 0n : at, body };
+      const response = await dispatcher.call(request);
+      if (at === FRESH) at = response.version; // the node's snapshot follows due expiries
       const listing = schema.Listing.decode(response.body);
       from = listing.next;
       if (from.length > 0) await hold.keep(dispatcher, at);

@@ -303,6 +303,7 @@ export interface List {
   folders: boolean;
   counts: boolean;
   namesOnly: boolean;
+  reportsDue: boolean;
 }
 export const List = new Table<List>([
   ['prefix', 0, 'bytes', EMPTY],
@@ -310,6 +311,7 @@ export const List = new Table<List>([
   ['folders', 2, '?', false],
   ['counts', 3, '?', false],
   ['namesOnly', 4, '?', false],
+  ['reportsDue', 5, '?', false],
 ]);
 
 export interface Listed {

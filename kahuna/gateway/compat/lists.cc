@@ -7,6 +7,7 @@
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/text/encoding.h"
 #include "kahuna/txn/attempt.h"
+#include "kahuna/txn/due_keys.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -220,8 +221,11 @@ Page list_prefix(Cluster& cluster, Suspend s, const Read& prefix) {
   auto at = prefix.ephemeral ? kLatest : cluster.snapshot_at(s, prefix.at);
   const std::optional<Cursor> cursor = read_cursor(prefix.cursor.value_or(""));
   if (cursor) at = cursor->at;
-  if (at && *at == kLatest && !prefix.ephemeral) at = cluster.now(s);
   if (!at) return failed(at.error());
+  const bool is_present = *at == kLatest && !prefix.ephemeral;
+  Timestamp first_snapshot;
+  bool has_due_keys = false;
+  int rounds = 1;
   Page page;
   size_t bytes = 0;
   for (std::string from = cursor ? cursor->last : "";;) {
@@ -229,7 +233,8 @@ Page list_prefix(Cluster& cluster, Suspend s, const Read& prefix) {
     request.command.kind = node::kListRequest;
     request.command.body = make_body([&](auto& builder) {
       const auto its = bytes_in(builder, prefix.key), begin = bytes_in(builder, from);
-      return keys::CreateList(builder, its, begin, /*folders=*/false);
+      return keys::CreateList(builder, its, begin, /*folders=*/false, /*counts=*/false,
+                              /*names_only=*/false, /*reports_due=*/is_present);
     });
     request.limit = kPageMax;
     if (prefix.limit > 0)
@@ -241,6 +246,21 @@ Page list_prefix(Cluster& cluster, Suspend s, const Read& prefix) {
     if (!response.ok()) return failed(response.error);
     const auto listing = Body<keys::Listing>::read(response.body);
     if (!listing) return {.type = Type::kErrored};
+    if (*at == kLatest && is_present) at = response.version;
+    if (!first_snapshot) first_snapshot = *at;
+    // The pages that follow a due key only have theirs expired, and then the listing begins again.
+    has_due_keys |=
+        rounds < txn::kDueRoundsMax && txn::was_due_before(txn::due_mark(response), first_snapshot);
+    if (has_due_keys) {
+      from = view_of((*listing)->next());
+      if (!from.empty()) continue;
+      has_due_keys = false;
+      ++rounds;
+      at = kLatest;
+      page = {};
+      bytes = 0;
+      continue;
+    }
     std::vector<Read> reads;
     for (const keys::Listed* item : all((*listing)->items()))
       reads.push_back({.key = std::string(view_of(item->key())),

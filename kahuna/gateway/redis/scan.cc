@@ -116,10 +116,11 @@ Reply scanned(uint64_t cursor, const std::vector<std::string>& keys) {
 // Inside a transaction it is atomic, and has the transaction's limits.
 Result<> flush_inside(Scope& scope, const std::string& prefix) {
   std::vector<std::string> names;
-  RETURN_IF_ERROR(visit_names(scope, prefix, [&](const std::string& name) {
+  const auto take = [&](const std::string& name) {
     names.push_back(name);
     return names.size() <= kKeysMax;
-  }));
+  };
+  RETURN_IF_ERROR(visit_names(scope, prefix, take, [&] { names.clear(); }));
   if (names.size() > kKeysMax)
     return fail(ErrorCode::kTooLarge, "a transaction deletes " + std::to_string(kKeysMax) +
                                           " keys at most; flush outside MULTI and scripts");
@@ -171,12 +172,16 @@ Result<Reply> keys(Args args, Scope& scope) {
   std::vector<Reply> found;
   size_t bytes = 0;
   NameFilter filter(scope, pattern);
-  RETURN_IF_ERROR(visit_names(scope, *prefix, [&](const std::string& name) {
+  const auto take = [&](const std::string& name) {
     if (!filter.passes(partition::split_database(name).key)) return filter.status().has_value();
     bytes += name.size() + sizeof(Reply);
     charge.add(2 * (name.size() + sizeof(Reply)));
     found.push_back(Reply::bulk(without_database(name)));
     return bytes <= kListedBytesMax;
+  };
+  RETURN_IF_ERROR(visit_names(scope, *prefix, take, [&] {
+    charge.set(charge.bytes() - std::min(charge.bytes(), 2 * std::exchange(bytes, 0)));
+    found.clear();
   }));
   RETURN_IF_ERROR(filter.status());
   if (bytes > kListedBytesMax)

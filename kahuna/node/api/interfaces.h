@@ -64,6 +64,8 @@ class WriteBarrier {
   // Whether an explicit lock of a transaction blocks the command.
   virtual bool is_locked(PartitionId partition, const partition::Command& command,
                          bool ephemeral) = 0;
+  // Whether a transaction has locked, claimed or reserved the durable key at that position.
+  virtual bool is_held(PartitionId partition, const std::string& position) const = 0;
   // False: the command needs no admit().
   virtual bool concerns(PartitionId partition, const partition::Command& command,
                         bool ephemeral) const = 0;

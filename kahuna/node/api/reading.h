@@ -24,7 +24,10 @@ struct ReadRequest {
   raft::Confirmation confirmation = {};
   uint8_t misses = 0;  // replica/disk/disk_reads.h
   bool is_local = false;     // as in Request
-  bool has_expired = false;  // an expiry of its key was proposed for it
+  // The leader's state while it expires the keys of this read (loops/shard_expiry.cc).
+  LogTime began;              // keys with an earlier deadline must go; 0: it has met none
+  uint64_t last_expired = 0;  // the hash of the last expiry that was proposed for it
+  std::shared_ptr<const std::string> sweep_from = {};  // null: no sweep is under way
 };
 
 // A command that an intent has refused, as the body of its reply: the partition's leader adds the command, so

@@ -27,11 +27,6 @@ void Expiry::add(Queue& queue, partition::Mortal mortal) {
   queue.order.erase(middle, queue.order.end());
 }
 
-void Expiry::hasten(partition::Mortal mortal) {
-  // An earlier deadline is that of an old version.
-  if (mortal.deadline >= all_.bound()) add(urgent_, std::move(mortal));
-}
-
 void Expiry::changed(Index entry, const partition::StateMachine::Changed& change) {
   if (is_named(entry) && partition::is_lock(change.position) && !MUTANT(expiry_wakes_no_waiter))
     ended_.push_back(partition::key_of(change.position));
@@ -45,6 +40,7 @@ void Expiry::changed(Index entry, const partition::StateMachine::Changed& change
     const partition::Mortal former{change.before, std::string(change.position)};
     all_.order.erase(former);
     urgent_.order.erase(former);
+    held_.erase(former);
   }
   if (!change.deadline || (was_known && MUTANT(moved_deadline_not_scheduled))) return;
   partition::Mortal mortal{change.deadline, std::string(change.position)};
@@ -56,8 +52,31 @@ void Expiry::changed(Index entry, const partition::StateMachine::Changed& change
 
 std::optional<LogTime> Expiry::first_live_deadline() const {
   if (is_partial_) return LogTime();
-  const LogTime bound = std::max(all_.bound(), live_from_);
+  const LogTime bound =
+      std::min(std::max(all_.bound(), live_from_), has_held() ? held_.begin()->deadline : kAll);
   return bound == kAll ? std::nullopt : std::optional(bound);
+}
+
+bool Expiry::may_have_due(LogTime now) const {
+  return !named_.empty() || first_live_deadline().value_or(kAll) < now;
+}
+
+std::optional<std::vector<partition::Mortal>> Expiry::all_due(LogTime now) const {
+  if (is_partial_ || all_.known.deadline < now || held_.size() > kReviewedMax) return std::nullopt;
+  std::vector<partition::Mortal> due(held_.begin(), held_.end());
+  due.insert(due.end(), all_.order.begin(), all_.order.lower_bound({now, {}}));
+  return due;
+}
+
+void Expiry::review_held(const IsHeld& is_held) {
+  auto next = held_.lower_bound(next_review_);
+  for (size_t seen = 0; seen < kReviewedMax && next != held_.end(); ++seen) {
+    const auto key = next++;
+    if (is_held(key->position)) continue;
+    live_from_ = std::min(live_from_, key->deadline);
+    add(all_, std::move(held_.extract(key).value()));
+  }
+  next_review_ = next == held_.end() ? partition::Mortal() : *next;
 }
 
 Result<> Expiry::skip_tombstones(partition::StateMachine& state) {
@@ -96,8 +115,10 @@ void Expiry::update_useful_keys() {
   useful_keys_ = std::max(useful_keys_, 2 * (named_keys_ - postponed));
 }
 
-partition::Command Expiry::name(LogTime now, Timestamp horizon, size_t keys_max) {
+partition::Command Expiry::name(LogTime now, Timestamp horizon, size_t keys_max,
+                                const IsHeld& is_held) {
   update_useful_keys();
+  has_named_ = true;
   std::vector<std::string> positions;
   size_t bytes = 0;
   const auto take_due = [&](Queue& queue, Queue& other, size_t most) {
@@ -106,6 +127,11 @@ partition::Command Expiry::name(LogTime now, Timestamp horizon, size_t keys_max)
       if (queue.next() >= now && !MUTANT(keys_expire_early)) break;
       auto first = queue.order.extract(queue.order.begin());
       other.order.erase(first.value());
+      if (is_held && held_.size() < kHeldMax &&
+          !partition::is_lock_or_lease(first.value().position) && is_held(first.value().position)) {
+        held_.insert(std::move(first));
+        continue;
+      }
       positions.push_back(std::move(first.value().position));
       bytes += positions.back().size();
     }

@@ -5,9 +5,12 @@
 // key that is listed too early stays. A missed deadline is found again within a day, or by the next leader.
 //
 // Locks and leases are also in a second queue, which goes first. So they end on time behind any number of due keys.
+//
+// A due key that a transaction holds is set aside, and returns to the queue when the hold has ended.
 #pragma once
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <set>
 #include <string>
@@ -24,7 +27,9 @@ class Expiry {
  public:
   static constexpr size_t kNamedMax = 500, kNamedBytesMax = 64 * 1024;  // at a time
   static constexpr size_t kKnownMax = 256;
-  static constexpr size_t kUrgentMin = 64;  // a command has room for so many at any pace
+  static constexpr size_t kUrgentMin = 64;    // a command has room for so many at any pace
+  static constexpr size_t kHeldMax = 65'536;  // further held keys expire
+  static constexpr size_t kReviewedMax = 512;
   static constexpr uint64_t kRescanMs = uint64_t{24} * 60 * 60 * 1000;
 
   // This node starts or stops leading the partition.
@@ -36,12 +41,11 @@ class Expiry {
     all_ = urgent_ = {};
     is_active_ = is_partial_ = false;
     named_.clear();
+    held_.clear();
     live_from_ = {};
   }
 
   void changed(Index entry, const partition::StateMachine::Changed& change);
-  // A request has seen this key after its deadline. It becomes urgent if it waits in a backlog.
-  void hasten(partition::Mortal mortal);
   // The names of expired leases, once in a term, and of expired locks.
   std::vector<std::string> take_ended() { return std::exchange(ended_, {}); }
   // Whether load() must read more deadlines.
@@ -56,15 +60,28 @@ class Expiry {
   // No deadline is earlier.
   LogTime bound() const { return all_.bound(); }
   // False only if no record of the partition has a deadline.
-  bool has_deadlines() const { return is_partial_ || all_.bound() != kAll; }
+  bool has_deadlines() const { return is_partial_ || all_.bound() != kAll || has_held(); }
   // No live record has an earlier deadline; none: no live record has one. The bound may be that of
   // a tombstone until skip_tombstones() has read the records.
   std::optional<LogTime> first_live_deadline() const;
   Result<> skip_tombstones(partition::StateMachine& state);
 
+  // False: every key with a deadline before `now` is removed, unless it had an intent then.
+  bool may_have_due(LogTime now) const;
+  bool has_named() const { return has_named_; }
+  // The positions with a deadline before `now`, but for those of unapplied commands. None: the cache
+  // does not have them all.
+  std::optional<std::vector<partition::Mortal>> all_due(LogTime now) const;
+
+  using IsHeld = std::function<bool(const std::string& position)>;
+  bool has_held() const { return !held_.empty(); }
+  // Looks at the next kReviewedMax keys that were set aside, and queues the free ones.
+  void review_held(const IsHeld& is_held);
+
   // Returns the command that expires the due positions, and drops them from the cache. The urgent ones
   // do not count towards `keys_max` and named_keys().
-  partition::Command name(LogTime now, Timestamp horizon, size_t keys_max = kNamedMax);
+  partition::Command name(LogTime now, Timestamp horizon, size_t keys_max = kNamedMax,
+                          const IsHeld& is_held = {});
   size_t named_keys() const { return named_keys_; }  // by the last call
   void named(Index entry) { named_.push_back(entry); }
   void applied(Index entry) {
@@ -92,9 +109,11 @@ class Expiry {
   Result<> load(Queue& queue, partition::DeadlineSet set, partition::StateMachine& state);
 
   Queue all_, urgent_;
+  std::set<partition::Mortal> held_;
+  partition::Mortal next_review_;
   LogTime live_from_;  // all earlier deadlines are those of tombstones
   std::vector<std::string> ended_;
-  bool is_active_ = false, is_partial_ = false;
+  bool is_active_ = false, is_partial_ = false, has_named_ = false;
   LogTime began_;             // the last full scan
   std::vector<Index> named_;  // the entries of expiry commands, until they are applied
   size_t named_keys_ = 0;

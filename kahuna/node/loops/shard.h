@@ -37,6 +37,7 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
   struct Links {
     Forwarder* peers = nullptr;
     TimeSource* time = nullptr;
+    const WriteBarrier* barrier = nullptr;
     const ReplicaEvents* events = nullptr;
     std::function<void(LoopStatus&)> describe;
   };
@@ -124,6 +125,9 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
   HighWaterMarks high_water() const override { return high_water_.marks(); }
   void request_timestamp(uint64_t request, bool after_election) override;
   ElectionFreeSpan election_free_span() const override { return high_water_.span(); }
+  bool is_held(PartitionId partition, const std::string& position) const override {
+    return links_.barrier && links_.barrier->is_held(partition, position);
+  }
 
   // --- ShardEngine::Hooks ---
   void ask_write(std::shared_ptr<const engine::WriteBatch> batch) override {
@@ -147,7 +151,25 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
   void send_to(NodeId peer, const Value& value);
   void ship(Outbox& outbox);
   void read_again(Token token);
-  bool expires_first(Token token, ReadRequest& request, const ReadAnswer& answer);
+  // Runs `read`, which may miss the caches. False: the request is repeated after a fetch.
+  template <class Read>
+  bool read_cached(Token token, ReadRequest& request, const Read& read) {
+    const auto on_fetched = [this, token, id = request.partition] {
+      if (groups_->reads().end_fetch(id, token)) read_again(token);
+    };
+    if (groups_->disk_reads().attempt(request.misses, read, on_fetched)) return true;
+    groups_->reads().begin_fetch(request.partition, token);
+    return false;
+  }
+
+  // shard_expiry.cc. A result of true means that the read ends later.
+  using DueKeys = std::vector<partition::Mortal>;
+  bool may_show_due_keys(const ReadRequest& request, const ReadAnswer& answer);
+  bool expires_first(Token token, ReadRequest& request, const ReadAnswer& answer, DueKeys due);
+  bool expires_before_count(Token token, ReadRequest& request);
+  bool continues_sweep(Token token, ReadRequest& request);
+  bool expire_and_repeat(Token token, const ReadRequest& request, std::string body);
+  void mark_due_keys(const ReadRequest& request, ReadAnswer& answer, const DueKeys& due);
 
   Host& host_;
   const ReplicaOptions& options_;

@@ -3,7 +3,7 @@
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/loops/shard.h"
 #include "kahuna/node/scripting/turn/script_turn.h"
-#include "kahuna/partition/format/hidden_keys.h"
+#include "kahuna/partition/state/due_keys.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -50,6 +50,7 @@ Result<> Shard::propose(PartitionId partition, partition::Command&& command, Wri
 
 [[gnu::flatten]] Result<> Shard::read(ReadRequest&& request, Reader&& reader) {
   const Token token = reads_.add(std::move(reader));
+  if (request.query.at != kLatest) groups_->maintenance().on_timestamp(request.query.at);
   auto accepted = request.is_local
                       ? groups_->reads().read_locally(request.partition, token)
                       : groups_->reads().read(request.partition, token, request.query.at,
@@ -101,33 +102,6 @@ void Shard::read_again(Token token) {
     on_read(token, std::move(accepted));
 }
 
-// A read must not show a key after its deadline. It must not hide it either, because the log time of the next leader may
-// be earlier. So the expiry is committed first.
-bool Shard::expires_first(Token token, ReadRequest& request, const ReadAnswer& answer) {
-  const partition::Fields* fields = answer.record ? &answer.record->fields : nullptr;
-  if (!fields || !fields->deadline || fields->deadline >= request.query.now ||
-      (fields->type != 0 && fields->type != partition::kFlushableType) ||
-      !partition::properties_of(request.query.kind).expires_key || request.has_expired ||
-      request.partition == kMetaPartition)
-    return false;
-  if (request.query.at != kLatest) {  // the snapshot keeps the key, but later ones need not
-    groups_->maintenance().hasten_expiry(
-        request.partition, {fields->deadline, partition::position_of(request.query.key)});
-    return false;
-  }
-  partition::Command expiry{
-      .kind = partition::kExpire,
-      .body = partition::expiry_of({partition::position_of(request.query.key)})};
-  const auto done = [this, token](const Result<partition::Reply>& reply) {
-    if (reply) return read_again(token);
-    on_read(token, fail(ErrorCode::kNotLeader, "leadership was lost before the key had expired"));
-  };
-  if (!propose(request.partition, std::move(expiry), done)) return false;
-  SOMETIMES(read_expires_its_key);
-  request.has_expired = true;
-  return true;
-}
-
 void Shard::on_read(Token token, Result<> granted) {
   Reader* reader = reads_.find(token);
   if (!reader) return;
@@ -151,24 +125,29 @@ void Shard::on_read(Token token, Result<> granted) {
   if (request.query.shows_versions && partition::is_shared_version(state.last_version()))
     request.query.open_version =
         groups_->proposer().open_version(request.partition, state.last_version());
+  if (request.sweep_from && continues_sweep(token, request)) return;
   Result<ReadAnswer> answer;
-  std::vector<partition::Mortal> overdue;
+  DueKeys due;
+  bool may_be_due = false;
   const auto read = [&] {
     std::destroy_at(&answer);  // an assignment would move each of its strings
     ::new (&answer) Result<ReadAnswer>(
-        request.script ? plan_in_turn(*request.script, state, request.query.now, overdue)
+        request.script ? plan_in_turn(*request.script, state, request.query.now, due)
                        : read_applied(state, request));
+    if (!answer || (kind.reads_one_key && !request.script &&
+                    !(answer->record && answer->record->fields.deadline)))
+      return;
+    may_be_due = request.script ? !due.empty() : may_show_due_keys(request, *answer);
+    if (!may_be_due || request.script) return;
+    due.clear();
+    if (auto found = partition::find_due(state, request.query, *answer, request.query.now, due);
+        !found)
+      answer = fail(std::move(found.error()));
   };
-  const auto on_fetched = [this, token, id = request.partition] {
-    if (groups_->reads().end_fetch(id, token)) read_again(token);
-  };
-  if (!groups_->disk_reads().attempt(request.misses, read, on_fetched)) {
-    groups_->reads().begin_fetch(request.partition, token);
+  if (!read_cached(token, request, read)) return;
+  if (answer && may_be_due && request.query.at == kLatest &&
+      expires_first(token, request, *answer, std::exchange(due, {})))
     return;
-  }
-  for (partition::Mortal& each : overdue)
-    groups_->maintenance().hasten_expiry(request.partition, std::move(each));
-  if (answer && expires_first(token, request, *answer)) return;
   if (answer && request.query.shows_versions && state.level() < kUniqueVersionsLevel) {
     const Result<Index> entry = groups_->proposer().mark_shown(request, *answer);
     if (!entry) return finish_read(token, fail(entry.error()));
@@ -187,6 +166,7 @@ void Shard::on_read(Token token, Result<> granted) {
   if (answer && request.query.at != kLatest)
     answer->uncertain =
         groups_->proposer().is_uncertain(request.partition, *answer, request.query.at);
+  if (answer && !due.empty()) mark_due_keys(request, *answer, due);
   finish_read(token, std::move(answer));
 }
 

@@ -44,7 +44,8 @@ Groups::Groups(Host& host, Hooks& hooks, journal::Journal& journal, engine::Engi
       reads_(host_, groups_, hooks_, engine_, options_, disk_, pace_,
              std::bind_front(&Proposer::prepare_snapshot, &proposer_)),
       ephemeral_(host_, groups_, options_, ephemeral_memory_, proposer_),
-      maintenance_(host_, groups_, engine_, options_, disk_reads_, pace_, proposer_, saver_),
+      maintenance_(host_, groups_, hooks_, engine_, options_, disk_reads_, pace_, proposer_,
+                   saver_),
       transfers_(host_, groups_, hooks_, options_, slow_disk_, disk_policy_, proposer_, ephemeral_),
       splits_(host_, groups_, hooks_, engine_, options_, placements_, disk_reads_, claims_,
               proposer_, saver_, ephemeral_, maintenance_),
@@ -300,7 +301,7 @@ void Groups::process_group(Group& group) {
 void Groups::begin_term(Group& group) {
   groups_.begin_term(group);
   proposer_.begin_term(group);
-  Maintenance::reload_deadlines(group);
+  maintenance_.reload_deadlines(group);
   maintenance_.check_transactions_soon();
 }
 

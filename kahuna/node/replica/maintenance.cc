@@ -5,6 +5,7 @@
 
 #include "kahuna/partition/format/rows.h"
 #include "kahuna/partition/indexes/transactions.h"
+#include "runtime/check.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -12,6 +13,7 @@ namespace {
 
 constexpr Duration kPace = Duration::millis(2);          // of steps in the background
 constexpr Duration kExpiryRetry = Duration::millis(50);  // after a refusal
+constexpr Duration kReviewPace = Duration::millis(10);   // of due keys that are held
 constexpr Duration kPauseAfterSplit = Duration::millis(25);
 constexpr uint64_t kBacklogMs = 20;  // a partition with a deadline so long ago has a backlog
 constexpr size_t kGroupsPerStep = 64;
@@ -36,12 +38,22 @@ bool Maintenance::attempt(Step step) {
   return !is_fetching_ && outcome;
 }
 
+void Maintenance::reload_deadlines(Group& group) {
+  own(group).expiry.begin();
+  own(group).loaded_at = host_.clock->now();
+  own(group).last_due_write = group.state.last_version();
+}
+
 void Maintenance::on_applied(Group& group, Index entry) {
   Expiry& expiry = own(group).expiry;
   size_t added = 0;
   for (const auto& change : group.state.changed()) {
     expiry.changed(entry, change);
     added += change.deadline ? 1 : 0;
+    if (!change.before || !change.was_alive) continue;
+    on_timestamp(change.version);
+    if (change.before < group.state.log_time())
+      own(group).last_due_write = std::max(own(group).last_due_write, change.version);
   }
   if (added > 0 && !expiry.is_named(entry)) {
     const uint64_t now = group.state.log_time().value();
@@ -63,7 +75,8 @@ void Maintenance::arm_expiry(Group& group) {
   Deadlines& its = own(group);
   if (its.expiry.loads()) work_soon();
   its.expires_at = std::min({its.expires_at, time_after(group, its.expiry.next_urgent()),
-                             its.awaits_step ? Time::max() : time_after(group, its.expiry.next())});
+                             its.awaits_step ? Time::max() : time_after(group, its.expiry.next()),
+                             its.expiry.has_held() ? its.review_at : Time::max()});
 }
 
 Time Maintenance::time_after(Group& group, LogTime deadline) {
@@ -75,17 +88,56 @@ Time Maintenance::time_after(Group& group, LogTime deadline) {
   return host_.clock->now() + Duration::millis(static_cast<int64_t>(std::min(left, kFar)));
 }
 
-void Maintenance::hasten_expiry(PartitionId id, partition::Mortal mortal) {
+bool Maintenance::may_show_due_keys(PartitionId id, Timestamp at) {
   Group& group = *groups_.find(id);
-  if (!group.leads() || MUTANT(read_key_expires_behind_others)) return;
-  own(group).expiry.hasten(std::move(mortal));
-  groups_.touch(group);
+  if (!group.leads()) return at != kLatest;
+  const Deadlines& its = own(group);
+  return its.last_due_write > at || its.expiry.may_have_due(groups_.log_time(group)) ||
+         (its.expiry.has_named() && !group.state.transactions().intents().empty());
+}
+
+Timestamp Maintenance::due_mark(PartitionId id, LogTime deadline) {
+  constexpr Timestamp kUnknown{1};
+  Group& group = *groups_.find(id);
+  if (!group.leads()) return kUnknown;
+  const LogTime now = groups_.log_time(group);
+  CHECK_LT(deadline, now);
+  const auto since_ms = static_cast<uint64_t>((host_.clock->now() - own(group).loaded_at).millis());
+  const uint64_t late_ms = now.value() - deadline.value();
+  // Log time may have stood still before that.
+  if (late_ms >= since_ms) return kUnknown;
+  const Time due = host_.clock->now() - Duration::millis(static_cast<int64_t>(late_ms));
+  return std::max(kUnknown, history_.known_at(due));
+}
+
+bool Maintenance::is_scheduled(PartitionId id, LogTime deadline) {
+  Group& group = *groups_.find(id);
+  if (!group.leads()) return false;
+  const std::optional<LogTime> first = own(group).expiry.first_live_deadline();
+  return first && *first <= deadline;
+}
+
+std::optional<std::vector<partition::Mortal>> Maintenance::all_due_keys(PartitionId id,
+                                                                        LogTime now) {
+  Group& group = *groups_.find(id);
+  return group.leads() ? own(group).expiry.all_due(now) : std::nullopt;
+}
+
+Expiry::IsHeld Maintenance::held_keys(const Group& group) const {
+  return
+      [this, id = group.id](const std::string& position) { return hooks_.is_held(id, position); };
 }
 
 void Maintenance::expire(Group& group) {
   const bool is_stamped = stamp_if_due(group);
   const Time now = host_.clock->now();
   Deadlines& its = own(group);
+  on_timestamp(proposer_.observed());
+  if (its.expiry.has_held() && its.review_at <= now) {
+    its.expiry.review_held(held_keys(group));
+    if (its.expiry.has_held()) SOMETIMES(expiry_waits_for_a_holder);
+    its.review_at = now + kReviewPace;
+  }
   if (!group.state.is_frozen()) {
     if (!its.awaits_step && time_after(group, its.expiry.next()) <= now) {
       if (awaiting_step_.empty() && pace_.next_step() <= now)
@@ -130,7 +182,7 @@ void Maintenance::propose_expiry(Group& group, size_t keys_max) {
   }
   Expiry& expiry = own(group).expiry;
   partition::Command command =
-      expiry.name(groups_.log_time(group), engine_.kept().horizon, keys_max);
+      expiry.name(groups_.log_time(group), engine_.kept().horizon, keys_max, held_keys(group));
   pace_.on_step(expiry.named_keys(), host_.clock->now(), disk_reads_.fetches());
   if (auto accepted = proposer_.propose_now(group, command, groups_.next_own_token()); accepted) {
     own(group).expiry.named(*accepted);

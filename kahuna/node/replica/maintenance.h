@@ -9,6 +9,7 @@
 #include "kahuna/engine/engine.h"
 #include "kahuna/node/api/options.h"
 #include "kahuna/node/expiry/expiry_pace.h"
+#include "kahuna/node/expiry/timestamp_history.h"
 #include "kahuna/node/replica/disk/disk_reads.h"
 #include "kahuna/node/replica/proposer.h"
 #include "kahuna/node/replica/state/group_table.h"
@@ -18,11 +19,12 @@ namespace kahuna::node {
 
 class Maintenance {
  public:
-  Maintenance(Host& host, GroupTable& groups, const engine::Engine& engine,
+  Maintenance(Host& host, GroupTable& groups, const GroupHooks& hooks, const engine::Engine& engine,
               const SharedOptions& options, DiskReads& disk_reads, ExpiryPace& pace,
               Proposer& proposer, StateSaver& saver)
       : host_(host),
         groups_(groups),
+        hooks_(hooks),
         engine_(engine),
         options_(options),
         disk_reads_(disk_reads),
@@ -31,14 +33,26 @@ class Maintenance {
         saver_(saver) {}
 
   // On a leader that is new, or has a new range.
-  static void reload_deadlines(Group& group) { own(group).expiry.begin(); }
+  void reload_deadlines(Group& group);
   // On a leader.
   void on_applied(Group& group, Index entry);
   // Sets Deadlines::expires_at to the time of the next expiry or stamp. GroupTimers calls expire() then.
   void arm_expiry(Group& group);
   void expire(Group& group);
-  // See Expiry::hasten().
-  void hasten_expiry(PartitionId id, partition::Mortal mortal);
+
+  // --- for reads that meet due keys (../expiry/README.md) ---
+  // The timestamp was issued by now.
+  void on_timestamp(Timestamp timestamp) {
+    if (!history_.knows(timestamp)) history_.add(timestamp, host_.clock->now());
+  }
+  // False: a read at that timestamp shows no key that was due when the timestamp was issued.
+  bool may_show_due_keys(PartitionId id, Timestamp at);
+  // The due mark (txn/due_keys.h) of a deadline that has passed; never 0.
+  Timestamp due_mark(PartitionId id, LogTime deadline);
+  // False: the expiry of a key with that deadline is applied or proposed, or needless.
+  bool is_scheduled(PartitionId id, LogTime deadline);
+  // As Expiry::all_due().
+  std::optional<std::vector<partition::Mortal>> all_due_keys(PartitionId id, LogTime now);
 
   // Builds derived rows (partition/indexes/derived.h) and loads deadlines, in small steps.
   void work_soon();
@@ -50,6 +64,7 @@ class Maintenance {
 
  private:
   static Deadlines& own(Group& group) { return group.leadership->deadlines.own_; }
+  Expiry::IsHeld held_keys(const Group& group) const;
   // Gives the waiting groups their steps, at the pace of ExpiryPace.
   void take_steps();
   // Names the due urgent deadlines, and up to so many others.
@@ -70,6 +85,7 @@ class Maintenance {
 
   Host& host_;
   GroupTable& groups_;
+  const GroupHooks& hooks_;
   const engine::Engine& engine_;
   const SharedOptions& options_;
   DiskReads& disk_reads_;
@@ -77,6 +93,7 @@ class Maintenance {
   Proposer& proposer_;
   StateSaver& saver_;
   Timer work_timer_{*host_.clock}, transactions_timer_{*host_.clock};
+  TimestampHistory history_;
   std::deque<Group*> awaiting_step_;
   Timer step_timer_{*host_.clock};
   bool is_fetching_ = false;

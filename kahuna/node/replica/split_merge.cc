@@ -169,7 +169,7 @@ void SplitMerge::on_applied(Group& group, uint64_t generation_before, bool was_f
   if (group.state.is_frozen() && group.leadership->ephemeral->begins)
     ephemeral_.close(group, being_merged());
   if (!group.unsaved_split && !MUTANT(absorbed_deadlines_unknown))
-    Maintenance::reload_deadlines(group);
+    maintenance_.reload_deadlines(group);
   LoadMeter::forget_keys(group);
   groups_.publish(ShapeChanged{});
   // The followers learn of the commit with this entry, and not with the next heartbeat.

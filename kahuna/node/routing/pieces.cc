@@ -6,6 +6,7 @@
 
 #include "kahuna/partition/commands/commands.h"
 #include "kahuna/partition/indexes/scan.h"
+#include "kahuna/txn/due_keys.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -55,6 +56,8 @@ struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
       descending = (*bounds)->descending();
       only = (*bounds)->only();
     }
+    // A count names no keys, so it gets no due mark.
+    if (at == kFresh && only == uint8_t(partition::ScanRequest::Only::kCount)) at = kLatest;
   }
 
   Service& service;
@@ -63,7 +66,10 @@ struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
   Callback<bool()> is_abandoned;
   PositionRange left = reach_of(request);
   const size_t limit = partition::limit_of({.limit = request.limit});
+  // kLatest: this pass only has the due keys expired, and one at a new snapshot follows.
   Timestamp at = request.at == kLatest ? kFresh : request.at;
+  Timestamp first_snapshot, due_mark;
+  int due_rounds = 0;
   bool descending = false;
   uint8_t only = 0;
   partition::ScanPage page;
@@ -115,12 +121,14 @@ struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
     if (!piece.page || !counted)
       return done({.error = {ErrorCode::kVersion, "a node's page is malformed"}});
     if (at == kFresh) at = piece.at;
+    if (!first_snapshot) first_snapshot = piece.at;
     if (!route) route = std::move(piece.route);
     if (is_full() && !piece.page->items.empty()) {
       page.cursor = page.items.back().key;
       return finish();
     }
     uncertain |= piece.uncertain;
+    due_mark = txn::earlier_mark(due_mark, txn::due_mark(piece));
     for (partition::ScanItem& item : piece.page->items) {
       bytes += item.key.size() + item.record.value.size();
       page.items.push_back(std::move(item));
@@ -140,7 +148,23 @@ struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
     return {std::move(range.start), last + std::string("\0\2", 2)};
   }
 
+  void begin_again(Timestamp time) {
+    at = time;
+    left = reach_of(request);
+    page = {};
+    bytes = 0;
+    uncertain = false;
+    due_mark = {};
+    send_next();
+  }
+
   void finish() {
+    if (at == kLatest) return begin_again(kFresh);
+    if (request.at >= kFresh && txn::was_due_before(due_mark, first_snapshot) &&
+        ++due_rounds < txn::kDueRoundsMax) {
+      certain = {};
+      return begin_again(kLatest);
+    }
     if (!uncertain || request.at < kFresh || is_in_transaction(request)) return answer();
     uncertain = false;
     const PositionRange range = shown();
@@ -165,12 +189,8 @@ struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
     if (++attempt > kPageAttemptsMax)
       return done({.error = {ErrorCode::kOverloaded,
                              "the bucket changed during each attempt to read it; try again"}});
-    at = response.version ? response.version : kFresh;
     certain = response.version ? range : PositionRange();
-    left = reach_of(request);
-    page = {};
-    bytes = 0;
-    send_next();
+    begin_again(response.version ? response.version : kFresh);
   }
 
   void answer() {
@@ -178,6 +198,7 @@ struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
     Response response{.answer = Answer::kFound,
                       .at = request.at == kLatest ? Timestamp() : at,
                       .uncertain = uncertain,
+                      .age = request.at < kFresh ? due_mark : Timestamp(),
                       .route = std::move(route)};
     if (request.kind() == partition::kRange)
       response.body =

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/node/cluster/roster.h"
+#include "kahuna/node/routing/fresh_read.h"
 #include "kahuna/node/routing/pieces.h"
 #include "kahuna/node/routing/request_keys.h"
 #include "kahuna/node/routing/requests.h"
@@ -413,6 +414,8 @@ void Service::serve(Request& request, PartitionId id, Origin&& origin) {
     if (request.at == kFresh) return read_at_new_time(request, id, std::move(origin));
     const Token token = add(request, id, std::move(origin));
     if (request.at != kLatest) pending_.find(token)->at = request.at;
+    if (can_queue(request, view_.level()))
+      pending_.find(token)->queued_read = std::make_unique<Request>(request);
     ReadRequest read{.partition = id,
                      .query = {.kind = command.kind,
                                .key = std::move(command.key),
@@ -453,10 +456,12 @@ void Service::read(Token token, ReadRequest&& request) {
 void Service::read_at_new_time(Request& request, PartitionId id, Origin origin) {
   const Token token = add(request, id, std::move(origin));
   const Time until = host_.clock->now() + timeout_of(request);
-  auto go_on = [this, token, request = std::move(request)](Timestamp now) mutable {
+  auto go_on = [this, token, until, request = std::move(request)](Timestamp now) mutable {
     if (!pending_.find(token)) return;
     request.at = now;
     Pending waiting = pending_.take(token);
+    if (!can_queue(request, view_.level()))
+      waiting.origin.asker = fresh_read(*this, *host_.clock, request, until, waiting.origin.asker);
     route(request, std::move(waiting.origin));
     consider_idle();
   };
@@ -626,7 +631,11 @@ void Service::on_read(Token token, Result<ReadAnswer>&& found) {
   if (!found)
     return finish(token,
                   {.error = std::move(found.error()), .route = route_of(pending->partition)});
+  if (found->due_mark && pending->queued_read)
+    return call(*pending->handler, token, *std::exchange(pending->queued_read, {}));
+  const Timestamp due_mark = found->due_mark;
   Response response = response_of(*std::move(found), pending->kind);
+  response.age = due_mark;
   response.at = pending->at;
   hear({response.stamp, response.version});
   finish_read(token, std::move(response));

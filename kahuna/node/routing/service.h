@@ -167,6 +167,7 @@ class Service final : public FrontendApi {
     Duration timeout;
     Timestamp age;  // of a write that has queued
     bool is_proposed = false;
+    std::unique_ptr<Request> queued_read = {};  // its handler takes it if it meets a due key
   };
 
   struct Held {

@@ -5,6 +5,7 @@
 #include "kahuna/node/auth/rights.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/state/kinds.h"
+#include "kahuna/txn/due_keys.h"
 #include "kahuna/txn/fence.h"
 #include "kahuna/txn/limits.h"
 #include "kahuna/txn/timeline.h"
@@ -39,6 +40,11 @@ bool is_large(const ScriptStore::World& world, size_t keys, size_t keys_max = tx
   constexpr size_t kSlowKeysMin = 128;
   const bool is_late = world.deadline - world.host.clock->now() < Duration::seconds(2);
   return keys > (is_late ? kSlowKeysMin : keys_max);
+}
+
+// A snapshot that the script has named shows its due keys.
+bool shows_due_key(const txn::Reply& reply, const script::Store::Past& past, Timestamp snapshot) {
+  return past.as_of_ms == 0 && txn::was_due_before(txn::due_mark(reply), snapshot);
 }
 
 }  // namespace
@@ -109,7 +115,10 @@ Result<ScriptStore::Seen> ScriptStore::read(bool ephemeral, const std::string& k
   txn::Request request{.kind = kReadKind, .key = key, .at = time_of(ephemeral, past)};
   request.body = make_body(
       [&](auto& builder) { return keys::CreateRead(builder, past.revision.value_or(-1)); });
-  ASSIGN_OR_RETURN(const txn::Reply reply, call(ephemeral, std::move(request)));
+  ASSIGN_OR_RETURN(txn::Reply reply, call(ephemeral, request));
+  if (!shows_due_key(reply, past, world_.at)) return seen(reply);
+  request.at = kLatest;  // the leader commits the expiry first
+  ASSIGN_OR_RETURN(reply, call(ephemeral, std::move(request)));
   return seen(reply);
 }
 
@@ -150,7 +159,11 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::bucket(bool ephemeral,
     ASSIGN_OR_RETURN(txn::Reply reply, call(ephemeral, std::move(request)));
     for (const txn::Item& item : reply.page.items) {
       taken += item.key.size() + item.value.value.size();
-      found.push_back({item.key, seen(item.value, item.ttl)});
+      Seen its = seen(item.value, item.ttl);
+      if (shows_due_key(reply, past, world_.at) && item.ttl == Duration::millis(1)) {
+        ASSIGN_OR_RETURN(its, read(ephemeral, item.key, past));
+      }
+      if (its.exists) found.push_back({item.key, std::move(its)});
     }
     if (taken > bytes) return too_much();
     cursor = std::move(reply.page.cursor);
@@ -172,14 +185,15 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::prefix(bool ephemeral,
         .kind = uint8_t(kListRequest), .limit = kPageMax, .at = time_of(ephemeral, past)};
     request.body = make_body([&](auto& builder) {
       const auto its = bytes_in(builder, prefix), begin = bytes_in(builder, from);
-      return keys::CreateList(builder, its, begin, /*folders=*/false);
+      return keys::CreateList(builder, its, begin, /*folders=*/false, /*counts=*/false,
+                              /*names_only=*/false, /*reports_due=*/past.as_of_ms == 0);
     });
     ASSIGN_OR_RETURN(const txn::Reply reply, call(ephemeral, std::move(request)));
     const auto listing = Body<keys::Listing>::read(reply.body);
     if (!listing) return malformed_reply();
     for (const keys::Listed* item : all((*listing)->items())) {
       Seen its{.exists = true, .revision = item->revision()};
-      if (!past.only_keys) {
+      if (!past.only_keys || shows_due_key(reply, past, world_.at)) {
         ASSIGN_OR_RETURN(its, read(ephemeral, std::string(view_of(item->key())), same));
       }
       taken += view_of(item->key()).size() + its.value.size();

@@ -6,6 +6,7 @@
 
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/partition/state/list.h"
+#include "kahuna/txn/due_keys.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -16,6 +17,15 @@ namespace {
 
 constexpr uint32_t kLimitMax = 1000, kLimitUsual = 100;
 constexpr uint32_t kSpare = 10;  // requested from each partition beyond its share
+
+std::string reporting_due_keys(const keys::List& list) {
+  return make_body([&](auto& builder) {
+    const auto prefix = bytes_in(builder, view_of(list.prefix()));
+    const auto from = bytes_in(builder, view_of(list.from()));
+    return keys::CreateList(builder, prefix, from, list.folders(), list.counts(), list.names_only(),
+                            /*reports_due=*/true);
+  });
+}
 
 }  // namespace
 
@@ -31,6 +41,18 @@ struct Listing::Pending {
   std::vector<int64_t> databases;    // as in keys::Listing
   std::optional<Error> error;
   Callback<void(Response&&)> done;
+  Timestamp first_snapshot;  // 0: the request has named the snapshot
+  Timestamp due_mark;
+  int due_rounds = 0;
+
+  void clear() {
+    error.reset();
+    bound.reset();
+    count = 0;
+    databases.clear();
+    found.clear();
+    due_mark = {};
+  }
 
   // `end`: of the partition, as the map has it.
   void take(Response&& page, const std::string& end) {
@@ -52,6 +74,7 @@ struct Listing::Pending {
         for (uint32_t i = 0; i < its->size(); ++i) databases[i] += its->Get(i);
       }
     } else {
+      due_mark = txn::earlier_mark(due_mark, txn::due_mark(page));
       if ((*body)->items())
         for (const keys::Listed* item : *(*body)->items())
           found.try_emplace(text_of(item->key()),
@@ -91,7 +114,7 @@ struct Listing::Pending {
       const auto others = databases.empty() ? 0 : builder.CreateVector(databases);
       return keys::CreateListing(builder, all, rest, 0, counts ? count.value_or(-1) : -1, others);
     });
-    done(Response{.answer = Answer::kFound, .version = request.at, .body = body});
+    done(Response{.answer = Answer::kFound, .version = request.at, .age = due_mark, .body = body});
   }
 };
 
@@ -120,12 +143,40 @@ void Listing::serve(Request request, Callback<void(Response&&)> done) {
   pending->done = std::move(done);
   pending->request = std::move(request);
   if (pending->request.at != kLatest || pending->request.ephemeral) return read_partitions(pending);
+  pending->request.command.body = reporting_due_keys(**body);
+  read_new_snapshot(pending);
+}
+
+void Listing::read_new_snapshot(const std::shared_ptr<Pending>& pending) {
   timestamps_.request(
       [this, pending](Timestamp now) {
         pending->request.at = now;
+        if (!pending->first_snapshot) pending->first_snapshot = now;
         read_partitions(pending);
       },
       pending->deadline);
+}
+
+// A read of the newest state has the due keys of its page expired first.
+void Listing::expire_due_keys(const std::shared_ptr<Pending>& pending) {
+  const auto on_expired = [this, pending](Response&& page) {
+    if (!page.ok() && page.error.code != ErrorCode::kWrongPartition)
+      pending->error = std::move(page.error);
+    if (--pending->left > 0) return;
+    if (pending->error || !pending->first_snapshot) return pending->finish();
+    pending->clear();
+    read_new_snapshot(pending);
+  };
+  std::vector<PartitionId> ids;
+  for (const partition::Descriptor& each : map_)
+    if (each.id != kMetaPartition) ids.push_back(each.id);
+  pending->left = ids.size();
+  for (const PartitionId id : ids)
+    router_.send({.command = {.kind = partition::kListPart, .body = pending->request.command.body},
+                  .limit = static_cast<uint32_t>(pending->limit),
+                  .partition = id,
+                  .regroups = true},
+                 pending->deadline, on_expired);
 }
 
 void Listing::read_partitions(const std::shared_ptr<Pending>& pending) {
@@ -157,16 +208,17 @@ void Listing::read_partitions(const std::shared_ptr<Pending>& pending) {
 }
 
 void Listing::on_pages(const std::shared_ptr<Pending>& pending) {
+  const Timestamp began = pending->first_snapshot ? pending->first_snapshot : pending->request.at;
+  if (!pending->error && txn::was_due_before(pending->due_mark, began) &&
+      ++pending->due_rounds < txn::kDueRoundsMax)
+    return expire_due_keys(pending);
+  pending->due_mark = {};
   const Time again = host_.clock->now() + pending->backoff.next();
   if (!pending->error || pending->error->code != ErrorCode::kWrongPartition ||
       again >= pending->deadline)
     return pending->finish();
   SOMETIMES(listing_meets_another_map);
-  pending->error.reset();
-  pending->bound.reset();
-  pending->count = 0;
-  pending->databases.clear();
-  pending->found.clear();
+  pending->clear();
   host_.clock->call_at(again, lifetime_.guard([this, pending] { read_partitions(pending); }));
 }
 

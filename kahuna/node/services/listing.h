@@ -23,6 +23,8 @@ class Listing {
  private:
   struct Pending;
   void on_pages(const std::shared_ptr<Pending>& pending);
+  void read_new_snapshot(const std::shared_ptr<Pending>& pending);
+  void expire_due_keys(const std::shared_ptr<Pending>& pending);
   void read_partitions(const std::shared_ptr<Pending>& pending);
 
   Host& host_;

@@ -53,6 +53,7 @@ Serving::~Serving() {
 Shard::Links Serving::links(Forwarder& peers, const Arrivals& arrivals) {
   return {.peers = &peers,
           .time = &timestamps,
+          .barrier = service.links().barrier,
           .events = &world.events,
           .describe = [this, &arrivals](LoopStatus& status) {
             const Meter& meter = service.meter();

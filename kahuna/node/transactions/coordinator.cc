@@ -6,6 +6,7 @@
 #include "kahuna/node/transactions/blocking_intents.h"
 #include "kahuna/node/transactions/large_commit.h"
 #include "kahuna/node/transactions/read_confirmation.h"
+#include "kahuna/node/transactions/unread_keys.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/state/kinds.h"
@@ -233,15 +234,18 @@ Response Coordinator::serve_txn_read(Suspend s, const Request& request) {
   if (earlier.size() > kEarlierReadsMax || std::ranges::any_of(earlier, is_of_meta))
     return {.error = {ErrorCode::kInvalid, "the transaction is malformed"}};
   const Time deadline = host_.clock->now() + request.timeout;
-  const auto now = timestamps_.next(s, deadline);
+  Response response{.answer = Answer::kNotFound};
+  // The read takes the timestamp, since it may have to follow the expiry of its key.
+  if (!(*body)->checks_only())
+    response =
+        messages_.cluster().call(s, read_at(request.command.key, kFresh, request.age), deadline);
+  if (!response.ok()) return response;
+  const auto now = response.at ? Result<Timestamp>(response.at) : timestamps_.next(s, deadline);
   if (!now) return {.error = now.error()};
   const auto holds =
       check_reads(s, {messages_, map_, {}, request.age, *now, deadline}, std::move(earlier));
   if (!holds) return {.error = holds.error()};
-  Response response{.answer = Answer::kNotFound};
-  if (*holds && !(*body)->checks_only())
-    response =
-        messages_.cluster().call(s, read_at(request.command.key, *now, request.age), deadline);
+  if (!*holds) response = {.answer = Answer::kNotFound};
   const auto details = Body<keys::Details>::read(response.body);
   const uint64_t ttl_ms = details ? (*details)->ttl_ms() : 0;
   const bool flushable = details && (*details)->type() == partition::kFlushableType;
@@ -256,6 +260,8 @@ Response Coordinator::serve_txn_read(Suspend s, const Request& request) {
 // Dates a transaction that has read nothing. A partition uses this time to refuse a Prepare that arrives after its
 // transaction was committed and resolved.
 Result<> Coordinator::begin(Suspend s, Work& work) {
+  const txn::Transaction* whole = &**work.transaction;
+  RETURN_IF_ERROR(expire_unread_keys(s, messages_, {&whole, 1}, work.deadline));
   // A transaction in one bucket knows revisions, and no times.
   const auto is_blind = [](const Work::Write& write) { return !write.at || write.at == kLatest; };
   if (work.age && std::none_of(work.writes.begin(), work.writes.end(), is_blind)) return {};

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/node/transactions/read_check.h"
+#include "kahuna/node/transactions/unread_keys.h"
 #include "kahuna/txn/limits.h"
 #include "kahuna/txn/receipts.h"
 #include "kahuna/txn/timeline.h"
@@ -68,6 +69,10 @@ Response LargeCommit::run(const Uploaded* uploaded, Timestamp new_age) {
 
 Result<bool> LargeCommit::prepare_and_check(const Uploaded& uploaded) {
   RETURN_IF_ERROR(index(uploaded));
+  std::vector<const txn::Transaction*> parts;
+  parts.reserve(uploaded.pieces.size());
+  for (const Request& piece : uploaded.pieces) parts.push_back(&transaction_in(piece));
+  RETURN_IF_ERROR(expire_unread_keys(s_, messages_, parts, deadline_));
   reserve(kReservationLasts);
   ASSIGN_OR_RETURN(began_, timestamps_.next(s_, deadline_));
   if (!keys_.empty() || header_->records_outcome())

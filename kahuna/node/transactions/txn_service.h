@@ -24,6 +24,7 @@ class TxnService final : public WriteBarrier {
 
  private:
   bool is_locked(PartitionId partition, const partition::Command& command, bool ephemeral) override;
+  bool is_held(PartitionId partition, const std::string& position) const override;
   bool concerns(PartitionId partition, const partition::Command& command,
                 bool ephemeral) const override;
   void admit(Write& write, Callback<void(std::optional<Response>)> then) override;

@@ -12,6 +12,7 @@
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/notes.h"
 #include "kahuna/partition/state/change.h"
+#include "kahuna/partition/state/due_keys.h"
 #include "kahuna/partition/state/pages.h"
 #include "kahuna/partition/state/steps.h"
 #include "runtime/check.h"
@@ -268,6 +269,42 @@ Result<std::optional<Reply>> check_conflicts(const txn::Transaction& transaction
   return std::nullopt;
 }
 
+// Whether a plan or an unread write would build on a due key. The leader has ordered this entry by
+// its writes alone, so the entry cannot remove that key. An ephemeral store has no due keys.
+Result<bool> needs_expiry(const txn::Transaction& transaction, Change& change) {
+  if (change.level() < kDueKeysLevel || change.is_ephemeral()) return false;
+  Result<bool> found = false;
+  const auto is_usable = [&](std::string_view position) {
+    auto head = change.newest(position);
+    if (!head) found = fail(std::move(head.error()));
+    if (head) found = (*head)->alive && is_due((*head)->fields, change.log_time());
+    return found && !*found;
+  };
+  if (transaction.conditions() || transaction.then() || transaction.otherwise()) {
+    // No coordinator runs a plan with reads or receipts.
+    if (size_of(transaction.reads()) == 0 && !transaction.receipts())
+      all_positions(transaction, is_usable);
+    return found;
+  }
+  // Most commits have read such keys, and find none due.
+  std::string position;
+  const auto keeps_no_due_key = [&](const txn::Write* write) {
+    if (Keeps{write->keeps()} == Keeps::kNothing) return true;
+    assign_position(view_of(write->key()), position);
+    return is_usable(position);
+  };
+  const auto* writes = transaction.writes();
+  if (!writes || std::all_of(writes->begin(), writes->end(), keeps_no_due_key) || !found)
+    return found;
+  UnreadKeys unread;
+  unread.add_writes(transaction);
+  unread.remove_reads(transaction);
+  found = false;
+  for (const auto& each : unread.by_position())
+    if (!is_usable(each.first)) break;
+  return found;
+}
+
 // The recorded outcome, or why it can no longer be known; nullopt: the transaction is open.
 std::optional<Reply> known(const OperationId& id, Change& change) {
   if (const auto reply = change.executed(id); reply && !MUTANT(dedup_ignored))
@@ -478,6 +515,11 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
   if (refused) {
     if (refused->outcome != Outcome::kBlocked) change.remember(aborted());
     return *std::move(refused);
+  }
+  ASSIGN_OR_RETURN(const bool meets_due_key, needs_expiry(transaction, change));
+  if (meets_due_key) {
+    SOMETIMES(commit_meets_a_due_key);
+    return blocked_by_itself();
   }
   bool held = true;
   for (const txn::Condition* condition : all(transaction.conditions())) {

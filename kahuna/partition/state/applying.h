@@ -34,6 +34,7 @@ class StateMachine::Applying final : public Change {
   Result<> visit(const PositionRange& range, const RecordVisitor& visitor) override {
     return visit_live_records(state_.engine, state_.heads, state_.gaps, range, visitor);
   }
+  bool is_ephemeral() const override { return state_.limits.forgotten_names != nullptr; }
   Term term() const override { return entry_.term; }
   SemanticLevel level() const override { return state_.level; }
   void keep_earlier_writes() override { ++ordinal_; }

@@ -63,6 +63,7 @@ class Change {
   virtual Revision next_revision(std::string_view position, const Head& found) const = 0;
   // Whether a restore or a recovery has made this cluster (restored.h).
   virtual bool is_restored() const = 0;
+  virtual bool is_ephemeral() const = 0;
   // --- transactions ---
   virtual Transactions& transactions() = 0;
   // The recorded reply of an operation, if any; and whether it may have run without a record.

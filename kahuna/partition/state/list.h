@@ -19,6 +19,8 @@ struct ListRequest {
   bool folders = false;
   Timestamp at = kLatest;
   bool names_only = false;  // revisions and versions may be left out
+  // If set, it gets the deadlines of the listed keys, and of the first key of each folder.
+  std::vector<Mortal>* deadlines = nullptr;
 };
 
 struct ListItem {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "kahuna/partition/indexes/tombstones.h"
+#include "kahuna/partition/state/due_keys.h"
 #include "kahuna/partition/state/list.h"
 #include "kahuna/partition/state/state.h"
 #include "runtime/check.h"
@@ -258,10 +259,12 @@ Result<ListPage> StateMachine::list(const ListRequest& request) {
   const auto read = [&](const Names::Key& key) -> Result<Seen> {
     const bool has_details = key.revision.value() >= 0;
     if (key.since && *key.since <= request.at && (has_details || request.names_only) &&
-        !state_->heads.contains(key.position))
+        !request.deadlines && !state_->heads.contains(key.position))
       return Seen{key.revision, has_details ? *key.since : Timestamp(), true};
     // A long listing would evict the heads of all hot keys.
     ASSIGN_OR_RETURN(const Head head, state_->head_at(key.position, request.at, /*caches=*/false));
+    if (request.deadlines && head.alive && has_time_to_live(head.fields))
+      request.deadlines->push_back({head.fields.deadline, key.position});
     return Seen{head.revision, head.version, head.alive};
   };
   return list_keys(state_->derived.names, read, request);

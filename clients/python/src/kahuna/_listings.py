@@ -103,10 +103,12 @@ class Names(_Snapshot[str]):
         self._list = _schema.List(prefix)
 
     async def _fetch(self) -> list[str]:
+        at = 0 if self._at == FRESH else self._at  # the node's snapshot follows due expiries
+        request = Request(kind=Kind.LIST, limit=PAGE_KEYS, at=at, body=self._list.encode())
+        response = await self._dispatcher.call(request)
         if self._at == FRESH:
-            self._at = (await self._dispatcher.call(Request(kind=Kind.TIMESTAMP))).version
-        request = Request(kind=Kind.LIST, limit=PAGE_KEYS, at=self._at, body=self._list.encode())
-        listing = _schema.Listing.decode((await self._dispatcher.call(request)).body)
+            self._at = response.version
+        listing = _schema.Listing.decode(response.body)
         await self._on_page(is_last=not listing.next)
         self._list.from_ = listing.next
         return [to_text(item.key) for item in listing.items]

@@ -322,12 +322,14 @@ class List(Table):
     folders: bool = False
     counts: bool = False
     names_only: bool = False
+    reports_due: bool = False
     LAYOUT = (
         ("prefix", 0, "bytes"),
         ("from_", 1, "bytes"),
         ("folders", 2, "?"),
         ("counts", 3, "?"),
         ("names_only", 4, "?"),
+        ("reports_due", 5, "?"),
     )
 
 

@@ -51,7 +51,6 @@ Result<> TxnDatabase::note_found(std::string_view key, txn::Attempt::Seen&& its,
             .lacks_value = drops && size > 0});
   if (its.exists) found.seen = {.exists = true, .value = std::move(its.value.value), .ttl_ms = {}};
   if (its.exists && its.ttl > Duration()) found.seen.ttl_ms = its.ttl.millis();
-  if (found.seen.ttl_ms == 1 && attempt_.snapshot()) ending_.emplace_back(key);
   if (++reads_ > kReadsWithoutSnapshotMax && !attempt_.snapshot()) {
     is_overtaken_ = true;
     return fail(ErrorCode::kTimeout, "the transaction reads too many keys without a snapshot");

@@ -48,8 +48,6 @@ class TxnDatabase final : public Database {
   bool is_flushable(std::string_view key) const;
   // The keys with that prefix that this transaction has created (true) or removed (false).
   Result<std::map<std::string, bool>> changed_names(std::string_view prefix);
-  // Keys of the snapshot whose time to live may have ended.
-  const std::vector<std::string>& ending() const { return ending_; }
   // The attempt has read a state that no longer holds.
   bool is_overtaken() const { return is_overtaken_ || attempt_.is_overtaken(); }
   // A commit validates so many revisions at most. An attempt that reads more needs a snapshot.
@@ -153,7 +151,6 @@ class TxnDatabase final : public Database {
   size_t page_charge_ = 0;  // for pages that were read
   size_t reserved_ = 0;     // by the command that runs
   std::map<std::string, Slot, std::less<>> slots_;
-  std::vector<std::string> ending_;
   TxnEvents events_;
   size_t bytes_ = 0, dropped_bytes_ = 0;  // read
   size_t page_bytes_ = 0;                 // read since forget_read_pages()

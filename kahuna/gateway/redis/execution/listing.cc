@@ -5,6 +5,7 @@
 
 #include "kahuna/gateway/redis/cluster/txn_database.h"
 #include "kahuna/gateway/redis/execution/context.h"
+#include "kahuna/txn/due_keys.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -36,7 +37,7 @@ Result<NamePage> list_page(Scope& scope, const std::string& prefix, const std::s
     const auto begin = bytes_in(builder, prefix);
     const auto first = bytes_in(builder, from);
     return keys::CreateList(builder, begin, first, /*folders=*/false, /*counts=*/false,
-                            /*names_only=*/true);
+                            /*names_only=*/true, /*reports_due=*/true);
   });
   const std::shared_ptr<MemoryCharge>& charge = scope.s.charge();
   const size_t charged = charge ? charge->bytes() : 0;
@@ -46,6 +47,7 @@ Result<NamePage> list_page(Scope& scope, const std::string& prefix, const std::s
   const auto listing = Body<keys::Listing>::read(response.body);
   if (!listing) return fail(ErrorCode::kVersion, "a node's listing is malformed");
   NamePage page{.keys = {}, .next = text_of((*listing)->next()), .at = response.version};
+  page.due_mark = txn::due_mark(response);
   for (const keys::Listed* item : all((*listing)->items()))
     page.keys.push_back(text_of(item->key()));
   if (scope.txn) RETURN_IF_ERROR(add_own_writes(*scope.txn, prefix, from, page));
@@ -53,15 +55,24 @@ Result<NamePage> list_page(Scope& scope, const std::string& prefix, const std::s
 }
 
 Result<> visit_names(Scope& scope, const std::string& prefix,
-                     const std::function<bool(const std::string& key)>& take) {
-  NamePage page{.at = kLatest};
-  do {
-    if (scope.txn && scope.context.cluster.host.clock->now() >= scope.deadline)
-      return fail(ErrorCode::kTooLarge, "a transaction cannot list so many keys in time; use SCAN");
-    ASSIGN_OR_RETURN(page, list_page(scope, prefix, page.next, kPageMax, page.at));
-    if (!std::ranges::all_of(page.keys, take)) break;
-  } while (!page.next.empty());
-  return {};
+                     const std::function<bool(const std::string& key)>& take,
+                     const std::function<void()>& forget) {
+  Timestamp first_snapshot;
+  for (int round = 1;; ++round, forget()) {
+    NamePage page{.at = kLatest};
+    bool has_due_keys = false;
+    do {
+      if (scope.txn && scope.context.cluster.host.clock->now() >= scope.deadline)
+        return fail(ErrorCode::kTooLarge,
+                    "a transaction cannot list so many keys in time; use SCAN");
+      ASSIGN_OR_RETURN(page, list_page(scope, prefix, page.next, kPageMax, page.at));
+      if (!first_snapshot) first_snapshot = page.at;
+      has_due_keys |=
+          round < txn::kDueRoundsMax && txn::was_due_before(page.due_mark, first_snapshot);
+      if (!has_due_keys && !std::ranges::all_of(page.keys, take)) break;
+    } while (!page.next.empty());
+    if (!has_due_keys) return {};
+  }
 }
 
 Result<std::vector<int64_t>> count_databases(Scope& scope) {
@@ -83,11 +94,14 @@ Result<std::vector<int64_t>> count_databases(Scope& scope) {
   }
   SOMETIMES(redis_counts_by_listing);  // a node runs an older program
   Scope outside{.s = scope.s, .context = scope.context};
-  for (const std::string_view prefix : {std::string_view(), partition::kDatabasePrefix})
-    RETURN_IF_ERROR(visit_names(outside, std::string(prefix), [&](const std::string& key) {
+  for (const std::string_view prefix : {std::string_view(), partition::kDatabasePrefix}) {
+    const auto count = [&](const std::string& key) {
       ++counts[partition::split_database(key).database];
       return true;
-    }));
+    };
+    RETURN_IF_ERROR(visit_names(outside, std::string(prefix), count,
+                                [&counts, before = counts] { counts = before; }));
+  }
   return counts;
 }
 

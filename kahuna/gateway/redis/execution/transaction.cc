@@ -16,7 +16,6 @@ namespace {
 // A transaction that reads more keys, in several partitions or in a batch, reads a snapshot.
 constexpr size_t kSinglePartitionKeysMax = 64, kBatchKeysMax = 1024;
 // Attempts that a transaction begins again because a key of its snapshot may have ended.
-constexpr size_t kEndingAttemptsMax = 3;
 // A unit with more work leaves its key's queue, and runs alone.
 constexpr Duration kQueuedWorkMax = Duration::millis(50);
 constexpr Duration kArgumentWork = Duration::nanos(200);
@@ -173,17 +172,6 @@ class SharedRun {
     return End::kAgain;
   }
 
-  // A read at the latest time commits a key's expiry, which a read of a snapshot cannot do.
-  bool awaits_expiry(const TxnDatabase& db) {
-    if (db.ending().empty() || ++open_.front()->ending_attempts > kEndingAttemptsMax) return false;
-    std::vector<node::Request> requests;
-    for (const std::string& key : db.ending())
-      requests.push_back({.command = {.kind = partition::CommandKind::kExists, .key = key}});
-    return std::ranges::any_of(
-        cluster_.router.call_all(s_, std::move(requests), batch_.deadline()),
-        [](const node::Response& each) { return each.answer != node::Answer::kFound; });
-  }
-
   // A read may wait for an intent until the batch's deadline, which is that of its last unit.
   // Earlier units leave meanwhile, so that their senders learn in time that nothing was done.
   void abort_units_when_due(Timer& timer) {
@@ -237,7 +225,6 @@ class SharedRun {
         how.receipts.push_back({each->receipt, make_note(context_, *outcome, each->origin)});
       outcomes.push_back(*std::move(outcome));
     }
-    if (awaits_expiry(db)) return End::kAgain;
     RETURN_IF_ERROR(db.finish(how.receipts.size() * kPerReceiptBytes));
     if (!db.events().is_empty() && context_.event_setting.needs_events())
       db.events().pass_to(attempt, Pacer(s_));

@@ -37,11 +37,10 @@ class Execution final : public node::TxnUnit {
   const Unit& unit;
   Callback<void(Result<Outcome>)> done;
   const Time usual_deadline;
-  bool is_forwarded = false;   // to the queue of a leader
-  bool may_move = false;       // EXE4
-  NodeId origin;               // of a pipeline in the common queue
-  bool again = false;          // it may have run before
-  size_t ending_attempts = 0;  // that began again because a key of the snapshot may have ended
+  bool is_forwarded = false;  // to the queue of a leader
+  bool may_move = false;      // EXE4
+  NodeId origin;              // of a pipeline in the common queue
+  bool again = false;         // it may have run before
 };
 
 // Runs one unit on this node.

@@ -33,6 +33,10 @@ class GroupHooks {
   // Ends in Proposer::on_timestamp(), never inside this call, with a timestamp that is issued after this call.
   virtual void request_timestamp(uint64_t /*request*/, bool /*after_election*/) {}
   virtual ElectionFreeSpan election_free_span() const { return {}; }
+  // As in WriteBarrier.
+  virtual bool is_held(PartitionId /*partition*/, const std::string& /*position*/) const {
+    return false;
+  }
 };
 
 // Gives the memory of a processed `list` to the next one.

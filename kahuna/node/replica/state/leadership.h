@@ -57,6 +57,9 @@ struct Deadlines {
   Expiry expiry;  // reloaded after a merge, an unfreeze, a refusal or a partial load
   Time expires_at = Time::max();  // of the next expiry, stamp or retry; set by each expiry
   bool awaits_step = false;       // in Maintenance's queue; only urgent deadlines expire meanwhile
+  Time review_at;                 // of the next look at the keys that transactions hold
+  Time loaded_at;                 // of the election or the last change of the range
+  Timestamp last_due_write;       // no later version has replaced a due key
 };
 
 // EphemeralStores::close() resets all but `shown`, `versions` and `begins_outdated`. It runs at the

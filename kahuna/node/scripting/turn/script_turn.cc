@@ -7,6 +7,7 @@
 #include "kahuna/partition/format/notes.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/indexes/transactions.h"
+#include "kahuna/partition/state/due_keys.h"
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/script/workspace.h"
 #include "kahuna/txn/receipts.h"
@@ -66,7 +67,7 @@ class TurnStore final : public script::Store {
       ASSIGN_OR_RETURN(const auto gone, state_.seen(position, kLatest));
       revision = gone.revision.value();
     }
-    if (record && record->fields.deadline && record->fields.deadline < now_)
+    if (record && partition::is_due(record->fields, now_))
       overdue_.push_back({record->fields.deadline, position});
     if (records_reads_)
       readings_.push_back({.from = std::move(position),
@@ -93,6 +94,8 @@ class TurnStore final : public script::Store {
         taken += item.key.size() + item.record.value.size();
         sum = partition::add_to_sum(sum, item.key, item.record.revision.value(),
                                     has_identities ? state_.identity(item.key, item.record) : 0);
+        if (partition::is_due(item.record.fields, now_))
+          overdue_.push_back({item.record.fields.deadline, partition::position_of(item.key)});
         found.push_back({std::move(item.key), seen(item.record)});
       }
       // A script in a fiber may read more.
