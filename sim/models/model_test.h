@@ -175,6 +175,7 @@ bool names_a_lowered_limit(std::string_view error);
 client::ScriptOutcome run_model_script(ModelTest& test, const std::string& text);
 
 // The subjects of model tests.
+void test_due_keys(ModelTest& test);
 void test_import(ModelTest& test);
 void test_keys(ModelTest& test);
 void test_leases(ModelTest& test);

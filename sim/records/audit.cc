@@ -61,7 +61,7 @@ void audit(Actor& actor) {
   for (int i = 0; i < kPastReads; ++i) audit_past(actor);
 }
 
-// A get makes the leader expire its key, and a listing does not.
+// The time to live may have stood still under the faults.
 bool audit_after_healing(Actor& actor) {
   constexpr int64_t kLastPauseMs = 16'000;
   for (int64_t pause_ms = 500;; pause_ms *= 2) {

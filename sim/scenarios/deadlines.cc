@@ -109,10 +109,20 @@ class User {
       });
     }
   }
-  bool has_backlog() {
+  // A read of the present would expire the keys.
+  bool has_backlog(Timestamp at) {
     return !call<client::Range>([&](auto done) {
-              client::range(*durable_, "backlog", {.limit = 1}, done);
+              client::range(*durable_, "backlog", {.at = at, .limit = 1}, done);
             }).page.items.empty();
+  }
+  size_t list_backlog() {
+    return call<client::Listing>([&](auto done) { client::list(*durable_, "backlog/", {}, done); })
+        .items.size();
+  }
+  size_t scan_backlog(client::RangeOptions::Only only) {
+    return call<client::Range>(
+               [&](auto done) { client::range(*durable_, "backlog", {.only = only}, done); })
+        .count;
   }
   // The result becomes true when another owner gets the lock.
   std::shared_ptr<bool> await_lock() {
@@ -124,8 +134,7 @@ class User {
     });
     return is_granted;
   }
-  bool has_key_in_a_snapshot() {
-    const Timestamp at = now();
+  bool has_key(Timestamp at) {
     return call<std::optional<client::Found>>(
                [&](auto done) { client::read(*durable_, kName, {.at = at}, done); })
         .has_value();
@@ -275,15 +284,25 @@ void locks_and_leases_overtake_due_keys(Stage& s) {
   s.set_latency(20_ms, s.settle());
   const std::shared_ptr<bool> is_granted = user.await_lock();
   s.run(std::max(user.left(User::kLease), 500_ms) - 500_ms);
-  while (s.going() &&
-         (user.left(User::kLease) > Duration() || !*is_granted || user.has_key_in_a_snapshot())) {
+  Timestamp at;
+  const auto have_ended = [&] {
+    if (user.left(User::kLease) > Duration() || !*is_granted) return false;
+    at = user.now();
+    return !user.has_key(at);
+  };
+  while (s.going() && !have_ended()) {
     s.must("the lease, the lock and the key end", s.now() < due + 100_s);
     s.run(10_ms);
   }
-  s.must("they end before the keys that were due earlier", user.has_backlog());
+  s.must("they end before the keys that were due earlier", user.has_backlog(at));
+  using enum client::RangeOptions::Only;
+  const uint64_t reader = s.random().below(5);
+  if (reader == 0) s.must("a listing shows none of them", user.list_backlog() == 0);
+  if (reader == 1) s.must("a scan shows none of them", user.scan_backlog(kAll) == 0);
+  if (reader == 2) s.must("a count has none of them", user.scan_backlog(kCount) == 0);
   s.set_latency(Duration::micros(100), 0);
   s.run(10_s);
-  s.must("those keys end too", !user.has_backlog());
+  s.must("those keys end too", !user.has_backlog(user.now()));
 }
 
 void the_clock_stays_near_the_wall_clock(Stage& s) {

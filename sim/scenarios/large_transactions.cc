@@ -1,8 +1,9 @@
-// Transactions that go in pieces: beside failures, beside writers of their keys, and for long.
+// Transactions that go in pieces: beside failures, writers and expiries of their keys, and for long.
 #include <fmt/core.h>
 
 #include <array>
 
+#include "kahuna/client/keys.h"
 #include "kahuna/client/transactions.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "sim/scenarios/own_clients.h"
@@ -150,6 +151,62 @@ void read_beside_slow_pieces(Stage& s) {
   s.must("the reader sees none of it", clients.succeeds(read) && (**read)->empty());
 }
 
+// One of the keys falls due every few milliseconds.
+Result<std::string> write_expiring(Suspend s, client::Client& client, size_t keys) {
+  const Duration interval = Duration::seconds(20) / static_cast<int64_t>(keys);
+  client::Transaction attempt(client, {.timeout = Duration::seconds(30)});
+  for (size_t i = 0; i < keys; ++i)
+    attempt.put(large_key(i), "v", interval * static_cast<int64_t>(i + 1));
+  RETURN_IF_ERROR(attempt.commit(s));
+  return "";
+}
+
+// A listing of the present would expire the keys.
+Result<std::string> count_unexpired(Suspend s, Host& /*host*/, client::Client& client) {
+  const auto now = [&](auto done) { client::now(client, {}, std::move(done)); };
+  ASSIGN_OR_RETURN(const Timestamp at, await<Result<Timestamp>>(s, now));
+  const auto list = [&](auto done) { client::list(client, "large", {.at = at}, std::move(done)); };
+  ASSIGN_OR_RETURN(const client::Listing all, await<Result<client::Listing>>(s, list));
+  return std::to_string(all.items.size());
+}
+
+void commit_beside_expiries(Stage& s) {
+  for (uint64_t group = 0; group <= kLargeGroups; ++group) s.settle(group);
+  OwnClients clients(s, {0, 1});
+  // The retry of a large transaction has a reservation, and that of a small one has claims.
+  const size_t keys = s.random().chance(1, 3) ? kLargeKeys : 600;
+  const bool scans = s.random().chance(1, 3);
+  s.must("the keys are written",
+         clients.succeeds(clients.start(0, [keys](Suspend fiber, Host&, client::Client& client) {
+           return write_expiring(fiber, client, keys);
+         })));
+  std::vector<std::string> names;
+  for (size_t i = 0; i < keys; ++i) names.push_back(large_key(i));
+  size_t attempts = 0;
+  const auto removed = clients.start(0, [&](Suspend fiber, Host& host, client::Client& client) {
+    const auto body = [&](Suspend its, client::Transaction& attempt) -> Result<> {
+      ++attempts;
+      for (size_t bucket = 0; scans && bucket < kLargeBuckets; ++bucket)
+        RETURN_IF_ERROR(attempt.scan(its, fmt::format("large{}", bucket)));
+      if (!scans) RETURN_IF_ERROR(attempt.look_all(its, {names.begin(), names.end()}));
+      its.sleep_until(host.clock->now() + Duration::millis(50));
+      // The earlier half stays for the leader's expiry.
+      for (size_t i = keys / 2; i < keys; ++i) attempt.remove(names[i]);
+      return {};
+    };
+    const auto committed = client::run(fiber, host, client, {}, body);
+    return committed ? Result<std::string>() : fail(committed.error());
+  });
+  constexpr size_t kAttemptsMax = 4;
+  s.happens([&] { return removed->has_value() || attempts > kAttemptsMax; }, Duration::seconds(8));
+  s.must("it needs few attempts", attempts <= kAttemptsMax);
+  s.must("the transaction commits", removed->has_value() && clients.succeeds(removed));
+  s.prove("an expiry has waited", s.probe("expiry_waits_for_a_holder") > 0);
+  s.run(Duration::seconds(11));
+  const auto left = clients.start(1, count_unexpired);
+  s.must("the leaders expire the keys that were held", clients.succeeds(left) && ***left == "0");
+}
+
 constexpr std::string_view kLargeSpec =
     "groups=3,rate=0,disk.kind=fast,disk.tail_per_million=0,timeouts-vary=off,"
     "value-bytes-max=200000,net.ns_per_kib=800,net.window_bytes=4194304,append-bytes-max=262144,"
@@ -161,6 +218,8 @@ constexpr std::array kLargeScenarios{
              "", crash_beside_pieces},
     Scenario{"txn-large-hot-key", "", "a large transaction shares a key with many small ones",
              kLargeSpec, "", write_beside_pieces},
+    Scenario{"txn-large-expiring", "", "a transaction commits over keys that expire one by one",
+             kLargeSpec, "", commit_beside_expiries},
     Scenario{"txn-large-slow", "", "a reader waits for a transaction that prepares for seconds",
              kLargeSpec, "", read_beside_slow_pieces},
 };

@@ -25,7 +25,8 @@ uint64_t deadline_excuses() {
   for (const ProbeSite* site = first; site != searched; site = site->next)
     if (const std::string_view name = site->name;
         name == "stamp_refused" || name == "expiry_refused" ||
-        name == "expiry_waits_for_a_reader" || name == "expiry_waits_for_a_timestamp")
+        name == "expiry_waits_for_a_reader" || name == "expiry_waits_for_a_timestamp" ||
+        name == "expiry_waits_for_a_holder")
       sites.push_back(site);
   searched = first;
   uint64_t hits = 0;

@@ -8,8 +8,8 @@
 //   - the leader proposes the expiry once the deadline has passed.
 //
 // A process may be paused at any time, so a delay counts only if it outlasts several turns. A
-// refused proposal, a missing timestamp and a reader's barrier restart that count. Absorbed records
-// are checked from their next write on.
+// refused proposal, a missing timestamp, a reader's barrier and a transaction's hold on a due key
+// restart that count. Absorbed records are checked from their next write on.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +25,7 @@
 
 namespace kahuna::sim {
 
-// Sums the probes that count those three events.
+// Sums the probes that count those four events.
 uint64_t deadline_excuses();
 
 class Deadlines {
