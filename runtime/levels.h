@@ -56,5 +56,6 @@ inline constexpr SemanticLevel kLeasedWritesLevel{12};  // a transaction writes 
 inline constexpr SemanticLevel kRenewalsLevel{12};  // locks of transactions are renewed, or yield
 inline constexpr SemanticLevel kUniqueVersionsLevel{12};  // a version names one write of its key
 inline constexpr SemanticLevel kKeptRepliesLevel{12};     // replies stay by time, long ones too
+inline constexpr SemanticLevel kDueKeysLevel{12};         // no commit builds on an unread due key
 
 }  // namespace kahuna

@@ -149,8 +149,9 @@ void Attempt::include(const Attempt& ephemeral, Timestamp as_of) {
 
 ReadSet Attempt::read_set() const {
   const State& state = *state_;
-  return {state.snapshot.at(),       state.reads.is_uncertain(), state.reads.first_key(),
-          state.reads.ranges(),      state.certain_reads(),      state.claims.all(),
+  const bool is_uncertain = state.reads.is_uncertain() || state.snapshot.has_later_reads();
+  return {state.snapshot.at(),       is_uncertain,          state.reads.first_key(),
+          state.reads.ranges(),      state.certain_reads(), state.claims.all(),
           state.claims.has_claimed()};
 }
 
@@ -159,7 +160,7 @@ Timestamp Attempt::snapshot() const {
 }
 
 void Attempt::adopt(const ReadSet& reads) {
-  state_->snapshot.set(reads.at);
+  state_->snapshot.adopt(reads.at);
   if (!reads.ranges.empty()) state_->snapshot.on_read();
   state_->reads.note_key(reads.first_key);
   state_->reads.adopt(reads.ranges, reads.at, reads.is_uncertain);

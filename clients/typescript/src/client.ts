@@ -169,8 +169,7 @@ export class Client {
   /** Yields all keys that begin with `prefix`, in order, as of one moment. */
   async *keys(prefix = '', options: ReadOptions = {}): AsyncGenerator<string, void> {
     const sender = this.#sender(options, 'at');
-    const timestamp = async () => (await sender.call({ kind: Kind.Timestamp })).version;
-    const at = versionOf(options) ?? (this.#dispatcher.ephemeral ? 0n : await timestamp());
+    const at = versionOf(options) ?? (this.#dispatcher.ephemeral ? 0n : FRESH);
     yield* listKeys(sender, toBytes(prefix), at);
   }
 

@@ -51,8 +51,6 @@ class TxnDatabase final : public Database {
   bool is_flushable(std::string_view key) const;
   // The keys with that prefix that this transaction has created (true) or removed (false).
   Result<std::map<std::string, bool>> changed_names(std::string_view prefix);
-  // Keys of the snapshot whose time to live may have ended.
-  const std::vector<std::string>& ending() const { return ending_; }
   // The attempt has read a state that no longer holds.
   bool is_overtaken() const { return is_overtaken_ || attempt_.is_overtaken(); }
   // A commit validates so many revisions at most. An attempt that reads more needs a snapshot.
@@ -165,7 +163,6 @@ class TxnDatabase final : public Database {
   // The keys written since admit_by_quotas(), with the values that earlier units had left.
   std::map<std::string, std::optional<std::string>, std::less<>> unadmitted_;
   std::shared_ptr<const node::Quotas> quotas_ = full_quotas();  // null: no prefix is full
-  std::vector<std::string> ending_;
   TxnEvents events_;
   size_t bytes_ = 0, dropped_bytes_ = 0;  // read
   size_t page_bytes_ = 0;                 // read since forget_read_pages()

@@ -47,7 +47,6 @@ class Execution final : public node::TxnUnit {
   NodeId origin;                               // of a pipeline in the common queue
   bool again = false;                          // it may have run before
   size_t attempts = 0;                         // as the first unit of its batch
-  size_t ending_attempts = 0;  // that began again because a key of the snapshot may have ended
 };
 
 // Runs one unit on this node. The fiber's charge is abandoned when its client leaves.
