@@ -53,7 +53,6 @@ class LockTable {
   size_t waiters() const { return waiters_.size(); }
   // Whether a lock or a waiter covers the position.
   bool covers(const std::string& position) const;
-  bool is_reserved(const std::string& position) const { return wide_.is_reserved(position); }
   bool has_waiters(const std::string& position) const;
   // Whether the owner has a lock on exactly this key.
   bool is_held_by(const LockOwner& owner, const std::string& position) const;

@@ -37,12 +37,6 @@ bool WideLocks::covers(std::string_view position) const {
       locks_, [&](const auto& each) { return each.second.positions.contains(position); });
 }
 
-bool WideLocks::is_reserved(std::string_view position) const {
-  return std::ranges::any_of(locks_, [&](const auto& each) {
-    return each.second.kind == LockKind::kReservation && each.second.positions.contains(position);
-  });
-}
-
 size_t WideLocks::barriers() const {
   return std::ranges::count_if(
       locks_, [](const auto& each) { return each.second.kind == LockKind::kBarrier; });

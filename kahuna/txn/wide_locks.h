@@ -41,7 +41,6 @@ class WideLocks {
   // The kind of a lock on the position that delays the request.
   std::optional<LockKind> blocker_of(const LockTerms& request, std::string_view position) const;
   bool covers(std::string_view position) const;
-  bool is_reserved(std::string_view position) const;
   Time next_expiry() const;
 
   // Replaces the owner's lock. A barrier beyond kBarriersMax is dropped.

@@ -31,6 +31,11 @@ bool WriteQueue::is_locked(PartitionId partition, const partition::Command& comm
          locks_.is_locked(partition, lock_request_of(command, ephemeral));
 }
 
+bool WriteQueue::is_held(PartitionId partition, const std::string& position) const {
+  const txn::LockTable* table = locks_.table(partition);
+  return table != nullptr && table->covers(position);
+}
+
 bool WriteQueue::concerns(PartitionId partition, const partition::Command& command,
                           bool ephemeral) const {
   const partition::Kind& kind = partition::properties_of(command.kind);

@@ -14,6 +14,7 @@ class WriteQueue final : public WriteBarrier {
   WriteQueue(TxnLocks& locks, BlockingIntents& intents) : locks_(locks), intents_(intents) {}
 
   bool is_locked(PartitionId partition, const partition::Command& command, bool ephemeral) override;
+  bool is_held(PartitionId partition, const std::string& position) const override;
   bool concerns(PartitionId partition, const partition::Command& command,
                 bool ephemeral) const override;
   void admit(Write& write, Callback<void(std::optional<Response>)> then) override;
