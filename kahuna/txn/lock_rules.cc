@@ -42,8 +42,11 @@ LockVerdict write_meets(const LockTerms& write, bool exclusive, const LockTerms&
   // The holders of automatic locks may be waiting for its reservation.
   if (write.is_piece && (held.kind == LockKind::kWrite || is_automatic(held.kind))) return kPass;
   // The log orders it behind a commit. At an intent it aborts the younger transaction.
-  if (held.kind == LockKind::kWrite)
-    return !held.is_prepare || (wounds && (write.is_prepare || has_session)) ? kPass : kWait;
+  if (held.kind == LockKind::kWrite) {
+    if (!held.is_prepare || (wounds && (write.is_prepare || has_session))) return kPass;
+    // LR3. The holder may wait for a claim, and that claim for another prepare of this transaction.
+    return write.is_prepare && write.restarts && !held.restarts ? kRestart : kWait;
+  }
   if (!is_automatic(held.kind)) {
     if (!exclusive) return kPass;
     if (wounds && held.kind != LockKind::kFirm) return kPreempt;
@@ -85,8 +88,7 @@ bool waits_for_wide_lock(const LockTerms& request, LockKind kind, Timestamp age)
   // A prepare writes no version of its own.
   if (kind == LockKind::kBarrier) return !request.is_prepare;
   // The large transaction may be waiting for the locks of a session.
-  return request.session.session == 0 && (!request.may_wound || age < request.age) &&
-         !MUTANT(writes_pass_reservations);
+  return request.session.session == 0 && age < request.age && !MUTANT(writes_pass_reservations);
 }
 
 LockVerdict meet_waiter(const LockTerms& request) {

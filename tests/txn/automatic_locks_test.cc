@@ -54,6 +54,29 @@ TEST(AutomaticLocks, PrepareHoldsItsKeysUntilItIsResolved) {
   EXPECT_EQ(after_release(table, {5, 1}), (Ages{7, 9}));
 }
 
+// The older one may wait for a claim, which may wait for the younger one's other prepare.
+TEST(AutomaticLocks, RestartingPrepareDoesNotWaitForAnOptimisticOne) {
+  LockTable table;
+  enter(table, prepare_of(2, "a", /*restarts=*/false));
+  enter(table, prepare_of(3, "b"));
+  EXPECT_EQ(enter(table, prepare_of(4, "a")), kRestart);
+  EXPECT_EQ(enter(table, prepare_of(5, "b")), kWait);
+}
+
+TEST(AutomaticLocks, YoungerReservationsDoNotStarveAPlainWrite) {
+  LockTable table;
+  const auto reserve = [&](uint64_t age) {
+    WideLock lock{.age = Timestamp(age), .until = Time::max()};
+    lock.positions.add("a", {});
+    table.hold_wide(automatic_owner(Timestamp(age)), lock);
+  };
+  reserve(1);
+  EXPECT_EQ(enter(table, request_for(kWrite, 2, "a")), kWait);
+  reserve(3);
+  table.end_wide(automatic_owner(Timestamp(1)), kStart, kStart);
+  EXPECT_EQ(after_release(table, {}), Ages{2});
+}
+
 TEST(AutomaticLocks, FreeKeyIsKeptForAnOlderWaiter) {
   LockTable table;
   enter(table, request_for(kRead, 1, "a"));

@@ -8,6 +8,7 @@
 #include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
 #include "runtime/sync.h"
+#include "runtime/timer.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
@@ -66,6 +67,7 @@ class AutomaticLocks::Claiming {
         age_(claims.age() != 0 ? Timestamp(claims.age()) : owner.locks_.new_age()),
         ephemeral_(ephemeral),
         has_no_writes_(claims.has_no_writes()),
+        may_renew_(!has_no_writes_ && owner.service_.view().level() >= kRenewalsLevel),
         deadline_(deadline) {
     std::map<std::string_view, Part> parts;  // by the partition's start
     std::set<std::string_view> exclusive;
@@ -100,12 +102,14 @@ class AutomaticLocks::Claiming {
 
   // kDone has the newest version of all ranges. After any other response nothing is held.
   Response take(Suspend s) {
+    Timer renewal(s.fibers().clock());
     // Most partitions of a wide transaction are free, and need not be asked one by one.
     constexpr size_t kInTurnMax = 2, kWideRoundsMax = 3;
     for (size_t next = 0, rounds = 0; next < parts_.size(); ++next) {
       if (parts_.size() - next > kInTurnMax && rounds++ < kWideRoundsMax) next = try_all(s, next);
       if (next == parts_.size()) break;
       release_from(next + 1);
+      if (next > 0 && may_renew_ && !renewal.is_pending()) keep_held(renewal);
       Response response = router_.call(s, request(next, How::kWait), deadline_);
       if (note(next, response)) continue;
       release_from(0);
@@ -138,6 +142,15 @@ class AutomaticLocks::Claiming {
     return its;
   }
 
+  // The earlier parts must outlast the wait for a later one.
+  void keep_held(Timer& timer) {
+    timer.start_after(txn::kShortLock / 2, [this, &timer] {
+      for (size_t i = 0; i < parts_.size(); ++i)
+        if (parts_[i].is_held) router_.send(request(i, How::kRenew), deadline_, [](Response&&) {});
+      keep_held(timer);
+    });
+  }
+
   void notify_all(How how) {
     for (size_t i = 0; i < parts_.size(); ++i)
       router_.send(request(i, how), deadline_, [](Response&&) {});
@@ -166,7 +179,7 @@ class AutomaticLocks::Claiming {
 
   Router& router_;
   const Timestamp age_;
-  const bool ephemeral_, has_no_writes_;
+  const bool ephemeral_, has_no_writes_, may_renew_;
   const Time deadline_;
   std::vector<Part> parts_;
   Timestamp newest_;

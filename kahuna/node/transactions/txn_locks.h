@@ -1,5 +1,5 @@
 // Holds the lock tables (txn/lock_table.h) of the partitions that this loop leads, and notifies their
-// waiters. It is the only queue in which a write waits for another client. A table starts empty after
+// waiters. A table starts empty after
 // a change of leader, and in the child of a split.
 //
 //   TQ1 each request gets one outcome, by its deadline;
