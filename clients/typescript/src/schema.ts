@@ -810,6 +810,7 @@ export interface TxnLock {
   lastsMs: bigint;
   piece: Buffer;
   yields: boolean;
+  checks: boolean;
 }
 export const TxnLock = new Table<TxnLock>([
   ['session', 0, 'Q', 0n],
@@ -821,6 +822,7 @@ export const TxnLock = new Table<TxnLock>([
   ['lastsMs', 6, 'Q', 0n],
   ['piece', 7, 'bytes', EMPTY],
   ['yields', 8, '?', false],
+  ['checks', 9, '?', false],
 ]);
 
 export interface Watch {

@@ -890,6 +890,7 @@ class TxnLock(Table):
     lasts_ms: int = 0
     piece: bytes = b""
     yields: bool = False
+    checks: bool = False
     LAYOUT = (
         ("session", 0, "Q"),
         ("age", 1, "Q"),
@@ -900,6 +901,7 @@ class TxnLock(Table):
         ("lasts_ms", 6, "Q"),
         ("piece", 7, "bytes"),
         ("yields", 8, "?"),
+        ("checks", 9, "?"),
     )
 
 
