@@ -368,6 +368,83 @@ def test_puts_keep_a_ttl_or_take_a_lease(sim: Simulation) -> None:
     assert (failure.value.reason, list(db.keys())) == ("lease-ended", keys[:3])
 
 
+def hold_until_due(sim: Simulation, bucket: str) -> None:
+    """Leaves the due key `bucket`/due, whose expiry waits for another transaction."""
+
+    def hold(txn: kahuna.Transaction) -> None:
+        txn.lock(f"{bucket}/due", shared=True)
+        time.sleep(1.5)
+
+    sim.client().put(f"{bucket}/due", "", ttl=0.3)
+    sim.client().put(f"{bucket}/live", "")
+    sim.spawn(lambda db: db.transaction(hold))
+    sim.run(0.6)
+
+
+@calm
+def test_a_key_that_was_due_before_a_transaction_is_absent(sim: Simulation) -> None:
+    async def scans(txn: kahuna.aio.Transaction) -> list[Any]:
+        await txn.get("first")
+        return await txn.scan(bucket, limit=1)
+
+    async def gathers(txn: kahuna.aio.Transaction) -> list[Any]:
+        return await asyncio.gather(*map(txn.get, ["first", f"{bucket}/live", f"{bucket}/due"]))
+
+    async def reads_many(txn: kahuna.aio.Transaction) -> list[Any]:
+        return [await txn.get(f"{bucket}/{name}") for name in (*range(17), "due", "live")]
+
+    async def work(db: kahuna.aio.Client, read: Any, mode: Any) -> list[list[str]]:
+        async def body(txn: kahuna.aio.Transaction) -> None:
+            runs.append([each.key for each in await read(txn) if each])
+            if "read_only" not in mode:
+                txn.put(f"{bucket}-out", "")
+
+        runs: list[list[str]] = []
+        await db.transaction(body, **mode)
+        return runs
+
+    for read in scans, gathers, reads_many:
+        for mode in {}, {"isolation": "snapshot"}, {"read_only": True}:
+            hold_until_due(sim, bucket := "-".join([read.__name__, *mode]))
+            process = sim.spawn(work, read, mode)
+            sim.run(0.5)
+            assert process.result == [[f"{bucket}/live"]], process.error
+    hold_until_due(sim, "many")
+    assert sim.client().get_many(["first", "many/due"]) == [None, None]
+
+
+@calm
+def test_a_first_scan_moves_its_snapshot_above_a_due_key_of_a_later_page(sim: Simulation) -> None:
+    def body(txn: kahuna.Transaction) -> None:
+        runs.append(len(txn.scan("long")))
+        txn.put("long/due", "")
+
+    runs: list[int] = []
+    sim.client().put_many({f"long/{number}": "" for number in range(1000)})
+    hold_until_due(sim, "long")
+    sim.client().transaction(body, isolation="snapshot")
+    assert runs == [1001]
+
+
+@calm
+def test_a_read_after_an_expiry_shows_no_later_write(sim: Simulation) -> None:
+    def body(txn: kahuna.Transaction) -> None:
+        before = txn.get(f"{bucket}-mark")
+        if not before:
+            db.put(f"{bucket}-mark", "")
+            db.get(f"{bucket}/due")
+            db.put(f"{bucket}/due", "new")
+        found = [txn.get("get/due")] if bucket == "get" else txn.scan(bucket)
+        runs.append((bool(before), any(each and each.key.endswith("/due") for each in found)))
+
+    db = sim.client()
+    for bucket in "get", "scan":
+        hold_until_due(sim, bucket)
+        runs: list[tuple[bool, bool]] = []
+        db.transaction(body, isolation="snapshot", read_only=True)
+        assert runs == [(True, True)]
+
+
 @simulate(seeds=3)
 def test_transfers_with_and_without_locks_keep_the_sum(sim: Simulation) -> None:
     def total(txn: kahuna.Transaction) -> int:

@@ -75,6 +75,7 @@ export enum Queued {
 
 export enum Outcome {
   Done = 1,
+  NotFound = 3,
   Found = 4,
 }
 

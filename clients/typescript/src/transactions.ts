@@ -4,11 +4,12 @@
 // if the reads still hold. A transaction that only reads ends without a request, unless it has
 // several snapshots or an uncertain read (kahuna/node/transactions/read_confirmation.h). Ephemeral
 // keys have no snapshots, so each of their reads checks the earlier ones. Contended keys are locked
-// (claims.ts).
+// (claims.ts). A read that shows a due key is repeated at a later timestamp (due-keys.ts).
 import { throwIfAborted, untilAborted } from './aborts';
 import { Claims, LockedSpan, QUEUED_READS_MAX, Span } from './claims';
 import { Deadline } from './deadline';
 import type { Call, PartialRequest, Sender } from './dispatcher';
+import { dropExpired, DUE_ROUNDS_MAX, Pass } from './due-keys';
 import { Conflict, InvalidRequest, KahunaError, LockLost } from './errors';
 import { ExplicitLocks } from './explicit-locks';
 import type { Lease } from './leases';
@@ -140,6 +141,8 @@ export class Transaction {
   #anchor?: Buffer;
   #uncertain = false;
   #hasSeveralTimes = false;
+  /** They follow an expiry, and the snapshot moves no more. */
+  #hasLaterReads = false;
   #overtaken = false;
   #mayWrite = true;
   #ended = false;
@@ -401,7 +404,8 @@ export class Transaction {
       reads.set(id, read);
     }
     this.#anchor ??= key;
-    this.#hasSeveralTimes ||= read.at !== reads.values().next().value!.at;
+    if (this.#hasLaterReads || read.at !== reads.values().next().value!.at)
+      this.#hasSeveralTimes ||= this.#validatesReads;
     if (uncertain && !this.#start.certain.has(id)) this.#uncertain = true;
   }
 
@@ -426,7 +430,17 @@ export class Transaction {
     if (known) return known;
     if (this.#sender.ephemeral) return this.#readEphemeral(key, false);
     const body = schema.Read.encode({});
-    const found = await this.#read({ kind: Kind.Read, key, value: this.#queueFor(key), body });
+    let found = await this.#read({ kind: Kind.Read, key, value: this.#queueFor(key), body });
+    if (this.#showsDueKey(found, found.at)) {
+      this.#hasLaterReads = true;
+      const { version } = found;
+      // The node commits the expiry before it answers at a new timestamp.
+      found = await this.#read({ kind: Kind.Read, key, body, at: FRESH });
+      if (found.outcome === Outcome.Found && found.version !== version) {
+        this.#overtake(key); // a new value does not fit the other reads
+        found.outcome = Outcome.NotFound;
+      }
+    }
     this.#note(key, readOf(positionOf(key), EMPTY, found.at), found.uncertain);
     const first = this.#found.get(toText(key))?.response ?? found;
     if (first.outcome !== found.outcome || first.revision !== found.revision) this.#overtake(key);
@@ -441,10 +455,10 @@ export class Transaction {
     const age = this.#start.isReserved || this.#explicit.session ? this.#claims.age : 0n;
     const response = await this.#callQueued({ ...request, age, at: at || FRESH });
     if (response.queued === Queued.Restart) return this.#readWithoutLocks(request, response.value);
-    if (!at) {
+    if (!at || at === FRESH) {
       this.#claims.setAge(response.at);
       // The time may be older than a lock that was granted meanwhile.
-      if (locks === this.#locksTaken) this.#at = response.at;
+      if (locks === this.#locksTaken) this.#at ||= response.at;
     } else if (response.queued && response.at !== at) {
       // The leader has not validated the later reads.
       if (begun !== this.#readsBegun || locks !== this.#locksTaken)
@@ -455,6 +469,12 @@ export class Transaction {
     return response;
   }
 
+  #showsDueKey({ queued, age: mark }: schema.Response, firstSnapshot: bigint): boolean {
+    // Keys that keep falling due must not starve a reader, so its first attempt counts.
+    if (this.#mode.readOnly && mark >= (this.#claims.age | 0xffffn)) return false;
+    return !queued && mark > 0n && mark < firstSnapshot;
+  }
+
   /** The value of the key's read request. Empty: the read does not queue. */
   #queueFor(key: Buffer): Buffer {
     const { age, held } = this.#claims;
@@ -462,7 +482,7 @@ export class Transaction {
     if (this.#readsOpen > 1 || this.#reads.size > QUEUED_READS_MAX || certain.size > 0)
       return EMPTY;
     if (!this.#mayWrite || this.#overtaken || this.#ended || this.#start.isReserved) return EMPTY;
-    if (this.#mode.readOnly || this.#explicit.session) return EMPTY;
+    if (this.#mode.readOnly || this.#explicit.session || this.#hasLaterReads) return EMPTY;
     if (held.has(idOf(positionOf(key)))) return EMPTY;
     const earlier = this.#sender.ephemeral ? [] : [...this.#reads.values()];
     return schema.Queue.encode({ age, earlier, locks: held.size, hasClaimed });
@@ -517,19 +537,47 @@ export class Transaction {
     return found;
   }
 
-  async #scan({ bucket, range, low, high, span }: Part, limit: number): Promise<Entry[]> {
-    const own = this.#writes.within(bucket, low, high);
-    const wanted = limit + own.length; // own deletions take their place in a page
+  /** Reads the snapshot, or at a new timestamp if it repeats the pass `first`. */
+  async #readPages({ bucket, range }: Part, wanted: number, first?: Pass): Promise<Pass> {
     const body = schema.Range.encode({ ...range, inTransaction: true });
-    const found = new Map<string, [Buffer, Entry]>();
-    let [cursor, uncertain, at] = [EMPTY, false, 0n];
+    const found: Pass['found'] = new Map();
+    let [cursor, uncertain, hasDueKeys, at] = [EMPTY, false, false, first ? FRESH : 0n];
     do {
       const limit = Math.min(wanted - found.size, PAGE_KEYS);
-      const page = await this.#read({ kind: Kind.Range, key: bucket, body, cursor, limit, at });
+      const request = { kind: Kind.Range, key: bucket, body, cursor, limit };
+      const page = await this.#read({ ...request, at });
+      if (this.#showsDueKey(page, (first ?? page).at)) {
+        hasDueKeys = true;
+        await this.#call(request); // the newest state follows their expiry
+      }
       for (const item of page.items) found.set(toText(item.key), [item.key, entryOf(item)]);
       [cursor, uncertain, at] = [page.cursor, uncertain || page.uncertain, page.at];
       if (found.size > ENTRY_KEYS_MAX) this.#deadline.extend(extraMsFor(found.size, 0));
     } while (cursor.length > 0 && found.size < wanted);
+    return { at, found, cursor, uncertain, hasDueKeys };
+  }
+
+  async #readRange(part: Part, wanted: number): Promise<Pass> {
+    const first = await this.#readPages(part, wanted);
+    if (!first.hasDueKeys) return first;
+    let scan = first;
+    for (let round = 1; scan.hasDueKeys && round < DUE_ROUNDS_MAX; round++)
+      scan = await this.#readPages(part, wanted, first);
+    if (this.#readsBegun === 1 && this.#firstRead && !this.#locksTaken) {
+      this.#at = scan.at; // no other read depends on the snapshot
+      return scan;
+    }
+    this.#hasLaterReads = true;
+    if (dropExpired(first, scan)) return scan;
+    this.#overtake(Buffer.concat([part.bucket, SLASH]));
+    return first;
+  }
+
+  async #scan(part: Part, limit: number): Promise<Entry[]> {
+    const { bucket, low, high, span } = part;
+    const own = this.#writes.within(bucket, low, high);
+    const wanted = limit + own.length; // own deletions take their place in a page
+    const { at, found, cursor, uncertain } = await this.#readRange(part, wanted);
     // The keys behind the last one do not matter to the transaction.
     const isWhole = cursor.length === 0;
     const end = isWhole ? span.to : Buffer.concat([positionIn(bucket, cursor), Buffer.of(0, 2)]);

@@ -335,6 +335,75 @@ test('puts keep a ttl or take a lease', () =>
     same(await db.getMany(['k/4', 'late/1', 'late/2']), [undefined, undefined, undefined]);
   }));
 
+/** Leaves the due key `bucket`/due, whose expiry waits for another transaction. */
+async function holdUntilDue(sim, bucket) {
+  await sim.client().put(`${bucket}/due`, '', { ttlMs: 300 });
+  await sim.client().put(`${bucket}/live`, '');
+  const hold = (txn) => txn.lock(`${bucket}/due`, { shared: true }).then(() => sleep(1500));
+  sim.spawn((db) => db.transaction(hold));
+  await sim.run(600);
+}
+
+test('a key that was due before a transaction is absent', () =>
+  calm(async (sim) => {
+    const db = await connect(sim);
+    const reads = {
+      scans: (txn, bucket) => txn.get('first').then(() => txn.scan(bucket, { limit: 1 })),
+      gathers: (txn, bucket) =>
+        Promise.all(['first', 'live', 'due'].map((name) => txn.get(`${bucket}/${name}`))),
+      async readsMany(txn, bucket) {
+        for (let i = 0; i < 17; i++) await txn.get(`${bucket}/${i}`);
+        return [await txn.get(`${bucket}/due`), await txn.get(`${bucket}/live`)];
+      },
+    };
+    for (const [name, read] of Object.entries(reads))
+      for (const mode of [{}, { isolation: 'snapshot' }, { readOnly: true }]) {
+        const [bucket, runs] = [name + Object.keys(mode), []];
+        await holdUntilDue(sim, bucket);
+        await db.transaction(async (txn) => {
+          runs.push((await read(txn, bucket)).flatMap((each) => each?.key ?? []));
+          if (!mode.readOnly) txn.put(`${bucket}-out`, '');
+        }, mode);
+        same(runs, [[`${bucket}/live`]]);
+      }
+    await holdUntilDue(sim, 'many');
+    same(await db.getMany(['first', 'many/due']), [undefined, undefined]);
+  }));
+
+test('a first scan moves its snapshot above a due key of a later page', () =>
+  calm(async (sim) => {
+    const [db, runs] = [await connect(sim), []];
+    const body = async (txn) => {
+      runs.push((await txn.scan('long')).length);
+      txn.put('long/due', '');
+    };
+    await db.putMany(Array.from({ length: 1000 }, (_, i) => [`long/${i}`, '']));
+    await holdUntilDue(sim, 'long');
+    await db.transaction(body, { isolation: 'snapshot' });
+    same(runs, [1001]);
+  }));
+
+test('a read after an expiry shows no later write', () =>
+  calm(async (sim) => {
+    const db = await connect(sim);
+    for (const bucket of ['get', 'scan']) {
+      const [key, runs] = [`${bucket}/due`, []];
+      const body = async (txn) => {
+        const before = await txn.get(`${bucket}-mark`);
+        if (!before) {
+          await db.put(`${bucket}-mark`, '');
+          await db.get(key);
+          await db.put(key, 'new');
+        }
+        const found = bucket === 'get' ? [await txn.get(key)] : await txn.scan(bucket);
+        runs.push(`${!!before} ${found.some((each) => each?.key === key)}`);
+      };
+      await holdUntilDue(sim, bucket);
+      await db.transaction(body, { isolation: 'snapshot', readOnly: true });
+      same(runs, ['false false', 'true true']);
+    }
+  }));
+
 test('transfers with and without locks keep the sum', () =>
   simulate(
     async (sim) => {

@@ -4,7 +4,8 @@ All reads see one snapshot, which an explicit lock moves to the present. The com
 if the reads still hold. A transaction that only reads ends without a request, unless it has several
 snapshots or an uncertain read (kahuna/node/transactions/read_confirmation.h). Ephemeral keys have
 no snapshots, so each of their reads checks the earlier ones. Contended keys are locked
-(kahuna/node/transactions/README.md).
+(kahuna/node/transactions/README.md). A read that shows a due key is repeated at a later timestamp
+(kahuna/node/expiry/README.md).
 """
 
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
@@ -15,6 +16,7 @@ from . import _schema
 from ._claims import QUEUED_READS_MAX, Claims, Range
 from ._deadline import Deadline
 from ._dispatcher import Dispatcher
+from ._due_keys import DUE_ROUNDS_MAX, Pass
 from ._errors import Conflict, InvalidRequest, LockLost
 from ._explicit_locks import ExplicitLocks
 from ._leases import HasId
@@ -125,6 +127,7 @@ class Transaction:
         self._found: dict[bytes, tuple[int, Response]] = {}  # with `_locks_taken` at the read
         self._writes = WriteSet()
         self._is_uncertain = self._is_overtaken = self._has_ended = self._has_several_times = False
+        self._has_later_reads = False  # they follow an expiry, and the snapshot moves no more
         self._explicit = ExplicitLocks(dispatcher, deadline, claims)
         self._renewal = Renewal(dispatcher, deadline, claims)
         if restart.has_claimed and claims.has_written:
@@ -296,7 +299,8 @@ class Transaction:
         response = await self._call_queued(request)
         if at == FRESH:
             self._claims.set_age(response.at)
-            if locks == self._locks_taken:  # otherwise it may be older than a lock
+            # The time may be older than a lock that was granted meanwhile.
+            if self._at == FRESH and locks == self._locks_taken:
                 self._at = response.at
         elif response.queued and response.at != at:
             # The leader has not validated the later reads.
@@ -309,6 +313,12 @@ class Transaction:
             response.at = at
         return response
 
+    def _shows_due_key(self, response: Response, first_snapshot: int) -> bool:
+        # Keys that keep falling due must not starve a reader, so its first attempt counts.
+        if self._options.read_only:
+            first_snapshot = min(first_snapshot, self._claims.age | 0xFFFF)
+        return not response.queued and 0 < response.age < first_snapshot
+
     def _queue_for(self, key: bytes) -> bytes:
         """The value of the key's read request. Empty: the read does not queue."""
         claims = self._claims
@@ -319,6 +329,7 @@ class Transaction:
             or self._restart.is_reserved
             or self._options.read_only
             or self._explicit.session
+            or self._has_later_reads
             or self._is_overtaken
             or self._has_ended
             or (position_of(key), b"") in claims.held
@@ -351,7 +362,8 @@ class Transaction:
             self._locked_reads.add(span)
         self._anchor = self._anchor or key
         self._reads.setdefault(span, read)
-        self._has_several_times |= read.at != next(iter(self._reads.values())).at
+        if self._has_later_reads or read.at != next(iter(self._reads.values())).at:
+            self._has_several_times |= self._validates_reads
         self._is_uncertain |= is_uncertain and span not in self._restart.certain
 
     async def _stored(self, key: bytes) -> Entry | None:
@@ -388,6 +400,8 @@ class Transaction:
             request = Request(kind=Kind.READ, key=key, body=_schema.Read().encode())
             request.value = self._queue_for(key)
             found = await self._read(request)
+            if self._shows_due_key(found, found.at):
+                found = await self._read_after_expiry(key, found)
             read = TxnRead(position_of(key), at=found.at)
         self._note(key, read, found.uncertain)
         first = self._found[key][1] if key in self._found else found
@@ -395,6 +409,15 @@ class Transaction:
             raise self._overtaken(key)
         self._found[key] = locks, first
         return first
+
+    async def _read_after_expiry(self, key: bytes, due: Response) -> Response:
+        """The node commits the expiry before it answers at a new timestamp."""
+        self._has_later_reads = True
+        request = Request(kind=Kind.READ, key=key, body=_schema.Read().encode(), at=FRESH)
+        later = await self._read(request)
+        if later.outcome == Outcome.FOUND and later.version != due.version:
+            raise self._overtaken(key)  # a new value does not fit the other reads
+        return later
 
     async def _read_ephemeral(self, key: bytes, checks_only: bool = False) -> Response:
         body = _schema.LocalRead(tuple(self._reads.values()), checks_only).encode()
@@ -405,27 +428,51 @@ class Transaction:
             raise self._overtaken(checked.conflict)
         return response
 
+    async def _read_pages(self, part: _Part, wanted: int | None, first: Pass | None) -> Pass:
+        """Reads the snapshot, or at a new timestamp if it repeats the pass `first`."""
+        scan, body = Pass(at=FRESH if first else self._at), part.bounds.encode()
+        while True:
+            count = min(wanted - len(scan.found), PAGE_KEYS) if wanted else PAGE_KEYS
+            request = partial(
+                Request, kind=Kind.RANGE, key=part.bucket, body=body, cursor=scan.cursor
+            )
+            page = await self._read(request(limit=count, at=scan.at))
+            if self._shows_due_key(page, first.at if first else page.at):
+                scan.has_due_keys = True
+                await self._call(request(limit=count))  # the newest state follows their expiry
+            scan.found.update((item.key, entry_of(item)) for item in page.items)
+            scan.cursor, scan.at = page.cursor, page.at
+            scan.is_uncertain |= page.uncertain
+            if len(scan.found) > ENTRY_KEYS_MAX:
+                self._deadline.extend(extra_time(len(scan.found), 0))
+            if not scan.cursor or len(scan.found) == wanted:
+                return scan
+
+    async def _read_range(self, part: _Part, wanted: int | None) -> Pass:
+        first = scan = await self._read_pages(part, wanted, None)
+        for _ in range(1, DUE_ROUNDS_MAX):
+            if scan.has_due_keys:
+                scan = await self._read_pages(part, wanted, first)
+        if scan is first:
+            return scan
+        if self._reads_begun == 1 and self._first_read and not self._locks_taken:
+            self._at = scan.at  # no other read depends on the snapshot
+            return scan
+        self._has_later_reads = True
+        if not scan.differs_by_expiry_alone(first):
+            raise self._overtaken(part.bucket + b"/")
+        return scan
+
     async def _scan(self, part: _Part, limit: int | None) -> list[Entry]:
         own = self._writes.within(part.bucket, part.low, part.high)
         wanted = limit + len(own) if limit else None  # own deletions take their place in a page
-        found: dict[bytes, Entry] = {}
-        cursor, is_uncertain, at = b"", False, 0
-        while True:
-            count = min(wanted - len(found), PAGE_KEYS) if wanted else PAGE_KEYS
-            request = Request(kind=Kind.RANGE, key=part.bucket, cursor=cursor, limit=count, at=at)
-            request.body = part.bounds.encode()
-            page = await self._read(request)
-            found.update((item.key, entry_of(item)) for item in page.items)
-            cursor, is_uncertain, at = page.cursor, is_uncertain or page.uncertain, page.at
-            if len(found) > ENTRY_KEYS_MAX:
-                self._deadline.extend(extra_time(len(found), 0))
-            if not cursor or len(found) == wanted:
-                break
+        scan = await self._read_range(part, wanted)
+        found, cursor = scan.found, scan.cursor
         start, end = part.span
         if cursor:  # the keys behind the last one do not matter to the transaction
             end = position_in(part.bucket, cursor) + b"\0\2"
         if part.low < part.high:
-            self._note(part.bucket + b"/", TxnRead(start, end, at), is_uncertain)
+            self._note(part.bucket + b"/", TxnRead(start, end, scan.at), scan.is_uncertain)
         for write in own:
             stored = found.pop(write.key, None)
             if not write.deletes and (not cursor or write.key <= cursor):
