@@ -153,7 +153,11 @@ func (t *Transaction) run(body func(*Transaction) error) (isConflict bool, err e
 		case <-ctx.Done():
 		}
 	}()
-	if err := body(t); err != nil {
+	err = body(t)
+	if errors.Is(t.failed, ErrConflict) { // a read has found that the attempt cannot go on
+		return true, t.failed
+	}
+	if err != nil {
 		return false, err
 	}
 	err = t.end()

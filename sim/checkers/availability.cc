@@ -153,7 +153,8 @@ constexpr std::array kExemptions{
               }},
     Exemption{"transaction size",
               [](const Failure& f) {
-                return f.lowered.transaction_bytes && f.says("names of keys included");
+                return f.lowered.transaction_bytes &&
+                       f.says_any({"names of keys included", "takes values of at most"});
               }},
     Exemption{"ephemeral memory",
               [](const Failure& f) {

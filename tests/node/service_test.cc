@@ -94,6 +94,7 @@ class ServiceTest : public testing::Test, protected Partitions, protected Forwar
   bool concerns(PartitionId, const partition::Command&, bool) const override { return false; }
   void admit(WriteBarrier::Write&, Callback<void(std::optional<Response>)>) override {}
   bool await_intent(std::string_view, Timestamp, size_t, Callback<void()>) override { return true; }
+  bool is_held(PartitionId, const std::string&) const override { return false; }
   bool is_in_progress(std::string_view) const override { return true; }
 
   static constexpr Timestamp kIssued{kTimelineBegins.value() + 500};

@@ -194,7 +194,11 @@ Outcome read_in_transaction(Call& call) {
   const bool queues =
       in.flag("queue") && !state.is_read_only && call.backend.service.view().level() >= kQueueLevel;
   state.restarts |= queues;
-  RETURN_IF_ERROR(lock_and_read(call, state, queues));
+  if (Result<> read = lock_and_read(call, state, queues); !read) {
+    if (read.error().reason != Reason::kConflict) return fail(std::move(read.error()));
+    // The same state would meet the same conflict.
+    return refuse(Code::kAborted, read.error().text + "; begin this one again", Reason::kConflict);
+  }
   const auto holds_claims = [&] {
     return std::ranges::any_of(state.reads.claims,
                                [](const auto& each) { return each.second.held; });

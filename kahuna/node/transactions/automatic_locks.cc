@@ -20,15 +20,17 @@ AutomaticLocks::AutomaticLocks(Fibers& fibers, Service& service, Timestamps& tim
       partition::CommandKind::kGet,
       {.accepts = [this](const Request& request, PartitionId) { return has_turn(request); },
        .serve = by(&AutomaticLocks::read_in_turn)});
-  handlers.add(partition::kind_of(partition::RequestKind::Read),
-               {.accepts = [this](const Request& request,
-                                  PartitionId) { return queues(request) || has_turn(request); },
-                .serve =
-                    [this](Call&& call) {
-                      const Step step = queues(call.request) ? &AutomaticLocks::read
-                                                             : &AutomaticLocks::read_in_turn;
-                      spawn(step, std::move(call));
-                    }});
+  handlers.add(
+      partition::kind_of(partition::RequestKind::Read),
+      {.accepts = [this](const Request& request,
+                         PartitionId) { return queues(request) || has_turn(request); },
+       .serve =
+           [this](Call&& call) {
+             // Service also sends a read here that has met a due key.
+             const bool is_plain = call.request.at == kLatest && call.request.command.value.empty();
+             const Step step = is_plain ? &AutomaticLocks::read_in_turn : &AutomaticLocks::read;
+             spawn(step, std::move(call));
+           }});
   handlers.add(partition::kTxnClaim, {.serve = by(&AutomaticLocks::claim)});
   handlers.add(partition::kTxnAcquire, {.serve = by(&AutomaticLocks::acquire)});
 }

@@ -135,8 +135,9 @@ void Batch::on_error(const Error& error) {
     for (const auto& unit : TxnUnits(units_)) separate(*unit);
     return;
   }
-  // All need the same partitions. The request has ended at the first deadline.
-  const Time ended = std::max(now(), first_deadline());
+  // All need the same partitions. The request has ended at the first deadline. A unit with little
+  // more time would run out of it between two steps, which looks like a wait behind others.
+  const Time ended = std::max(now(), first_deadline()) + kOutageMax;
   std::erase_if(units_, [&](const auto& unit) {
     if (unit->deadline > ended) return false;
     unit->fail(error);
