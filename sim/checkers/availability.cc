@@ -120,7 +120,8 @@ constexpr std::array kExemptions{
     Exemption{"stored replies",
               [](const Failure& f) {
                 return f.lowered.stored_replies &&
-                       (f.is(ErrorCode::kTooOld) || f.says("too old") || f.hides_its_cause());
+                       (f.is(ErrorCode::kTooOld) || f.hides_its_cause() ||
+                        f.says_any({"too old", "timed out before it was executed"}));
               }},
     Exemption{"requests of a loop",
               [](const Failure& f) {
@@ -160,6 +161,8 @@ constexpr std::array kExemptions{
               [](const Failure& f) {
                 return f.lowered.ephemeral_memory && f.says("memory for ephemeral data is full");
               }},
+    Exemption{"kept events",
+              [](const Failure& f) { return f.lowered.kept_events && f.says("compacted: "); }},
     Exemption{"deadline", is_timeout_under_load}};
 
 std::string describe(const Failure& failure) {

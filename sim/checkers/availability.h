@@ -20,7 +20,7 @@ struct LoweredLimits {
   bool stored_replies = false;
   bool requests_of_a_loop = false, operations_of_a_client = false, connections = false;
   bool request_memory = false, unread_replies = false, transaction_bytes = false;
-  bool ephemeral_memory = false, idle_time = false;
+  bool ephemeral_memory = false, idle_time = false, kept_events = false;
   bool level = false;  // an older member holds the cluster's level down
 };
 

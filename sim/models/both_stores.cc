@@ -41,7 +41,9 @@ class BothStores {
       else
         test_.expect(outcome.can_succeed, "a script over both stores runs", outcome.reason);
     }
-    test_.expect_when_calm(are_done, "contended scripts over both stores succeed");
+    // With few stored replies, contended two-phase commits expire each other's request ids.
+    if (!test_.limits().drops_operation_records)
+      test_.expect_when_calm(are_done, "contended scripts over both stores succeed");
   }
 
  private:

@@ -21,7 +21,8 @@ LoweredLimits lowered_limits(const ClusterOptions& cluster, const Workload& work
           .unread_replies = cluster.answer_bytes < real.answer_bytes,
           .transaction_bytes = cluster.value_bytes_max < real.value_bytes_max,
           .ephemeral_memory = workload.limits.evicts_ephemeral_keys,
-          .idle_time = cluster.http_idle_max < Duration::seconds(180)};
+          .idle_time = cluster.http_idle_max < Duration::seconds(180),
+          .kept_events = cluster.event_bytes < real.event_bytes};
 }
 
 }  // namespace

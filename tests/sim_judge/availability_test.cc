@@ -108,10 +108,10 @@ TEST_F(Availability, RejectsALostSnapshotWithinTheRetention) {
 
 RunReport run_counters(const char* faults, std::string_view more) {
   RunOptions options{.seed = 3, .faults = faults, .workload = "counters"};
-  for (const std::string& pin : split_list(
-           "time=8s,engine=memory,nodes=3,groups=2,rate=20,older-programs=0,vacancies=0,"
-           "heal-all=on,lulls=off,net.place=rack,raft-pace-percent=100," +
-           std::string(more)))
+  for (const std::string& pin :
+       split_list("time=8s,engine=memory,nodes=3,groups=2,rate=20,older-programs=0,vacancies=0,"
+                  "heal-all=on,lulls=off,net.place=rack,raft-pace-percent=100," +
+                  std::string(more)))
     options.pins.emplace_back(split_list(pin, '=')[0], split_list(pin, '=')[1]);
   RunReport report = run_seed(options).value();
   EXPECT_EQ(report.verdict, Verdict::kPass) << report.reason;
