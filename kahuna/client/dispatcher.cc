@@ -98,7 +98,9 @@ Operation* Dispatcher::admit(wire::RequestKind kind, std::string_view key,
                   std::to_string(codec::kFrameBytesMax - kRequestOverheadBytes) + " fit a frame"));
     return nullptr;
   }
-  if (active_ >= options_.in_flight_max) {
+  // Nobody repeats a refused release, and its lock would stop other clients until it expires.
+  const bool is_release = kind == wire::RequestKind::TxnUnlock;
+  if (active_ >= (is_release ? kSlotsMax : options_.in_flight_max)) {
     SOMETIMES(client_in_flight_max);
     reject(std::move(done), Error(ErrorCode::kOverloaded, Reason::kQueueFull,
                                   "too many operations in flight: " + std::to_string(active_)));
