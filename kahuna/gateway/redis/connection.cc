@@ -289,7 +289,8 @@ void Connection::start(const CountedPtr<Entry>& entry) {
   if (command->run_locally) return entry->reply(command->run_locally(entry->args(), client_));
   if (!runs_in_transaction(*command)) return run_in_scope(context_, entry);
   if (command->timeout_at != 0) return run_blocking(context_, entry, caller_);
-  if (is_read(*entry)) return start_reads(entry);
+  // A plain read may queue for the turn of a failed conditional write, behind its own WATCH.
+  if (is_read(*entry) && !entry->has_turn) return start_reads(entry);
   if (command->writes) return start_writes(entry);
   run_transaction(context_, entry);
 }
