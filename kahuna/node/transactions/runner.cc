@@ -41,6 +41,8 @@ Runner::Runner(Host& host, Fibers& fibers, Service& service, Router& router, Txn
 void Runner::give_age(TxnUnit& unit) {
   unit.has_waited = unit.age > kNoWait;
   if (!unit.has_waited) unit.age = locks_.new_age();
+  // RUN3. Its last round may have ended right after a commit was refused for its receipt.
+  unit.may_have_run |= unit.has_waited;
 }
 
 void Runner::run_alone(std::string anchor, std::shared_ptr<TxnUnit> unit) {
