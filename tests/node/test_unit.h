@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "kahuna/node/transactions/batch.h"
+#include "kahuna/node/transactions/runner/batch.h"
 
 namespace kahuna::node_test {
 

@@ -13,7 +13,7 @@
 namespace kahuna::node {
 
 struct NodeStatus;  // loops/status.h
-class Runner;       // transactions/runner.h
+class Runner;       // transactions/runner/runner.h
 class Gate;         // auth/gate.h
 
 // Copies of the node's options with these names.

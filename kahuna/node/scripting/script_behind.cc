@@ -4,7 +4,7 @@
 #include <optional>
 #include <utility>
 
-#include "kahuna/node/transactions/note_room.h"
+#include "kahuna/node/transactions/runner/note_room.h"
 #include "kahuna/partition/format/position.h"
 #include "runtime/probe.h"
 #include "runtime/timer.h"

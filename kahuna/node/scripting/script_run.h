@@ -31,7 +31,7 @@ struct ScriptRunner {
   std::function<Timestamp()> observed;
   Time deadline;
   SemanticLevel level;                // the cluster's
-  size_t noted_commit_bytes_max = 0;  // transactions/note_room.h
+  size_t noted_commit_bytes_max = 0;  // transactions/runner/note_room.h
 };
 
 script::Outcome aborted(std::string reason);

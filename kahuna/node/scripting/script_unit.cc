@@ -7,7 +7,7 @@
 #include "kahuna/node/scripting/script_direct.h"
 #include "kahuna/node/scripting/scripts.h"
 #include "kahuna/node/scripting/turn/script_answer.h"
-#include "kahuna/node/transactions/runner.h"
+#include "kahuna/node/transactions/runner/runner.h"
 #include "runtime/probe.h"
 #include "runtime/sync.h"
 

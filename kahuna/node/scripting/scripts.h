@@ -7,7 +7,7 @@
 //        that writes needs one bucket for that, since a split must not move its stored outcome to a persistent anchor;
 //   SCR4 other scripts run in fibers. Long ones yield, so that requests are served between them;
 //   SCR5 a script that computes keys runs where it has entered, since only that loop knows its caller's rights;
-//   SCR6 a script in a fiber is a unit of the runner (../transactions/runner.h), unless it is one command. Without
+//   SCR6 a script in a fiber is a unit of the runner (../transactions/runner/runner.h), unless it is one command. Without
 //        contention the first attempt of a writer in one partition takes one turn;
 //   SCR7 a client cannot know the size of a script's transaction. So a run that grows large stops early, and the client
 //        sends the script again with the time of the largest transaction.

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/node/transactions/plans.h"
 #include "kahuna/node/transactions/reservations.h"
+#include "kahuna/node/transactions/runner/plans.h"
 #include "runtime/reason.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"

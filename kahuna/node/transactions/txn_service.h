@@ -4,7 +4,7 @@
 #include "kahuna/node/transactions/automatic_locks.h"
 #include "kahuna/node/transactions/blocking_intents.h"
 #include "kahuna/node/transactions/coordinator.h"
-#include "kahuna/node/transactions/runner.h"
+#include "kahuna/node/transactions/runner/runner.h"
 #include "kahuna/node/transactions/txn_locks.h"
 #include "kahuna/node/transactions/uploads.h"
 #include "kahuna/node/transactions/write_queue.h"

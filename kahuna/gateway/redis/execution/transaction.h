@@ -1,4 +1,4 @@
-// The units of Redis in the node's runner (kahuna/node/transactions/runner.h).
+// The units of Redis in the node's runner (kahuna/node/transactions/runner/runner.h).
 //
 //   RT1 a slow script leaves its batch, and runs beside the queue;
 //   RT2 a command with an error reply has written nothing, unless it is a script. The other commands
@@ -17,7 +17,7 @@
 
 #include "kahuna/gateway/redis/cluster/cluster.h"
 #include "kahuna/gateway/redis/cluster/unit.h"
-#include "kahuna/node/transactions/runner.h"
+#include "kahuna/node/transactions/runner/runner.h"
 
 namespace kahuna::gateway::redis {
 

@@ -1,5 +1,5 @@
 // The units of a batch: which of them take part in the next attempt, and which get an error.
-#include "kahuna/node/transactions/batch.h"
+#include "kahuna/node/transactions/runner/batch.h"
 
 #include <algorithm>
 #include <map>

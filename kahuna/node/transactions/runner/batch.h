@@ -20,8 +20,8 @@
 #include "kahuna/node/api/operation_ids.h"
 #include "kahuna/node/client/router_sender.h"
 #include "kahuna/node/transactions/contended_keys.h"
-#include "kahuna/node/transactions/partition_health.h"
-#include "kahuna/node/transactions/txn_unit.h"
+#include "kahuna/node/transactions/runner/partition_health.h"
+#include "kahuna/node/transactions/runner/txn_unit.h"
 
 namespace kahuna::node {
 

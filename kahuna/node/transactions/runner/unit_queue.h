@@ -7,7 +7,7 @@
 #include <deque>
 #include <memory>
 
-#include "kahuna/node/transactions/txn_unit.h"
+#include "kahuna/node/transactions/runner/txn_unit.h"
 
 namespace kahuna::node {
 

@@ -1,4 +1,4 @@
-#include "kahuna/node/transactions/plans.h"
+#include "kahuna/node/transactions/runner/plans.h"
 
 #include <ranges>
 #include <set>

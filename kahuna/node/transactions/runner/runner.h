@@ -15,8 +15,8 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/node/transactions/batch.h"
-#include "kahuna/node/transactions/unit_queue.h"
+#include "kahuna/node/transactions/runner/batch.h"
+#include "kahuna/node/transactions/runner/unit_queue.h"
 
 namespace kahuna::node {
 

@@ -1,4 +1,4 @@
-#include "kahuna/node/transactions/unit_queue.h"
+#include "kahuna/node/transactions/runner/unit_queue.h"
 
 #include <algorithm>
 #include <utility>

@@ -2,8 +2,8 @@
 #include <algorithm>
 
 #include "kahuna/node/routing/service.h"
-#include "kahuna/node/transactions/batch.h"
-#include "kahuna/node/transactions/note_room.h"
+#include "kahuna/node/transactions/runner/batch.h"
+#include "kahuna/node/transactions/runner/note_room.h"
 #include "kahuna/partition/format/position.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"

@@ -1,4 +1,4 @@
-#include "kahuna/node/transactions/runner.h"
+#include "kahuna/node/transactions/runner/runner.h"
 
 #include <algorithm>
 

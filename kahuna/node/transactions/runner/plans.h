@@ -1,7 +1,7 @@
 // Runs a plan, a transaction of conditions and steps, that does not fit one log entry.
 #pragma once
 
-#include "kahuna/node/transactions/runner.h"
+#include "kahuna/node/transactions/runner/runner.h"
 
 namespace kahuna::node {
 

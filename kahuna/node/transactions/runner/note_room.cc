@@ -1,4 +1,4 @@
-#include "kahuna/node/transactions/note_room.h"
+#include "kahuna/node/transactions/runner/note_room.h"
 
 #include <algorithm>
 #include <optional>
