@@ -136,7 +136,7 @@ void AttemptClaims::on_reply(bool is_granted) {
 }
 
 void AttemptClaims::on_queued(std::string position) {
-  claims_[{std::move(position), {}}] = {.exclusive = true, .held = true};
+  claims_[{std::move(position), std::string()}] = {.exclusive = true, .held = true};
 }
 
 void AttemptClaims::on_committed(const AttemptWrites& writes) {

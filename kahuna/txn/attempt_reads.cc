@@ -41,7 +41,7 @@ void AttemptReads::move_to(Timestamp at) {
 
 // Any earlier read of the key is irrelevant: only the revision at commit counts.
 void AttemptReads::expect(std::string position, Revision revision) {
-  reads_.insert_or_assign({std::move(position), {}},
+  reads_.insert_or_assign({std::move(position), std::string()},
                           Read{.at = kLatest, .revision = revision.value()});
   has_conditions_ = true;
 }
