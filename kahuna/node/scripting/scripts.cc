@@ -36,12 +36,6 @@ Response split_meanwhile() {
   return refused({ErrorCode::kWrongPartition, "the script's partition was split; try again"});
 }
 
-// A node of 0.4.0 sends no reason.
-bool are_keys_apart(const Error& error) {
-  return error.reason == Reason::kEphemeralKeysApart ||
-         (error.reason == Reason::kNone && error.text == kEphemeralKeysApart);
-}
-
 // An error in the script itself, which no retry cures.
 Response script_error(std::string reason, bool is_syntax_error = false) {
   return script_answer(
@@ -454,7 +448,7 @@ void Scripts::run_in_fiber(const Shared& job) {
   if (job->is_unit) return run_as_unit(job);
   world_.fibers.spawn("script", [this, job](Suspend s) {
     Response response = run_without_runner(s, *job);
-    if (are_keys_apart(response.error)) response = split_meanwhile();
+    if (response.error.reason == Reason::kEphemeralKeysApart) response = split_meanwhile();
     --running_;
     job->done(std::move(response));
   });
