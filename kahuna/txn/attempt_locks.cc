@@ -7,6 +7,7 @@
 #include "kahuna/partition/format/position.h"
 #include "schemas/body.h"
 #include "schemas/kinds_generated.h"
+#include "schemas/tables.h"
 #include "schemas/txn_generated.h"
 
 namespace kahuna::txn {
