@@ -57,40 +57,40 @@ struct RepeatedRead : std::enable_shared_from_this<RepeatedRead> {
 class FreshRead final : public Responder {
  public:
   FreshRead(FrontendApi& service, Clock& clock, Request read, Time until,
-            CountedPtr<Responder> asker)
+            CountedPtr<Responder> caller)
       : service_(service),
         clock_(clock),
         read_(std::move(read)),
         until_(until),
-        asker_(std::move(asker)) {}
+        caller_(std::move(caller)) {}
 
   void answer(uint64_t id, Response&& response) override {
-    if (!response.ok() || !txn::due_mark(response)) return asker_->answer(id, std::move(response));
-    auto done = [asker = asker_, id](Response&& last) {
-      if (auto room = asker->admit_answer(memory_of(last)); last.ok() && !room)
-        return asker->answer(id, {.error = std::move(room.error())});
-      asker->answer(id, std::move(last));
+    if (!response.ok() || !txn::due_mark(response)) return caller_->answer(id, std::move(response));
+    auto done = [caller = caller_, id](Response&& last) {
+      if (auto room = caller->admit_answer(memory_of(last)); last.ok() && !room)
+        return caller->answer(id, {.error = std::move(room.error())});
+      caller->answer(id, std::move(last));
     };
     std::make_shared<RepeatedRead>(service_, clock_, std::move(read_), until_, std::move(done))
         ->on_read(std::move(response));
   }
-  Result<> admit_answer(size_t bytes) const override { return asker_->admit_answer(bytes); }
-  bool is_there() const override { return asker_->is_there(); }
-  bool is_abandoned() const override { return asker_->is_abandoned(); }
+  Result<> admit_answer(size_t bytes) const override { return caller_->admit_answer(bytes); }
+  bool is_there() const override { return caller_->is_there(); }
+  bool is_abandoned() const override { return caller_->is_abandoned(); }
 
  private:
   FrontendApi& service_;
   Clock& clock_;
   Request read_;
   const Time until_;
-  const CountedPtr<Responder> asker_;
+  const CountedPtr<Responder> caller_;
 };
 
 }  // namespace
 
 CountedPtr<Responder> fresh_read(FrontendApi& service, Clock& clock, const Request& read,
-                                 Time until, CountedPtr<Responder> asker) {
-  return make_counted<FreshRead>(service, clock, read, until, std::move(asker));
+                                 Time until, CountedPtr<Responder> caller) {
+  return make_counted<FreshRead>(service, clock, read, until, std::move(caller));
 }
 
 }  // namespace kahuna::node
