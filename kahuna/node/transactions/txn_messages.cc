@@ -6,6 +6,7 @@
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/txn/receipts.h"
 #include "runtime/probe.h"
+#include "runtime/reason.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
@@ -53,6 +54,11 @@ Response commit_response(const std::optional<TxnOutcome>& outcome, Result<bool> 
     // The abort is recorded, whatever has become of a Prepare.
     if (did_it_happen(valid.error().code) == Happened::kUnknown)
       valid.error().code = ErrorCode::kTimeout;
+    // This concerns another partition. A retry at another leader would find the abort, and report a
+    // conflict, after which a Redis command would wait for as long as the outage lasts.
+    if (valid.error().code == ErrorCode::kNotLeader)
+      valid.error() = {ErrorCode::kUnavailable, Reason::kNoLeader,
+                       "a partition of the transaction has no leader: " + valid.error().text};
     return {.error = std::move(valid.error())};
   }
   return {.answer = Answer::kDone,
