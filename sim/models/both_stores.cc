@@ -1,6 +1,7 @@
 // Scripts add to a persistent counter and to ephemeral ones, several at once and through faults. A
 // script that fails does not end the test. Each result must show that every commit has written all
 // its keys: an ephemeral counter keeps its distance from the persistent one until its store is lost.
+#include <algorithm>
 #include <map>
 #include <set>
 
@@ -21,6 +22,7 @@ class BothStores {
     // It outlives a fiber that is cancelled.
     struct Round {
       std::vector<std::pair<bool, ScriptOutcome>> outcomes;  // true: of a writer
+      std::vector<std::string> errors;
       WaitGroup pending;
     };
     const auto round = std::make_shared<Round>();
@@ -28,14 +30,21 @@ class BothStores {
     for (uint64_t i = 0; i < writers + readers; ++i)
       client::run_script(test_.host(), test_.client(), {.text = text(i < writers)},
                          [round, writes = i < writers](Result<ScriptOutcome> outcome) {
+                           if (!outcome) round->errors.push_back(outcome.error().text);
                            if (outcome) round->outcomes.emplace_back(writes, *std::move(outcome));
                            round->pending.done();
                          });
+    const Time began = test_.now();
     round->pending.wait(test_.suspend());
-    bool are_done = round->outcomes.size() == writers + readers;
+    test_.log(fmt::format("{} writers and {} readers take {} ms", writers, readers,
+                          (test_.now() - began).millis()));
+    for (const std::string& error : round->errors) test_.log("a request fails: " + error);
+    if (std::ranges::any_of(round->errors, names_a_lowered_limit)) return test_.abandon();
+    bool are_done = round->errors.empty();
     for (const auto& [writes, outcome] : round->outcomes) {
       if (names_a_lowered_limit(outcome.reason)) return test_.abandon();
       are_done &= outcome.ok();
+      if (!outcome.ok()) test_.log("a script fails: " + outcome.reason);
       if (outcome.ok())
         check(outcome, writes);
       else
