@@ -1,7 +1,7 @@
 // The client behind client.h: a table of operations, one session per node, a route cache, and the
 // rules that move an operation from one attempt to the next.
 //
-// 1. `active_` operations are in use, at most in_flight_max; slots are reused, never shrunk.
+// 1. `active_` operations are in use, at most in_flight_max (C5); slots are reused, never shrunk.
 // 2. One timer serves all operations: armed no later than the earliest `due`, and re-armed when it
 //    runs, at most once a millisecond. An idle client arms nothing.
 // 3. A user's callback is the last thing an entry point does, or is followed by a check of
@@ -48,6 +48,7 @@ class Dispatcher final : public Client, public Session::Owner {
                    Callback<void(Result<>)> done) override;
   void close() override;
   Watermark watermark() const override { return watermark_; }
+  bool is_ephemeral() const override { return options_.ephemeral; }
   std::vector<Address> known_nodes() const override;
   uint64_t draw() override { return random_.next(); }
 

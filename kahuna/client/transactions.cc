@@ -88,11 +88,28 @@ class Attempts : public std::enable_shared_from_this<Attempts> {
   void replace() {
     options_.timeout = std::max(retries_.left(), Duration::millis(1));
     if (attempt_) earlier_.push_back(std::move(attempt_));
-    attempt_ = earlier_.empty()
-                   ? std::make_unique<Transaction>(client_, options_)
-                   : std::make_unique<Transaction>(client_, options_, earlier_.back()->age(),
-                                                   earlier_.back()->restart());
+    if (earlier_.empty()) {
+      attempt_ = std::make_unique<Transaction>(client_, options_);
+      return;
+    }
+    txn::Restart restart = earlier_.back()->restart();
+    if (restart.has_no_writes && (!options_.bucket.empty() || options_.one_partition))
+      protect_reads(restart);
+    attempt_ = std::make_unique<Transaction>(client_, options_, earlier_.back()->age(),
+                                             std::move(restart));
     std::erase_if(earlier_, [](const auto& each) { return !each->has_open_requests(); });
+  }
+
+  // Without a snapshot every write ends the attempt, and the short claims of a reader may expire
+  // before its last read. So it takes a snapshot. Ephemeral keys have none, and get long claims.
+  void protect_reads(txn::Restart& restart) {
+    if (client_.is_ephemeral()) {
+      restart.has_no_writes = false;
+      return;
+    }
+    options_.bucket.clear();
+    options_.one_partition = false;
+    if (options_.read_only) restart.claims.clear();
   }
 
   void claim(Ready ready) {

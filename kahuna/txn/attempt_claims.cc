@@ -147,7 +147,8 @@ void Attempt::State::add_ephemeral_claims(ClaimSet& all) const {
 }
 
 const Restart& Attempt::State::next_restart() {
-  if (!takes_automatic_locks()) return next_;
+  const bool reads_latest = options.restarts && options.read_only && is_single_partition();
+  if (!takes_automatic_locks() && !reads_latest) return next_;
   // Neither barriers nor reservations keep ephemeral keys.
   if (next_.failures > 0 || next_.is_reserved) {
     add_ephemeral_claims(next_.claims);

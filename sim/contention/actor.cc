@@ -54,8 +54,7 @@ Result<> read_together(Actor& actor, client::Transaction& txn, std::span<const s
 Result<> transact(Actor& actor, Request& request, client::TransactionOptions options = {},
                   size_t reads_at_once = 1) {
   const bool is_slow = request.body > Duration();
-  const bool may_name_bucket =
-      actor.round.is_one_bucket && !options.locks && (!is_slow || !request.adds.empty());
+  const bool may_name_bucket = actor.round.is_one_bucket && !options.locks;
   // A slow writer reads all its keys first. A slow reader pauses behind any of them.
   const size_t reads_before_pause = is_slow && request.adds.empty()
                                         ? actor.random.between(1, request.keys.size())

@@ -14,13 +14,14 @@ namespace kahuna::sim {
 
 class OwnClients {
  public:
-  OwnClients(Stage& s, const std::vector<size_t>& nodes) : stage_(s) {
+  OwnClients(Stage& s, const std::vector<size_t>& nodes, bool is_ephemeral = false) : stage_(s) {
     s.as_client([&](Host& its_host) {
       host_ = &its_host;
       fibers_ = std::make_unique<Fibers>(*its_host.clock, *its_host.scheduler);
       for (const size_t node : nodes)
-        clients_.push_back(client::Client::create(
-            its_host, {.endpoints = {s.address(node)}, .entity = s.random().next()}));
+        clients_.push_back(client::Client::create(its_host, {.endpoints = {s.address(node)},
+                                                             .entity = s.random().next(),
+                                                             .ephemeral = is_ephemeral}));
     });
   }
   ~OwnClients() {

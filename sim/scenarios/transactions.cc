@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 
 #include "kahuna/client/scripts.h"
+#include "kahuna/client/transactions.h"
 #include "sim/scenarios/own_clients.h"
 #include "sim/scenarios/scenario.h"
 
@@ -143,7 +144,47 @@ void ephemeral_intent_is_handed_over(Stage& s) {
   s.resume(BothKinds::kCoordinator);
 }
 
+// The body pauses between two reads for longer than a reader's lock lasts. Returns its runs.
+Result<std::string> read_slowly(Suspend s, Host& host, client::Client& client, bool is_read_only) {
+  int runs = 0;
+  const auto body = [&](Suspend, client::Transaction& txn) -> Result<> {
+    ++runs;
+    RETURN_IF_ERROR(txn.get(s, "stock/a"));
+    s.sleep_until(host.clock->now() + Duration::millis(400));
+    RETURN_IF_ERROR(txn.get(s, "stock/b"));
+    if (!is_read_only) txn.put("stock/b", "1");
+    return {};
+  };
+  RETURN_IF_ERROR(
+      client::run(s, host, client, {.bucket = "stock", .read_only = is_read_only}, body));
+  return std::to_string(runs);
+}
+
+// A transaction that names its bucket has no snapshot, so each write ends its next read.
+void slow_reads_in_a_bucket(Stage& s) {
+  s.settle();
+  for (const bool is_ephemeral : {false, true}) {
+    OwnClients clients(s, {0, 1}, is_ephemeral);
+    clients.start(0, [](Suspend fiber, Host& host, client::Client& client) -> Result<std::string> {
+      for (;;) {
+        RETURN_IF_ERROR(await<Result<client::WriteReply>>(
+            fiber, [&](auto done) { client.set("stock/a", "1", {}, std::move(done)); }));
+        fiber.sleep_until(host.clock->now() + Duration::millis(20));
+      }
+    });
+    for (const bool is_read_only : {false, true}) {
+      const auto runs = clients.start(1, [=](Suspend fiber, Host& host, client::Client& client) {
+        return read_slowly(fiber, host, client, is_read_only);
+      });
+      s.must("the transaction ends at its third run at the latest",
+             clients.succeeds(runs) && std::stoi(***runs) <= 3);
+    }
+  }
+}
+
 constexpr Scenario kTransactionsScenarios[] = {
+    {"txn-slow-bucket", "", "a slow transaction that names its bucket reads a busy key",
+     "slow-disk-after-ms=0", "", slow_reads_in_a_bucket},
     {"txn-ephemeral-failover", "",
      "a coordinator dies between its decision and the resolution of an ephemeral write",
      "groups=2,slow-disk-after-ms=0", "", coordinator_dies_before_the_resolution},

@@ -132,14 +132,33 @@ def test_a_body_that_waits_for_its_own_claims_goes_on(sim: Simulation) -> None:
 def test_claims_of_a_reader_are_marked_and_not_renewed(sim: Simulation) -> None:
     def body(txn: kahuna.Transaction) -> None:
         runs.append(txn.get("a/1"))
-        db.add("a/1") if len(runs) == 1 else time.sleep(0.5)
-        txn.get("a/2")
+        txn._is_overtaken = len(runs) == 1  # as after a read that would wait in a cycle
+        time.sleep(0.5)
 
-    db, runs = sim.client(ephemeral=True), []
+    db, runs = sim.client(), []
     with requests() as sent:
         db.transaction(body)
     taken = [each for each in claims_in(sent) if not each.releases]
     assert [(each.has_no_writes, each.renews) for each in taken] == [(True, False)]
+
+
+@calm
+def test_a_slow_reader_of_ephemeral_keys_ends_beside_a_writer(sim: Simulation) -> None:
+    def body(txn: kahuna.Transaction) -> None:
+        runs.append(txn.get("stock"))
+        time.sleep(1.5)
+        txn.get("price")
+
+    def read_twice() -> None:
+        for read_only in False, True:
+            sim.client(ephemeral=True).transaction(body, read_only=read_only)
+
+    runs: list[object] = []
+    sim.client().get("ready")
+    sim.spawn(lambda: restock(sim.client(ephemeral=True)), daemon=True)
+    reader = sim.spawn(read_twice)
+    sim.run()
+    assert reader.ok and len(runs) == 4, reader.error
 
 
 @alone
@@ -154,12 +173,13 @@ def test_a_read_only_transaction_takes_no_lock_and_cannot_write(sim: Simulation)
                 call(*args)
             assert refusal.value.reason == "read-only"
 
-    for db in sim.client(), sim.client(ephemeral=True):
-        runs: list[object] = []
+    for is_ephemeral in False, True:
+        db, runs = sim.client(ephemeral=is_ephemeral), list[object]()
         with requests() as sent:
             db.transaction(body, read_only=True)
         reads = [each for each in sent if each.kind in (Kind.READ, Kind.TXN_READ)]
-        assert reads and not any(each.value for each in reads) and not claims_in(sent)
+        assert reads and not any(each.value for each in reads)
+        assert bool(claims_in(sent)) == is_ephemeral  # these keys have no snapshot
 
 
 @calm

@@ -33,8 +33,8 @@ export function fitting(locks: LockedSpan[]): LockedSpan[] {
 export class Claims {
   /** Names the owner of the locks. An older transaction has priority. */
   age = 0n;
-  /** An earlier attempt has written, so the claims may hold off others for long. */
-  hasWritten = false;
+  /** Long claims need an earlier attempt that has written, or keys without snapshots. */
+  areLong: boolean;
   /** The leaders may keep the keys of a large attempt. */
   isReserved = false;
   /** By idOf(), as are `wanted` and `renewed`. */
@@ -51,6 +51,7 @@ export class Claims {
     private readonly sender: Sender,
     private readonly deadline: Deadline,
   ) {
+    this.areLong = sender.ephemeral;
     this.unregister = sender.register(() => {
       this.holdWanted(); // the close may have cut off a request that got the locks
       return this.close();
@@ -149,7 +150,7 @@ export class Claims {
   private async take(): Promise<schema.Response | undefined> {
     const { sender, deadline } = this;
     const claims = [...this.wanted].map(([id, claim]) => ({ ...claim, held: this.held.has(id) }));
-    const fields = { snapshot: !sender.ephemeral, hasNoWrites: !this.hasWritten };
+    const fields = { snapshot: !sender.ephemeral, hasNoWrites: !this.areLong };
     const timeoutMs = Math.max(deadline.leftMs, REQUEST_MS_MIN);
     this.held.clear();
     try {

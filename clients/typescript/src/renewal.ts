@@ -46,7 +46,7 @@ export class Renewal {
   }
 
   /**
-   * A node before 0.5.0 releases the claims and takes them anew, and so an older waiter gets them.
+   * A node before 0.5.0 releases the claims and takes them again, so an older waiter gets them.
    * There the renewal waits until they are about to expire.
    */
   private intervalMs(): number {

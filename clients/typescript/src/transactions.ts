@@ -194,7 +194,7 @@ export class Transaction {
     const { runtime, signal } = this.#sender;
     const began = runtime.now();
     const start = async () => body(this);
-    const renewsClaims = this.#start.hasClaimed && this.#claims.hasWritten;
+    const renewsClaims = this.#start.hasClaimed && this.#claims.areLong;
     let result: T;
     try {
       const running = renewsClaims ? this.#renewal.withClaims(start) : start();
@@ -230,12 +230,13 @@ export class Transaction {
     this.#deadline.conflict ??= EMPTY;
     if (next.isReserved) claims.isReserved = true;
     // A reader whose confirmation has failed gets a certain snapshot, and needs no locks.
-    if (next.failures > 0 || next.isReserved || this.#mode.readOnly) {
+    const hasSnapshot = this.#mode.readOnly && !this.#sender.ephemeral;
+    if (next.failures > 0 || next.isReserved || hasSnapshot) {
       await claims.pause();
       return next;
     }
-    claims.hasWritten ||= this.#writes.size > 0;
-    // The body takes its explicit locks anew.
+    claims.areLong ||= this.#writes.size > 0;
+    // The body takes its explicit locks again.
     const want = (span: Span, exclusive: boolean) => {
       if (!this.#lockedReads.has(idOf(span.from, span.to))) claims.want(span, exclusive);
     };

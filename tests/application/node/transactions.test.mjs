@@ -107,14 +107,14 @@ test('a body that waits for its own claims goes on', () =>
     }
   }));
 
-test('a reader marks its claims, and a read-only one sends none and cannot write', () =>
+test('a slow reader of ephemeral keys keeps its claims, and a read-only one cannot write', () =>
   alone(async (sim) => {
     const db = await connect(sim, { ephemeral: true });
     for (const readOnly of [false, true]) {
       let runs = 0;
       const body = async (txn) => {
         await txn.get(`${readOnly}/1`);
-        await (runs++ ? sleep(500) : db.add(`${readOnly}/1`));
+        await (runs++ ? sleep(250) : db.add(`${readOnly}/1`));
         await txn.get(`${readOnly}/2`);
         if (!readOnly) return;
         throws(() => txn.put('k', ''), { name: 'InvalidRequest', reason: 'read-only' });
@@ -124,7 +124,11 @@ test('a reader marks its claims, and a read-only one sends none and cannot write
       const sent = await requestsOf(() => db.transaction(body, { readOnly }));
       const taken = claimsIn(sent).filter((each) => !each.releases);
       const marks = taken.map((each) => [each.hasNoWrites, each.renews]);
-      same(marks, readOnly ? [] : [[true, false]]);
+      same(marks, [
+        [false, false],
+        [false, true],
+        [false, true],
+      ]);
       same(
         sent.some(({ kind, value }) => kind === Kind.TxnRead && value.length > 0),
         !readOnly,

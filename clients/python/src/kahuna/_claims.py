@@ -37,7 +37,8 @@ class Claims:
         self.age = 0  # names the owner of the locks; an older transaction has priority
         self.wanted: dict[Range, bool] = {}  # True: exclusive
         self.held: set[Range] = set()
-        self.has_written = False  # an earlier attempt, so the claims may hold off others for long
+        # Long claims need an earlier attempt that has written, or keys without snapshots.
+        self.are_long = dispatcher.ephemeral
         self.is_reserved = False  # the leaders may keep the keys of a large attempt
         self.is_closed = False  # the transaction has ended
         self._dispatcher, self._deadline = dispatcher, deadline
@@ -76,7 +77,7 @@ class Claims:
             await self.release()
         claims = (Claim(*each, mode, each in self.held) for each, mode in self.wanted.items())
         body = _schema.Claims(snapshot=not self._dispatcher.ephemeral)
-        body.has_no_writes = not self.has_written
+        body.has_no_writes = not self.are_long
         request = self._request(body, claims)
         self.held = set(self.wanted)  # a cancelled wait may have got them
         timeout, until = max(self._deadline.left, REQUEST_S_MIN), self._deadline.until()

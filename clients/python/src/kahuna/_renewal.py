@@ -50,7 +50,7 @@ class Renewal:
             self._stopped.set()
 
     def _interval(self) -> float:
-        """A node before 0.5.0 releases the claims and takes them anew, and so an older waiter gets
+        """A node before 0.5.0 releases the claims and takes them again, so an older waiter gets
         them. There the renewal waits until they are about to expire.
         """
         if self._dispatcher.node_level >= LEVEL_OF_0_5:

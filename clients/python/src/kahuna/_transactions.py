@@ -130,7 +130,7 @@ class Transaction:
         self._has_later_reads = False  # they follow an expiry, and the snapshot moves no more
         self._explicit = ExplicitLocks(dispatcher, deadline, claims)
         self._renewal = Renewal(dispatcher, deadline, claims)
-        if restart.has_claimed and claims.has_written:
+        if restart.has_claimed and claims.are_long:
             self._renewal.add_claims(claims.wanted)
 
     async def get(self, key: str) -> Entry | None:
@@ -565,10 +565,10 @@ class Transaction:
         return Restart(is_reserved=commit.is_large and bool(response.age))
 
     def _want_locks(self) -> None:
-        """Names the keys that the next attempt claims. The body takes its explicit locks anew."""
-        if self._options.read_only:
+        """Names the keys that the next attempt claims. The body takes its explicit locks again."""
+        if self._options.read_only and not self._dispatcher.ephemeral:
             return
-        self._claims.has_written |= bool(self._writes)
+        self._claims.are_long |= bool(self._writes)
         written = (each for each in self._writes.ranges() if each not in self._locked_reads)
         self._claims.want(written, exclusive=True)
         if self._validates_reads or self._is_overtaken:
