@@ -499,7 +499,9 @@ bool Watches::turn_elsewhere(Poll& poll, PartitionId partition) {
   const watch::Missing& missing = poll.missing.at(partition);
   const watch::Lack lack = missing.lack();
   (missing.is_gap() ? search.has_gap : search.dropped) |= lack == watch::Lack::Dropped;
-  search.is_behind |= lack == watch::Lack::Behind;
+  // A replica on a hung disk may never catch up.
+  const NodeId asked = search.node ? search.node : identity_->node();
+  search.is_behind |= lack == watch::Lack::Behind && !shards_.disk_health(asked).is_stalled;
   search.tried.insert(search.node);
   if (search.node && lack != watch::Lack::Dropped)
     service_.note_answer(partition, search.node, {.error = {ErrorCode::kNotLeader, {}}});
