@@ -629,7 +629,8 @@ void Dispatcher::queue_again(Operation& operation, Timestamp age) {
   if (!operation.age) operation.age = age;
   operation.avoid = kNoNode;
   // After an attempt with an unknown outcome, only another one can give the result.
-  if (!operation.maybe_executed && operation.deadline - now < kQueueAgainMin)
+  if (!operation.maybe_executed &&
+      operation.deadline - now < std::min(kQueueAgainMin, options_.attempt_timeout / 2))
     operation.deadline = now;
   pause_until(operation, now);
 }
