@@ -129,10 +129,12 @@ std::optional<TxnOutcome> TxnMessages::decide(Suspend s, const OperationId& id,
   request.command.heard = commit;
   const Response response = router_.call(s, std::move(request), deadline);
   if (response.answer == Answer::kDone && response.ok())
-    return TxnOutcome{.verdict = Verdict::kCommitted,
-                      .commit = response.version,
-                      .note = response.body,
-                      .is_this_run = response.revision == partition::kThisRun};
+    return TxnOutcome{
+        .verdict = Verdict::kCommitted,
+        .commit = response.version,
+        .note = response.body,
+        // The stored reply of another write under the same id may have that revision.
+        .is_this_run = response.revision == partition::kThisRun && response.version == commit};
   if (response.answer == Answer::kNotSet && response.ok())
     return TxnOutcome{.verdict = Verdict::kAborted};
   // Only the recovery of another node's transaction may take this for an outcome (blocking_intents.h).
