@@ -458,9 +458,11 @@ Result<Machine::Next> Machine::carry_out(const Instruction& at) {
   auto done = commands_.carry_out(command, *key, values);
   if (!done) {
     const ErrorCode code = done.error().code;
-    if (code == ErrorCode::kInvalid || code == ErrorCode::kTooLarge)
-      return fail_at(command.line, done.error().text);
-    return fail(std::move(done.error()));
+    if (code != ErrorCode::kInvalid && code != ErrorCode::kTooLarge)
+      return fail(std::move(done.error()));
+    const Next stop = fail_at(command.line, done.error().text);
+    outcome_.cause = done.error().reason;
+    return stop;
   }
   stack_.resize(stack_.size() - command.values);
   using What = Command::What;

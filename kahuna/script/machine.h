@@ -56,6 +56,7 @@ struct Outcome {
   std::vector<Item> items;
   std::string reason;     // of a failure
   uint32_t needs_ms = 0;  // as in schemas/scripts.fbs
+  Reason cause = {};      // of a command that the cluster has refused
 };
 
 class Commands {

@@ -8,8 +8,12 @@
 #include "kahuna/node/scripting/scripts.h"
 #include "kahuna/node/scripting/turn/script_answer.h"
 #include "kahuna/node/transactions/runner/runner.h"
+#include "kahuna/node/transactions/txn_messages.h"
 #include "runtime/probe.h"
 #include "runtime/sync.h"
+#include "schemas/body.h"
+#include "schemas/tables.h"
+#include "schemas/txn_generated.h"
 
 namespace kahuna::node {
 
@@ -38,6 +42,8 @@ class Scripts::Unit final : public TxnUnit {
 
   Result<AttemptEnd> attempt(Batch& batch) override {
     if (is_locked_out_) return end_locked_out(batch);
+    ASSIGN_OR_RETURN(const bool has_run, replay_run_of_earlier_level(batch));
+    if (has_run) return AttemptEnd::kDone;
     const bool is_shared = batch.is_shared();
     const txn::TransactionOptions options = options_for(batch);
     ASSIGN_OR_RETURN(txn::Attempt * attempt, batch.begin(options));
@@ -102,6 +108,26 @@ class Scripts::Unit final : public TxnUnit {
   }
 
  private:
+  // Below kEphemeralIntentsLevel an ephemeral store kept the outcome of a script that writes only
+  // ephemeral keys. The level may have risen since the first run.
+  Result<bool> replay_run_of_earlier_level(Batch& batch) {
+    if (!job_->request.again || job_->program->may_write || !has_two_attempts() ||
+        receipt.client == 0 || batch.conflicts() > 0)
+      return false;
+    const txn::Id id = txn_id_of(receipt);
+    Request show =
+        txn_request(partition::kTxnShow, receipt, job_->anchor,
+                    make_body([&](auto& builder) { return txn::CreateShow(builder, &id); }));
+    show.ephemeral = true;
+    Response response = scripts_.world_.router.call(batch.s, std::move(show), deadline);
+    if (!response.ok()) return kahuna::fail(std::move(response.error));
+    const auto shown = Body<txn::Shown>::read(response.body);
+    if (!shown || partition::Verdict{(*shown)->verdict()} != partition::Verdict::kCommitted)
+      return false;
+    replay(batch.s, {Timestamp((*shown)->commit()), true, text_of((*shown)->note())});
+    return true;
+  }
+
   // A retry stores this outcome, so that it finds an earlier run, and stops one that is under way.
   Result<AttemptEnd> end_locked_out(Batch& batch) {
     const bool records = job_->request.again && receipt.client != 0;

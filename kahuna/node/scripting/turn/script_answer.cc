@@ -27,6 +27,7 @@ std::string write(const ScriptEnd& end, bool forgotten) {
     const auto reason = bytes_in(builder, outcome.reason);
     const auto all_values = values.empty() ? 0 : builder.CreateVector(values);
     const Reason cause = end.is_syntax_error                      ? Reason::kSyntax
+                         : outcome.cause == Reason::kQuota        ? Reason::kQuota
                          : outcome.kind == script::Kind::kErrored ? Reason::kScriptFailed
                                                                   : Reason::kNone;
     return scripts::CreateRan(builder, static_cast<uint8_t>(outcome.kind), reason, all_values, 0,
