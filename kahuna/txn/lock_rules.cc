@@ -62,7 +62,7 @@ LockVerdict write_meets(const LockTerms& write, bool exclusive, const LockTerms&
 
 bool is_own_lock(const LockTerms& request, const LockTerms& held) {
   if (held.kind == LockKind::kTurn)  // LR6
-    return request.kind == LockKind::kTurn ||
+    return (request.kind == LockKind::kTurn && !request.has_waited) ||
            (request.kind == LockKind::kWrite && is_optimistic(request));
   if (request.kind == LockKind::kTurn) return false;
   if (held.kind == LockKind::kWrite)

@@ -7,7 +7,8 @@
 //       lock that is at least as deep in its transaction, and a write that waits holds none;
 //   LR4 an automatic lock causes no refusal: only a transaction that restarts by itself ends there;
 //   LR5 an automatic lock waits for an explicit one for kShortLock at most, and then lies beside it;
-//   LR6 a conditional write passes a turn, whichever client has read under it;
+//   LR6 a conditional write passes a turn, whichever client has read under it. A new turn joins
+//       one that is held, since it may be the same client's. Turns that have waited go one by one;
 //   LR7 a reservation and a barrier are granted at once, and delay only writes. A write waits only for
 //       an older reservation, so there is no cycle.
 #pragma once
@@ -67,7 +68,8 @@ struct LockTerms {
   uint32_t depth = 0;      // LR3. Of a read: the locks that its transaction held before
   bool has_locks = false;  // a claim: in earlier partitions
   bool no_wait = false;
-  bool yields = false;  // an explicit or firm lock that others take
+  bool has_waited = false;  // the table sets it
+  bool yields = false;      // an explicit or firm lock that others take
   // Of a write:
   LockOwner session;       // whose explicit locks it ends
   bool may_wound = false;  // its age is that of a transaction

@@ -368,6 +368,7 @@ void LockTable::wait(uint64_t number, LockRequest request, Decision blocked, Tim
   CHECK(blocked.verdict == LockVerdict::kWait);
   CHECK(waiters_.empty() || waiters_.rbegin()->first != number);
   if (blocked.kind == LockKind::kBarrier) wide_.on_write_waits(now);
+  request.terms.has_waited = true;
   const Place place = place_of(request.terms, number);
   for (const LockRange& range : request.ranges) {
     Queue& queue = queue_at({range.from, range.to});

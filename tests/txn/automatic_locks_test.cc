@@ -54,6 +54,21 @@ TEST(AutomaticLocks, PrepareHoldsItsKeysUntilItIsResolved) {
   EXPECT_EQ(after_release(table, {5, 1}), (Ages{7, 9}));
 }
 
+TEST(AutomaticLocks, TurnsThatHaveWaitedGoOneByOne) {
+  const auto turn = [](uint64_t age) {
+    LockRequest request = request_for(kTurn, age, "a");
+    request.terms.owner = kTurnOwner;
+    return request;
+  };
+  LockTable table;
+  EXPECT_EQ(enter(table, request_for(kClaim, 5, "a")), kPass);
+  EXPECT_EQ(enter(table, turn(6)), kWait);
+  EXPECT_EQ(enter(table, turn(7)), kWait);
+  EXPECT_EQ(after_release(table, automatic_owner(Timestamp(5))), Ages{6});
+  EXPECT_EQ(enter(table, turn(8)), kPass) << "it may be the holder's next read";
+  EXPECT_EQ(after_release(table, kTurnOwner), Ages{7});
+}
+
 // The older one may wait for a claim, which may wait for the younger one's other prepare.
 TEST(AutomaticLocks, RestartingPrepareDoesNotWaitForAnOptimisticOne) {
   LockTable table;

@@ -786,6 +786,7 @@ export interface Claims {
   renews: boolean;
   hasNoWrites: boolean;
   hasLost: boolean;
+  isTurn: boolean;
 }
 export const Claims = new Table<Claims>([
   ['age', 0, 'Q', 0n],
@@ -798,6 +799,7 @@ export const Claims = new Table<Claims>([
   ['renews', 7, '?', false],
   ['hasNoWrites', 8, '?', false],
   ['hasLost', 9, '?', false],
+  ['isTurn', 10, '?', false],
 ]);
 
 export interface TxnLock {

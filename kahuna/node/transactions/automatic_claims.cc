@@ -67,7 +67,8 @@ class AutomaticLocks::Claiming {
         age_(claims.age() != 0 ? Timestamp(claims.age()) : owner.locks_.new_age()),
         ephemeral_(ephemeral),
         has_no_writes_(claims.has_no_writes()),
-        may_renew_(!has_no_writes_ && owner.service_.view().level() >= kRenewalsLevel),
+        is_turn_(claims.is_turn()),
+        may_renew_(!has_no_writes_ && !is_turn_ && owner.service_.view().level() >= kRenewalsLevel),
         deadline_(deadline) {
     std::map<std::string_view, Part> parts;  // by the partition's start
     std::set<std::string_view> exclusive;
@@ -90,7 +91,7 @@ class AutomaticLocks::Claiming {
   Timestamp age() const { return age_; }
 
   void release_from(size_t first, bool has_ended = false) {
-    for (size_t i = first; i < parts_.size(); ++i)
+    for (size_t i = first; i < parts_.size() && !is_turn_; ++i)
       if (std::exchange(parts_[i].is_held, false))
         router_.send(request(i, has_ended ? How::kEnd : How::kRelease), deadline_,
                      [](Response&&) {});
@@ -106,7 +107,9 @@ class AutomaticLocks::Claiming {
     // Most partitions of a wide transaction are free, and need not be asked one by one.
     constexpr size_t kInTurnMax = 2, kWideRoundsMax = 3;
     for (size_t next = 0, rounds = 0; next < parts_.size(); ++next) {
-      if (parts_.size() - next > kInTurnMax && rounds++ < kWideRoundsMax) next = try_all(s, next);
+      // A turn has no owner that could release it, so it takes its parts only in order.
+      if (!is_turn_ && parts_.size() - next > kInTurnMax && rounds++ < kWideRoundsMax)
+        next = try_all(s, next);
       if (next == parts_.size()) break;
       release_from(next + 1);
       if (next > 0 && may_renew_ && !renewal.is_pending()) keep_held(renewal);
@@ -128,13 +131,17 @@ class AutomaticLocks::Claiming {
 
   Request request(size_t place, How how) const {
     const Part& part = parts_[place];
+    std::vector<txn::LockRange> all;
+    for (size_t i = 0; how == How::kLost && i < parts_.size(); ++i)
+      all.insert(all.end(), parts_[i].ranges.begin(), parts_[i].ranges.end());
+    const std::vector<txn::LockRange>& ranges = how == How::kLost ? all : part.ranges;
     Request its = txn_request(
         partition::kTxnAcquire, {}, {}, make_body([&](auto& builder) {
           const bool waits = how == How::kWait;
           return txn::CreateClaims(
-              builder, age_.value(), how < How::kRelease ? put_claims(builder, part.ranges) : 0,
-              false, how == How::kEnd, waits && place > 0, waits && place + 1 == parts_.size(),
-              how == How::kTry, how == How::kRenew, has_no_writes_, how == How::kLost);
+              builder, age_.value(), how < How::kRelease ? put_claims(builder, ranges) : 0, false,
+              how == How::kEnd, waits && place > 0, waits && place + 1 == parts_.size(),
+              how == How::kTry, how == How::kRenew, has_no_writes_, how == How::kLost, is_turn_);
         }));
     its.partition = part.partition;
     its.ephemeral = ephemeral_;
@@ -179,7 +186,7 @@ class AutomaticLocks::Claiming {
 
   Router& router_;
   const Timestamp age_;
-  const bool ephemeral_, has_no_writes_, may_renew_;
+  const bool ephemeral_, has_no_writes_, is_turn_, may_renew_;
   const Time deadline_;
   std::vector<Part> parts_;
   Timestamp newest_;
@@ -192,6 +199,7 @@ Result<Response> AutomaticLocks::claim(Suspend s, Call& call, Time deadline) {
     return fail(ErrorCode::kVersion,
                 "this cluster takes no automatic locks until all members are upgraded");
   ASSIGN_OR_RETURN(const auto claims, claims_in(request));
+  if (claims->is_turn()) return fail(ErrorCode::kInvalid, "only a node claims a turn");
   if (claims->releases() && !claims->claims()) {  // a large transaction has ended
     for (const partition::Descriptor& each : *service_.view().map())
       messages_.cluster().send(ReservedKeys().request(each.id, Timestamp(claims->age()), {}),
@@ -222,6 +230,23 @@ Result<Response> AutomaticLocks::claim(Suspend s, Call& call, Time deadline) {
     return fail(ErrorCode::kTimeout, "the cluster's clock did not answer in time");
   ASSIGN_OR_RETURN(response.version, snapshot_with(s, response.version, issued->first, deadline));
   return response;
+}
+
+void AutomaticLocks::claim_turn(Suspend s, const std::vector<std::string>& positions, Timestamp age,
+                                Time until) {
+  SOMETIMES(turn_takes_several_keys);
+  std::vector<txn::LockRange> ranges;
+  ranges.reserve(positions.size());
+  for (const std::string& position : positions) ranges.push_back({position});
+  const std::string body = make_body([&](auto& builder) {
+    const auto list = put_claims(builder, ranges);
+    txn::ClaimsBuilder claims(builder);
+    claims.add_age(age.value());
+    claims.add_claims(list);
+    claims.add_is_turn(true);
+    return claims.Finish();
+  });
+  Claiming(*this, *Body<txn::Claims>::read_again(body), /*ephemeral=*/false, until).take(s);
 }
 
 Duration AutomaticLocks::claim_lasts(const txn::Claims& claims,
@@ -269,11 +294,22 @@ Result<Response> AutomaticLocks::acquire(Suspend s, Call& call, Time deadline) {
     SOMETIMES(slow_transaction_renews_its_locks);
     locks_.renew(request.partition, age, wanted.ranges);
   }
-  if (claims->has_lost())
+  if (claims->has_lost()) {
+    const Speculation::Keys keys = request.ephemeral ? nullptr : TxnLocks::turn_keys(wanted.ranges);
     for (const txn::LockRange& range : wanted.ranges)
-      locks_.on_conditional_write(request.partition, range.from, age, now(), /*has_held=*/false);
+      if (request.ephemeral || service_.view().map()->owner_of(range.from).id == request.partition)
+        locks_.on_conditional_write(request.partition, range.from, age, now(), /*has_held=*/false,
+                                    keys);
+  }
   if (claims->renews() || claims->has_lost()) return Response{.answer = Answer::kDone};
   wanted.terms.lasts = claim_lasts(*claims, wanted.ranges);
+  if (claims->is_turn() && !wanted.ranges.empty()) {
+    const uint32_t depth = wanted.terms.depth;
+    wanted.terms = locks_.turn_terms(wanted.ranges.front().from, age);
+    wanted.terms.depth = depth;
+    // An earlier part must outlast the wait for the later ones.
+    if (!claims->is_last()) wanted.terms.lasts = std::max(wanted.terms.lasts, txn::kShortLock / 2);
+  }
   TxnLocks::Outcome locked = lock(s, request.partition, std::move(wanted));
   if (locked.end == TxnLocks::End::kNotLeader) return fail(locked.error());
   if (locked.end > TxnLocks::End::kSkipped)
@@ -282,8 +318,9 @@ Result<Response> AutomaticLocks::acquire(Suspend s, Call& call, Time deadline) {
     await_ephemeral_writes(s, partition::first_key_at(reads.front().from), deadline);
     return claimed({}, met);
   }
-  const Result<Timestamp> newest = newest_version(
-      s, request.partition, reads, claims->has_locks() ? age : Timestamp(), deadline);
+  const Result<Timestamp> newest =
+      newest_version(s, request.partition, reads,
+                     claims->has_locks() && !claims->is_turn() ? age : Timestamp(), deadline);
   if (newest) return claimed(*newest, met);
   locks_.release(request.partition, owner);
   return fail(newest.error());

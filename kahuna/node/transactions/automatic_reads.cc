@@ -145,9 +145,18 @@ Result<Response> AutomaticLocks::read_in_turn(Suspend s, Call& call, Time deadli
     SOMETIMES(read_gets_a_turn);
     wanted.terms = *turn;
     const CheckedRead key{partition::position_of(request.command.key), {}, kLatest};
-    const bool is_granted = lock(s, partition, std::move(wanted)).end == TxnLocks::End::kGranted;
-    if (is_granted && request.ephemeral) await_ephemeral_writes(s, request.command.key, until);
-    if (is_granted && !request.ephemeral) (void)newest_version(s, partition, {key}, {}, until);
+    // The holder of a later key would wait for this one, so the turn takes all keys of the loser now.
+    const Speculation::Keys keys = locks_.keys_of_turn(wanted.ranges[0].from);
+    if (request.ephemeral) {
+      if (keys) wanted.ranges.clear();
+      for (size_t i = 0; keys && i < keys->size(); ++i) wanted.ranges.push_back({(*keys)[i]});
+      if (lock(s, partition, std::move(wanted)).end == TxnLocks::End::kGranted)
+        await_ephemeral_writes(s, request.command.key, until);
+    } else if (keys && service_.view().level() >= kRenewalsLevel) {
+      claim_turn(s, *keys, turn->age, until);
+    } else if (lock(s, partition, std::move(wanted)).end == TxnLocks::End::kGranted) {
+      (void)newest_version(s, partition, {key}, {}, until);
+    }
   }
   request.own = true;
   request.forwarded = false;

@@ -36,7 +36,7 @@ Duration Speculation::lasts(std::string_view position) const {
   return std::min(kLastsMin + usual * 2, txn::kShortLock);  // SPC1
 }
 
-void Speculation::on_conflict(std::string_view position, Time now, Timestamp age) {
+void Speculation::on_conflict(std::string_view position, Time now, Timestamp age, Keys keys) {
   // Hot keys come back with their next conflict.
   if (bytes_ > kBytesMax || now >= until_ + kPauseMax) {
     keys_.clear();
@@ -53,6 +53,19 @@ void Speculation::on_conflict(std::string_view position, Time now, Timestamp age
   if (!age) return;
   key->turn_age = key->turns == 0 ? age : std::min(key->turn_age, age);
   key->turns = std::min(key->turns + 1, kEarnedMax);
+  const auto bytes_of = [](const Keys& list) {
+    size_t bytes = 0;
+    for (size_t i = 0; list && i < list->size(); ++i)
+      bytes += sizeof(std::string) + (*list)[i].size();
+    return bytes;
+  };
+  bytes_ = bytes_ + bytes_of(keys) - bytes_of(key->turn_keys);
+  key->turn_keys = std::move(keys);
+}
+
+Speculation::Keys Speculation::keys_of_turn(std::string_view position) const {
+  const auto found = keys_.find(position);
+  return found == keys_.end() ? nullptr : found->second.turn_keys;
 }
 
 bool Speculation::has_turn(std::string_view position, Time now) const {

@@ -7,10 +7,13 @@
 #pragma once
 
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "runtime/ids.h"
 #include "runtime/time.h"
 
 namespace kahuna::node {
@@ -29,8 +32,12 @@ class Speculation {
   bool allows(std::string_view position, Time now) const;
   Duration lasts(std::string_view position) const;
 
+  // The positions of a write of several keys. Null: it has one.
+  using Keys = std::shared_ptr<const std::vector<std::string>>;
   // A write of the key has met a conflict. It earns a turn with that age, if it has one.
-  void on_conflict(std::string_view position, Time now, Timestamp age = {});
+  void on_conflict(std::string_view position, Time now, Timestamp age = {}, Keys keys = nullptr);
+  // A turn at the key takes these too: those of the last loser.
+  Keys keys_of_turn(std::string_view position) const;
   // Takes a turn that was earned, and returns its age.
   std::optional<Timestamp> take_turn(std::string_view position, Time now);
   bool has_turn(std::string_view position, Time now) const;
@@ -50,6 +57,7 @@ class Speculation {
     std::optional<Time> unused_since;
     int turns = 0;
     Timestamp turn_age;  // of the oldest loser
+    Keys turn_keys;
   };
   Key* find(std::string_view position);
   const Key* find_open(std::string_view position, Time now) const;

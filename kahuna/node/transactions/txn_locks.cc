@@ -255,19 +255,37 @@ void TxnLocks::dismiss(txn::LockTable& table, const std::string& position, LockK
 std::optional<txn::LockTerms> TxnLocks::take_turn(std::string_view position) {
   const std::optional<Timestamp> age = turns_.take_turn(position, now());
   if (!age) return std::nullopt;
-  return txn::LockTerms{.kind = LockKind::kTurn,
-                        .owner = txn::kTurnOwner,
-                        .age = *age,
-                        .lasts = turns_.lasts(position),
-                        .depth = txn::kLastClaimDepth};
+  return turn_terms(position, *age);
+}
+
+txn::LockTerms TxnLocks::turn_terms(std::string_view position, Timestamp age) const {
+  return {.kind = LockKind::kTurn,
+          .owner = txn::kTurnOwner,
+          .age = age,
+          .lasts = turns_.lasts(position),
+          .depth = txn::kLastClaimDepth};
+}
+
+Speculation::Keys TxnLocks::turn_keys(const std::vector<txn::LockRange>& ranges) {
+  std::vector<std::string> keys;
+  for (const txn::LockRange& range : ranges) {
+    if (!range.exclusive || !range.to.empty()) continue;
+    if (keys.size() == kMarkedKeysMax) return nullptr;
+    keys.push_back(range.from);
+  }
+  std::ranges::sort(keys);
+  keys.erase(std::ranges::unique(keys).begin(), keys.end());
+  if (keys.size() < 2) return nullptr;
+  return std::make_shared<const std::vector<std::string>>(std::move(keys));
 }
 
 void TxnLocks::on_conditional_write(PartitionId partition, const std::string& position,
-                                    Timestamp age, Time received, bool has_held) {
+                                    Timestamp age, Time received, bool has_held,
+                                    Speculation::Keys keys) {
   if (has_held)
     update(partition, [&](txn::LockTable& its) { its.end_turn(position); });
   else
-    turns_.on_conflict(position, now(), age);
+    turns_.on_conflict(position, now(), age, std::move(keys));
   // A turn must last until its write is applied.
   turns_.on_late_write(position, has_held ? now() : received);
 }

@@ -95,9 +95,15 @@ class TxnLocks {
   bool has_turn(std::string_view position) const { return turns_.has_turn(position, now()); }
   // The terms of a turn that a failed conditional write has earned.
   std::optional<txn::LockTerms> take_turn(std::string_view position);
+  txn::LockTerms turn_terms(std::string_view position, Timestamp age) const;
+  Speculation::Keys keys_of_turn(std::string_view position) const {
+    return turns_.keys_of_turn(position);
+  }
+  // For on_conditional_write(): the exclusive ones. Null: there is one, or there are too many.
+  static Speculation::Keys turn_keys(const std::vector<txn::LockRange>& ranges);
   // A conditional write of that age has ended. It arrived at `received`.
   void on_conditional_write(PartitionId partition, const std::string& position, Timestamp age,
-                            Time received, bool has_held);
+                            Time received, bool has_held, Speculation::Keys keys = nullptr);
 
   size_t tables() const { return tables_.size(); }
   size_t waiters() const { return waiters_.size(); }

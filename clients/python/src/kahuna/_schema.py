@@ -865,6 +865,7 @@ class Claims(Table):
     renews: bool = False
     has_no_writes: bool = False
     has_lost: bool = False
+    is_turn: bool = False
     LAYOUT = (
         ("age", 0, "Q"),
         ("claims", 1, [Claim]),
@@ -876,6 +877,7 @@ class Claims(Table):
         ("renews", 7, "?"),
         ("has_no_writes", 8, "?"),
         ("has_lost", 9, "?"),
+        ("is_turn", 10, "?"),
     )
 
 
