@@ -62,6 +62,8 @@ func callAndWait[T any, P interface {
 	o.idField = request.ProtoReflect().Descriptor().Fields().ByName("request_id")
 	o.renewID()
 	reply := P(new(T))
+	c.openCalls.Add(1)
+	defer c.openCalls.Add(-1)
 	return reply, o.run(ctx, reply)
 }
 

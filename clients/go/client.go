@@ -49,6 +49,7 @@ type Client struct {
 	pool          *pool // it must not refer to the client, which could then never be collected
 	cluster       clusterPin
 	watermark     atomic.Int64
+	openCalls     atomic.Int64
 	oldNodeSeen   [len(readFeatures)]atomic.Pointer[time.Time] // when a node last refused each
 	authorization string
 	timeout       time.Duration

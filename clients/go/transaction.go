@@ -34,6 +34,8 @@ type Transaction struct {
 	writes map[string]*Step
 	failed error // of a read, or of a write's options
 
+	hasEnded bool
+
 	reads  int
 	base   []byte        // a state without reads; older nodes send none
 	extra  time.Duration // that its size adds to the timeout
@@ -48,6 +50,7 @@ type timeLimit struct {
 	parent context.Context
 	usual  time.Time
 	extra  time.Duration // of the largest attempt
+	body   time.Duration // its longest run
 }
 
 func (l *timeLimit) context() (context.Context, context.CancelFunc) {
@@ -127,7 +130,7 @@ func (c *Client) Transact(ctx context.Context, body func(*Transaction) error, op
 // run makes one attempt. It releases the locks on every way out, also after a panic.
 func (t *Transaction) run(body func(*Transaction) error) (isConflict bool, err error) {
 	ended, end := context.WithCancel(t.limit.parent)
-	t.locks = heldLocks{client: t.client, parent: t.limit.parent, ended: ended}
+	t.locks = heldLocks{client: t.client, parent: t.limit.parent, ended: ended, usual: time.Second + 2*t.limit.body}
 	t.client.resources.add()
 	released := make(chan struct{})
 	release := func() {
@@ -153,7 +156,10 @@ func (t *Transaction) run(body func(*Transaction) error) (isConflict bool, err e
 		case <-ctx.Done():
 		}
 	}()
+	began := time.Now()
 	err = body(t)
+	t.limit.body = max(t.limit.body, time.Since(began))
+	defer func() { t.hasEnded = true }()
 	if errors.Is(t.failed, ErrConflict) { // a read has found that the attempt cannot go on
 		return true, t.failed
 	}
@@ -207,9 +213,15 @@ func (t *Transaction) steps() (steps []*Step) {
 // read replaces the last state with the new one. Each chain of reads begins again at a short
 // state, so that requests do not grow with the transaction.
 func (t *Transaction) read(request *pb.ReadRequest) ([]*pb.Entry, error) {
+	if t.hasEnded {
+		return nil, fmt.Errorf("%w: the transaction has ended; use it only inside its function", ErrInvalid)
+	}
 	if t.commit.ReadOnly && (t.commit.Locks || len(request.TakeLocks) > 0) {
 		t.failed = errReadOnly
 		return nil, t.failed
+	}
+	if t.commit.Locks || len(request.TakeLocks) > 0 { // an older node takes none, so the commit must validate
+		t.commit.Isolation = pb.CommitRequest_ISOLATION_SERIALIZABLE
 	}
 	kept := t.commit.States
 	switch {

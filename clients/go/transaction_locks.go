@@ -55,6 +55,9 @@ type heldLocks struct {
 	client *Client
 	parent context.Context
 	ended  context.Context // with the attempt
+	// The body may be waiting for its own automatic locks, in a call outside of the transaction. So
+	// an open call of the client lets them expire once they are older than this.
+	usual time.Duration
 
 	renewed map[int][]byte // the states that a node wants renewed, by their chain of reads
 	current atomic.Pointer[lockStates]
@@ -65,6 +68,9 @@ type lockStates struct {
 	first   []byte // it has the automatic locks
 	renewed [][]byte
 	until   time.Time // the transaction's deadline
+
+	since       time.Time // the first read that got locks
+	areExplicit bool
 }
 
 // update takes the reply to a read. `states` has one state for each chain, and ends with the reply's.
@@ -73,9 +79,9 @@ func (h *heldLocks) update(states [][]byte, reply *pb.ReadResponse, until time.T
 		h.current.Store(nil)
 		return
 	}
-	next := lockStates{first: states[0], until: until}
+	next := lockStates{first: states[0], until: until, since: time.Now(), areExplicit: reply.HasExplicitLocks}
 	if before := h.current.Load(); before != nil {
-		next.renewed = before.renewed
+		next.renewed, next.since = before.renewed, before.since
 	}
 	if reply.Renews {
 		if h.renewed == nil {
@@ -99,6 +105,9 @@ func (h *heldLocks) renew() {
 		case <-ticker.C:
 		}
 		if held := h.current.Load(); held != nil && len(held.renewed) > 0 && time.Now().Before(held.until) {
+			if !held.areExplicit && h.client.openCalls.Load() > 0 && time.Since(held.since) > h.usual {
+				continue
+			}
 			ctx, cancel := context.WithTimeout(h.ended, lockCallTimeout)
 			_, _ = call[pb.EmptyResponse](ctx, h.client, pb.Transactions_Renew_FullMethodName, &pb.RenewLocksRequest{States: held.renewed})
 			cancel()

@@ -58,6 +58,22 @@ func TestASlowBodyCommitsBesideAWriter(t *testing.T) {
 	}
 }
 
+func TestABodyThatWaitsForItsOwnLocksGoesOn(t *testing.T) {
+	db := connect(t, kahuna.Config{Timeout: time.Minute})
+	runs := 0
+	var last *kahuna.Transaction
+	expect(t, db.Transact(t.Context(), func(txn *kahuna.Transaction) error {
+		last = txn
+		must(txn.Get("own-locks/k"))
+		txn.Put("own-locks/k", nil)
+		if runs++; runs > 2 {
+			return nil
+		}
+		return errorOf(db.Put(t.Context(), "own-locks/k", nil))
+	}), nil)
+	expect(t, errorOf(last.Get("own-locks/other")), kahuna.ErrInvalid)
+}
+
 func TestAWriteBehindALockChangesNothing(t *testing.T) {
 	db := connect(t, kahuna.Config{Timeout: time.Minute})
 	expect(t, db.Transact(t.Context(), func(txn *kahuna.Transaction) error {

@@ -118,6 +118,7 @@ class Client : public txn::RequestSender {
   virtual void close() = 0;
   virtual Watermark watermark() const = 0;
   virtual bool is_ephemeral() const { return false; }  // Options::ephemeral
+  virtual bool has_open_operations() const { return false; }
   // Expires with the client, for timers that would use it.
   std::weak_ptr<const char> alive() const { return alive_; }
   // Roster as last heard; the configured endpoints before that.

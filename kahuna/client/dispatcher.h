@@ -49,6 +49,7 @@ class Dispatcher final : public Client, public Session::Owner {
   void close() override;
   Watermark watermark() const override { return watermark_; }
   bool is_ephemeral() const override { return options_.ephemeral; }
+  bool has_open_operations() const override { return active_ > 0; }
   std::vector<Address> known_nodes() const override;
   uint64_t draw() override { return random_.next(); }
 

@@ -44,7 +44,7 @@ class Attempts : public std::enable_shared_from_this<Attempts> {
   void begin(Ready ready) {
     if (!attempt_) {
       replace();
-      renew_every(kLockRenewal);
+      begin_body(kLockRenewal);
       return ready({});
     }
     retries_.extend(attempt_->extra_time());
@@ -61,6 +61,7 @@ class Attempts : public std::enable_shared_from_this<Attempts> {
   // `ended` is the result of the body. nullopt: a conflict.
   void end(Result<> ended, Callback<void(Outcome)> done) {
     renewal_.cancel();
+    longest_body_ = std::max(longest_body_, host_.clock->now() - body_began_);
     if (attempt_->is_overtaken()) {
       attempt_->unlock();
       return done(std::nullopt);
@@ -77,9 +78,22 @@ class Attempts : public std::enable_shared_from_this<Attempts> {
   static constexpr Duration kClaimRenewal = Duration::millis(100);
   static constexpr Duration kLockRenewal = Duration::seconds(3);
 
+  void begin_body(Duration renewal) {
+    body_began_ = host_.clock->now();
+    renew_every(renewal);
+  }
+
+  // The body may be waiting for its own claims, in a request outside of the transaction.
+  bool may_block_itself() const {
+    return client_.has_open_operations() &&
+           host_.clock->now() - body_began_ > Duration::seconds(1) + longest_body_ * 2;
+  }
+
   void renew_every(Duration period) {
     renewal_.start_after(period, [this, period, alive = client_.alive()] {
       if (alive.expired() || retries_.left() <= Duration()) return;
+      // Explicit locks stay, at their own pace.
+      if (period == kClaimRenewal && may_block_itself()) return renew_every(kLockRenewal);
       attempt_->renew_claims();
       renew_every(period);
     });
@@ -116,7 +130,7 @@ class Attempts : public std::enable_shared_from_this<Attempts> {
     replace();
     attempt_->claim([self = shared_from_this(), ready = std::move(ready)](
                         const Result<Transaction::ContendedKeys>& claimed) mutable {
-      if (claimed) self->renew_every(kClaimRenewal);
+      if (claimed) self->begin_body(kClaimRenewal);
       if (claimed) return ready({});
       if (self->attempt_->is_overtaken()) return self->begin(std::move(ready));
       // Such as on a cluster that has no automatic locks yet.
@@ -132,7 +146,7 @@ class Attempts : public std::enable_shared_from_this<Attempts> {
                                  ready = std::move(ready)]() mutable {
       if (alive.expired()) return;
       if (claims) return self->claim(std::move(ready));
-      self->renew_every(kLockRenewal);
+      self->begin_body(kLockRenewal);
       ready({});
     });
   }
@@ -150,6 +164,8 @@ class Attempts : public std::enable_shared_from_this<Attempts> {
   // The callbacks of their reads may still refer to them.
   std::vector<std::unique_ptr<Transaction>> earlier_;
   int retries_made_ = 0;
+  Time body_began_;
+  Duration longest_body_;
   Timer renewal_{*host_.clock};  // runs while the body does
 };
 

@@ -182,7 +182,92 @@ void slow_reads_in_a_bucket(Stage& s) {
   }
 }
 
+// The first two runs write the transaction's key outside of it. The second has claimed that key.
+void body_waits_for_its_own_claim(Stage& s) {
+  s.settle();
+  OwnClients clients(s, {0});
+  const auto ended = clients.start(0, [](Suspend fiber, Host& host, client::Client& client) {
+    int runs = 0;
+    const auto body = [&](Suspend, client::Transaction& txn) -> Result<> {
+      RETURN_IF_ERROR(txn.get(fiber, "own"));
+      txn.put("own", "inside");
+      if (++runs > 2) return {};
+      RETURN_IF_ERROR(await<Result<client::WriteReply>>(
+          fiber, [&](auto done) { client.set("own", "outside", {}, std::move(done)); }));
+      return {};
+    };
+    return client::run(fiber, host, client, {}, body).transform([](const auto& committed) {
+      return committed.note;
+    });
+  });
+  s.must("the transaction commits", clients.succeeds(ended));
+}
+
+// The id of a put names a commit over two partitions too.
+void commit_reuses_an_id(Stage& s) {
+  s.settle();
+  s.settle(2);
+  std::vector<std::string> keys;
+  for (size_t i = 0; keys.size() < 2; ++i)
+    if (std::string key = fmt::format("reused{}", i); s.owner(key) == keys.size() + 1)
+      keys.push_back(std::move(key));
+  const uint64_t entity = s.random().next();
+  std::unique_ptr<client::Client> client;
+  const auto has_ended = std::make_shared<bool>();
+  for (const bool is_commit : {false, true}) {
+    *has_ended = false;
+    s.as_client([&](Host& host) {
+      // Two clients with one entity draw the same ids.
+      client = client::Client::create(host, {.endpoints = {s.address(0)}, .entity = entity});
+      const auto done = [has_ended](const auto&) { *has_ended = true; };
+      if (!is_commit) return client->set(keys[0], "put", {}, done);
+      client::Transaction txn(*client, {});
+      for (const std::string& key : keys) txn.put(key, "commit");
+      txn.commit(done);
+    });
+    s.must("the request is answered", [&] { return *has_ended; });
+  }
+  s.as_client([&](Host&) { client.reset(); });
+  s.prove("the commit has had a coordinator", s.probe("transaction_is_prepared") > 0);
+}
+
+// Level 11 stores the script's outcome in memory, and level 12 looks for it on disk.
+void script_is_sent_again_at_a_higher_level(Stage& s) {
+  s.settle();
+  for (size_t node = 0; node < s.nodes(); ++node) s.restart(node);
+  s.settle();
+  OwnClients clients(s, {0});
+  const auto add = [](Suspend fiber, Host& host, client::Client& client) -> Result<std::string> {
+    const client::Script script{.text = "let a = eadd 'one/n' 1 eadd 'two/n' 1 return a",
+                                .timeout = Duration::seconds(60)};
+    ASSIGN_OR_RETURN(const auto outcome,
+                     await<Result<client::ScriptOutcome>>(fiber, [&](auto done) {
+                       client::run_script(host, client, script, std::move(done));
+                     }));
+    return outcome.items.empty() ? outcome.reason : outcome.items[0].value.value_or("");
+  };
+  s.prove("a first script runs", clients.succeeds(clients.start(0, add)));
+  s.withhold_answers();
+  const auto second = clients.start(0, add);
+  s.run(Duration::millis(500));
+  s.release_level();
+  s.until("the level rises", [&] { return s.probe("level_rises") > 0; });
+  s.run(Duration::seconds(12));
+  s.heal();
+  s.must("the script gets its first result", clients.succeeds(second) && ***second == "2");
+  const auto third = clients.start(0, add);
+  s.must("it has added once", clients.succeeds(third) && ***third == "3");
+}
+
 constexpr Scenario kTransactionsScenarios[] = {
+    {"txn-ephemeral-upgrade", "", "the level rises before a script on ephemeral keys is sent again",
+     "older-programs=1,older-level=11,holds-level=on,slow-disk-after-ms=0,"
+     "operation-records-max=65536,ephemeral-bytes=268435456",
+     "", script_is_sent_again_at_a_higher_level},
+    {"txn-own-claim", "", "a body writes a claimed key outside of its transaction",
+     "slow-disk-after-ms=0", "", body_waits_for_its_own_claim},
+    {"txn-reused-id", "", "a commit over two partitions has the request id of an earlier put",
+     "groups=2,slow-disk-after-ms=0", "", commit_reuses_an_id},
     {"txn-slow-bucket", "", "a slow transaction that names its bucket reads a busy key",
      "slow-disk-after-ms=0", "", slow_reads_in_a_bucket},
     {"txn-ephemeral-failover", "",

@@ -659,6 +659,7 @@ export class Transaction {
   }
 
   async #send(commit: Commit): Promise<Restart | undefined> {
+    if (this.#overtaken) return FIRST; // by a read that the body did not await
     this.#hasSentCommit = true;
     const [claims, { session }] = [this.#claims, this.#explicit];
     // The key only chooses the partition that decides.

@@ -71,7 +71,7 @@ class Run:
         """False: the body must run again."""
         [attempt], error, self._error = self._attempts, self._error, None
         restart: Restart | None = Restart()
-        if not attempt._is_overtaken and error:
+        if not attempt._is_overtaken and error is not None:
             restart = await self._validate(attempt, error)
         elif self._dispatcher.runtime.now() - attempt._began > ATTEMPT_S_MAX:
             raise Conflict(f"the transaction took more than {ATTEMPT_S_MAX} s; do it in parts")
