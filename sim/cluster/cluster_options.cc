@@ -200,7 +200,7 @@ Duration slowest_commit(const Workload& workload, const WorldOptions& world) {
 
 void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOptions& world) {
   const NetworkProfile& net = world.network;
-  const Duration slow = slowest_commit(workload, world);
+  const Duration slow = workload.slowest_commit = slowest_commit(workload, world);
   const Duration slow_sync = world.disk.sync_max + world.disk.write_max;
   // A segment must hold the largest command, which may carry a value to set and one to compare.
   constexpr size_t kTransactionBytes = 1024;  // a node takes a transaction of two values' size

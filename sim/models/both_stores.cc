@@ -51,7 +51,11 @@ class BothStores {
         test_.expect(outcome.can_succeed, "a script over both stores runs", outcome.reason);
     }
     // With few stored replies, contended two-phase commits expire each other's request ids.
-    if (!test_.limits().drops_operation_records)
+    // On distant nodes they cannot all end within a script's timeout.
+    constexpr int64_t kStepsOfAScript = 20;
+    const Duration needed = test_.state().workload.slowest_commit * kStepsOfAScript *
+                            static_cast<int64_t>(writers + readers);
+    if (!test_.limits().drops_operation_records && needed < client::Script().timeout)
       test_.expect_when_calm(are_done, "contended scripts over both stores succeed");
   }
 

@@ -106,6 +106,7 @@ struct Workload {
   bool may_lack(SemanticLevel level) const { return first_level < level; }
   ServerLimits limits;
   Duration timeout, attempt_timeout;
+  Duration slowest_commit;  // over this world's links and disks
   Duration cut_off_detection;  // a node notices within this time that it reaches no other node
   uint64_t scan_limit_max = 100;
   // A client refuses more than so many at once, and has no more than so much in a connection's

@@ -96,7 +96,11 @@ Result<Message> call_v1(Arrival& arrival, const Method& method, const Fields& re
   Caller::send(call);
   RETURN_IF_ERROR(caller.await_end(arrival.s, call));
   Result<Message> reply = read_v1_reply(caller, method, exchange);
-  if (!reply && !is_result(method, reply.error()))
+  // A client without a response yet has the watermark 0, which a valid request id lacks.
+  const auto id = std::ranges::find(request, "request_id", &Message::name);
+  const bool is_too_old = !reply && id != request.end() && id->text.starts_with("0:") &&
+                          (exchange.grpc_message + exchange.body).contains("too old");
+  if (!reply && !is_result(method, reply.error()) && !is_too_old)
     caller.note_failure(exchange, reply.error().code, call.began);
   return reply;
 }
