@@ -23,10 +23,7 @@ constexpr size_t kSmallBytes = size_t{16} << 10;
 
 // A command that ignores values keeps all of them up to this sum, and then only short ones.
 constexpr size_t kPeekedBytesMax = size_t{1} << 20, kShortValueBytes = 128;
-constexpr Duration kSlotWork = Duration::nanos(500);
-
-// The reply, and its text in the protocol.
-constexpr size_t kReplyCopies = 2;
+constexpr Duration kNameWork = Duration::nanos(500);
 
 std::optional<Duration> duration_of(std::optional<int64_t> ttl_ms) {
   if (!ttl_ms) return std::nullopt;
@@ -84,6 +81,8 @@ TxnDatabase::Slot& TxnDatabase::slot_of(std::string_view key) {
 }
 
 Result<> TxnDatabase::fetch(const Names& keys, bool keeps_values) {
+  // Many keys are worth a round trip of their own.
+  const bool may_skip = is_void() || keys.size() <= Reconnaissance::kSkipsOfACommand;
   size_t count = 0;
   for (auto next = keys.begin(); next != keys.end();) {
     const size_t at_once =
@@ -91,8 +90,9 @@ Result<> TxnDatabase::fetch(const Names& keys, bool keeps_values) {
     std::vector<std::string_view> some;
     for (; next != keys.end() && some.size() < at_once; ++next)
       if (const auto known = slots_.find(*next);
-          known == slots_.end() ||
-          (keeps_values && known->second.found && known->second.found->lacks_value))
+          known == slots_.end()
+              ? !may_skip || !skips(*next)
+              : keeps_values && known->second.found && known->second.found->lacks_value)
         some.push_back(*next);
     count += some.size();
     RETURN_IF_ERROR(fetch_at_once(some, keeps_values));
@@ -112,6 +112,7 @@ Result<> TxnDatabase::prefetch(std::span<const std::string> keys) {
 Result<> TxnDatabase::fetch_at_once(const std::vector<std::string_view>& keys, bool keeps_values) {
   constexpr Duration kReadWork = Duration::micros(1);
   RETURN_IF_ERROR(spend(kReadWork * std::ssize(keys)));
+  if (keys.empty()) return {};
   const Time sent = cluster_.host.clock->now();
   ASSIGN_OR_RETURN(auto seen, attempt_.look_all(s_, keys));
   progress_.count(0, 0, cluster_.host.clock->now() - sent);
@@ -146,7 +147,7 @@ Result<Database::Seen> TxnDatabase::read(std::string_view key, bool needs_value)
   Slot& slot = slot_of(key);
   const bool reads_again = needs_value && slot.found && slot.found->lacks_value && !slot.value &&
                            !MUTANT(redis_dropped_value_is_empty);
-  if ((!slot.found || reads_again) && !slot.is_whole()) {
+  if (!slot.is_whole() && (slot.found ? reads_again : !skips(key))) {
     const Time sent = cluster_.host.clock->now();
     ASSIGN_OR_RETURN(auto seen, attempt_.look(s_, key));
     progress_.count(0, 0, cluster_.host.clock->now() - sent);
@@ -162,6 +163,7 @@ Result<Database::Seen> TxnDatabase::read(std::string_view key, bool needs_value)
 
 Result<> TxnDatabase::spend(Duration work) {
   pacer_.spend(work);
+  if (reconnaissance_.is_lost(this->work())) return fail(end_of_void_command());
   // Writes cannot fail, so their charge is checked here.
   constexpr size_t kUncheckedBytes = size_t{4} << 20;
   if (charge_.bytes() > admitted_ + kUncheckedBytes) {
@@ -170,7 +172,7 @@ Result<> TxnDatabase::spend(Duration work) {
   }
   const Time now = cluster_.host.clock->now();
   const Duration taken = now - progress_.began();
-  if (pacer_.done() > kWorkMax)
+  if (this->work() > kWorkMax)
     return fail(too_long(std::to_string(kWorkMax.millis()) + " ms of work"));
   if (taken > kAttemptMax) return fail(too_long(std::to_string(kAttemptMax.millis()) + " ms"));
   if (needs_more_time_ || !progress_.advance(now)) return fail(ask_for_more_time());
@@ -302,6 +304,7 @@ void TxnDatabase::write_value(std::string_view key, const Slot& slot) {
 }
 
 Result<> TxnDatabase::finish(size_t other_bytes) {
+  CHECK(!is_void());           // REC1
   RETURN_IF_ERROR(spend({}));  // a command may have turned such an error into its reply
   CHECK(unadmitted_.empty());
   size_t keys = 0, pages = 0, bytes = 0;
@@ -372,7 +375,7 @@ void add_keys_read(const Job& job, TxnDatabase::Names& keys, Pacer* pacer) {
   if (!command.run) return;
   if (!command.may_be_blind) {
     each_key(command, job.args, [&](std::string_view key) {
-      if (pacer) pacer->spend(kSlotWork);
+      if (pacer) pacer->spend(kNameWork);
       keys.insert(partition::database_key(job.database, key));
     });
     return;

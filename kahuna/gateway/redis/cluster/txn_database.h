@@ -6,9 +6,11 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "kahuna/gateway/redis/cluster/attempt_progress.h"
+#include "kahuna/gateway/redis/cluster/reconnaissance.h"
 #include "kahuna/gateway/redis/cluster/txn_events.h"
 #include "kahuna/gateway/redis/cluster/unit.h"
 #include "kahuna/gateway/redis/commands/database.h"
@@ -17,6 +19,7 @@
 #include "kahuna/txn/attempt.h"
 #include "runtime/memory_budget.h"
 #include "runtime/pacer.h"
+#include "runtime/random.h"
 
 namespace kahuna::gateway::redis {
 
@@ -40,6 +43,17 @@ class TxnDatabase final : public Database {
   // Reads them together, so that lookup() need not wait for each. Without `keeps_values`, that
   // holds only for peek() and for short values.
   Result<> fetch(const Names& keys, bool keeps_values = true);
+
+  // A run executes all commands of the attempt, and may be void (reconnaissance.h). Without
+  // begin_run() every read waits.
+  void begin_run(size_t commands);
+  void begin_command();
+  bool is_void() const { return reconnaissance_.is_void(); }
+  // The void run should begin no further command.
+  bool has_skipped_enough() const { return reconnaissance_.is_full(); }
+  // After a void run: discards its writes, and fetches what it has skipped.
+  Result<> rewind();
+
   AttemptProgress& progress() { return progress_; }
   // It has failed because its deadline is fixed.
   bool needs_more_time() const { return needs_more_time_; }
@@ -85,9 +99,9 @@ class TxnDatabase final : public Database {
   void remove_page(std::string_view key, collections::PageId id) override;
   bool has_collections() const override;
   bool has_large_values() const override;
-  uint64_t random() override { return sender_.draw(); }
+  uint64_t random() override;
   Result<> spend(Duration work) override;
-  Duration work() const { return pacer_.done(); }
+  Duration work() const { return pacer_.done() - run_.earlier_work; }
 
   // After each unit, for its writes alone. kTooLarge: they add to a full prefix.
   Result<> admit_by_quotas();
@@ -102,11 +116,15 @@ class TxnDatabase final : public Database {
   void clear();
 
  private:
+  static constexpr Duration kSlotWork = Duration::nanos(500);
+  static constexpr size_t kReplyCopies = 2;  // the reply, and its text in the protocol
+
   struct Found {
     Seen seen;
     KeyState state;
     bool flushable = false;
     bool lacks_value = false;  // of a string
+    bool is_guess = false;     // its read was skipped
   };
   struct Page {
     std::optional<std::string> stored, written;  // empty: there is no such page
@@ -120,10 +138,28 @@ class TxnDatabase final : public Database {
     std::map<collections::PageId, Page> pages;
     size_t pages_unused = 0, pages_used = 0;  // of those that were read ahead
     size_t largest_page = 1;                  // bytes
+    bool has_written_pages = false;
+    std::optional<collections::PageId> skipped_page;
 
+    void forget_writes();
     bool is_whole() const { return removes || (value && sets_expiry); }
     bool is_written() const { return removes || value || sets_expiry; }
   };
+  struct Run {
+    size_t charge = 0, read_charge = 0;  // at its start
+    Duration earlier_work;
+    uint64_t commands = 0;
+    std::optional<RandomStream> random;  // of the present command
+  };
+  using PageNames = std::vector<std::pair<std::string, collections::PageId>>;
+
+  bool is_remote(std::string_view key) const;
+  // Of a key that was not read. True: its slot has a guess.
+  bool skips(std::string_view key);
+  bool skips(std::string_view key, collections::PageId id);
+  static Error end_of_void_command();
+  size_t read_charge() const { return (kReplyCopies * bytes_) + page_charge_; }
+
   Result<> fetch_at_once(const std::vector<std::string_view>& keys, bool keeps_values);
   Result<Seen> read(std::string_view key, bool needs_value);
   Result<> take_for_reply(size_t bytes);
@@ -141,6 +177,9 @@ class TxnDatabase final : public Database {
   // Returns the first one, and keeps the others for later reads.
   Result<std::string_view> fetch_pages(std::string_view key,
                                        const std::vector<collections::PageId>& ids);
+  // Of several keys. It stops at the limit of kept pages.
+  Result<> fetch_pages(const PageNames& names);
+  std::vector<Result<txn::Reply>> request_pages(std::span<const PageNames::value_type> names);
   void count_page(Slot& slot, size_t bytes);
   std::string_view keep_page(Slot& slot, collections::PageId id, std::string bytes);
   void forget_read_pages();
@@ -154,11 +193,14 @@ class TxnDatabase final : public Database {
   txn::Attempt& attempt_;
   MemoryCharge& charge_;
   AttemptProgress progress_;
-  Time renews_at_;          // its automatic locks
-  bool has_read_ = false;   // since their last renewal
-  size_t admitted_ = 0;     // the charge when the budget was last asked
-  size_t page_charge_ = 0;  // for pages that were read
-  size_t reserved_ = 0;     // by the command that runs
+  Reconnaissance reconnaissance_;
+  Run run_;
+  std::optional<uint64_t> seed_;  // of random()
+  Time renews_at_;                // its automatic locks
+  bool has_read_ = false;         // since their last renewal
+  size_t admitted_ = 0;           // the charge when the budget was last asked
+  size_t page_charge_ = 0;        // for pages that were read
+  size_t reserved_ = 0;           // by the command that runs
   std::map<std::string, Slot, std::less<>> slots_;
   // The keys written since admit_by_quotas(), with the values that earlier units had left.
   std::map<std::string, std::optional<std::string>, std::less<>> unadmitted_;

@@ -80,8 +80,8 @@ std::vector<collections::PageId> TxnDatabase::pages_to_fetch(
   return ids;
 }
 
-Result<std::string_view> TxnDatabase::fetch_pages(std::string_view key,
-                                                  const std::vector<collections::PageId>& ids) {
+std::vector<Result<txn::Reply>> TxnDatabase::request_pages(
+    std::span<const PageNames::value_type> names) {
   SOMETIMES(redis_page_is_requested);
   // It outlives a fiber that is cancelled.
   struct Reads {
@@ -89,30 +89,62 @@ Result<std::string_view> TxnDatabase::fetch_pages(std::string_view key,
     WaitGroup pending;
   };
   const auto reads = std::make_shared<Reads>();
-  reads->replies.resize(ids.size());
-  reads->pending.add(ids.size());
-  Slot& slot = slot_of(key);
-  const Timestamp snapshot = attempt_.snapshot();
+  reads->replies.resize(names.size());
+  reads->pending.add(names.size());
   const Time sent = cluster_.host.clock->now();
   const size_t charged = charge_.bytes();
-  for (size_t i = 0; i < ids.size(); ++i)
-    sender_.ask(page_request(key, slot.found->state.revision,
-                             partition::page_key(key, ids[i].tree, ids[i].page), snapshot),
-                [reads, i](Result<txn::Reply> reply) {
-                  reads->replies[i] = std::move(reply);
+  for (size_t i = 0; const auto& [key, id] : names)
+    sender_.ask(page_request(key, slot_of(key).found->state.revision,
+                             partition::page_key(key, id.tree, id.page), attempt_.snapshot()),
+                [reads, place = i++](Result<txn::Reply> reply) {
+                  reads->replies[place] = std::move(reply);
                   reads->pending.done();
                 });
   reads->pending.wait(s_);
   charge_.set(charged);  // count_page() charges for them
   progress_.count(0, 0, cluster_.host.clock->now() - sent);
-  ASSIGN_OR_RETURN(txn::Reply needed, std::move(reads->replies.front()));
+  return std::move(reads->replies);
+}
+
+Result<> TxnDatabase::fetch_pages(const PageNames& names) {
+  constexpr size_t kPagesAtOnceMin = 32, kPagesAtOnceMax = 512;
+  size_t at_once = kPagesAtOnceMin, largest = 1;
+  for (std::span left(names); !left.empty() && page_bytes_ < kReadPagesBytesMax;) {
+    SOMETIMES(redis_pages_of_several_keys_are_fetched);
+    const auto some = left.first(std::min(at_once, left.size()));
+    left = left.subspan(some.size());
+    RETURN_IF_ERROR(spend(kSlotWork * std::ssize(some)));
+    std::vector<Result<txn::Reply>> replies = request_pages(some);
+    for (size_t i = 0; const auto& [key, id] : some) {
+      ASSIGN_OR_RETURN(txn::Reply page, std::move(replies[i++]));
+      // The command that needs such a page reads it again, and reports the cause.
+      if (page.value.empty() || (!attempt_.snapshot() && !is_page_current(page))) continue;
+      largest = std::max(largest, page.value.size());
+      Slot& slot = slot_of(key);
+      count_page(slot, page.value.size());
+      slot.pages[id].stored = std::move(page.value);
+    }
+    at_once = std::clamp(kReadPagesBytesMax / 2 / largest, size_t{1}, kPagesAtOnceMax);
+  }
+  return {};
+}
+
+Result<std::string_view> TxnDatabase::fetch_pages(std::string_view key,
+                                                  const std::vector<collections::PageId>& ids) {
+  PageNames names;
+  names.reserve(ids.size());
+  for (const collections::PageId id : ids) names.emplace_back(key, id);
+  Slot& slot = slot_of(key);
+  const Timestamp snapshot = attempt_.snapshot();
+  std::vector<Result<txn::Reply>> replies = request_pages(names);
+  ASSIGN_OR_RETURN(txn::Reply needed, std::move(replies.front()));
   if (!snapshot && !is_page_current(needed)) {
     is_overtaken_ = true;
     return fail(ErrorCode::kTimeout, "another transaction has changed the collection");
   }
   const std::string_view page = keep_page(slot, ids.front(), std::move(needed.value));
   for (size_t i = 1; i < ids.size(); ++i) {
-    Result<txn::Reply>& reply = reads->replies[i];
+    Result<txn::Reply>& reply = replies[i];
     if (!reply || reply->value.empty() || (!snapshot && !is_page_current(*reply))) continue;
     SOMETIMES(redis_page_is_read_ahead);
     count_page(slot, reply->value.size());
@@ -155,6 +187,7 @@ Result<std::string_view> TxnDatabase::read_child(std::string_view key, collectio
     if (const auto page = cluster_.service.view().cached_page(
             partition::page_key(key, id.tree, id.page), slot.found->state.revision))
       return keep_page(slot, id, std::string(*page));
+  if (skips(key, id)) return fail(end_of_void_command());
   return fetch_pages(key, pages_to_fetch(key, id, siblings));
 }
 
@@ -167,7 +200,9 @@ void TxnDatabase::forget_read_pages() {
 void TxnDatabase::write_page(std::string_view key, collections::PageId id, std::string bytes) {
   ++writes_;
   pacer_.spend(collections::work_of_bytes(bytes.size()));
-  std::optional<std::string>& written = slot_of(key).pages[id].written;
+  Slot& slot = slot_of(key);
+  slot.has_written_pages = true;
+  std::optional<std::string>& written = slot.pages[id].written;
   if (!written) progress_.count(1, bytes.size());
   charge_.add(bytes.size() - (written ? written->size() : 0));
   written = std::move(bytes);

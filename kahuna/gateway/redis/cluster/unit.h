@@ -20,6 +20,7 @@ struct Job {
   const Command* command = nullptr;  // that has `run` or `run_in_scope`
   Args args;
   int database = 0;
+  bool continues = false;  // in a divisible unit: the next job belongs to the same EXEC
 };
 
 // Differs after each change of a key. A deleted key differs from one that never existed.

@@ -24,6 +24,10 @@ constexpr Duration kArgumentWork = Duration::nanos(200);
 // So many attempts of a large unit go on after its client's input has ended.
 constexpr size_t kLargeAttemptsMax = 3;
 
+Error too_slow() {
+  return {ErrorCode::kOverloaded, "the transaction is too slow for a batch"};
+}
+
 // One attempt at the units of a batch.
 class SharedRun {
   using End = node::AttemptEnd;
@@ -163,15 +167,27 @@ class SharedRun {
     outcome.replies.emplace().reserve(unit.jobs.size());
     for (const Job& job : unit.jobs) {
       scope.database = job.database;
-      ASSIGN_OR_RETURN(Reply reply, run_inside(*job.command, job.args, scope));
-      RETURN_IF_ERROR(db.charge_for(reply));
-      outcome.replies->push_back(std::move(reply));
-      if (!unit.is_divisible) continue;
-      RETURN_IF_ERROR(admit_by_quotas(db));
+      db.begin_command();
+      Result<Reply> reply = run_inside(*job.command, job.args, scope);
+      if (db.is_void()) {  // REC1
+        db.release_reserved();
+        if (scope.is_slow || db.needs_more_time() || db.is_overtaken() || db.has_skipped_enough() ||
+            is_spent(db))
+          break;
+      } else {
+        RETURN_IF_ERROR(reply);
+        RETURN_IF_ERROR(db.charge_for(*reply));
+        outcome.replies->push_back(*std::move(reply));
+      }
+      if (!unit.is_divisible || job.continues) continue;
+      if (!db.is_void()) RETURN_IF_ERROR(admit_by_quotas(db));
       if (is_spent(db)) break;
       scope.earlier_work = db.work();
     }
-    RETURN_IF_ERROR(admit_by_quotas(db));
+    if (!db.is_void()) RETURN_IF_ERROR(admit_by_quotas(db));
+    // These two ends are safe whatever has caused them: the unit runs again, elsewhere.
+    if (db.is_void() && scope.is_slow) return fail(too_slow());
+    if (db.is_void() && db.needs_more_time()) return fail(db.ask_for_more_time());
     return outcome;
   }
 
@@ -196,13 +212,20 @@ class SharedRun {
     return db.fetch(std::exchange(to_peek_, {}), /*keeps_values=*/false);
   }
 
-  Result<End> try_once(txn::Attempt& attempt, TxnDatabase& db) {
-    RETURN_IF_ERROR(fetch_keys(db));
+  // The results of one run.
+  struct Ran {
     std::vector<Outcome> outcomes;
     txn::CommitAs how;
+  };
+
+  // None: all units that fit have run.
+  std::optional<Result<End>> run_units(txn::Attempt& attempt, TxnDatabase& db, Ran& ran) {
+    size_t commands = 0;
+    for (const Execution* each : open_) commands += each->unit.jobs.size();
+    db.begin_run(commands);
     batch_.begin_execution();
     for (Execution* each : open_) {
-      if (!outcomes.empty() && is_spent(db)) break;
+      if (!ran.outcomes.empty() && (is_spent(db) || db.has_skipped_enough())) break;
       const size_t writes = db.writes();
       if (batch_.is_shared()) db.progress().forget_work();
       Scope scope{.s = s_,
@@ -223,10 +246,25 @@ class SharedRun {
       }
       if (!outcome) return refuse(*each, std::move(outcome.error()), scope.is_slow, attempt);
       // A receipt also stops an earlier attempt that is still under way.
-      if (each->receipt.client != 0 && (db.writes() > writes || each->again))
-        how.receipts.push_back({each->receipt, make_note(context_, *outcome, each->origin)});
-      outcomes.push_back(*std::move(outcome));
+      if (each->receipt.client != 0 && (db.writes() > writes || each->again) && !db.is_void())
+        ran.how.receipts.push_back({each->receipt, make_note(context_, *outcome, each->origin)});
+      ran.outcomes.push_back(*std::move(outcome));
     }
+    return std::nullopt;
+  }
+
+  Result<End> try_once(txn::Attempt& attempt, TxnDatabase& db) {
+    RETURN_IF_ERROR(fetch_keys(db));
+    for (;;) {
+      Ran ran;
+      if (std::optional<Result<End>> end = run_units(attempt, db, ran)) return *std::move(end);
+      if (!db.is_void()) return commit(attempt, db, std::move(ran));
+      RETURN_IF_ERROR(db.rewind());
+    }
+  }
+
+  Result<End> commit(txn::Attempt& attempt, TxnDatabase& db, Ran ran) {
+    auto& [outcomes, how] = ran;
     if (outcomes.size() < open_.size()) {
       open_.resize(outcomes.size());
       batch_.keep_first(outcomes.size());
@@ -237,7 +275,7 @@ class SharedRun {
     // Also when it writes nothing: the commit validates its reads.
     ASSIGN_OR_RETURN(const auto committed, batch_.commit(std::move(how)));
     if (!committed && !MUTANT(redis_overlooks_a_conflict)) return End::kConflict;
-    if (open_.front()->unit.is_pipeline)
+    if (open_.front()->unit.is_pipeline && batch_.is_queued())
       context_.pipeline_conflicts.on_commit(batch_.conflicts() > 0, cluster_.host.clock->now());
     for (size_t i = 0; i < open_.size(); ++i) {
       outcomes[i].contended = batch_.contended_key_of(*open_[i]);
@@ -260,7 +298,7 @@ class SharedRun {
 Result<Reply> run_inside(const Command& command, Args args, Scope& scope) {
   if (scope.delays_others && scope.txn->work() - scope.earlier_work > kQueuedWorkMax) {
     scope.is_slow = true;
-    return fail(ErrorCode::kOverloaded, "the transaction is too slow for a batch");
+    return fail(too_slow());
   }
   RETURN_IF_ERROR(scope.txn->spend(kArgumentWork * std::ssize(args)));
   scope.txn->events().begin(command, args,
@@ -341,7 +379,8 @@ Result<Outcome> execute(Suspend s, ServerContext& context, const Unit& unit, boo
         std::make_shared<Execution>(context, unit, context.cluster.deadline(), std::move(done));
     execution->client = s.charge();
     execution->may_move = may_move;
-    if (unit.is_pipeline)
+    // A reader would only add conflicts to the commit of other pipelines.
+    if (unit.is_pipeline && writes(unit))
       return runner.enqueue(node::Runner::Type::kRedis, {}, std::move(execution));
     runner.run_alone({}, std::move(execution));
   });
