@@ -92,7 +92,35 @@ class TripTable {
     for (int i = 0; i < 20; ++i)
       scripts.push_back(fmt::format("EVAL \"redis.call('incr',KEYS[1])\" 1 key{}", i));
     row("pipeline: 20 EVAL, 20 keys", {8, 10, 10}, redis(scripts));
+    check_pipelines();
     s_.must("no row exceeds its limit:" + exceeded_, exceeded_.empty());
+  }
+
+  // Repeats the commands 20 times. Each # becomes the number of the repetition.
+  Operation repeated(const std::vector<std::string>& commands) {
+    std::vector<std::string> all;
+    for (int i = 0; i < 20; ++i)
+      for (std::string command : commands) {
+        for (size_t at = command.find('#'); at != std::string::npos; at = command.find('#'))
+          command.replace(at, 1, std::to_string(i));
+        all.push_back(std::move(command));
+      }
+    return redis(all);
+  }
+
+  void check_pipelines() {
+    row("pipeline: 20 MULTI, each with a SELECT behind it", {99, 99, 99},
+        repeated({"MULTI", "INCR count#", "HSET user# seen 1", "EXEC", "SELECT 0"}));
+    row("pipeline: 20 SET, 20 PUBLISH", {99, 99, 99}, repeated({"SET key# 1", "PUBLISH news #"}));
+    row("pipeline: 40 GET in two databases", {99, 99, 99},
+        repeated({"SELECT 1", "GET key#", "SELECT 0", "GET key#"}));
+    row("pipeline: 20 MGET", {99, 99, 99}, repeated({"MGET key# count#"}));
+    s_.prove("hashes are filled", repeated({"HSET large# body " + std::string(3000, 'x')})());
+    row("pipeline: 20 HGET of hashes with pages", {99, 99, 99}, repeated({"HGET large# body"}));
+    row("pipeline: 20 EVAL, each finds three keys", {99, 99, 99},
+        repeated({"EVAL \"local id = redis.call('incr', KEYS[1]) for i = 1, 3 do "
+                  "redis.call('incr', id .. ':' .. i) end\" 1 " +
+                  a_ + "next"}));
   }
 
   // Counts the median of three runs, since the first snapshot after an election takes a round.
@@ -162,6 +190,53 @@ void trips_without_a_replica(Stage& s) {
     s.prove("n4 has had no replica", !s.votes(s.member(kEmptyNode), group));
 }
 
+// Another node leads all keys, so the first runs of these scripts find some of them absent.
+void void_runs_have_no_effect(Stage& s) {
+  s.settle();
+  for (uint64_t group = 1; group <= kTripGroups; ++group) s.lead(1, group);
+  RedisConnection client(s, 0), subscriber(s, 2);
+  s.prove("a client subscribes", subscriber.call({"SUBSCRIBE news"}).size() == 1);
+  must_answer(s, client, {"MSET a b b c c d d end"}, "OK");
+  const auto script = [](const std::string& rest) {
+    return "EVAL \"redis.call('get', 'a') " + rest + "\" 0";
+  };
+  const auto check = [&](const std::string& rest, const std::string& expected) {
+    const uint64_t before = s.probe("redis_run_is_void");
+    must_answer(s, client, {script(rest)}, expected);
+    s.prove("a run is void", s.probe("redis_run_is_void") > before);
+  };
+  check(
+      "if not redis.call('get', 'b') then redis.call('set', 'wrong', 1) "
+      "redis.call('publish', 'news', 'wrong') end return redis.call('incr', 'runs')",
+      "1");
+  check("return string.upper(redis.call('get', 'b'))", "C");
+  check("while not redis.call('get', 'b') do end return 1", "1");
+  check(
+      "local i = 0 while not redis.call('get', 'b') do i = i + 1 redis.call('get', i) end return i",
+      "0");
+  check("local key = 'b' while key ~= 'end' do key = redis.call('get', key) end return key", "end");
+  must_answer(s, client, {"EXISTS wrong", "PUBLISH news last"}, "0 | 1");
+  s.run(Duration::millis(100));
+  s.must("no void run has published",
+         subscriber.unasked() == RedisConnection::Replies{"message news last"});
+}
+
+// The state of the connection changes inside one batch.
+void batch_keeps_the_order(Stage& s) {
+  s.settle();
+  RedisConnection client(s, 0);
+  must_answer(
+      s, client, {"INCR n",    "SELECT 1", "INCR n",         "MULTI",    "INCR n", "PING",
+                  "LPUSH n x", "EXEC",     "SELECT 0",       "MULTI",    "INCR n", "DISCARD",
+                  "MULTI",     "INCR n",   "PUBLISH news 1", "EXEC",     "MULTI",  "INCR n",
+                  "WRONG",     "EXEC",     "MGET n m",       "SELECT 1", "GET n"},
+      "1 | OK | 1 | OK | QUEUED | QUEUED | QUEUED | 2 PONG -WRONGTYPE Operation against a key "
+      "holding the wrong kind of value | OK | OK | QUEUED | OK | OK | QUEUED | QUEUED | 2 0 | OK "
+      "| QUEUED | -ERR unknown command 'WRONG', with args beginning with:  | -EXECABORT "
+      "Transaction discarded because of previous errors. | 2 nil | OK | 2");
+  s.prove("an EXEC has joined a batch", s.probe("redis_exec_joins_a_batch") > 0);
+}
+
 // The old leader still gets timestamps, and only they show that it has a successor.
 void snapshot_at_a_deposed_leader(Stage& s, bool moves_meta) {
   s.lead(0, 1);
@@ -209,6 +284,10 @@ constexpr std::array kRoundTripScenarios{
     Scenario{"round-trips-remote", "X-trips-remote", "the round trips at a node without a replica",
              KAHUNA_TRIPS "loops=3,nodes=4,repartitions=on,replicas=3", "",
              trips_without_a_replica},
+    Scenario{"redis-void-runs", "", "scripts go astray on keys that have not been read yet",
+             KAHUNA_TRIPS "loops=1", "", void_runs_have_no_effect},
+    Scenario{"redis-batch-order", "", "one batch has databases, transactions, messages and errors",
+             KAHUNA_TRIPS "loops=1", "", batch_keeps_the_order},
     Scenario{"clock-idle", "X-idle",
              "a node stops refreshing its timestamp some time after its last write",
              "rate=0,quiesce=late,keep-fresh-ms=5000,engine=memory", "", meta_falls_silent},

@@ -198,9 +198,9 @@ std::vector<Command> server_commands() {
 
       not_for_scripts(setting("hello", -1, hello)),
       not_for_scripts(setting("auth", -2, auth)),
-      local("ping", -1, ping),
-      local("echo", 2, echo),
-      setting("select", 2, select),
+      with(&Command::is_independent, local("ping", -1, ping)),
+      with(&Command::is_independent, local("echo", 2, echo)),
+      with(&Command::is_independent, setting("select", 2, select)),
       not_for_scripts(setting("client", -2, client)),
       not_for_scripts(scoped("client|list", -2, client_list, needs_to_list_clients)),
       local("command", -1, command),

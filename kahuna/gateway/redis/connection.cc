@@ -20,14 +20,6 @@ constexpr size_t kKeptPlaces = 16;  // of an idle connection
 constexpr size_t kSubscriptionBytes = 256, kSubscriptionCopies = 2;
 constexpr size_t kRoomBytes = size_t{256} << 10;
 
-bool is_read(const Entry& entry) {
-  return entry.command && is_single_read(*entry.command, entry.args());
-}
-
-bool runs_in_transaction(const Command& command) {
-  return command.run || command.runs_at_leader;
-}
-
 }  // namespace
 
 Connection::Connection(http::Transport& transport, ServerContext& context, bool is_refused)
@@ -238,12 +230,20 @@ void Connection::validate(Entry& entry) const {
 
 // --- turns ---
 
+bool Connection::is_read(const Entry& entry) {
+  return entry.command && is_single_read(*entry.command, entry.args());
+}
+
+bool Connection::is_behind() const {
+  const size_t unsent = transport_.unsent_bytes();
+  return unsent >= kUnreadBytesMax || (unsent > kRoomBytes && !has_room());
+}
+
 bool Connection::begin() {
   bool any = false;
   while (running_ == 0 && next_ < entries_.size()) {
     const CountedPtr<Entry> entry = entries_[next_];
-    const size_t unsent = transport_.unsent_bytes();
-    if (is_read(*entry) && (unsent >= kUnreadBytesMax || (unsent > kRoomBytes && !has_room()))) {
+    if (is_read(*entry) && is_behind()) {
       SOMETIMES(redis_read_waits_for_its_client);
       break;  // flush() follows
     }
@@ -273,7 +273,7 @@ void Connection::start(const CountedPtr<Entry>& entry) {
   if (input_ended_) half_closed_since_ = transport_.now();
   if (signs_in(entry)) return;
   authorize(*entry);
-  entry->has_turn = watcher_ && watcher_->turn;
+  entry->has_turn = has_turn();
   const Command* command = entry->command;
   if (!command) {
     if (queued_) queued_->is_void = true;
@@ -287,12 +287,11 @@ void Connection::start(const CountedPtr<Entry>& entry) {
   if (command->control != Control::kNone) return control(entry);
   if (queued_) return queue(*entry);
   if (command->run_locally) return entry->reply(command->run_locally(entry->args(), client_));
-  if (!runs_in_transaction(*command)) return run_in_scope(context_, entry);
+  if (!is_job(*command)) return run_in_scope(context_, entry);
   if (command->timeout_at != 0) return run_blocking(context_, entry, caller_);
-  // A plain read may queue for the turn of a failed conditional write, behind its own WATCH.
-  if (is_read(*entry) && !entry->has_turn) return start_reads(entry);
-  if (command->writes) return start_writes(entry);
-  run_transaction(context_, entry);
+  if (batch_ == nullptr && is_read(*entry) && !entry->has_turn && !are_reads_interrupted())
+    return start_reads(entry);
+  add_to_batch({entry});
 }
 
 // The service would refuse these commands, too. But clients of Redis know LOADING, and wait it out.
@@ -348,7 +347,7 @@ void Connection::end_round(Outcomes outcomes) {
     round_reads_max_ = std::max(2 * answered, kRoundReadsMin);
   // In an outage each round takes a timeout, so the next one takes all reads.
   if (!outcomes[answered - 1]->ok()) round_reads_max_ = kWaitingMax;
-  // A read that needs a transaction ends the round, and runs when it is the first.
+  // A read that needs a transaction ends the round. When it is the first, it opens a batch.
   std::vector<Reply> replies;
   while (replies.size() < answered) {
     const Entry& entry = *entries_[first_ + replies.size()];
@@ -357,37 +356,12 @@ void Connection::end_round(Outcomes outcomes) {
     if (!reply) break;
     replies.push_back(*std::move(reply));
   }
-  if (replies.empty()) return run_transaction(context_, entries_[first_]);
+  if (replies.empty()) return add_to_batch({entries_[first_]});
   next_ += replies.size() - 1;
   running_ += replies.size() - 1;
   for (size_t i = 0; i < replies.size(); ++i) {
     on_reply(*entries_[first_], replies[i]);
   }
-}
-
-void Connection::start_writes(const CountedPtr<Entry>& first) {
-  const size_t begin = next_;
-  size_t bytes = first->size(), reads = 0;
-  size_t end = next_;  // behind the last that writes
-  for (size_t i = begin; i < entries_.size() && i - begin < kTogetherMax; ++i) {
-    Entry& entry = *entries_[i];
-    if (!entry.command || !runs_in_transaction(*entry.command) || entry.command->timeout_at != 0)
-      break;
-    authorize(entry);
-    bytes += entry.size();
-    if (!entry.command || bytes > kTogetherBytesMax) break;
-    if (entry.command->writes)
-      end = i + 1;
-    else if (!is_single_read(*entry.command, entry.args()) || ++reads > kReadsTogetherMax)
-      break;
-  }
-  if (end == begin && first->command->fast_path) return send_request(first);
-  if (end == begin && (first->command->runs_at_leader || first->size() > kTogetherBytesMax))
-    return run_transaction(context_, first);
-  SOMETIMES(redis_writes_go_together);
-  Entries together{first};
-  for (; next_ < end; ++next_, ++running_) together.push_back(entries_[next_]);
-  run_writes(context_, std::move(together));
 }
 
 void Connection::send_request(const CountedPtr<Entry>& entry) {

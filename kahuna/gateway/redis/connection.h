@@ -1,7 +1,7 @@
 // The connection of one Redis client. It runs the commands in order, and replies in the same order.
 //
-//   RC1 a command begins when all earlier ones have taken effect. Consecutive reads share rounds
-//       (read_round.h), and consecutive writes share steps (pipeline.h);
+//   RC1 a command takes effect after all earlier ones. Consecutive reads share rounds (read_round.h).
+//       Other commands that do not block form batches (batching.cc, pipeline.h);
 //   RC2 while a client reads no replies, its input is not read and none of its reads begins;
 //   RC3 an unknown outcome never closes the connection, because clients would resend the command;
 //   RC4 a half-sent command must keep growing like an HTTP body (http::Limits), or the connection
@@ -19,6 +19,7 @@
 #include "kahuna/access/credentials.h"
 #include "kahuna/gateway/redis/cluster/entry.h"
 #include "kahuna/gateway/redis/execution/context.h"
+#include "kahuna/gateway/redis/execution/pipeline.h"
 #include "kahuna/gateway/redis/execution/tasks.h"
 #include "kahuna/gateway/redis/protocol/reader.h"
 #include "kahuna/node/auth/caller.h"
@@ -52,6 +53,7 @@ class Connection final : public http::Protocol, private Sender, private Subscrib
   // Returns the bytes.
   size_t send(std::span<const Reply> replies);
   bool is_leaving() const override { return is_leaving_ || input_ended_; }
+  bool is_behind() const override;
   void end_at(Entry& entry) override;
   void notify_blocked();
 
@@ -78,9 +80,21 @@ class Connection final : public http::Protocol, private Sender, private Subscrib
   Result<> check_database(const Entry& entry) const;
   void start_reads(const CountedPtr<Entry>& first);
   void end_round(Outcomes outcomes);
-  void start_writes(const CountedPtr<Entry>& first);
   void send_request(const CountedPtr<Entry>& entry);
   void retry(Entry& entry, Timestamp age);
+  static bool is_read(const Entry& entry);  // of one key
+  // Its WATCH holds a claim.
+  bool has_turn() const { return watcher_ && watcher_->turn; }
+  // batching.cc
+  struct OpenBatch;
+  // Opens a batch if none is open, collects the next commands, and runs it. The command has begun.
+  void add_to_batch(Pipelined command);
+  bool next_joins(const OpenBatch& batch) const;
+  bool may_batch_block() const;  // the commands since MULTI
+  size_t end_of_reads(size_t from) const;
+  // A command such as SELECT would soon end a round of reads.
+  bool are_reads_interrupted() const;
+  void run_alone(Pipelined command);
   // rights.cc
   std::shared_ptr<node::Caller> make_caller(access::Credentials credentials) const;
   // True: the next command must wait; flush() follows.
@@ -135,7 +149,8 @@ class Connection final : public http::Protocol, private Sender, private Subscrib
   size_t next_ = 0;   // that has not begun
   size_t waiting_bytes_ = 0, waiting_memory_ = 0, held_bytes_ = 0;
   size_t running_ = 0;
-  Duration work_;  // since the connection was last idle
+  OpenBatch* batch_ = nullptr;  // during add_to_batch()
+  Duration work_;               // since the connection was last idle
   bool is_yielding_ = false;
   size_t round_reads_max_ = kWaitingMax;
   bool was_round_partial_ = false;  // the last round left reads for the next

@@ -72,7 +72,8 @@ void Connection::queue(Entry& entry) {
 
 void Connection::exec(const CountedPtr<Entry>& entry) {
   if (!queued_) return entry->reply(Reply::error("ERR EXEC without MULTI"));
-  const std::unique_ptr<Queued> queued = std::move(queued_);
+  const bool is_batched = may_batch_block();
+  std::unique_ptr<Queued> queued = std::move(queued_);
   WatchList watched = std::exchange(watched_, {});
   const bool has_failed_watch = std::exchange(has_failed_watch_, false);
   for (const CountedPtr<Entry>& each : queued->entries) {
@@ -103,7 +104,11 @@ void Connection::exec(const CountedPtr<Entry>& entry) {
     if (each->command->run_locally) reply = each->command->run_locally(each->args(), client_);
     if (each->command->control == Control::kUnwatch) reply = Reply::ok();
   }
-  run_exec(context_, entry, std::move(*queued), std::move(watched), watcher_);
+  if (!is_batched)
+    return run_exec(context_, entry, std::move(*queued), std::move(watched), watcher_);
+  // Its reply must not end a later transaction.
+  entry->state_command = nullptr;
+  add_to_batch({entry, std::move(queued)});
 }
 
 void Connection::on_state_reply(const Entry& entry, const Reply& reply) {

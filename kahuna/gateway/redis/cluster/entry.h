@@ -33,6 +33,8 @@ class Sender {
   virtual bool is_overdue() const = 0;
   // True: the client sends nothing more, or the node stops.
   virtual bool is_leaving() const = 0;
+  // True: the client has so many unread replies that no read may begin (RC2).
+  virtual bool is_behind() const = 0;
   // Ends the connection without a reply to this command and the later ones.
   virtual void end_at(Entry& entry) = 0;
 };
@@ -74,6 +76,7 @@ class Entry final : public node::Responder {
     if (on_leaving) on_leaving();
   }
   bool is_leaving() const { return !sender_ || sender_->is_leaving(); }
+  bool is_client_behind() const { return sender_ && sender_->is_behind(); }
   void end_connection() {
     if (sender_) sender_->end_at(*this);
   }

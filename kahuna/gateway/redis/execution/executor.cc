@@ -81,8 +81,8 @@ Result<Outcome> execute_with_receipt(Suspend s, ServerContext& context, const Un
   return outcome;
 }
 
-// The request's body has the node of a pipeline, whether the unit may move, and whether it is
-// divisible. The response for a unit that must move has no value.
+// The request's body has the node of a pipeline, whether the unit may move, whether it is
+// divisible, and Job::continues of each job. The response for a unit that must move has no value.
 Result<Outcome> forward(Suspend s, ServerContext& context, const Unit& unit, const std::string& key,
                         bool may_move) {
   Cluster& cluster = context.cluster;
@@ -96,11 +96,11 @@ Result<Outcome> forward(Suspend s, ServerContext& context, const Unit& unit, con
   const auto& view = cluster.service.view();
   const NodeId origin =
       unit.is_pipeline && view.level() >= kLargeValuesLevel ? view.self() : NodeId();
-  request.command.body = Packer()
-                             .number(origin.value())
-                             .number(may_move ? 1 : 0)
-                             .number(unit.is_divisible ? 1 : 0)
-                             .bytes;
+  Packer body;
+  body.number(origin.value()).number(may_move ? 1 : 0).number(unit.is_divisible ? 1 : 0);
+  if (std::ranges::any_of(unit.jobs, &Job::continues))
+    for (const Job& job : unit.jobs) body.number(job.continues ? 1 : 0);
+  request.command.body = std::move(body.bytes);
   const OperationId id = writes ? cluster.next_operation() : OperationId();
   request.command.operation = id;
   node::Response response = cluster.call(s, std::move(request));
@@ -147,6 +147,25 @@ Result<Outcome> run_unit_at_leader(Suspend s, ServerContext& context, const Unit
   return forward(s, context, unit, outcome->contended, /*may_move=*/false);
 }
 
+// Each PUBLISH has replied with the place of its message, and gets the number of receivers.
+Result<> send_messages(Suspend s, ServerContext& context, const Unit& unit, Outcome& outcome) {
+  std::vector<Reply*> places;
+  size_t alone = 0;  // outside of scripts and EXEC
+  for (size_t i = 0; outcome.replies && i < outcome.replies->size(); ++i) {
+    Reply& reply = (*outcome.replies)[i];
+    const Job& job = unit.jobs[i];
+    if (job.command->run_in_scope != publish || reply.kind != Reply::Kind::kInteger) continue;
+    places.push_back(&reply);
+    if (unit.is_divisible && !job.continues && (i == 0 || !unit.jobs[i - 1].continues)) ++alone;
+  }
+  const bool fail_alone = alone == outcome.messages.size();
+  const auto receivers = context.publisher.publish(s, std::move(outcome.messages));
+  if (!receivers && !fail_alone) return fail(node::as_unknown_outcome(receivers.error()));
+  for (Reply* reply : places)
+    *reply = receivers ? Reply::integer(receivers->at(reply->number)) : reply_of(receivers.error());
+  return {};
+}
+
 }  // namespace
 
 Result<Replies> submit(Suspend s, ServerContext& context, const Unit& unit, std::string_view key) {
@@ -159,14 +178,7 @@ Result<Replies> submit(Suspend s, ServerContext& context, const Unit& unit, std:
   }
   ASSIGN_OR_RETURN(Outcome outcome, run_unit_at_leader(s, context, unit, key));
   if (outcome.messages.empty()) return std::move(outcome.replies);
-  ASSIGN_OR_RETURN(const std::vector<int64_t> receivers,
-                   context.publisher.publish(s, std::move(outcome.messages)));
-  // A PUBLISH of an EXEC has replied with the place of its message.
-  for (size_t i = 0; outcome.replies && i < outcome.replies->size(); ++i) {
-    Reply& reply = (*outcome.replies)[i];
-    if (unit.jobs[i].command->run_in_scope == publish && reply.kind == Reply::Kind::kInteger)
-      reply.number = receivers.at(reply.number);
-  }
+  RETURN_IF_ERROR(send_messages(s, context, unit, outcome));
   return std::move(outcome.replies);
 }
 
@@ -229,6 +241,7 @@ void Executor::enqueue(const Shared& pending) {
   execution->origin = NodeId(body.number());
   const bool may_move = body.number() != 0;
   pending->unit.is_divisible = body.number() != 0;
+  for (Job& job : pending->unit.jobs) job.continues = !body.is_at_end() && body.number() != 0;
   execution->age = request.age;
   if (request.kind() == node::kRedisRunRequest) {
     execution->may_move = may_move;

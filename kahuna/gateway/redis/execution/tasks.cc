@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "kahuna/gateway/redis/execution/pipeline.h"
 #include "kahuna/gateway/redis/execution/scope.h"
 
 namespace kahuna::gateway::redis {
@@ -24,11 +23,13 @@ Unit unit_of(std::span<const CountedPtr<Entry>> entries) {
   return unit;
 }
 
-void run_writes(ServerContext& context, Entries entries) {
-  context.cluster.spawn("redis writes", [&context, entries = std::move(entries)](Suspend s) {
-    serve_client(s, *entries.back());
-    write_in_order(s, context, entries);
-  });
+Reply Queued::take_reply(std::span<Reply> executed) {
+  std::vector<Reply> all;
+  all.reserve(replies.size());
+  auto next = executed.begin();
+  for (std::optional<Reply>& known : replies)
+    all.push_back(known ? *std::move(known) : std::move(*next++));
+  return Reply::list(std::move(all));
 }
 
 void run_transaction(ServerContext& context, CountedPtr<Entry> entry) {
@@ -82,12 +83,7 @@ void run_exec(ServerContext& context, CountedPtr<Entry> exec, Queued queued, Wat
                                                    : submit_watched(s, context, *watcher, unit);
     if (!replies) return exec->reply(reply_of(replies.error()));
     if (!*replies) return exec->reply({.kind = Reply::Kind::kNilList});
-    std::vector<Reply> all;
-    all.reserve(queued.replies.size());
-    size_t next = 0;
-    for (std::optional<Reply>& known : queued.replies)
-      all.push_back(known ? *std::move(known) : std::move((**replies)[next++]));
-    exec->reply(s, Reply::list(std::move(all)));
+    exec->reply(s, queued.take_reply(**replies));
     for (Pacer pacer(s); !queued.entries.empty(); queued.entries.pop_back())
       pacer.spend(collections::work_of_bytes(0));
   });

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <memory>
+#include <span>
 #include <vector>
 
 #include "kahuna/gateway/redis/cluster/entry.h"
@@ -20,8 +21,6 @@ void serve_client(Suspend s, Entry& entry);
 Unit unit_of(std::span<const CountedPtr<Entry>> entries);
 
 void run_transaction(ServerContext& context, CountedPtr<Entry> entry);
-// Runs commands that write. They take effect in order.
-void run_writes(ServerContext& context, Entries entries);
 void run_in_scope(ServerContext& context, CountedPtr<Entry> entry);
 // blocking.cc. `caller` is null without users.
 void run_blocking(ServerContext& context, CountedPtr<Entry> entry,
@@ -39,6 +38,9 @@ struct Queued {
   size_t bytes = 0;
   size_t memory = 0;     // the charge for all
   bool is_void = false;  // a command was wrong
+
+  // The reply of its EXEC. `executed`: the replies of its jobs. It takes all of them.
+  Reply take_reply(std::span<Reply> executed);
 };
 // `watcher` may be null if no key is watched.
 void run_exec(ServerContext& context, CountedPtr<Entry> exec, Queued queued, WatchList watched,
