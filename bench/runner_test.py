@@ -6,6 +6,7 @@ import itertools
 import json
 import math
 import os
+import shutil
 import socket
 import sys
 import tempfile
@@ -13,14 +14,18 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from unittest import mock
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "tests"))
 from harness import Process, run, until
 from harness.delay import Delay
+from runner import production
 from runner.bench import Bench
+from runner.benchmarks import jobs
 from runner.loads import Load, Report, kahuna_bench
 from runner.main import BENCHMARKS, parse
 from runner.meter import Meter
+from runner.options import Failure
 from runner.results import Results
 from runner.rounds import Sample, Spread, alternate, column, mean_cpu_us, ratio
 from runner.servers import Kahuna
@@ -37,6 +42,21 @@ end = time.process_time() + 0.2
 while time.process_time() < end: pass
 print("done", flush=True)
 signal.pause()
+"""
+# Stands for BullMQ. It refuses the third job, fails the fifth, and loses the one that LOST numbers.
+FAKE_BULLMQ = """
+const EventEmitter = require('node:events'), { setTimeout: sleep } = require('node:timers/promises');
+let worker, sent = 0;
+class Client extends EventEmitter { async waitUntilReady() {} }
+exports.Worker = class extends Client { constructor() { super(); worker = this; } };
+exports.Queue = class extends Client {
+  async add() {
+    const number = ++sent;
+    await sleep(2);
+    if (number === 3) throw new Error('refused');
+    if (number !== LOST) setTimeout(() => worker.emit(number === 5 ? 'failed' : 'completed', {}, new Error('broken')), 200);
+  }
+};
 """
 
 
@@ -160,6 +180,85 @@ class Runner(unittest.TestCase):
             with contextlib.redirect_stderr(io.StringIO()) as error:
                 self.assertRaises(SystemExit, parse, ["compare", PROGRAM, option])
             self.assertIn(f"argument {option.partition('=')[0]}:", error.getvalue())
+
+
+class Production(unittest.TestCase):
+    def refusal(self, *arguments: str) -> str:
+        with contextlib.redirect_stderr(io.StringIO()) as error:
+            self.assertRaises(SystemExit, parse, [*arguments, "--production"])
+        return error.getvalue()
+
+    def test_each_benchmark_takes_the_switch_or_gives_its_reason(self) -> None:
+        self.assertLessEqual(set(production.REFUSED), set(BENCHMARKS))
+        positionals = {"releases": [PROGRAM] * 2, "simulator": [PROGRAM] * 2, "partitions": [PROGRAM, "split"]}
+        for name in BENCHMARKS:
+            arguments = [name, *positionals.get(name, [PROGRAM])]
+            if name in production.REFUSED:
+                self.assertIn(production.REFUSED[name], self.refusal(*arguments))
+            else:
+                options = parse([*arguments, "--production"])
+                self.assertEqual((options.delay_ms, options.loops, options.flag), (1, 0, []))
+
+    def test_only_the_delay_may_be_changed(self) -> None:
+        self.assertEqual(parse(["compare", PROGRAM, "--delay-ms=0", "--production"]).delay_ms, 0)
+        for name, value in ("--loops", "1"), ("--flag", "--reads=lease"), ("--engine", "memory"):
+            self.assertIn(f"leave out {name}", self.refusal("compare", PROGRAM, name, value))
+
+    def test_a_setting_in_the_environment_is_refused(self) -> None:
+        bench = self.enterContext(Bench(parse(["keys", PROGRAM, "--production"])))
+        with mock.patch.dict(os.environ, KAHUNA_PARTITIONS="2"):
+            self.assertRaisesRegex(Failure, "unset .*KAHUNA_PARTITIONS", Kahuna, bench)
+
+    def test_nodes_get_the_delay_and_no_settings(self) -> None:
+        self.enterContext(mock.patch.dict(os.environ, PATH=os.environ["PATH"], clear=True))
+        kahuna = Kahuna(self.enterContext(Bench(parse(["jobs", PROGRAM, "--production"]))))
+        self.assertTrue(kahuna.delay)
+        for pid in kahuna.pids():
+            self.assertNotIn(b"KAHUNA_", Path(f"/proc/{pid}/environ").read_bytes())
+        until("the 16 partitions and meta have leaders", lambda: sum(kahuna.leader_counts()) == 17)
+        with mock.patch.object(kahuna, "run") as verb:
+            kahuna.place_leaders()
+        verb.assert_not_called()
+
+
+class JobQueue(unittest.TestCase):
+    def setUp(self) -> None:
+        self.bench = self.enterContext(Bench(parse(["jobs", PROGRAM])))
+
+    def turn(self, lost: int, stall_s: float) -> Report:
+        if not shutil.which("node"):
+            self.skipTest("needs Node.js")
+        folder = self.bench.directory()
+        (folder / "node_modules").mkdir()
+        (folder / "node_modules/bullmq.js").write_text(FAKE_BULLMQ.replace("LOST", str(lost)))
+        return jobs.Jobs(self.bench, System("fake", [], {"redis": "127.0.0.1:0"}), folder, stall_s).drive(0.1, 0)
+
+    def test_a_turn_waits_for_its_jobs_and_counts_those_that_fail(self) -> None:
+        its = self.turn(lost=0, stall_s=30)
+        self.assertEqual((its["failed"], its["unknown"]), (2, 0))
+        self.assertGreaterEqual(its["operations"], jobs.PRODUCERS - 2)
+        self.assertGreaterEqual(its["seconds"], 0.2)
+        self.assertIn("BullMQ on fake: broken", self.bench.results.warnings)
+
+    def test_a_lost_job_ends_the_turn_with_an_unknown_outcome(self) -> None:
+        self.assertEqual(self.turn(lost=7, stall_s=1)["unknown"], 1)
+
+    def test_only_wrong_usage_means_that_a_binary_has_no_policy_for_leaders(self) -> None:
+        def exiting_with(status: int) -> mock.Mock:
+            return mock.Mock(command=lambda *verb: ["sh", "-c", f'[ "$*" = "partitions leaders together" ] && exit {status}', "sh", *verb])
+
+        self.bench.options.leaders = "together"
+        self.assertEqual(jobs.choose_policy(self.bench, exiting_with(0)), "together")
+        self.assertEqual(jobs.choose_policy(self.bench, exiting_with(2)), "spread")
+        self.assertIn("--leaders does not apply", self.bench.results.warnings[-1])
+        self.assertRaises(Failure, jobs.choose_policy, self.bench, exiting_with(3))
+
+    def test_the_rounds_wait_until_the_leaders_follow_the_policy(self) -> None:
+        for policy, early, final in ("together", [15, 2, 0], [17, 0, 0]), ("spread", [15, 1, 1], [6, 6, 5]):
+            moving = itertools.chain([early] * 20, itertools.repeat(final))
+            self.assertTrue(jobs.await_leaders(moving.__next__, policy, 0.01, 60))
+            self.assertEqual(next(moving), final)
+            self.assertFalse(jobs.await_leaders(early.copy, policy, 0.01, 0.05))
 
 
 if __name__ == "__main__":

@@ -37,6 +37,8 @@ class Bench:
         self.began, self.foreign = time.monotonic(), machine.foreign_seconds([])
 
     def __enter__(self) -> Self:
+        if self.options.production:
+            print("production: the servers have their default settings, and place their own leaders")
         if self.options.delay_ms:
             print(f"delay between nodes: {self.options.delay_ms:g} ms in each direction")
         return self

@@ -10,7 +10,7 @@ import sys
 from harness import ProcessError
 from harness.packages import Missing
 
-from . import benchmarks
+from . import benchmarks, production
 from .bench import Bench
 from .options import Failure
 
@@ -27,10 +27,18 @@ def parse(arguments: list[str]) -> argparse.Namespace:
                                formatter_class=argparse.RawDescriptionHelpFormatter)
         its.set_defaults(measure=module.measure)
         module.declare(its)
+        production.declare(its, name)
         its.add_argument("--out", metavar="FILE", help="writes all rounds, figures and warnings as JSON")
     # argparse would take the value in `--flag --loops=2` for an option.
     rest = iter(arguments)
-    return parser.parse_args([f"--flag={next(rest, '')}" if each == "--flag" else each for each in rest])
+    arguments = [f"--flag={next(rest, '')}" if each == "--flag" else each for each in rest]
+    options = parser.parse_args(arguments)
+    if options.production:
+        its = names.choices[options.benchmark]
+        its.set_defaults(**production.DEFAULTS)
+        options = parser.parse_args(arguments)
+        production.check(its, options)
+    return options
 
 
 def main(arguments: list[str]) -> int:

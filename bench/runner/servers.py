@@ -12,6 +12,7 @@ from harness.delay import Delay
 from harness.etcd import EtcdCluster, current_etcd, version_of
 from harness.packages import Missing
 
+from . import production
 from .bench import Bench
 from .loads import etcd_load, kahuna_bench
 from .options import BUILD, Failure, require
@@ -46,14 +47,18 @@ class Kahuna(System):
                  spare: int = 0, protocols: Sequence[str] = (), loops: int = 0,
                  prepare: Callable[[Cluster], object] = lambda _: None) -> None:
         options, program = bench.options, program or bench.options.program
+        if options.production:
+            production.check_environment(program)
         bench.results.version(name, f"{run(program, '--version').stdout.strip()} ({program})")
         cluster = Cluster(program, size, protocols=protocols, flags=[*flags, *options.flag], directory=bench.directory(),
                           first_port=bench.first_port((size + spare) * (1 + len(protocols))))
         bench.stack.callback(cluster.close)
         super().__init__(name, cluster.nodes, {protocol: cluster.endpoints(protocol) for protocol in cluster.protocols})
         self.cluster, self.spares = cluster, [cluster.add() for _ in range(spare)]
-        for node in cluster.nodes:  # variables, so that --flag overrides them
-            node.environment |= {"KAHUNA_LOOPS": str(loops or options.loops), "KAHUNA_LOG_LEVEL": "info" if options.verbose else "error"}
+        self.keeps_defaults: bool = options.production
+        for node in cluster.nodes:
+            if not self.keeps_defaults:  # variables, so that --flag overrides them
+                node.environment |= {"KAHUNA_LOOPS": str(loops or options.loops), "KAHUNA_LOG_LEVEL": "info" if options.verbose else "error"}
             if options.verbose:
                 bench.stack.callback(lambda its: print(its.log(), file=sys.stderr), node)
         prepare(cluster)
@@ -67,10 +72,17 @@ class Kahuna(System):
         bench.add(self)
 
     def place_leaders(self) -> None:
-        """Gives the leaders fixed nodes. Elections spread them unevenly, which changes the size of batches."""
+        """Gives the leaders fixed nodes, unless --production is given. Elections spread them unevenly, which changes the size of batches."""
+        if self.keeps_defaults:
+            return
         nodes = self.cluster.founders
         for partition in self.json("status")[0]["status"]["partitions"]:
             self.run("move-leader", partition["id"], nodes[partition["id"] % len(nodes)].name)
+
+    def leader_counts(self) -> list[int]:
+        """How many partitions each founder leads, by its own report."""
+        statuses = {each["status"]["name"]: each["status"]["partitions"] for each in self.json("status") if "status" in each}
+        return [sum(partition.get("role") == "leader" for partition in statuses.get(node.name, [])) for node in self.cluster.founders]
 
     def command(self, *arguments: object) -> list[object]:
         """A verb of the servers' own binary."""

@@ -20,8 +20,8 @@ def declare(parser: ArgumentParser) -> None:
     parser.add_argument("--by-etcd", type=options.some_of([*LOADS, "none"]), default="put,get", metavar="LOADS",
                         help="the loads that Kahuna also takes by etcd's protocol, or none (%(default)s)")
     parser.add_argument("--only", choices=("etcd", "kahuna"), help="one system, by its own protocol")
-    parser.add_argument("--engine", choices=("rocks", "memory"), default="rocks")
-    parser.add_argument("--io", choices=("uring", "epoll"), default="uring")
+    parser.add_argument("--engine", choices=("rocks", "memory"), help="(rocks)")
+    parser.add_argument("--io", choices=("uring", "epoll"), help="(uring)")
     options.add_keys(parser)
     options.add_etcd(parser)
     options.add_rounds(parser, 4)
@@ -35,7 +35,8 @@ def measure(bench: Bench) -> None:
         etcd_load_program(given)
         etcd = servers.etcd(bench)
     if given.only != "etcd":
-        kahuna = servers.Kahuna(bench, "Kahuna", "--engine", given.engine, "--io", given.io, protocols=["etcd"])
+        flags = [f"--{name}={value}" for name, value in (("engine", given.engine), ("io", given.io)) if value]
+        kahuna = servers.Kahuna(bench, "Kahuna", *flags, protocols=["etcd"])
     for name in given.loads:
         workload, connections = LOADS[name]
         loads = {}
