@@ -83,6 +83,15 @@ void set_replicas(Client& client, PartitionId partition, std::optional<uint32_t>
   send_partition_command(client, goal + " " + std::to_string(partition.value()), std::move(done));
 }
 
+void keep_leaders_together(Client& client, std::string_view zone, Callback<void(Result<>)> done) {
+  send_partition_command(client, zone.empty() ? "together" : "together " + std::string(zone),
+                         std::move(done));
+}
+
+void spread_leaders(Client& client, Callback<void(Result<>)> done) {
+  send_partition_command(client, "spread", std::move(done));
+}
+
 void set_drained(Client& client, std::string_view node, bool drained,
                  Callback<void(Result<>)> done) {
   send_partition_command(client, (drained ? "drain " : "undrain ") + std::string(node),

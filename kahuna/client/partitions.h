@@ -29,6 +29,11 @@ void set_replicas(Client& client, uint32_t factor, Callback<void(Result<>)> done
 // Sets one partition's factor; nullopt: it follows the cluster's again.
 void set_replicas(Client& client, PartitionId partition, std::optional<uint32_t> factor,
                   Callback<void(Result<>)> done);
+// Leaders stay together until their node is busy; in `zone` if that is not empty. kInvalid: no
+// running member lies in it. kVersion: some member runs a version that only spreads leaders.
+void keep_leaders_together(Client& client, std::string_view zone, Callback<void(Result<>)> done);
+// Leaders are always spread over the nodes.
+void spread_leaders(Client& client, Callback<void(Result<>)> done);
 // A drained node stays a member, and gives up its replicas and leaders.
 void set_drained(Client& client, std::string_view node, bool drained,
                  Callback<void(Result<>)> done);

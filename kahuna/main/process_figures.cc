@@ -44,4 +44,8 @@ node::ProcessFigures measure_process() {
   return process;
 }
 
+Duration measure_thread_time() {
+  return Duration::micros(static_cast<int64_t>(seconds_of(CLOCK_THREAD_CPUTIME_ID) * 1e6));
+}
+
 }  // namespace kahuna

@@ -7,5 +7,7 @@ namespace kahuna {
 
 // The first call of the function must come at the start, whose time it keeps.
 node::ProcessFigures measure_process();
+// The processor time of the calling thread.
+Duration measure_thread_time();
 
 }  // namespace kahuna

@@ -143,6 +143,7 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   result.replicas = options.replicas;
   result.zone = options.zone;
   result.placement = options.placement;
+  result.thread_time = measure_thread_time;
   result.sessions_max = descriptors.clients;
   result.memory_bytes = options.memory_bytes;
   result.loop_links_max = descriptors.loop_links;

@@ -35,6 +35,8 @@ class Node {
   // Sends a wish (kahuna/placement/admin_command.h) to the leader of meta. Nothing is reported.
   virtual void wish(std::string wish) = 0;
   virtual const PartitionMap& map() const = 0;
+  // From this node's replica of meta, which may lag. Call it in a turn of the main loop.
+  virtual placement::Leaders leaders() = 0;
   // Destroys what lives on another loop: called there, after that loop has run for the last time
   // and before the node is destroyed.
   virtual void leave(size_t loop) = 0;

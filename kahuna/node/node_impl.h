@@ -70,6 +70,7 @@ class NodeImpl final : public Node,
     if (started()) (void)shards_.transfer(partition, to, {});
   }
   void wish(std::string wish) override { placing_->send(std::move(wish)); }
+  placement::Leaders leaders() override { return placing_->leaders(); }
   const PartitionMap& map() const override { return map_; }
   void leave(size_t loop) override { other_loops_.leave(loop), shards_.leave(loop); }
   bool renews_engine() const override { return renews_engine_; }

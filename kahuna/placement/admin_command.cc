@@ -13,11 +13,11 @@ constexpr size_t kCommandBytesMax = 1024;
 struct CommandForm {
   std::string_view verb;
   AdminCommand::Kind kind;
-  std::string_view words;  // p: a partition; n: a number; m: a member; l: a list of members
+  std::string_view words;  // p: a partition; n: a number; m: a name; l: a list of members
   size_t required;
   std::string_view usage;
 };
-constexpr std::array<CommandForm, 8> kCommandForms{
+constexpr std::array<CommandForm, 10> kCommandForms{
     {{"halve", AdminCommand::Kind::kHalve, "pn", 1, "ID [GENERATION]"},
      {"merge", AdminCommand::Kind::kMerge, "p", 1, "ID"},
      {"move", AdminCommand::Kind::kMove, "pl", 2, "ID NAME,NAME,…"},
@@ -25,7 +25,9 @@ constexpr std::array<CommandForm, 8> kCommandForms{
      {"undrain", AdminCommand::Kind::kUndrain, "m", 1, "NAME"},
      {"replicas", AdminCommand::Kind::kReplicas, "np", 1, "N [ID]"},
      {"inherit", AdminCommand::Kind::kInherit, "p", 1, "ID"},
-     {"keep", AdminCommand::Kind::kKeep, "p", 1, "ID"}}};
+     {"keep", AdminCommand::Kind::kKeep, "p", 1, "ID"},
+     {"together", AdminCommand::Kind::kTogether, "m", 0, "[ZONE]"},
+     {"spread", AdminCommand::Kind::kSpread, "", 0, "alone"}}};
 
 std::vector<std::string> cut_at(std::string_view text, char mark) {
   std::vector<std::string> parts(1);

@@ -8,6 +8,8 @@
 //   replicas N [ID]         the replication factor of the cluster or of a partition; 0: all members
 //   inherit ID              the partition has the cluster's factor again
 //   keep ID                 the partition's leader was chosen by hand
+//   together [ZONE]         leaders stay together, in that zone if possible
+//   spread                  leaders are always spread
 #pragma once
 
 #include <optional>
@@ -30,13 +32,15 @@ struct AdminCommand {
     kUndrain,
     kReplicas,
     kInherit,
-    kKeep
+    kKeep,
+    kTogether,
+    kSpread
   };
   Kind kind = Kind::kSplit;
   std::optional<PartitionId> partition = {};
   uint64_t number = 0;  // a factor or a generation
   std::string key = {};
-  std::vector<std::string> names = {};
+  std::vector<std::string> names = {};  // of members, or of a zone
 };
 
 // kInvalid gives the correct syntax.

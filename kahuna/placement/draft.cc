@@ -36,6 +36,30 @@ Draft::Draft(const View& its_view, const Policy& its_policy) : view(its_view), p
   }
   for (const Partition& each : view.partitions)
     for (const NodeId node : each.wanted) loads_[node] += weight(each);
+  count_ephemeral_bytes();
+}
+
+// A member's report may be older than those of its partitions, and any open request may be a
+// hand-over to it.
+void Draft::count_ephemeral_bytes() {
+  std::map<NodeId, uint64_t> led, leaving;
+  uint64_t all_leaving = 0;
+  for (const Partition& each : view.partitions) {
+    if (each.ephemeral_bytes == 0) continue;
+    led[each.leader] += each.ephemeral_bytes;
+    if (!each.busy) continue;
+    leaving[each.leader] += each.ephemeral_bytes;
+    all_leaving += each.ephemeral_bytes;
+  }
+  for (const Member& each : view.members)
+    ephemeral_bytes_[each.id] =
+        std::max(each.load.ephemeral_bytes, led[each.id]) + all_leaving - leaving[each.id];
+}
+
+bool Draft::has_room(const Partition& partition, const Member& to) const {
+  const uint64_t bytes = partition.ephemeral_bytes;
+  return bytes == 0 || (bytes <= kMovedEphemeralBytesMax &&
+                        ephemeral_bytes_.at(to.id) + bytes <= to.load.ephemeral_bytes_max / 4 * 3);
 }
 
 const Member* Draft::member(NodeId id) const {
@@ -124,6 +148,21 @@ bool Draft::send(Step step) {
   splits_ += splits;
   taken_.insert(step.partition);
   steps.push_back(std::move(step));
+  return true;
+}
+
+bool Draft::lead(const Partition& partition, const Member& to, const std::string& cause) {
+  const uint64_t after = ephemeral_bytes_.at(to.id) + partition.ephemeral_bytes;
+  const uint64_t left = std::max(to.load.ephemeral_bytes_max, after) - after;
+  // All hand-overs under way may grow by half of the member's free memory together.
+  const uint64_t bytes_max = partition.ephemeral_bytes + left / (2 * kInPlaceStepsMax);
+  if (!send({Step::Kind::kLead,
+             partition.id,
+             {to.id},
+             "led by " + to.name + ": " + cause,
+             bytes_max}))
+    return false;
+  ephemeral_bytes_[to.id] = after;
   return true;
 }
 

@@ -9,8 +9,13 @@
 //   PL5 factors, drains and zones come before balance;
 //   PL6 in a balanced cluster, a replica leaves a member that shares too many partitions with one
 //      other member, since only such peers can send copies after its death. The move keeps the
-//      balance, and lowers the sum of the squares of those counts. So these moves end, too.
+//      balance, and lowers the sum of the squares of those counts. So these moves end, too;
+//   PL7 a gathered partition's leader depends on its replicas and the members' state, and not on
+//      present leaders. So each partition is handed over once while these stay as they are;
+//   PL8 only a drain hands over a partition whose ephemeral keys might not all arrive.
 #pragma once
+
+#include <optional>
 
 #include "kahuna/placement/policy.h"
 #include "kahuna/placement/view.h"
@@ -21,6 +26,8 @@ inline constexpr uint64_t kLightBytes = uint64_t{256} << 10;
 inline constexpr size_t kMovesMax = 16;
 inline constexpr size_t kInPlaceStepsMax = 8;  // splits, merges and hand-overs at a time
 inline constexpr size_t kMetaVotersMax = 5;
+// Three quarters of the ephemeral keys that a hand-over can carry.
+inline constexpr uint64_t kMovedEphemeralBytesMax = uint64_t{12} << 20;
 // A drain leaves at least so many replicas of a partition that is on all members.
 inline constexpr size_t kDrainFloor = 3;
 
@@ -30,6 +37,8 @@ struct Step {
   PartitionId partition;  // kMerge: the right one
   Nodes nodes = {};       // kPlace: for the record; kLead: the next leader
   std::string reason;
+  // kLead: the leader refuses if its ephemeral keys have grown beyond this. None: it drops keys.
+  std::optional<uint64_t> ephemeral_bytes_max = {};
 };
 
 std::vector<Step> plan(const View& view, const Policy& policy);

@@ -105,13 +105,12 @@ bool repair_partition(Draft& draft, const Partition& partition, size_t undrained
 
 bool repair(Draft& draft) {
   const auto undrained = size_t(std::ranges::count(draft.view.members, false, &Member::drained));
-  bool is_in_place = true;
   for (const bool endangered : {true, false})
     for (const Partition& each : draft.view.partitions)
       if (each.leader && is_endangered(draft, each) == endangered &&
           repair_partition(draft, each, undrained))
-        is_in_place = false;
-  return is_in_place;
+        draft.in_repair.insert(each.id);
+  return draft.in_repair.empty();
 }
 
 }  // namespace kahuna::placement

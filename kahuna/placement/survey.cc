@@ -52,8 +52,10 @@ std::string encode_page(const Survey& page, std::string_view next) {
     for (const Survey::Partition& each : page.partitions)
       partitions.push_back(table_of(builder, each));
     const std::vector<uint8_t> cursor(next.begin(), next.end());
+    const Survey::Leaders& leaders = page.leaders;
     return placing::CreateSurveyDirect(builder, page.factor, page.balances, &members, &partitions,
-                                       &cursor);
+                                       &cursor, leaders.together, leaders.zone.c_str(),
+                                       leaders.node.c_str(), leaders.spread_for.c_str());
   });
 }
 
@@ -63,6 +65,9 @@ Result<std::string> add_page(std::string_view bytes, Survey& survey) {
   const placing::Survey& page = **body;
   survey.factor = page.factor();
   survey.balances = page.balances();
+  survey.leaders = {page.together(), flatbuffers::GetString(page.preferred_zone()),
+                    flatbuffers::GetString(page.gathering_node()),
+                    flatbuffers::GetString(page.spread_for())};
   survey.members.clear();
   for (const placing::Member* each : all(page.members()))
     survey.members.push_back({text_of(each->name()), text_of(each->address()),

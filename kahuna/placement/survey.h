@@ -29,8 +29,16 @@ struct Survey {
     std::string reason = {};  // for its last change
   };
 
+  struct Leaders {
+    bool together = false;        // the policy; false: always spread
+    std::string zone = {};        // the preferred one; may be empty
+    std::string node = {};        // the gathering node; empty: there is none
+    std::string spread_for = {};  // "load" or "ephemeral keys"; empty: there is no pressure
+  };
+
   uint32_t factor = 0;
   bool balances = false;
+  Leaders leaders = {};
   std::vector<Member> members = {};
   std::vector<Partition> partitions = {};  // in the order of their ranges; meta is the first
 

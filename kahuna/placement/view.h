@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/placement/policy.h"
 #include "runtime/ids.h"
 
 namespace kahuna::placement {
@@ -23,6 +24,11 @@ enum class Presence : uint8_t {
   kLost,  // its replicas are replaced
 };
 
+struct NodeLoad {
+  uint32_t busy_percent = 0;                              // of a core, on the busiest event loop
+  uint64_t ephemeral_bytes = 0, ephemeral_bytes_max = 0;  // of all loops
+};
+
 // A member that may vote.
 struct Member {
   NodeId id;
@@ -31,6 +37,10 @@ struct Member {
   Presence presence = Presence::kUp;
   bool drained = false;
   bool takes_replicas = true, takes_leaders = true;
+  // Unlike `takes_leaders`, these two do not hold for all members under a new placer.
+  bool has_slow_disk = false, just_returned = false;
+  NodeLoad load = {};
+  bool stays_busy = false;  // its load has been too high for some time
 };
 
 struct Partition {
@@ -41,7 +51,7 @@ struct Partition {
   // As its leader has reported.
   Nodes voters = {};
   NodeId leader = {};  // none: no node that is up has reported it
-  uint64_t bytes = 0, requests_per_second = 0;
+  uint64_t bytes = 0, requests_per_second = 0, ephemeral_bytes = 0;
 
   bool moving = false;   // its group is on the way to `wanted`
   bool overdue = false;  // ... for so long that other moves wait no more
@@ -49,6 +59,7 @@ struct Partition {
   bool idle = false;     // for Policy::merge_after
   bool refuses = false;  // it has refused a split or a merge lately
   bool just_moved = false, just_elected = false;
+  bool paused = false;  // its leadership was handed over lately, or a hand-over has failed
   bool keeps_start = false, keeps_replicas = false, keeps_leader = false;  // as operators chose
 
   bool is_meta() const { return !id; }
@@ -59,6 +70,9 @@ struct View {
   std::vector<Member> members;
   std::vector<Partition> partitions;  // in the order of their ranges
   size_t room = 0;                    // for more partitions
+  Leaders leaders = {};
+  bool is_hurried = false;  // `leaders` has just changed
+  NodeId meta_leader = {};
 };
 
 }  // namespace kahuna::placement

@@ -113,6 +113,23 @@ TEST_F(Partitions, ALargeOneSplitsByItselfAndSaysWhy) {
   EXPECT_EQ(run({"scan", "big", "--count"}).out, "64\n");
 }
 
+TEST_F(Partitions, LeadersStayTogetherUntilTheOperatorSpreadsThem) {
+  EXPECT_TRUE(comes_true([](const cli::Json& all) {
+    const std::string node = all["leaders"]["node"].text;
+    return !node.empty() &&
+           std::ranges::all_of(all["partitions"].items,
+                               [&](const cli::Json& each) { return each["leader"].text == node; });
+  }));
+  EXPECT_TRUE(run({"partitions"}).out.contains("leaders: together; gathering node: n"));
+  EXPECT_TRUE(json({"partitions", "leaders", "spread"})["recorded"].is_true());
+  EXPECT_TRUE(comes_true([](const cli::Json& all) {
+    return all["leaders"]["policy"].text == "spread" &&
+           std::ranges::none_of(all["nodes"].items,
+                                [](const cli::Json& node) { return node["leads"].text == "0"; });
+  }));
+  EXPECT_EQ(load_.failures() + load_.unknown(), 0u);
+}
+
 TEST_F(Partitions, InvalidAdminCommandsAreRefusedWithTheCause) {
   expect_refusal({"split"}, "either a key");
   expect_refusal({"split", "__kahuna:roster"}, "meta");
@@ -124,6 +141,9 @@ TEST_F(Partitions, InvalidAdminCommandsAreRefusedWithTheCause) {
   expect_refusal({"drain", "n9"}, "no member 'n9'");
   expect_refusal({"partitions", "move", "1", "n1,n1"}, "twice");
   expect_refusal({"partitions", "replicas", "10"}, "1..9");
+  expect_refusal({"partitions", "leaders"}, "partitions leaders together");
+  expect_refusal({"partitions", "leaders", "spread", "--zone", "a"}, "--zone goes with");
+  expect_refusal({"partitions", "leaders", "together", "--zone", "a"}, "the zone 'a'");
 }
 
 }  // namespace

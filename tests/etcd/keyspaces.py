@@ -29,6 +29,7 @@ def history(keyspace, first, last):
 @only_kahuna
 class Many(Case):
     def test_keyspaces_share_nothing_and_spread_over_the_nodes(self):
+        self.cluster.cli("partitions", "leaders", "spread")
         many = [self.cluster.default] + [self.cluster.create() for _ in range(24)]  # more than there are partitions
         for each in many:
             until("it serves", each.serves)

@@ -90,6 +90,7 @@ class Messages(unittest.TestCase):
         self.assertRaisesRegex(ErrorReply, "at most", self.writer, "PUBLISH", "a", text + b"x")
 
     def test_sentinels_name_the_advertised_address(self) -> None:
+        self.cluster.run("partitions", "leaders", "spread")  # the first node that is asked names itself
         self.cluster.nodes[2].restart("--redis-advertise", "127.0.0.9:7", "--redis-master-name", "cache")
         self.cluster.await_ready()
         with Client(self.cluster.ports("redis")[2]) as own:

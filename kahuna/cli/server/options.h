@@ -41,7 +41,8 @@ struct ServerOptions {
   std::string zone;
   std::string backup_dir;  // empty: no backups over HTTP
   std::string backup_key_file;
-  placement::Policy placement{.little_bytes = uint64_t{32} << 20,
+  placement::Policy placement{.gathers = true,
+                              .little_bytes = uint64_t{32} << 20,
                               .split_bytes = uint64_t{512} << 20,
                               .split_requests_per_second = 20'000};
   size_t loops = 0;              // event loops, each with a thread; 0: cores.h decides

@@ -103,7 +103,7 @@ void ServerVerb::declare_cluster(Syntax& syntax) {
                 "this node's rack or site; the replicas of a partition spread over zones",
                 Takes::kTextOrNone);
   syntax.choice("--balance", raw_.balance, {"on", "off"},
-                "replicas and leaders move to even out the nodes");
+                "replicas move to even out the nodes, and leaders gather or spread");
   number(syntax, "--split-mib", options_.placement.split_bytes, {0, 1'048'576},
          "MiB above which a partition is split; 0: never");
   number(syntax, "--split-requests-per-second", options_.placement.split_requests_per_second,

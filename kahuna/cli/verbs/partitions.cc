@@ -59,9 +59,13 @@ void print_survey_json(const Survey& survey) {
     out.values("learners", its.learners).values("wanted", its.wanted);
     partitions.push_back(out.truth("moving", its.moving).text("reason", its.reason).take());
   }
+  Object leaders;
+  leaders.text("policy", survey.leaders.together ? "together" : "spread");
+  leaders.text("zone", survey.leaders.zone).text("node", survey.leaders.node);
   print_json(Object()
                  .number("factor", survey.factor)
                  .truth("balances", survey.balances)
+                 .raw("leaders", leaders.text("spread_for", survey.leaders.spread_for).take())
                  .list("nodes", std::move(nodes))
                  .list("partitions", std::move(partitions)));
 }
@@ -73,6 +77,14 @@ std::string start_cell(const Survey::Partition& partition) {
   if (partition.start_key.empty()) return cell;
   return cell + " " + console::in_quotes(partition.start_key.substr(0, kKeyBytesShown)) +
          (partition.start_key.size() > kKeyBytesShown ? "..." : "");
+}
+
+std::string leaders_line(const Survey::Leaders& leaders) {
+  std::string line = leaders.together ? "leaders: together" : "leaders: spread";
+  if (!leaders.spread_for.empty()) line += ", but spread for " + leaders.spread_for + " at present";
+  if (!leaders.node.empty()) line += "; gathering node: " + leaders.node;
+  if (!leaders.zone.empty()) line += "; preferred zone: " + leaders.zone;
+  return line;
 }
 
 void print_survey(const Survey& survey) {
@@ -96,27 +108,34 @@ void print_survey(const Survey& survey) {
                      std::to_string(share.replicas), std::to_string(share.leads),
                      placement::bytes_text(share.bytes)});
   }
-  console::print("{}\n{}\nreplication factor: {}; balance: {}\n", table(partitions), table(nodes),
-                 survey.factor == 0 ? "all" : std::to_string(survey.factor),
-                 survey.balances ? "on" : "off");
+  console::print("{}\n{}\nreplication factor: {}; balance: {}\n{}\n", table(partitions),
+                 table(nodes), survey.factor == 0 ? "all" : std::to_string(survey.factor),
+                 survey.balances ? "on" : "off", leaders_line(survey.leaders));
 }
 
 class PartitionsVerb final : public Verb {
  public:
   void declare(Syntax& syntax) override {
-    syntax.verb("partitions", "show the partitions, set their number of replicas, or move one",
+    syntax.verb("partitions", "show the partitions, or place their replicas and leaders",
                 Scope::kCluster);
     syntax.optional("action", what_,
-                    "list | replicas FACTOR [PARTITION] | move PARTITION NODE,NODE,…");
+                    "list | replicas FACTOR [PARTITION] | move PARTITION NODE,NODE,… | "
+                    "leaders POLICY");
     syntax.optional("first", first_,
-                    "replicas: 1..9, all, or (of a partition) default; move: the partition");
+                    "replicas: 1..9, all, or (of a partition) default; move: the partition; "
+                    "leaders: together or spread");
     syntax.optional("second", second_,
                     "replicas: the partition (none: the cluster); move: its nodes");
+    syntax.option("--zone", zone_, "leaders together: the zone in which they gather if they can");
     wait_.declare(syntax);
   }
 
   Result<> check() override {
-    RETURN_IF_ERROR(one_of("the argument after 'partitions'", what_, {"list", "replicas", "move"}));
+    RETURN_IF_ERROR(
+        one_of("the argument after 'partitions'", what_, {"list", "replicas", "move", "leaders"}));
+    if (what_ == "leaders") RETURN_IF_ERROR(check_leaders());
+    if (!zone_.empty() && (what_ != "leaders" || first_ != "together"))
+      return fail(ErrorCode::kInvalid, "--zone goes with 'partitions leaders together' only");
     if (what_ == "list" && !first_.empty())
       return fail(ErrorCode::kInvalid, "'partitions list' takes no further argument");
     if (what_ == "replicas") RETURN_IF_ERROR(check_replicas());
@@ -130,6 +149,7 @@ class PartitionsVerb final : public Verb {
   int run(World& world, const ConnectOptions& connect) override {
     const auto client = make_client(world, connect);
     if (what_ == "replicas") return set_replicas(world, *client, connect);
+    if (what_ == "leaders") return set_leaders(world, *client, connect);
     if (what_ == "move") return move(world, *client, connect);
     const auto survey = survey_partitions(world, *client);
     if (!survey) return failed(survey.error(), connect);
@@ -150,6 +170,15 @@ class PartitionsVerb final : public Verb {
                 "write the factor after 'replicas': 1..9, all, or default followed by a partition");
   }
 
+  Result<> check_leaders() const {
+    if ((first_ != "together" && first_ != "spread") || !second_.empty())
+      return fail(
+          ErrorCode::kInvalid,
+          "write 'partitions leaders together [--zone ZONE]' or 'partitions leaders spread'");
+    if (!zone_.empty()) RETURN_IF_ERROR(check_name("--zone", zone_));
+    return {};
+  }
+
   Result<> check_move() {
     nodes_ = parts_of(second_);
     if (nodes_.empty())
@@ -167,6 +196,18 @@ class PartitionsVerb final : public Verb {
       if (partition_) return client::set_replicas(target, *partition_, factor_, done);
       client::set_replicas(target, *factor_, done);
     });
+    return report(recorded, connect);
+  }
+
+  int set_leaders(World& world, client::Client& client, const ConnectOptions& connect) const {
+    const auto recorded = ask<void>(world, client, [&](auto& target, auto done) {
+      if (first_ == "spread") return client::spread_leaders(target, done);
+      client::keep_leaders_together(target, zone_, done);
+    });
+    return report(recorded, connect);
+  }
+
+  int report(const Result<>& recorded, const ConnectOptions& connect) const {
     if (!recorded) return failed(recorded.error(), connect);
     connect.json ? print_json(Object().truth("recorded", true))
                  : console::write("recorded; 'kahuna partitions' shows the progress\n");
@@ -187,7 +228,7 @@ class PartitionsVerb final : public Verb {
         fmt::format("partition {} is on {}", partition_->value(), with_commas(nodes_)));
   }
 
-  std::string what_ = "list", first_, second_;
+  std::string what_ = "list", first_, second_, zone_;
   std::optional<PartitionId> partition_;
   std::optional<uint32_t> factor_;
   std::vector<std::string> nodes_;

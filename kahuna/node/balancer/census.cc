@@ -1,6 +1,7 @@
 #include "kahuna/node/balancer/census.h"
 
 #include "kahuna/partition/format/position.h"
+#include "kahuna/placement/gathering.h"
 
 namespace kahuna::node {
 
@@ -19,6 +20,10 @@ bool Census::take(Report report) {
   bool changed = report.completes || member.condition != report.condition;
   member.has_reported |= report.completes;
   member.condition = std::move(report.condition);
+  member.load = report.load;
+  if (member.load.busy_percent < placement::kStillBusyPercent) member.busy_since.reset();
+  if (member.load.busy_percent >= placement::kBusyPercent && !member.busy_since)
+    member.busy_since = clock_.now();
   for (Shape& shape : report.shapes) changed |= take(report.node, std::move(shape));
   return changed;
 }
@@ -32,7 +37,12 @@ bool Census::take(NodeId leader, Shape shape) {
   const bool is_elected = shape.term != old.term,
              has_changed_range = shape.descriptor != old.descriptor;
   const bool has_moved = old.term && shape.configuration != old.configuration;
-  if (is_elected) its.leader_calm_at = calm;
+  if (is_elected) {
+    its.leader_calm_at = calm;
+    its.settled_at = settled_at_ = now + policy_.pace * kSettlePaces;
+    its.left_a_live_leader = is_up(its.leader);
+    its.carried_ephemeral_bytes = old.ephemeral_bytes;
+  }
   if (has_moved) its.replicas_calm_at = calm;
   if (has_changed_range) {
     its.child = {};
@@ -59,7 +69,8 @@ bool Census::take(NodeId leader, Shape shape) {
 }
 
 bool Census::update_members(const Roster& member_list, const std::vector<NodeId>& up) {
-  bool changed = member_list_.members.empty() || member_list_.revision != member_list.revision;
+  const bool is_first = member_list_.members.empty();
+  bool changed = is_first || member_list_.revision != member_list.revision;
   if (changed) member_list_ = member_list;
   std::erase_if(members_, [&](const auto& each) { return !find_member(member_list, each.first); });
   for (const RosterMember& each : member_list.members) {
@@ -68,7 +79,12 @@ bool Census::update_members(const Roster& member_list, const std::vector<NodeId>
     if (member.up == placement::has(up, each.node)) continue;
     member.up = !member.up;
     member.has_reported &= member.up;
+    member.has_returned = member.up && !is_first;
     member.since = clock_.now();
+    if (!member.up) {
+      member.load = {};
+      member.busy_since.reset();
+    }
     changed = true;
   }
   return changed;
@@ -78,6 +94,20 @@ void Census::forget_absorbed() {
   std::erase_if(observations_, [this](const auto& each) {
     return map_.recorded().is_absorbed(each.second.shape.descriptor);
   });
+}
+
+void Census::on_new_leader_policy() {
+  hurried_until_ = clock_.now() + policy_.pace * kHurryPaces;
+  for (auto& [id, each] : observations_) each.paused_until = {};
+}
+
+std::set<std::string> Census::zones() const {
+  std::set<std::string> zones;
+  for (const RosterMember& each : member_list_.members)
+    if (const std::string& zone = members_.at(each.node).condition.zone;
+        each.state == MemberState::kVoter && !zone.empty())
+      zones.insert(zone);
+  return zones;
 }
 
 std::vector<NodeId> Census::unreported() const {
@@ -125,7 +155,11 @@ placement::Member Census::member_of(const RosterMember& member, const Orders& or
           .presence = presence,
           .drained = orders.drained.contains(member.node),
           .takes_replicas = its.condition.takes_replicas,
-          .takes_leaders = its.condition.takes_leaders && has_passed(its.since, kCalmPaces)};
+          .takes_leaders = its.condition.takes_leaders && has_passed(its.since, kCalmPaces),
+          .has_slow_disk = !its.condition.takes_leaders,
+          .just_returned = its.has_returned && !has_passed(its.since, kCalmPaces),
+          .load = its.load,
+          .stays_busy = its.busy_since && has_passed(*its.busy_since, kBusyPaces)};
 }
 
 placement::Partition Census::partition_of(PartitionId id, const Orders& orders) {
@@ -150,11 +184,16 @@ placement::Partition Census::partition_of(PartitionId id, const Orders& orders) 
   its.refuses = now < seen->refuses_until;
   its.just_moved = now < seen->replicas_calm_at;
   its.just_elected = now < seen->leader_calm_at;
+  const bool settles = now < seen->settled_at;
+  its.ephemeral_bytes =
+      std::max(seen->shape.ephemeral_bytes, settles ? seen->carried_ephemeral_bytes : 0);
+  // The elections of a founding or a failure are no operator's choice.
+  its.paused = now < seen->paused_until || (settles && (seen->left_a_live_leader || !is_hurried()));
   return its;
 }
 
 placement::View Census::view(const Orders& orders, size_t founded) {
-  placement::View view{.room = room()};
+  placement::View view{.room = room(), .leaders = orders.leaders, .is_hurried = is_hurried()};
   for (const RosterMember& each : member_list_.members)
     if (each.state == MemberState::kVoter) view.members.push_back(member_of(each, orders));
   const WallTime wall = clock_.wall();
@@ -183,9 +222,19 @@ std::vector<std::string> Census::names_of(const placement::Nodes& nodes) const {
   return names;
 }
 
+placement::Survey::Leaders Census::survey_of(const placement::Leaders& leaders) const {
+  placement::Survey::Leaders its{.together = leaders.together, .zone = leaders.zone};
+  if (leaders.node) its.node = names_of({leaders.node}).front();
+  if (leaders.pressure != placement::Pressure::kNone)
+    its.spread_for = placement::name_of(leaders.pressure);
+  return its;
+}
+
 std::string Census::survey(const Orders& orders, const std::string& cursor) {
   constexpr size_t kPageBytes = size_t{256} << 10, kRowBytes = 512;
-  placement::Survey page{.factor = uint32_t(orders.factor), .balances = policy_.balances};
+  placement::Survey page{.factor = uint32_t(orders.factor),
+                         .balances = policy_.balances,
+                         .leaders = survey_of(orders.leaders)};
   for (const RosterMember& each : member_list_.members)
     if (each.state != MemberState::kRemoved)
       page.members.push_back({each.name, to_string(each.address),

@@ -20,6 +20,10 @@ class Census {
   static constexpr int64_t kRatePaces = 10;                    // requests are counted over so long
   static constexpr int64_t kCalmPaces = 30;  // after a move, an election, or a member's return
   static constexpr int64_t kOverduePaces = 600;
+  static constexpr int64_t kBusyPaces = 10;   // placement::Member::stays_busy
+  static constexpr int64_t kHurryPaces = 10;  // placement::View::is_hurried
+  // After an election. Meanwhile an operator's pin arrives, and the leader reports its ephemeral keys.
+  static constexpr int64_t kSettlePaces = 2;
 
   struct Observation {
     Shape shape;
@@ -29,10 +33,14 @@ class Census {
     std::optional<Time> moving_since;
     Time counted_at;
     uint64_t counted = 0, requests_per_second = 0;
+    Time settled_at;                       // kSettlePaces after the election
+    bool left_a_live_leader = false;       // in that election
+    uint64_t carried_ephemeral_bytes = 0;  // of the leader before
 
     // The placer maintains these.
     bool has_request = false;
     Time next_request_at, refuses_until;
+    Time paused_until;   // after a hand-over
     int refusals = 0;    // in a row
     std::string reason;  // for the last requested split or merge
     PartitionId child;   // for a split of this generation
@@ -47,10 +55,16 @@ class Census {
   bool take(Report report);
   bool update_members(const Roster& member_list, const std::vector<NodeId>& up);
   void forget_absorbed();
+  // Orders::leaders has changed, so the pauses after earlier hand-overs end.
+  void on_new_leader_policy();
 
   // The members that are up and have sent no full report since they came up.
   std::vector<NodeId> unreported() const;
   bool is_up(NodeId node) const;
+  // As the members have reported them, in order.
+  std::set<std::string> zones() const;
+  // Some partition's pause after an election ends soon, or has just ended.
+  bool has_new_leaders() const { return clock_.now() < settled_at_ + policy_.pace; }
   Observation* find(PartitionId id);  // null: no leader has reported it
   // A split, a merge or a hand-over is under way, or not yet recorded in meta.
   bool is_busy(const Observation& observation) const;
@@ -65,6 +79,9 @@ class Census {
     bool up = false, has_reported = false;
     Time since;  // when `up` last changed
     Condition condition = {};
+    bool has_returned = false;  // it came up under this placer
+    placement::NodeLoad load = {};
+    std::optional<Time> busy_since = {};
   };
   bool take(NodeId leader, Shape shape);
   bool has_passed(Time since, int64_t paces) const {
@@ -72,6 +89,8 @@ class Census {
   }
   placement::Member member_of(const RosterMember& member, const Orders& orders) const;
   placement::Partition partition_of(PartitionId id, const Orders& orders);
+  bool is_hurried() const { return clock_.now() < hurried_until_; }
+  placement::Survey::Leaders survey_of(const placement::Leaders& leaders) const;
   std::vector<std::string> names_of(const placement::Nodes& nodes) const;
 
   Clock& clock_;
@@ -80,6 +99,7 @@ class Census {
   Roster member_list_;
   std::map<NodeId, MemberStatus> members_;  // one for each member
   std::map<PartitionId, Observation> observations_;
+  Time hurried_until_, settled_at_;  // the latter is the latest of all observations
 };
 
 }  // namespace kahuna::node

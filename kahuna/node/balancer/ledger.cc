@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kahuna/node/api/gathering_node.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/meta_generated.h"
@@ -11,8 +12,6 @@
 namespace kahuna::node {
 namespace {
 
-constexpr const char* kOrdersKey = "__kahuna:placement";
-
 std::string encode_orders(const Orders& orders) {
   return make_body([&](flatbuffers::FlatBufferBuilder& builder) {
     std::vector<uint64_t> drained;
@@ -21,8 +20,11 @@ std::string encode_orders(const Orders& orders) {
     for (const auto& [pin, until] : orders.pins)
       pins.push_back(
           placing::CreatePin(builder, pin.first.value(), uint8_t(pin.second), until.nanos()));
-    return placing::CreateOrdersDirect(builder, uint32_t(orders.factor),
-                                       orders.next_partition.value(), &drained, &pins);
+    const placement::Leaders& leaders = orders.leaders;
+    return placing::CreateOrdersDirect(
+        builder, uint32_t(orders.factor), orders.next_partition.value(), &drained, &pins,
+        leaders.together, leaders.zone.empty() ? nullptr : leaders.zone.c_str(),
+        leaders.node.value(), uint8_t(leaders.pressure));
   });
 }
 
@@ -40,15 +42,22 @@ void Orders::pin(PartitionId partition, Pin pin, WallTime now, Duration lasts) {
   pins[{partition, pin}] = now + lasts;
 }
 
-Result<Orders> read_orders(Meta& meta, const Founding& founding) {
+Result<Orders> read_orders(Meta& meta, const Founding& founding, const placement::Policy& policy) {
   ASSIGN_OR_RETURN(const auto record, meta.read(kOrdersKey));
-  if (!record) return Orders{founding.replicas, PartitionId(founding.partitions + 1)};
+  if (!record)
+    return Orders{
+        .factor = founding.replicas,
+        .next_partition = PartitionId(founding.partitions + 1),
+        .leaders = {.together = policy.gathers && founding.level >= placement::kGatheringLevel}};
   const auto body = Body<placing::Orders>::read(record->value);
   if (!body) return fail(ErrorCode::kDamaged, "meta's record of placement cannot be read");
   const placing::Orders& stored = **body;
-  Orders orders{.factor = stored.factor(),
-                .next_partition = PartitionId(stored.next_partition()),
-                .revision = record->revision};
+  Orders orders{
+      .factor = stored.factor(),
+      .next_partition = PartitionId(stored.next_partition()),
+      .leaders = {stored.together(), flatbuffers::GetString(stored.preferred_zone()),
+                  NodeId(stored.gathering_node()), placement::Pressure(stored.pressure())},
+      .revision = record->revision};
   if (stored.drained())
     for (const uint64_t node : *stored.drained()) orders.drained.emplace(node);
   for (const placing::Pin* each : all(stored.pins()))

@@ -11,6 +11,7 @@
 #include <set>
 
 #include "kahuna/node/cluster/partition_map.h"
+#include "kahuna/placement/policy.h"
 #include "runtime/timer.h"
 
 namespace kahuna::node {
@@ -25,7 +26,8 @@ struct Orders {
   PartitionId next_partition;  // the first unallocated id
   std::set<NodeId> drained = {};
   std::map<std::pair<PartitionId, Pin>, WallTime> pins = {};  // with their expiry
-  Revision revision = {};                                     // of the record
+  placement::Leaders leaders = {};
+  Revision revision = {};  // of the record
 
   bool is_stored() const { return revision != Revision(); }
   size_t factor_of(const MapRecord& record) const {
@@ -34,7 +36,7 @@ struct Orders {
   bool is_pinned(PartitionId partition, Pin pin, WallTime now) const;
   void pin(PartitionId partition, Pin pin, WallTime now, Duration lasts);
 };
-Result<Orders> read_orders(Meta& meta, const Founding& founding);
+Result<Orders> read_orders(Meta& meta, const Founding& founding, const placement::Policy& policy);
 
 // Whether a reported descriptor is recorded now, after its child (LDG2), or never.
 enum class Recording : uint8_t { kNow, kLater, kNever };

@@ -81,9 +81,20 @@ void Placer::reconcile() {
   if (now() < plan_at_) return alarm_.by(plan_at_);
   // A plan must see the steps of the last one.
   if (ledger_.is_writing() || awaits_reports()) return;
-  const auto steps = placement::plan(census_.view(orders_, founding().partitions), policy_);
+  plan();
+}
+
+void Placer::plan() {
+  const placement::View cluster = view();
   planned_at_ = now();
-  plan_at_ = now() + policy_.pace * (steps.empty() ? kIdlePaces + int64_t(map().size() / 256) : 1);
+  plan_at_ = now() + policy_.pace;
+  revise_leaders(cluster);
+  if (ledger_.is_writing()) return;
+  const auto steps = placement::plan(cluster, policy_);
+  const bool awaits_pause =
+      cluster.is_hurried || (cluster.leaders.node && census_.has_new_leaders());
+  const bool is_idle = steps.empty() && !awaits_pause;
+  if (is_idle) plan_at_ = now() + policy_.pace * (kIdlePaces + int64_t(map().size() / 256));
   for (const placement::Step& step : steps) execute(step);
 }
 
@@ -91,7 +102,7 @@ bool Placer::refresh() {
   if (!parts_.meta.leads() || !parts_.meta.state() ||
       parts_.shards.replica(kMetaPartition)->term() != term_)
     return false;
-  auto orders = read_orders(parts_.meta, founding());
+  auto orders = read_orders(parts_.meta, founding(), policy_);
   if (!orders) return false;
   orders_ = *std::move(orders);
   std::vector<NodeId> up = parts_.peers.connected();
@@ -254,14 +265,20 @@ void Placer::change_range(PartitionId id, partition::Command command, const Pend
 void Placer::hand_over(const placement::Step& step) {
   SOMETIMES(placer_moves_a_leader);
   const std::string& name = parts_.peers.member(step.nodes.front())->name;
-  send({.command = {.kind = kMoveLeaderRequest, .key = name},
+  std::string limits;
+  if (step.ephemeral_bytes_max && parts_.peers.level() >= placement::kGatheringLevel)
+    limits = encode_transfer_limits(
+        {census_.find(step.partition)->shape.term, *step.ephemeral_bytes_max});
+  send({.command = {.kind = kMoveLeaderRequest, .key = name, .body = std::move(limits)},
         .partition = step.partition,
         .own = true},
        [this, step](Census::Observation& seen, const Response& response) {
-         // A hand-over that fails has held up the partition's writes.
+         // A hand-over that fails has held up the partition's writes. One that is declined has not.
+         if (!response.ok()) SOMETIMES(placer_fails_to_move_a_leader);
          seen.leader_calm_at = now() + policy_.pace * Census::kCalmPaces * (response.ok() ? 1 : 10);
+         seen.paused_until = seen.leader_calm_at;
          const MapRecord* known = parts_.map.record(step.partition);
-         if (!response.ok() || !known || !refresh()) return;
+         if (!response.ok() || response.answer != Answer::kDone || !known || !refresh()) return;
          MapRecord record = *known;
          record.reason = step.reason;
          write(record);

@@ -5,7 +5,8 @@
 //   PLC1 every reconciliation starts from meta and the census. So a later one, or the next leader, repeats a lost
 //        write or request;
 //   PLC2 a child's id is committed as allocated before a split names it, and serves one generation of one partition;
-//   PLC3 a refused split or merge is planned again only after a pause, which doubles each time.
+//   PLC3 a refused split or merge is planned again only after a pause, which doubles each time;
+//   PLC4 leaders move only to a gathering node that meta has recorded (placer_leaders.cc).
 #pragma once
 
 #include <list>
@@ -47,9 +48,10 @@ class Placer final : public Actor<placer::Message> {
   static constexpr size_t kCommandsMax = 256;
   static constexpr Duration kRequestTimeout = Duration::seconds(3);
   // In paces (placement::Policy::pace).
-  static constexpr int64_t kReportPaces = 3;    // a new placer waits so long for all reports
-  static constexpr int64_t kIdlePaces = 10;     // between plans while nothing is reported
-  static constexpr int64_t kRefusalPaces = 15;  // the first pause of PLC3
+  static constexpr int64_t kReportPaces = 3;      // a new placer waits so long for all reports
+  static constexpr int64_t kIdlePaces = 10;       // between plans while nothing is reported
+  static constexpr int64_t kRefusalPaces = 15;    // the first pause of PLC3
+  static constexpr int64_t kRegatherPaces = 120;  // the calm period that ends a pressure
   // Replicas and leaders stay so long where an operator has put them.
   static constexpr int64_t kPinPaces = 3600;
   // A manual split lasts so many times Policy::merge_after.
@@ -92,7 +94,14 @@ class Placer final : public Actor<placer::Message> {
   bool record(PartitionId id);
   void write(const MapRecord& record);
   void plan_soon();
+  void plan();
   void execute(const placement::Step& step);
+
+  // The policy for leaders.
+  placement::View view();
+  void revise_leaders(const placement::View& view);
+  void write_leaders(const placement::Leaders& leaders, std::string text);
+  Result<bool> advance_leaders(PendingCommand& pending);
 
   // Requests to the leaders of partitions. Each starts only if its partitions are ready.
   Census::Observation* find_ready(PartitionId id);
@@ -126,6 +135,8 @@ class Placer final : public Actor<placer::Message> {
   std::list<PendingPtr> commands_;
   bool is_swept_ = false;
   Time planned_at_, plan_at_, request_reports_at_;
+  Time strained_at_ = began_;  // the last plan that found no room for gathering
+  Time meta_moves_at_ = began_ + policy_.pace * Census::kCalmPaces;
   Alarm alarm_;
 };
 

@@ -71,7 +71,7 @@ Result<bool> Placer::advance(const PendingPtr& pending) {
                                          std::to_string(command.partition->value()) +
                                          "; 'kahuna partitions' lists them");
   }
-  if (command.partition == kMetaPartition)
+  if (command.partition == kMetaPartition && command.kind != AdminKind::kKeep)
     return fail(ErrorCode::kInvalid,
                 "partition 0 is meta, which the cluster places itself and never splits or merges");
   // The record keeps all nodes reporting, also after their restarts (placing.h).
@@ -88,6 +88,8 @@ Result<bool> Placer::advance(const PendingPtr& pending) {
     case AdminKind::kReplicas:
     case AdminKind::kInherit: return advance_factor(*pending);
     case AdminKind::kKeep: return advance_pin(pending, Pin::kLeader);
+    case AdminKind::kTogether:
+    case AdminKind::kSpread: return advance_leaders(*pending);
     case AdminKind::kMerge: break;
   }
   if (map()[1].id == command.partition)

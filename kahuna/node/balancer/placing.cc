@@ -50,11 +50,17 @@ class PlacingImpl final : public Placing {
                        [](Response&&) {});
   }
 
+  placement::Leaders leaders() override {
+    if (!parts_.shards.started()) return {};
+    const auto orders = local_orders();
+    return orders ? orders->leaders : placement::Leaders();
+  }
+
   void describe(NodeStatus& status) override {
     status.zone = parts_.options.zone;
     if (!parts_.shards.started()) return;
     status.cluster_partitions = parts_.map.map().size();
-    const auto orders = read_orders(parts_.meta, founding());
+    const auto orders = local_orders();
     if (!orders) return;
     status.drained = orders->drained.contains(status.node);
     for (const LoopStatus& part : status.parts)
@@ -64,6 +70,9 @@ class PlacingImpl final : public Placing {
 
  private:
   const Founding& founding() const { return *parts_.identity->founding(); }
+  Result<Orders> local_orders() const {
+    return read_orders(parts_.meta, founding(), parts_.options.placement);
+  }
   bool is_possible() const {
     return parts_.shards.started() && parts_.peers.level() >= kSplitMergeLevel;
   }
@@ -89,12 +98,17 @@ class PlacingImpl final : public Placing {
     auto done = [this, id,
                  respond = std::make_shared<Respond>(std::move(call.done))](Result<> moved) {
       Response response{.answer = Answer::kDone};
-      if (!moved) response = {.error = std::move(moved.error())};
+      // The leader has declined, since the placer's limits do not hold.
+      if (!moved && moved.error().code == ErrorCode::kInUse)
+        response.answer = Answer::kNotSet;
+      else if (!moved)
+        response = {.error = std::move(moved.error())};
       response.route = parts_.service.route_of(id);
       (*respond)(std::move(response));
     };
     if (to == parts_.identity->node() && parts_.service.view().leads(id)) return done({});
-    if (auto begun = parts_.shards.transfer(id, to, done); !begun) done(std::move(begun));
+    const auto limits = decode_transfer_limits(call.request.command.body);
+    if (auto begun = parts_.shards.transfer(id, to, done, limits); !begun) done(std::move(begun));
   }
 
   void handle(const Request& request, Callback<void(Response&&)> done) {
@@ -114,7 +128,7 @@ class PlacingImpl final : public Placing {
   void follow_meta() {
     if (!is_possible()) return;
     if (!is_awake_) {
-      const auto orders = read_orders(parts_.meta, founding());
+      const auto orders = local_orders();
       is_awake_ =
           parts_.options.placement.is_on() || !orders || orders->factor > 0 || orders->is_stored();
     }

@@ -40,6 +40,8 @@ class Placing {
 
   // Sends an admin command (kahuna/placement/admin_command.h) to the leader of meta. No result is reported.
   virtual void send(std::string command) = 0;
+  // From this node's replica of meta. The default if that cannot be read.
+  virtual placement::Leaders leaders() = 0;
   // Adds what the map says about this node and its replicas.
   virtual void describe(NodeStatus& status) = 0;
 };

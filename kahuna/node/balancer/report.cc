@@ -13,14 +13,15 @@ std::string encode_report(const Report& report) {
     for (const Shape& each : report.shapes) {
       const auto descriptor = bytes_in(builder, partition::encode_descriptor(each.descriptor));
       const auto members = bytes_in(builder, as_text(raft::encode(each.configuration).view()));
-      shapes.push_back(placing::CreateShape(builder, descriptor, each.term.value(),
-                                            each.applied.value(), members, each.settled,
-                                            each.frozen, each.bytes, each.requests));
+      shapes.push_back(placing::CreateShape(
+          builder, descriptor, each.term.value(), each.applied.value(), members, each.settled,
+          each.frozen, each.bytes, each.requests, each.ephemeral_bytes));
     }
     const auto zone = bytes_in(builder, report.condition.zone);
-    return placing::CreateReport(builder, report.node.value(), zone,
-                                 report.condition.takes_replicas, report.condition.takes_leaders,
-                                 report.completes, builder.CreateVector(shapes));
+    return placing::CreateReport(
+        builder, report.node.value(), zone, report.condition.takes_replicas,
+        report.condition.takes_leaders, report.completes, builder.CreateVector(shapes),
+        report.load.busy_percent, report.load.ephemeral_bytes, report.load.ephemeral_bytes_max);
   });
 }
 
@@ -31,6 +32,7 @@ std::optional<Report> decode_report(std::string_view bytes) {
   Report report{NodeId(its.node()),
                 {text_of(its.zone()), its.takes_replicas(), its.takes_leaders()},
                 its.completes()};
+  report.load = {its.busy_percent(), its.ephemeral_bytes(), its.ephemeral_bytes_max()};
   if (!report.condition.zone.empty() && !valid_name(report.condition.zone)) return std::nullopt;
   for (const placing::Shape* each : all(its.shapes())) {
     auto descriptor = partition::decode_descriptor(view_of(each->descriptor()));
@@ -38,9 +40,22 @@ std::optional<Report> decode_report(std::string_view bytes) {
     if (!descriptor || !members) return std::nullopt;
     report.shapes.push_back({*std::move(descriptor), Term(each->term()), Index(each->applied()),
                              *std::move(members), each->settled(), each->frozen(), each->bytes(),
-                             each->requests()});
+                             each->requests(), each->ephemeral_bytes()});
   }
   return report;
+}
+
+std::string encode_transfer_limits(const TransferLimits& limits) {
+  return make_body([&](flatbuffers::FlatBufferBuilder& builder) {
+    return placing::CreateTransferLimits(builder, limits.term.value(), limits.ephemeral_bytes_max);
+  });
+}
+
+std::optional<TransferLimits> decode_transfer_limits(std::string_view bytes) {
+  if (bytes.empty()) return std::nullopt;
+  const auto body = Body<placing::TransferLimits>::read(bytes);
+  if (!body) return std::nullopt;
+  return TransferLimits{Term((*body)->term()), (*body)->ephemeral_bytes_max()};
 }
 
 }  // namespace kahuna::node

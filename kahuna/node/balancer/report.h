@@ -2,6 +2,7 @@
 #pragma once
 
 #include "kahuna/node/replica/state/placement.h"
+#include "kahuna/placement/view.h"
 
 namespace kahuna::node {
 
@@ -17,9 +18,13 @@ struct Report {
   Condition condition;
   bool completes = false;  // the last piece of a full report
   std::vector<Shape> shapes = {};
+  placement::NodeLoad load = {};
 };
 
 std::string encode_report(const Report& report);
 std::optional<Report> decode_report(std::string_view bytes);
+
+std::string encode_transfer_limits(const TransferLimits& limits);
+std::optional<TransferLimits> decode_transfer_limits(std::string_view bytes);
 
 }  // namespace kahuna::node

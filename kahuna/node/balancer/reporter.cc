@@ -47,10 +47,12 @@ void Reporter::collect() {
   is_full_report_ = std::exchange(needs_full_report_, false);
   collected_at_ = parts_.host.clock->now();
   loops_awaited_ = parts_.shards.loops();
+  gauge_.sample();
   parts_.shards.collect_shapes(is_full_report_, alarm_.guard([this](std::vector<Shape> shapes) {
     std::ranges::move(shapes, std::back_inserter(unsent_));
     if (--loops_awaited_ > 0) return;
-    if (unsent_.empty() && !is_full_report_ && reported_ == condition())
+    if (unsent_.empty() && !is_full_report_ && reported_ == condition() &&
+        !gauge_.differs_from(reported_load_))
       return finish(/*was_idle=*/true);
     send_piece();
   }));
@@ -59,7 +61,8 @@ void Reporter::collect() {
 void Reporter::send_piece() {
   if (needs_full_report_) return finish(/*was_idle=*/false);  // the leader may have changed
   reported_ = condition();
-  Report report{parts_.identity->node(), reported_};
+  reported_load_ = gauge_.load();
+  Report report{.node = parts_.identity->node(), .condition = reported_, .load = reported_load_};
   constexpr size_t kShapeBytes = 200;
   for (size_t bytes = 0; bytes < kPieceBytes && !unsent_.empty(); unsent_.pop_back()) {
     const partition::Descriptor& range =

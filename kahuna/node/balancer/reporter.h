@@ -5,6 +5,7 @@
 //   RPT3 one piece of about kPieceBytes is in flight at a time.
 #pragma once
 
+#include "kahuna/node/balancer/load_gauge.h"
 #include "kahuna/node/balancer/placing.h"
 #include "kahuna/node/balancer/report.h"
 #include "runtime/timer.h"
@@ -40,6 +41,8 @@ class Reporter {
   bool needs_full_report_ = true, is_hurried_ = false, is_stopping_ = false;
   Time slow_until_, collected_at_;
   Condition reported_;
+  LoadGauge gauge_{parts_};
+  placement::NodeLoad reported_load_;
   // The report under way.
   bool is_reporting_ = false, is_full_report_ = false;
   size_t loops_awaited_ = 0;

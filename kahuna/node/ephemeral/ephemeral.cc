@@ -80,15 +80,18 @@ EphemeralMemory::Uses::iterator EphemeralMemory::add(Ephemeral& owner, std::stri
                                                      size_t bytes) {
   uses_.push_front({&owner, std::string(position), bytes});
   bytes_ += bytes;
+  owner.key_bytes_ += bytes;
   only_locks_ = false;
   return uses_.begin();
 }
 void EphemeralMemory::resize(Uses::iterator it, size_t bytes) {
   if (bytes < it->bytes) only_locks_ = false;
+  it->owner->key_bytes_ += bytes - it->bytes;
   bytes_ += bytes - std::exchange(it->bytes, bytes);
 }
 void EphemeralMemory::remove(Uses::iterator it) {
   bytes_ -= it->bytes;
+  it->owner->key_bytes_ -= it->bytes;
   only_locks_ = false;
   uses_.erase(it);
 }

@@ -106,6 +106,7 @@ class Ephemeral {
   void observe(Timestamp version);
   bool empty() const { return uses_.empty() && !has_intents(); }
   bool has_intents() const { return intent_bytes_ > 0; }
+  size_t bytes() const { return key_bytes_ + intent_bytes_; }  // as EphemeralMemory counts them
   // One txn::Intent of each transaction whose intents are older than `age`; `count` at most.
   std::vector<std::string> old_intents(Duration age, size_t count) const;
   // Evicts these positions, except held locks and keys with intents. Returns the number evicted.
@@ -116,6 +117,8 @@ class Ephemeral {
                                      SemanticLevel level = kCurrentSemanticLevel);
 
  private:
+  friend class EphemeralMemory;  // maintains key_bytes_
+
   Result<partition::Reply> apply(const partition::Command& command);
   Result<> make_room();
   Result<ReadAnswer> write(const partition::Command& command);
@@ -136,6 +139,7 @@ class Ephemeral {
   partition::ForgottenNames forgotten_;
   size_t forgotten_bytes_ = 0;  // at the last call of EphemeralMemory::account()
   size_t intent_bytes_ = 0;     // likewise, of account_intents()
+  size_t key_bytes_ = 0;        // the sum over uses_
   partition::StateMachine state_;
   Expiry expiry_;
   const std::function<LogTime()> log_time_;

@@ -159,17 +159,21 @@ void Shards::wake(PartitionId partition) {
   to(layout_.loop_of(partition)).wanted.push_back(partition);
 }
 
-Result<> Shards::transfer(PartitionId partition, NodeId node, Partitions::Moved done) {
-  if (is_near(partition)) return near_->transfer(partition, node, std::move(done));
+Result<> Shards::transfer(PartitionId partition, NodeId node, Partitions::Moved done,
+                          std::optional<TransferLimits> limits) {
+  const auto begin = [partition, node, limits](Shard& shard, Partitions::Moved moved) -> Result<> {
+    if (limits) RETURN_IF_ERROR(shard.groups()->transfers().check_limits(partition, *limits));
+    return shard.transfer(partition, node, std::move(moved));
+  };
+  if (is_near(partition)) return begin(*near_, std::move(done));
   // `done` only passes through the other loop.
-  on_loop(loop_of(partition), [partition, node, done = std::move(done)](Shard& shard) mutable {
+  on_loop(loop_of(partition), [begin, done = std::move(done)](Shard& shard) mutable {
     auto report = [&shard, its = std::make_shared<Partitions::Moved>(std::move(done))](Result<> moved) {
       shard.answer([done = std::move(*its), moved = std::move(moved)]() mutable {
         if (done) done(std::move(moved));
       });
     };
-    if (auto accepted = shard.transfer(partition, node, report); !accepted)
-      report(std::move(accepted));
+    if (auto accepted = begin(shard, report); !accepted) report(std::move(accepted));
   });
   return {};
 }

@@ -6,6 +6,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "kahuna/node/api/interfaces.h"
@@ -49,7 +50,8 @@ class Shards final : public MainLoop {
   // --- as in Partitions, for the partitions of all loops ---
   NodeId leader_of(PartitionId partition) const { return near_->leader_of(partition); }
   void wake(PartitionId partition) override;
-  Result<> transfer(PartitionId partition, NodeId to, Partitions::Moved done);
+  Result<> transfer(PartitionId partition, NodeId to, Partitions::Moved done,
+                    std::optional<TransferLimits> limits = {});
 
   // --- the cluster ---
   // A verified PeerBatch has come.

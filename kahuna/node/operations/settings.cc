@@ -1,6 +1,7 @@
 #include "kahuna/node/operations/settings.h"
 
 #include "kahuna/node/api/backup_schedule.h"
+#include "kahuna/node/api/gathering_node.h"
 #include "kahuna/node/api/quotas.h"
 #include "kahuna/partition/state/usage.h"
 
@@ -82,8 +83,12 @@ void Settings::serve(Call&& call) {
         call, partition::Command{.key = setting_key(command.key),
                                  .value = command.body,
                                  .conditions = {.if_revision = command.conditions.if_revision}});
-  call.done(
-      {.answer = Answer::kDone, .revision = setting->revision, .body = std::move(setting->value)});
+  Response response{
+      .answer = Answer::kDone, .revision = setting->revision, .body = std::move(setting->value)};
+  if (command.key == kRedisMasterSetting)
+    if (const NodeId node = read_gathering_node(meta_))
+      response.value = std::to_string(node.value());
+  call.done(std::move(response));
 }
 
 Result<Revision> Settings::replace(Suspend s, std::string_view name, Revision revision,

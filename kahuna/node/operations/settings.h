@@ -1,5 +1,6 @@
 // Settings are small records in meta. A kSettingRequest names one by its key. With an empty body it reads
 // the value and its revision at the leader. With a body it stores that, if its condition on the revision holds.
+// The reply to a read of kRedisMasterSetting has the gathering node's id as its value, if there is such a node.
 #pragma once
 
 #include <string>

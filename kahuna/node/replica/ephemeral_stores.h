@@ -20,6 +20,7 @@ class EphemeralStores {
   void serve(ReadRequest request, Callback<void(Result<ReadAnswer>)> done);
   void serve_waiting(Group& group);
   size_t bytes() const { return memory_.bytes(); }
+  size_t share_bytes() const { return options_.ephemeral_bytes; }  // of the node's limit
   void on_applied(Group& group, Index applied);
   // Drops the store. The leader loads it from the log again, with the new range.
   void on_new_range(Group& group);

@@ -47,6 +47,18 @@ Result<> LeaderTransfer::transfer(PartitionId id, NodeId to, Token token) {
   return {};
 }
 
+Result<> LeaderTransfer::check_limits(PartitionId id, const TransferLimits& limits) {
+  const Group* group = groups_.find(id);
+  if (!group || !group->leadership) return {};  // transfer() refuses it
+  if (group->replica.term() != limits.term)
+    return fail(ErrorCode::kInUse, "the partition has another leader by now");
+  const Ephemeral* store = group->leadership->ephemeral->store.get();
+  if (store &&
+      store->bytes() > std::min<uint64_t>(limits.ephemeral_bytes_max, Ephemeral::kHandOverBytesMax))
+    return fail(ErrorCode::kInUse, "the partition's ephemeral keys would not all arrive");
+  return {};
+}
+
 // DSK1. A stalled disk would never end a split or a transfer of the store, so these do not delay it.
 void LeaderTransfer::leave_bad_disk(Group& group) {
   const DiskHealth health = disk_policy_.health();

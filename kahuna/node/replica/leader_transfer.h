@@ -14,6 +14,7 @@
 #include "kahuna/node/replica/proposer.h"
 #include "kahuna/node/replica/state/group_table.h"
 #include "kahuna/node/replica/state/hand_overs.h"
+#include "kahuna/node/replica/state/placement.h"
 
 namespace kahuna::node {
 
@@ -33,6 +34,8 @@ class LeaderTransfer {
 
   // Ends in GroupHooks::on_transfer(token), unless it returns an error.
   Result<> transfer(PartitionId id, NodeId to, Token token);
+  // kInUse: a transfer in this turn would break the limits, or drop ephemeral keys.
+  Result<> check_limits(PartitionId id, const TransferLimits& limits);
   // Starts Raft's transfer at once, without a reply.
   Result<> begin(Group& group, ReplicaId to) {
     return hand_overs_.begin(group.replica, host_.clock->now(), to);

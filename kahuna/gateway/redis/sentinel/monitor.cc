@@ -1,8 +1,10 @@
 #include "kahuna/gateway/redis/sentinel/monitor.h"
 
 #include <algorithm>
+#include <charconv>
 #include <utility>
 
+#include "kahuna/node/api/meta.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
@@ -13,6 +15,7 @@ constexpr Duration kCheckTimeout = Duration::seconds(1);
 constexpr Duration kMasterTrusted = Duration::millis(1500);  // SEN2
 constexpr Duration kCutOffAfter = Duration::seconds(2);      // SEN3; longer than an election
 constexpr Duration kMonitoredAfterUse = Duration::seconds(10);
+constexpr Duration kReplacedMasterWaits = Duration::seconds(10);
 
 std::string probe_notice(bool wakes) {
   return make_notice(Notice::kProbe).number(wakes ? 1 : 0).bytes;
@@ -116,6 +119,14 @@ Duration SentinelMonitor::check(Suspend s, Period& period) {
   if (before.node && before.address != master->address) announce(before.address, master->address);
 
   probe_others(master->node);
+  const NodeId gathering = master->gathering_node;
+  if (gathering && before.node == gathering && master->node != gathering) {
+    period.replaced = gathering;
+    period.replaced_until = now() + kReplacedMasterWaits;
+  }
+  if ((gathering != period.replaced || now() >= period.replaced_until) &&
+      promote(s, gathering, *master))
+    return {};
   node::Response answer;
   if (master->node) answer = notices_.ask(s, {master->node}, probe_notice(master->node != self))[0];
   const std::optional<Address> address = take_probe(master->node, answer);
@@ -132,6 +143,9 @@ Duration SentinelMonitor::check(Suspend s, Period& period) {
       return kCheckRetry;
     SOMETIMES(sentinel_replaces_master);
   }
+  if (!address && gathering &&
+      promote(s, cluster_.service.leader_of(node::kMetaPartition), *master))
+    return {};
   // A master that has answered from a new address stays the master.
   const Master next{address ? master->node : self, address.value_or(options().advertise),
                     master->revision};
@@ -154,8 +168,22 @@ Result<SentinelMonitor::Master> SentinelMonitor::read_master(Suspend s) {
   const node::Response response =
       cluster_.router.call(s, std::move(request), now() + kCheckTimeout);
   if (!response.ok()) return fail(response.error);
+  uint64_t gathering = 0;
+  std::from_chars(response.value.data(), response.value.data() + response.value.size(), gathering);
   Unpacker in(response.body);
-  return Master{NodeId(in.number()), unpack_address(in), response.revision};
+  return Master{NodeId(in.number()), unpack_address(in), response.revision, NodeId(gathering)};
+}
+
+bool SentinelMonitor::promote(Suspend s, NodeId node, const Master& master) {
+  if (!node || node == master.node) return false;
+  {
+    // A silent node would hold up this check.
+    const std::scoped_lock lock(port_.state.mutex);
+    if (!port_.state.serving.contains(node)) return false;
+  }
+  const std::optional<Address> address =
+      take_probe(node, notices_.ask(s, {node}, probe_notice(false))[0]);
+  return address && write_master(s, {node, *address, master.revision});
 }
 
 bool SentinelMonitor::write_master(Suspend s, const Master& master) {

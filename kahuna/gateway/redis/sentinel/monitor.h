@@ -7,7 +7,9 @@
 //        master. A node without a majority names none;
 //   SEN3 a node that was named closes its connections when it loses the majority, since most clients
 //        ask a Sentinel only when they connect;
-//   SEN4 one loop of a node monitors, and only while clients depend on it.
+//   SEN4 one loop of a node monitors, and only while clients depend on it;
+//   SEN5 if the cluster has a gathering node (kahuna/placement/gathering.h), it becomes the master
+//        when it answers. Meta's leader replaces a silent master then, as the likely next one.
 #pragma once
 
 #include <functional>
@@ -62,12 +64,16 @@ class SentinelMonitor {
     NodeId node;
     Address address;
     Revision revision;
+    NodeId gathering_node = {};  // when the setting was read
   };
   // The state of one period of monitoring.
   struct Period {
     Master master;
     std::optional<Time> master_fails_since, meta_fails_since;
     bool was_named = false;
+    // This gathering node was replaced as the master, and does not return at once.
+    NodeId replaced;
+    Time replaced_until;
   };
 
   Time now() const { return cluster_.host.clock->now(); }
@@ -80,6 +86,8 @@ class SentinelMonitor {
   void on_meta_failure(Period& period);
   Result<Master> read_master(Suspend s);
   bool write_master(Suspend s, const Master& master);
+  // Makes that node the master. False: it is the master already, or does not answer.
+  bool promote(Suspend s, NodeId node, const Master& master);
   void announce(const Address& from, const Address& to);
   void probe_others(NodeId master);
   // None: the node does not serve.

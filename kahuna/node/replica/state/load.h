@@ -17,7 +17,7 @@ struct Load {
   uint64_t requests = 0;
   std::vector<std::string> sample;  // of the keys of recent requests
   // As of the last Shape.
-  uint64_t reported_requests = 0, reported_bytes = 0;
+  uint64_t reported_requests = 0, reported_bytes = 0, reported_ephemeral_bytes = 0;
   uint32_t reports = 0;  // while it was large
   Index reported_applied, reported_flushed;
 

@@ -19,17 +19,21 @@ std::optional<Shape> LoadMeter::report(Group& group, engine::Engine& engine, boo
   const bool has_shrunk = load.reported_bytes > partition::kValueBytesMax &&
                           ++load.reports % kReportsBetweenLooks == 0 &&
                           bytes() < load.reported_bytes / 4 * 3;
+  const Ephemeral* store = group.leadership->ephemeral->store.get();
+  const uint64_t ephemeral_bytes = store ? store->bytes() : 0;
   if (has_shrunk || load.reported_applied != group.applied() || load.reported_flushed != flushed) {
     load.reported_bytes = bytes();
-  } else if (!always && load.reported_requests == load.requests) {
+  } else if (!always && load.reported_requests == load.requests &&
+             load.reported_ephemeral_bytes == ephemeral_bytes) {
     return std::nullopt;
   }
   load.reported_applied = group.applied();
   load.reported_flushed = flushed;
   load.reported_requests = load.requests;
+  load.reported_ephemeral_bytes = ephemeral_bytes;
   return Shape{group.state.descriptor(), replica.term(),    group.applied(),
                replica.configuration(),  replica.settled(), group.state.is_frozen(),
-               load.reported_bytes,      load.requests};
+               load.reported_bytes,      load.requests,     ephemeral_bytes};
 }
 
 }  // namespace kahuna::node

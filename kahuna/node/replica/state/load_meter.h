@@ -11,7 +11,7 @@ class LoadMeter {
   static void on_request(Group& group, std::string_view key) { group.load.own_.note(key); }
   // The partition's range has changed.
   static void forget_keys(Group& group) { group.load.own_.sample = {}; }
-  // Without `always`, none if the partition has not changed since its last report.
+  // The group leads. Without `always`, none if the partition has not changed since its last report.
   static std::optional<Shape> report(Group& group, engine::Engine& engine, bool always);
 };
 

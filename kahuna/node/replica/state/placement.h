@@ -29,6 +29,13 @@ struct Shape {
   bool frozen = false;
   uint64_t bytes = 0;     // in the engine, about
   uint64_t requests = 0;  // that this replica has served since the node started
+  uint64_t ephemeral_bytes = 0;
+};
+
+// The conditions of a hand-over for balance. The placer's reports may be out of date.
+struct TransferLimits {
+  Term term;                         // of the leader for which it was planned
+  uint64_t ephemeral_bytes_max = 0;  // the successor has room for so many
 };
 
 }  // namespace kahuna::node
