@@ -51,6 +51,7 @@ constexpr std::pair<std::string_view, std::string_view> kPlain[] = {
     {"vacancies", "0"},
     {"crash-repartitioning", "0"},
     {"balances", "off"},
+    {"gathers", "off"},
     {"split-bytes", "0"},
     {"split-rate", "0"},
     {"merge-bytes", "0"},

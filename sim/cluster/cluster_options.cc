@@ -172,6 +172,7 @@ RepartitionOptions draw_repartitions(Spec& spec, bool by_default) {
   o.thin = spec.flag("thin-partitions", 20, 100) || o.replicas == 1 || o.replicas == 2;
   o.zones = spec.pick("zones", {{0, 70}, {2, 10}, {3, 20}});
   o.policy.balances = spec.flag("balances", 50, 100);
+  o.policy.gathers = spec.flag("gathers", 50, 100);
   o.policy.split_bytes = spec.pick("split-bytes", {{0, 60}, {8'000, 20}, {100'000, 20}});
   o.policy.split_requests_per_second = spec.pick("split-rate", {{0, 70}, {20, 15}, {100, 15}});
   o.policy.merge_bytes = spec.pick("merge-bytes", {{0, 60}, {2'000, 40}});

@@ -20,6 +20,7 @@
 #include "sim/run/choices.h"
 #include "sim/run/healthy_period.h"
 #include "sim/run/history_checks.h"
+#include "sim/run/leader_policy.h"
 #include "sim/run/pacing.h"
 #include "sim/run/runner_liveness.h"
 #include "sim/run/witnesses.h"
@@ -288,6 +289,11 @@ class Run {
         *world_, *cluster_, state_, core, choices_.world.network.give_up_max,
         is_whole ? bad_disks() : BadDisks::kNone, takes_faults && choices_.has_silent_leader,
         takes_faults ? choices_.slow_sync : Duration());
+    // A scenario may change the policy, or pin leaders.
+    if (!violation && going() && is_whole && !choices_.scenario && !cluster_->members.changed() &&
+        !cluster_->inspector.is_harmed() && serves_all(*cluster_, core))
+      violation = check_leader_policy(*world_, *cluster_, state_,
+                                      choices_.cluster.repartitions.policy, core);
     if (!violation && going() && restore_ && !keeps_cut && serves_all(*cluster_, core))
       violation = restore_->run(core);
     if (!violation || !going()) return;

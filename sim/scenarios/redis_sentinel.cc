@@ -43,6 +43,31 @@ void master_is_cut_off(Stage& s) {
   s.must("the returned node causes no switch", master_at(0) == port_of(1));
 }
 
+void master_gathers_the_leaders(Stage& s) {
+  const auto is_named = [&](size_t master, size_t at) {
+    RedisConnection sentinel(s, at);
+    return only_reply(sentinel, "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster") ==
+           s.address(master).host + " " + std::to_string(kRedisPort);
+  };
+  const size_t first = s.must_gather("leaders gather"), other = (first + 1) % s.nodes();
+  s.must("another node names the gathering node", is_named(first, other));
+  RedisConnection listener(s, other);
+  listener.call({"SUBSCRIBE +switch-master"});
+  s.run(Duration::seconds(1));
+  s.crash(first);
+  const size_t next = s.must_gather("leaders gather on another node");
+  s.run(Duration::seconds(5));
+  s.must("the next gathering node is the master", is_named(next, other));
+  s.start(first);
+  s.settle();
+  s.run(Duration::seconds(5));
+  s.must("the master has switched once", listener.unasked().size() == 1);
+  s.send_command("together z" + std::to_string(first));
+  s.must("leaders return to the preferred zone", [&] { return s.leader(kMeta) == first; });
+  s.must("the master follows", [&] { return listener.unasked().size() == 2; });
+  s.must("it is the gathering node", is_named(first, other));
+}
+
 void writer_misses_the_setting(Stage& s) {
   s.lead_all(0);
   RedisConnection admin(s, 0), subscriber(s, 1), writer(s, 2);
@@ -97,6 +122,10 @@ constexpr Scenario kSentinelScenarios[] = {
     {"redis-sentinel", "R-sentinel", "the node that the Sentinels name is cut off",
      "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast", "", master_is_cut_off, false,
      "sentinel_replaces_master"},
+    {"redis-sentinel-gathering", "", "the Sentinels follow the gathering node",
+     "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,disk.tail_per_million=0,zones=3,"
+     "repartitions=on,balances=on,gathers=on,placement-pace-ms=100,timeouts-vary=off",
+     "", master_gathers_the_leaders},
     {"redis-event-lease", "R-8-lease", "a node misses the notice of a CONFIG SET, and then writes",
      "protocol=redis,rate=0,sessions-spare=0,disk.kind=fast", "", writer_misses_the_setting},
     {"redis-removed-node", "", "a removed node still has subscribers and writers",

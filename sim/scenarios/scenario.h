@@ -273,6 +273,10 @@ class Stage final : private ClusterListener {
   }
   uint64_t record_bytes(size_t node) const { return cluster_.nodes.record_bytes(node); }
   std::string busy_key() { return cluster_.clients.draw_busy_key(random_); }
+  // The policy for leaders, as a running node has it on record.
+  placement::Leaders leader_policy(size_t node);
+  // Waits until the gathering node leads all partitions, and returns it. The run fails otherwise.
+  size_t must_gather(std::string what, Duration limit = Duration::seconds(60));
   void send_command(const std::string& text);
   // Repeats the wish, and proves that it took effect.
   void wish_until(const std::string& text, const std::function<bool()>& reached);
@@ -350,7 +354,7 @@ inline constexpr std::string_view kScenarioSpec =
     "bank=0,append=0,skew=0,counter=0,inserts=0,order=0,append-si=0,scripts=0,"
     "repartitions=off,fault.repartition=off,replicas=0,thin-partitions=on,zones=0,balances=off,"
     "split-bytes=0,split-rate=0,merge-bytes=0,merge-bytes-max=240000,crash-repartitioning=0,"
-    "crash-flushing=off,deposed-lose-state=off,restarts-elsewhere=off";
+    "gathers=off,crash-flushing=off,deposed-lose-state=off,restarts-elsewhere=off";
 
 // All of them, by name.
 std::vector<Scenario> scenarios();
@@ -390,6 +394,7 @@ std::span<const Scenario> power_loss_scenarios();
 std::span<const Scenario> split_scenarios();
 std::span<const Scenario> merge_scenarios();
 std::span<const Scenario> balance_scenarios();
+std::span<const Scenario> gathering_scenarios();
 std::span<const Scenario> upgrade_scenarios();
 std::span<const Scenario> large_transaction_scenarios();
 std::span<const Scenario> transaction_scenarios();

@@ -15,6 +15,24 @@ void Stage::withhold_answers() {
       block(cluster_.nodes.handle(node), {machine});
 }
 
+placement::Leaders Stage::leader_policy(size_t node) {
+  return cluster_.nodes.leader_policy(node);
+}
+
+size_t Stage::must_gather(std::string what, Duration limit) {
+  const auto is_gathered = [&] {
+    const std::optional<size_t> node = leader(kMeta);
+    return node &&
+           std::ranges::all_of(cluster_.observers.lineage().living(),
+                               [&](PartitionId id) { return leader(id.value()) == node; }) &&
+           leader_policy(*node).node == member(*node);
+  };
+  const TrueTime end = now() + limit;
+  while (going() && now() < end && !is_gathered()) run(Duration::millis(20));
+  must(std::move(what), is_gathered());
+  return leader(kMeta).value_or(0);
+}
+
 void Stage::send_command(const std::string& text) {
   if (going() && cluster_.nodes.send_command(leader(kMeta).value_or(0), text))
     tell("command: " + text);

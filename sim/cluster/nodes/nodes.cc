@@ -166,6 +166,13 @@ bool Nodes::move_leader(PartitionId id, size_t to) {
   return true;
 }
 
+placement::Leaders Nodes::leader_policy(size_t node) const {
+  placement::Leaders leaders;
+  if (is_ready(node) && !world_.paused(handle(node)))
+    world_.in_turn(handle(node), [&] { leaders = slots_[node].node->leaders(); });
+  return leaders;
+}
+
 bool Nodes::send_command(size_t node, const std::string& text) {
   const Slot& slot = slots_[node];
   if (!slot.node || !slot.node->booted() || world_.paused(slot.handle)) return false;

@@ -72,6 +72,8 @@ class Nodes {
     return held ? std::optional(held->log_time()) : std::nullopt;
   }
   Result<uint64_t> state_digest(size_t node, PartitionId id) const;
+  // As in its replica of meta; the default when it is down or booting.
+  placement::Leaders leader_policy(size_t node) const;
   uint64_t record_bytes(size_t node) const;  // of users' records in its engine
 
   void restart(size_t node);  // does nothing when it runs, or is frozen
