@@ -186,20 +186,20 @@ void slow_reads_in_a_bucket(Stage& s) {
 void body_waits_for_its_own_claim(Stage& s) {
   s.settle();
   OwnClients clients(s, {0});
-  const auto ended = clients.start(0, [](Suspend fiber, Host& host, client::Client& client) {
-    int runs = 0;
-    const auto body = [&](Suspend, client::Transaction& txn) -> Result<> {
-      RETURN_IF_ERROR(txn.get(fiber, "own"));
-      txn.put("own", "inside");
-      if (++runs > 2) return {};
-      RETURN_IF_ERROR(await<Result<client::WriteReply>>(
-          fiber, [&](auto done) { client.set("own", "outside", {}, std::move(done)); }));
-      return {};
-    };
-    return client::run(fiber, host, client, {}, body).transform([](const auto& committed) {
-      return committed.note;
-    });
-  });
+  const auto ended = clients.start(
+      0, [](Suspend fiber, Host& host, client::Client& client) -> Result<std::string> {
+        int runs = 0;
+        const auto body = [&](Suspend, client::Transaction& txn) -> Result<> {
+          RETURN_IF_ERROR(txn.get(fiber, "own"));
+          txn.put("own", "inside");
+          if (++runs > 2) return {};
+          RETURN_IF_ERROR(await<Result<client::WriteReply>>(
+              fiber, [&](auto done) { client.set("own", "outside", {}, std::move(done)); }));
+          return {};
+        };
+        RETURN_IF_ERROR(client::run(fiber, host, client, {}, body));
+        return "";
+      });
   s.must("the transaction commits", clients.succeeds(ended));
 }
 
