@@ -107,7 +107,9 @@ class Attempts : public std::enable_shared_from_this<Attempts> {
       return;
     }
     txn::Restart restart = earlier_.back()->restart();
-    if (restart.has_no_writes && (!options_.bucket.empty() || options_.one_partition))
+    // The first claims are enough for a quick body.
+    if (restart.has_no_writes && retries_made_ > 1 &&
+        (!options_.bucket.empty() || options_.one_partition))
       protect_reads(restart);
     attempt_ = std::make_unique<Transaction>(client_, options_, earlier_.back()->age(),
                                              std::move(restart));

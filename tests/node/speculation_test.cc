@@ -18,8 +18,20 @@ TEST(Speculation, LockLastsAsLongAsRecentWritersNeeded) {
   EXPECT_EQ(locks.lasts("k"), 70_ms);
   locks.on_used("k", 5_s);
   EXPECT_EQ(locks.lasts("k"), txn::kShortLock);
-  for (int i = 0; i < 100; ++i) locks.on_used("k", 1_ms);
+  for (int i = 0; i < 2000; ++i) locks.on_used("k", 1_ms);
   EXPECT_EQ(locks.lasts("k"), 12_ms);
+}
+
+TEST(Speculation, TurnTakesTheKeysOfAllLosers) {
+  using Names = std::vector<std::string>;
+  Speculation turns;
+  turns.on_conflict("k", kStart, Timestamp(7), std::make_shared<const Names>(Names{"a", "k"}));
+  turns.on_conflict("k", kStart, Timestamp(8), std::make_shared<const Names>(Names{"k", "z"}));
+  EXPECT_EQ(*turns.keys_of_turn("k"), (Names{"a", "k", "z"}));
+  while (turns.take_turn("k", kStart)) {
+  }
+  turns.on_conflict("k", kStart, Timestamp(9));
+  EXPECT_EQ(turns.keys_of_turn("k"), nullptr);
 }
 
 TEST(Speculation, UnusedLocksTakeATenthOfTheTime) {

@@ -307,9 +307,9 @@ Result<Response> AutomaticLocks::acquire(Suspend s, Call& call, Time deadline) {
     const uint32_t depth = wanted.terms.depth;
     wanted.terms = locks_.turn_terms(wanted.ranges.front().from, age);
     wanted.terms.depth = depth;
-    // An earlier part must outlast the wait for the later ones.
-    if (!claims->is_last()) wanted.terms.lasts = std::max(wanted.terms.lasts, txn::kShortLock / 2);
   }
+  // An earlier part of a speculative claim must outlast the wait for the later ones.
+  if (!claims->is_last()) wanted.terms.lasts = std::max(wanted.terms.lasts, txn::kShortLock / 2);
   TxnLocks::Outcome locked = lock(s, request.partition, std::move(wanted));
   if (locked.end == TxnLocks::End::kNotLeader) return fail(locked.error());
   if (locked.end > TxnLocks::End::kSkipped)

@@ -145,8 +145,9 @@ Result<Response> AutomaticLocks::read_in_turn(Suspend s, Call& call, Time deadli
     SOMETIMES(read_gets_a_turn);
     wanted.terms = *turn;
     const CheckedRead key{partition::position_of(request.command.key), {}, kLatest};
-    // The holder of a later key would wait for this one, so the turn takes all keys of the loser now.
-    const Speculation::Keys keys = locks_.keys_of_turn(wanted.ranges[0].from);
+    const std::string position = wanted.ranges[0].from;
+    // The holder of a later key would wait for this one, so the turn takes all keys of the losers now.
+    const Speculation::Keys keys = locks_.keys_of_turn(position);
     if (request.ephemeral) {
       if (keys) wanted.ranges.clear();
       for (size_t i = 0; keys && i < keys->size(); ++i) wanted.ranges.push_back({(*keys)[i]});
@@ -157,6 +158,7 @@ Result<Response> AutomaticLocks::read_in_turn(Suspend s, Call& call, Time deadli
     } else if (lock(s, partition, std::move(wanted)).end == TxnLocks::End::kGranted) {
       (void)newest_version(s, partition, {key}, {}, until);
     }
+    locks_.on_read_in_turn(position);
   }
   request.own = true;
   request.forwarded = false;

@@ -1,6 +1,7 @@
 #include "kahuna/node/transactions/speculation.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "kahuna/txn/lock_rules.h"
@@ -51,6 +52,14 @@ void Speculation::on_conflict(std::string_view position, Time now, Timestamp age
   if (now >= key->contended_until) key->turns = 0;
   until_ = key->contended_until = now + kRemembered;
   if (!age) return;
+  // Nobody knows which of the losers reads next.
+  if (key->turns > 0 && key->turn_keys) {
+    std::vector<std::string> all;
+    if (keys) std::ranges::set_union(*keys, *key->turn_keys, std::back_inserter(all));
+    if (!keys) keys = key->turn_keys;
+    if (!all.empty() && all.size() <= kTurnKeysMax)
+      keys = std::make_shared<const std::vector<std::string>>(std::move(all));
+  }
   key->turn_age = key->turns == 0 ? age : std::min(key->turn_age, age);
   key->turns = std::min(key->turns + 1, kEarnedMax);
   const auto bytes_of = [](const Keys& list) {
@@ -80,8 +89,18 @@ std::optional<Timestamp> Speculation::take_turn(std::string_view position, Time 
   return key.turn_age;
 }
 
+void Speculation::on_read(std::string_view position, Time now) {
+  if (Key* key = find(position)) key->read_at = now;
+}
+
+bool Speculation::was_read(std::string_view position, Time since) const {
+  const auto found = keys_.find(position);
+  return found != keys_.end() && found->second.read_at >= since;
+}
+
 void Speculation::on_used(std::string_view position, Duration took) {
-  constexpr int64_t kDecayDivisor = 16;
+  // Every expired lock of a writer costs a conflict, so the rare slow ones count for long.
+  constexpr int64_t kDecayDivisor = 256;
   if (Key* key = find(position))
     key->usual = std::max(std::min(took, txn::kShortLock), key->usual - key->usual / kDecayDivisor);
 }

@@ -25,6 +25,7 @@ class Speculation {
   static constexpr Duration kBurst = Duration::millis(50), kLastsMin = Duration::millis(10);
   static constexpr int64_t kWasteDivisor = 10;
   static constexpr int kEarnedMax = 64;
+  static constexpr size_t kTurnKeysMax = 16;
   static constexpr size_t kBytesMax = size_t{1} << 20;
 
   // No key has had a conflict lately.
@@ -32,15 +33,18 @@ class Speculation {
   bool allows(std::string_view position, Time now) const;
   Duration lasts(std::string_view position) const;
 
-  // The positions of a write of several keys. Null: it has one.
+  // The positions of a write of several keys, in order. Null: it has one.
   using Keys = std::shared_ptr<const std::vector<std::string>>;
   // A write of the key has met a conflict. It earns a turn with that age, if it has one.
   void on_conflict(std::string_view position, Time now, Timestamp age = {}, Keys keys = nullptr);
-  // A turn at the key takes these too: those of the last loser.
+  // A turn at the key takes these too: those of the losers that have earned one.
   Keys keys_of_turn(std::string_view position) const;
   // Takes a turn that was earned, and returns its age.
   std::optional<Timestamp> take_turn(std::string_view position, Time now);
   bool has_turn(std::string_view position, Time now) const;
+  // A turn also holds keys that its client may never read. These count for no waste.
+  void on_read(std::string_view position, Time now);
+  bool was_read(std::string_view position, Time since) const;
   void on_used(std::string_view position, Duration took);
   // `delays`: others have waited for it.
   void on_unused(std::string_view position, Time since, Time now, bool delays);
@@ -58,6 +62,7 @@ class Speculation {
     int turns = 0;
     Timestamp turn_age;  // of the oldest loser
     Keys turn_keys;
+    Time read_at;  // under a turn
   };
   Key* find(std::string_view position);
   const Key* find_open(std::string_view position, Time now) const;

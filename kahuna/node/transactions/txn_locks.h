@@ -99,6 +99,7 @@ class TxnLocks {
   Speculation::Keys keys_of_turn(std::string_view position) const {
     return turns_.keys_of_turn(position);
   }
+  void on_read_in_turn(std::string_view position) { turns_.on_read(position, now()); }
   // For on_conditional_write(): the exclusive ones. Null: there is one, or there are too many.
   static Speculation::Keys turn_keys(const std::vector<txn::LockRange>& ranges);
   // A conditional write of that age has ended. It arrived at `received`.
