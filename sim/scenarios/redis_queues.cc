@@ -1,4 +1,6 @@
 // Scenarios in which Redis clients write the same keys, and meet in the queues of leaders.
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <deque>
 #include <memory>
@@ -247,14 +249,20 @@ class Collected {
   size_t answered_ = 0;
 };
 
-// Each script takes a job, and reads five keys that are named after it.
+// Each script takes a job, and follows a list of 24 keys from it, which no run can guess.
 void busy_workers(Stage& s) {
   constexpr size_t kPipelines = 4, kDepth = 50, kSingles = 60;
   const std::string take =
-      R"(EVAL "local id = redis.call('incr', KEYS[1]) for i = 1, 5 do )"
-      R"(redis.call('exists', id .. ':' .. i) end redis.call('set', 'job' .. id, 1) return id" 1 next)";
+      R"(EVAL "local id = redis.call('incr', KEYS[1]) local key = id .. ':1' while key do )"
+      R"(key = redis.call('get', key) end redis.call('set', 'job' .. id, 1) return id" 1 next)";
   s.settle();
   for (uint64_t group = 1; group <= 4; ++group) s.lead(group % 3, group);
+  RedisConnection writer(s, 0);
+  for (size_t id = 1; id <= (kPipelines * kDepth) + kSingles; ++id) {
+    std::string list = "MSET";
+    for (int i = 1; i < 24; ++i) list += fmt::format(" {0}:{1} {0}:{2}", id, i, i + 1);
+    must_answer(s, writer, {list}, "OK");
+  }
   Collected workers(s);
   for (size_t i = 0; i < kPipelines + kSingles; ++i)
     workers.send(i % 3, std::vector(i < kPipelines ? kDepth : 1, take));

@@ -109,15 +109,15 @@ class TripTable {
   }
 
   void check_pipelines() {
-    row("pipeline: 20 MULTI, each with a SELECT behind it", {99, 99, 99},
+    row("pipeline: 20 MULTI, each with a SELECT behind it", {5, 7, 10},
         repeated({"MULTI", "INCR count#", "HSET user# seen 1", "EXEC", "SELECT 0"}));
-    row("pipeline: 20 SET, 20 PUBLISH", {99, 99, 99}, repeated({"SET key# 1", "PUBLISH news #"}));
-    row("pipeline: 40 GET in two databases", {99, 99, 99},
+    row("pipeline: 20 SET, 20 PUBLISH", {6, 7, 10}, repeated({"SET key# 1", "PUBLISH news #"}));
+    row("pipeline: 40 GET in two databases", {2, 2, 3},
         repeated({"SELECT 1", "GET key#", "SELECT 0", "GET key#"}));
-    row("pipeline: 20 MGET", {99, 99, 99}, repeated({"MGET key# count#"}));
+    row("pipeline: 20 MGET", {2, 3, 6}, repeated({"MGET key# count#"}));
     s_.prove("hashes are filled", repeated({"HSET large# body " + std::string(3000, 'x')})());
-    row("pipeline: 20 HGET of hashes with pages", {99, 99, 99}, repeated({"HGET large# body"}));
-    row("pipeline: 20 EVAL, each finds three keys", {99, 99, 99},
+    row("pipeline: 20 HGET of hashes with pages", {4, 7, 11}, repeated({"HGET large# body"}));
+    row("pipeline: 20 EVAL, each finds three keys", {5, 7, 10},
         repeated({"EVAL \"local id = redis.call('incr', KEYS[1]) for i = 1, 3 do "
                   "redis.call('incr', id .. ':' .. i) end\" 1 " +
                   a_ + "next"}));

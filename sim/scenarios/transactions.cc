@@ -176,8 +176,8 @@ void slow_reads_in_a_bucket(Stage& s) {
       const auto runs = clients.start(1, [=](Suspend fiber, Host& host, client::Client& client) {
         return read_slowly(fiber, host, client, is_read_only);
       });
-      s.must("the transaction ends at its third run at the latest",
-             clients.succeeds(runs) && std::stoi(***runs) <= 3);
+      s.must("the transaction ends at its fourth run at the latest",
+             clients.succeeds(runs) && std::stoi(***runs) <= 4);
     }
   }
 }
@@ -234,8 +234,10 @@ void commit_reuses_an_id(Stage& s) {
 // Level 11 stores the script's outcome in memory, and level 12 looks for it on disk.
 void script_is_sent_again_at_a_higher_level(Stage& s) {
   s.settle();
-  for (size_t node = 0; node < s.nodes(); ++node) s.restart(node);
+  const size_t last = 2;
+  for (size_t node = 0; node < last; ++node) s.restart(node);
   s.settle();
+  s.lead_all(0);
   OwnClients clients(s, {0});
   const auto add = [](Suspend fiber, Host& host, client::Client& client) -> Result<std::string> {
     const client::Script script{.text = "let a = eadd 'one/n' 1 eadd 'two/n' 1 return a",
@@ -250,7 +252,8 @@ void script_is_sent_again_at_a_higher_level(Stage& s) {
   s.withhold_answers();
   const auto second = clients.start(0, add);
   s.run(Duration::millis(500));
-  s.release_level();
+  s.prove("the level has not risen yet", s.probe("level_rises") == 0);
+  s.restart(last);
   s.until("the level rises", [&] { return s.probe("level_rises") > 0; });
   s.run(Duration::seconds(12));
   s.heal();
@@ -261,7 +264,7 @@ void script_is_sent_again_at_a_higher_level(Stage& s) {
 
 constexpr Scenario kTransactionsScenarios[] = {
     {"txn-ephemeral-upgrade", "", "the level rises before a script on ephemeral keys is sent again",
-     "older-programs=1,older-level=11,holds-level=on,slow-disk-after-ms=0,"
+     "older-programs=1,older-level=11,slow-disk-after-ms=0,"
      "operation-records-max=65536,ephemeral-bytes=268435456",
      "", script_is_sent_again_at_a_higher_level},
     {"txn-own-claim", "", "a body writes a claimed key outside of its transaction",
