@@ -132,7 +132,7 @@ def test_a_body_that_waits_for_its_own_claims_goes_on(sim: Simulation) -> None:
 def test_claims_of_a_reader_are_marked_and_not_renewed(sim: Simulation) -> None:
     def body(txn: kahuna.Transaction) -> None:
         runs.append(txn.get("a/1"))
-        txn._is_overtaken = len(runs) == 1  # as after a read that would wait in a cycle
+        txn._core._is_overtaken = len(runs) == 1  # as after a read that would wait in a cycle
         time.sleep(0.5)
 
     db, runs = sim.client(), []

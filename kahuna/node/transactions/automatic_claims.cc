@@ -309,7 +309,8 @@ Result<Response> AutomaticLocks::acquire(Suspend s, Call& call, Time deadline) {
     wanted.terms.depth = depth;
   }
   // An earlier part of a speculative claim must outlast the wait for the later ones.
-  if (!claims->is_last()) wanted.terms.lasts = std::max(wanted.terms.lasts, txn::kShortLock / 2);
+  if (Duration& lasts = wanted.terms.lasts; !claims->is_last() && lasts < txn::kShortLock)
+    lasts = std::min(lasts * 2, txn::kShortLock);
   TxnLocks::Outcome locked = lock(s, request.partition, std::move(wanted));
   if (locked.end == TxnLocks::End::kNotLeader) return fail(locked.error());
   if (locked.end > TxnLocks::End::kSkipped)

@@ -235,6 +235,8 @@ void TxnLocks::note_holds(txn::LockTable& table) {
       its.on_used(hold.position, now() - hold.since);
       continue;
     }
+    if (is_turn && its.keys_of_turn(hold.position) && !its.was_read(hold.position, hold.since))
+      continue;
     SOMETIMES(automatic_lock_is_unused);
     its.on_unused(hold.position, hold.since, now(), hold.has_waiters);
     if (!its.allows(hold.position, now()))
@@ -270,7 +272,7 @@ Speculation::Keys TxnLocks::turn_keys(const std::vector<txn::LockRange>& ranges)
   std::vector<std::string> keys;
   for (const txn::LockRange& range : ranges) {
     if (!range.exclusive || !range.to.empty()) continue;
-    if (keys.size() == kMarkedKeysMax) return nullptr;
+    if (keys.size() == Speculation::kTurnKeysMax) return nullptr;
     keys.push_back(range.from);
   }
   std::ranges::sort(keys);
