@@ -221,6 +221,30 @@ void void_runs_have_no_effect(Stage& s) {
          subscriber.unasked() == RedisConnection::Replies{"message news last"});
 }
 
+// The script reads its last key only in a void run.
+void wrong_guess_in_a_lost_partition(Stage& s) {
+  s.settle(kMeta);
+  const uint64_t lost = s.split("keys/m"), kept = s.owner("keys/a");
+  s.place(kept, {0, 1, 2});
+  s.place(lost, {3, 4});
+  s.lead_among_replicas(0, kMeta);
+  s.lead_among_replicas(1, kept);
+  RedisConnection client(s, 0);
+  const std::string script =
+      "EVAL \"redis.call('get', 'keys/a') if redis.call('get', 'keys/b') then return 1 end "
+      "return redis.call('get', 'keys/z')\" 0";
+  must_answer(s, client, {"SET keys/b 1", script}, "OK | 1");
+  s.crash(4);
+  s.run(Duration::seconds(5));
+  must_answer(s, client, {script}, "1");
+  const RedisConnection::Replies replies =
+      client.call({"MGET keys/a keys/b", "MGET keys/b keys/z", "MGET keys/b keys/c"});
+  s.must("only the reader of the lost partition fails",
+         replies.size() == 3 && replies[0] == "nil 1" && replies[1].starts_with('-') &&
+             replies[2] == "1 nil");
+  s.start(4);
+}
+
 // The state of the connection changes inside one batch.
 void batch_keeps_the_order(Stage& s) {
   s.settle();
@@ -286,6 +310,11 @@ constexpr std::array kRoundTripScenarios{
              trips_without_a_replica},
     Scenario{"redis-void-runs", "", "scripts go astray on keys that have not been read yet",
              KAHUNA_TRIPS "loops=1", "", void_runs_have_no_effect},
+    Scenario{
+        "redis-lost-guess", "", "a void run and a batch of reads name a lost partition",
+        "nodes=5,repartitions=on,loops=1,protocol=redis,rate=0,sessions-spare=0,disk.kind=fast,"
+        "disk.tail_per_million=0,slow-disk-after-ms=0,timeouts-vary=off,value-bytes-max=200000",
+        "", wrong_guess_in_a_lost_partition},
     Scenario{"redis-batch-order", "", "one batch has databases, transactions, messages and errors",
              KAHUNA_TRIPS "loops=1", "", batch_keeps_the_order},
     Scenario{"clock-idle", "X-idle",

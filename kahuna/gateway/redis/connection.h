@@ -1,7 +1,8 @@
 // The connection of one Redis client. It runs the commands in order, and replies in the same order.
 //
 //   RC1 a command takes effect after all earlier ones. Consecutive reads share rounds (read_round.h).
-//       Other commands that do not block form batches (batching.cc, pipeline.h);
+//       Other commands that do not block form batches (batching.cc, pipeline.h), whose messages may
+//       follow their later writes;
 //   RC2 while a client reads no replies, its input is not read and none of its reads begins;
 //   RC3 an unknown outcome never closes the connection, because clients would resend the command;
 //   RC4 a half-sent command must keep growing like an HTTP body (http::Limits), or the connection

@@ -46,6 +46,9 @@ class Reconnaissance {
     skips_ = skips_max_ = 0;
   }
 
+  // The later runs skip nothing.
+  void stop() { void_runs_ = kVoidRunsMax; }
+
   bool may_skip() const { return skips_max_ > 0; }
   // These two need may_skip(), and are for another node's key. False: the read waits.
   bool skips_key(Duration work) {

@@ -51,8 +51,9 @@ class TxnDatabase final : public Database {
   bool is_void() const { return reconnaissance_.is_void(); }
   // The void run should begin no further command.
   bool has_skipped_enough() const { return reconnaissance_.is_full(); }
-  // After a void run: discards its writes, and fetches what it has skipped.
-  Result<> rewind();
+  // After a void run: discards its writes, and fetches what it has skipped. If that fails, the
+  // later runs skip nothing, so only a key that a command needs can fail it.
+  void rewind();
 
   AttemptProgress& progress() { return progress_; }
   // It has failed because its deadline is fixed.

@@ -55,7 +55,7 @@ Error TxnDatabase::end_of_void_command() {
   return {ErrorCode::kUnavailable, "the command needs keys that have not been read"};
 }
 
-Result<> TxnDatabase::rewind() {
+void TxnDatabase::rewind() {
   SOMETIMES(redis_run_is_void);
   CHECK(is_void());
   reconnaissance_.end_run();
@@ -81,8 +81,7 @@ Result<> TxnDatabase::rewind() {
   progress_.count(reads_, bytes_ + page_bytes_);
   run_.earlier_work = pacer_.done();
   // A wrong guess must not exceed the limit of read bytes.
-  RETURN_IF_ERROR(fetch(keys, /*keeps_values=*/false));
-  return fetch_pages(pages);
+  if (!fetch(keys, /*keeps_values=*/false) || !fetch_pages(pages)) reconnaissance_.stop();
 }
 
 void TxnDatabase::Slot::forget_writes() {

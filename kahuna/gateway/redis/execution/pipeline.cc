@@ -55,6 +55,7 @@ class Run {
     if (steps.back().end < batch_.size()) steps = steps_of(context_, batch_, SIZE_MAX);
     for (const Step& step : steps) {
       const Batch commands = batch_.subspan(step.begin, step.end - step.begin);
+      if (!writes_) failure_.reset();
       if (failure_) {
         refuse(commands);
         continue;
@@ -90,8 +91,7 @@ class Run {
         return entry->command->runs_at_leader && !entry->command->run;
       });
     };
-    return std::ranges::none_of(batch_, has_script) &&
-           std::ranges::any_of(batch_, &Pipelined::writes);
+    return writes_ && std::ranges::none_of(batch_, has_script);
   }
 
   // RC2. A client may send all its writes before it reads a reply, so only reads wait.
@@ -110,6 +110,8 @@ class Run {
     unit.is_pipeline = true;
     Result<Replies> replies = submit(s_, context_, unit, in_common_queue ? kCommonAnchor : "");
     if (!replies && (is_own_fault(replies.error()) || is_too_much(replies.error()))) return 0;
+    // The steps show which of the readers needs the partition that has failed.
+    if (!replies && !writes_ && did_it_happen(replies.error().code) == Happened::kNo) return 0;
     return answer(batch_, unit, std::move(replies));
   }
 
@@ -231,6 +233,7 @@ class Run {
   Suspend s_;
   ServerContext& context_;
   const Batch batch_;
+  const bool writes_ = std::ranges::any_of(batch_, &Pipelined::writes);
   std::optional<Error> failure_;
 };
 

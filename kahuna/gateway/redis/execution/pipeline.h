@@ -5,7 +5,7 @@
 //       blind writes in one partition, and messages;
 //   PL2 if many steps remain, all commands are tried as one transaction, which the pipelines of
 //       a loop share. If that is refused, the steps run one by one. Its messages follow its commit;
-//   PL3 when the cluster fails to execute a step, the later steps do not begin;
+//   PL3 when the cluster fails to execute a step of a batch that writes, the later steps do not begin;
 //   PL4 the wide transactions of two loops abort each other over a single key. So a loop with
 //       frequent conflicts sends its pipelines to one common queue, where they share commits;
 //   PL5 a transaction may end between two commands, but not inside an EXEC. The others then go to

@@ -259,7 +259,12 @@ class SharedRun {
       Ran ran;
       if (std::optional<Result<End>> end = run_units(attempt, db, ran)) return *std::move(end);
       if (!db.is_void()) return commit(attempt, db, std::move(ran));
-      RETURN_IF_ERROR(db.rewind());
+      // A wrong guess may lie in a partition without a leader.
+      Duration& refusals_for = batch_.sender().limits.refusals_for;
+      const Duration usual = std::exchange(refusals_for, node::Batch::kOutageMax);
+      db.rewind();
+      refusals_for = usual;
+      if (db.is_overtaken()) return End::kConflict;
     }
   }
 
