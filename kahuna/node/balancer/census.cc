@@ -18,6 +18,8 @@ bool Census::take(Report report) {
   MemberStatus& member =
       members_.try_emplace(report.node, MemberStatus{.since = clock_.now()}).first->second;
   bool changed = report.completes || member.condition != report.condition;
+  if (member.has_reported && !member.condition.takes_replicas)
+    member.disk_calm_at = clock_.now() + policy_.pace * kCalmPaces;
   member.has_reported |= report.completes;
   member.condition = std::move(report.condition);
   member.load = report.load;
@@ -157,7 +159,8 @@ placement::Member Census::member_of(const RosterMember& member, const Orders& or
           .takes_replicas = its.condition.takes_replicas,
           .takes_leaders = its.condition.takes_leaders && has_passed(its.since, kCalmPaces),
           .has_slow_disk = !its.condition.takes_leaders,
-          .just_returned = its.has_returned && !has_passed(its.since, kCalmPaces),
+          .just_returned = (its.has_returned && !has_passed(its.since, kCalmPaces)) ||
+                           clock_.now() < its.disk_calm_at,
           .load = its.load,
           .stays_busy = its.busy_since && has_passed(*its.busy_since, kBusyPaces)};
 }

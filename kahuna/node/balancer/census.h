@@ -80,6 +80,7 @@ class Census {
     Time since;  // when `up` last changed
     Condition condition = {};
     bool has_returned = false;  // it came up under this placer
+    Time disk_calm_at = {};     // after its disk was full or hung
     placement::NodeLoad load = {};
     std::optional<Time> busy_since = {};
   };

@@ -135,7 +135,9 @@ class Placer final : public Actor<placer::Message> {
   std::list<PendingPtr> commands_;
   bool is_swept_ = false;
   Time planned_at_, plan_at_, request_reports_at_;
-  Time strained_at_ = began_;  // the last plan that found no room for gathering
+  std::optional<Time> regathered_at_;
+  int64_t calm_paces_ = kRegatherPaces;  // doubles when a pressure returns soon after its end
+  Time strained_at_ = began_;            // the last plan that found no room for gathering
   Time meta_moves_at_ = began_ + policy_.pace * Census::kCalmPaces;
   Alarm alarm_;
 };

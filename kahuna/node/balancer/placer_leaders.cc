@@ -27,9 +27,18 @@ void Placer::revise_leaders(const placement::View& view) {
       parts_.shards.disk_health(self->id).rank() == 0)
     return;
   if (placement::is_strained(view)) strained_at_ = now();
-  const bool is_calm = now() - strained_at_ >= policy_.pace * kRegatherPaces;
+  const bool is_calm = now() - strained_at_ >= policy_.pace * calm_paces_;
   const placement::Leaders next = placement::revise_leaders(view, policy_, is_calm);
   if (next == view.leaders) return;
+  if (next.pressure != view.leaders.pressure && next.pressure == placement::Pressure::kNone) {
+    regathered_at_ = now();
+  } else if (next.pressure != view.leaders.pressure && regathered_at_) {
+    // Clients that wait for their replies load spread leaders less, so the calm may have deceived.
+    constexpr int64_t kCalmPacesMax = 32 * kRegatherPaces;
+    const bool is_soon = now() - *regathered_at_ < policy_.pace * kRegatherPaces;
+    calm_paces_ = is_soon ? std::min(2 * calm_paces_, kCalmPacesMax) : kRegatherPaces;
+    regathered_at_.reset();
+  }
   if (view.leaders.node && next.node != view.leaders.node) SOMETIMES(gathering_node_changes);
   if (next.pressure != placement::Pressure::kNone) SOMETIMES(leaders_spread_under_pressure);
   write_leaders(next, placement::describe_change(view, next));
