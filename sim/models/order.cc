@@ -45,9 +45,10 @@ class OrderModel {
     if (!child) return;
     const std::string node = fmt::format("n{}", test_.random().between(1, test_.limits().nodes));
     (void)test_.attempt<void>("move the child to " + node, [&](auto done) {
-      if (!test_.limits().has_single_replicas)
-        return test_.client().move_leader(*child, node, std::move(done));
-      client::move_partition(test_.client(), *child, {node}, std::move(done));
+      if (test_.limits().has_single_replicas)
+        return client::move_partition(test_.client(), *child, {node}, std::move(done));
+      SOMETIMES(sim_model_pins_a_leader);
+      test_.client().move_leader(*child, node, std::move(done));
     });
     const auto reader = test_.connect();
     const auto pages = std::make_shared<std::vector<client::Page>>();

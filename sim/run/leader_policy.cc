@@ -10,12 +10,13 @@
 namespace kahuna::sim {
 namespace {
 
-// After a slow disk or a failed hand-over the placer pauses for longer than this check waits.
+// After a slow disk, a failed hand-over or a move-leader the placer pauses for longer than this check waits.
 bool has_long_pauses() {
   for (const ProbeSite* site = first_probe_site(); site != nullptr; site = site->next) {
     const std::string_view name = site->name;
     if (site->hits.load() > 0 &&
-        (name == "node_gives_way_for_its_disk" || name == "placer_fails_to_move_a_leader"))
+        (name == "node_gives_way_for_its_disk" || name == "placer_fails_to_move_a_leader" ||
+         name == "sim_model_pins_a_leader"))
       return true;
   }
   return false;
