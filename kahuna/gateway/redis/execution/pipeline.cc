@@ -133,7 +133,8 @@ class Run {
       const Pipelined& command = commands[answered++];
       const std::span<Reply> its = all.subspan(first, last + 1 - first);
       first = last + 1;
-      command.entry->reply(s_, command.block ? command.block->take_reply(its) : std::move(its[0]));
+      if (command.block) its[0] = command.block->take_reply(its);
+      command.entry->reply(s_, its[0]);
     }
     CHECK_GT(answered, 0U);
     return answered;
