@@ -36,7 +36,7 @@ bool TxnDatabase::skips(std::string_view key) {
     return false;
   Slot& slot = slot_of(key);
   CHECK(!slot.found);
-  slot.found.emplace().is_guess = true;
+  slot.found = Found{.is_guess = true};
   return true;
 }
 
