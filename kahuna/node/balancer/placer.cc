@@ -273,7 +273,7 @@ void Placer::hand_over(const placement::Step& step) {
         .partition = step.partition,
         .own = true},
        [this, step](Census::Observation& seen, const Response& response) {
-         // A hand-over that fails has held up the partition's writes. One that is declined has not.
+         // A failed hand-over has held up the partition's writes. A declined hand-over has not.
          if (!response.ok()) SOMETIMES(placer_fails_to_move_a_leader);
          seen.leader_calm_at = now() + policy_.pace * Census::kCalmPaces * (response.ok() ? 1 : 10);
          seen.paused_until = seen.leader_calm_at;
