@@ -25,17 +25,19 @@ using journal_test::FakeDisk;
 using journal_test::Machine;
 using Recovered = std::map<PartitionId, RecoveredGroup>;
 
-Options options() {
+Options options(bool is_direct) {
   Options o;
-  o.segment_bytes = kSegmentBytesMin;
+  o.direct = is_direct;
+  o.segment_bytes = is_direct ? 2 * kSegmentBytesMin : kSegmentBytesMin;
   o.batch_bytes_max = 8 * 1024;
   return o;
 }
 
 struct Life {
-  Life(FakeDisk& disk, uint64_t seed) : machine(disk, RandomStream(seed, "fuzz")) {
-    bool ended = machine.run([this](Suspend s) {
-      auto opened = Journal::open(s, machine.host(), machine.fibers(), options(),
+  Life(FakeDisk& disk, uint64_t seed, bool is_direct = false)
+      : machine(disk, RandomStream(seed, "fuzz")) {
+    bool ended = machine.run([this, is_direct](Suspend s) {
+      auto opened = Journal::open(s, machine.host(), machine.fibers(), options(is_direct),
                                   [](Error) { UNREACHABLE("this disk never fails"); });
       if (opened)
         journal = std::move(*opened);
@@ -63,15 +65,16 @@ struct Life {
 };
 
 // Journals to start from: one batch; a few; several segments with releases; after restarts.
-// Each in both formats; in format 2 with the last headers written, and without them.
+// Each in all formats; in format 2 with the last headers written, and without them.
 std::vector<FakeDisk> build_bases() {
   std::vector<FakeDisk> bases;
-  for (uint64_t number = 0; number < 12; ++number) {
+  for (uint64_t number = 0; number < 16; ++number) {
     const uint64_t kind = number % 4;
     FakeDisk disk;
     {
-      Life life(disk, kind);
+      Life life(disk, kind, /*is_direct=*/number >= 12);
       if (number >= 4) life.journal->defer_headers();
+      if (number >= 12) life.journal->pack_headers();
       life.machine.settle();
       life.append(1, 2, 2, 1, 60);
       if (kind >= 1) {

@@ -57,5 +57,6 @@ inline constexpr SemanticLevel kRenewalsLevel{12};  // locks of transactions are
 inline constexpr SemanticLevel kUniqueVersionsLevel{12};  // a version names one write of its key
 inline constexpr SemanticLevel kKeptRepliesLevel{12};     // replies stay by time, long ones too
 inline constexpr SemanticLevel kDueKeysLevel{12};         // no commit builds on an unread due key
+inline constexpr SemanticLevel kPackedHeadersLevel{12};   // in the journal
 
 }  // namespace kahuna

@@ -40,20 +40,20 @@ void BatchBuilder::plan(ByteView records, const SegmentHeader& segment) {
     ++count_;
   }
   carried_.clear();
-  if (segment.defers_headers) {
+  if (segment.defers_headers()) {
     const size_t missing = kRecordsBytesMin - std::min(kRecordsBytesMin, records.size());
     if (segment.id == previous_segment_ && !MUTANT(header_not_carried))
-      append_carried(carried_, previous_number_, previous_items_, missing);
+      append_carried(carried_, previous_number_, previous_items_, missing, is_previous_packed_);
     else if (missing > 0)
       append_carried(carried_, 0, {}, missing);
   }
   const size_t length = sizeof(Preamble) + records.size() + carried_.size();
   body_bytes_ = round_up(sectors_for(length) * kSectorBytes, unit);
-  header_bytes_ =
-      round_up(header_sectors(items_.states.size(), items_.ranges.size()) * kSectorBytes, unit);
+  header_bytes_ = round_up(unpadded_header_bytes(), unit);
 }
 
-void BatchBuilder::note_as_previous(const SegmentId& segment, uint64_t number) {
+void BatchBuilder::note_as_previous(const SegmentId& segment, uint64_t number, bool is_packed) {
+  is_previous_packed_ = is_packed;
   previous_items_ = items_;
   previous_segment_ = segment;
   previous_number_ = number;
@@ -101,7 +101,7 @@ void BatchBuilder::add(const Record& record) {
 }
 
 void BatchBuilder::encode(MutableByteView records, Segment& segment, uint64_t number,
-                          const BatchLinks& links, bool seal) {
+                          const BatchLinks& links, bool seal, size_t free_padding) {
   CHECK_EQ(records.size(), records_bytes_);
   CHECK(segment.fits(body_bytes_, header_bytes_));
   CHECK_GT(number, links.synced);
@@ -111,12 +111,15 @@ void BatchBuilder::encode(MutableByteView records, Segment& segment, uint64_t nu
   set_checksums(carried_, id, number, sizeof(Preamble) + records.size());
   const size_t parts = header_sectors(items_.states.size(), items_.ranges.size());
   CHECK_LE(parts, kHeaderSectorsMax);
+  const bool is_packed = parts * kSectorBytes <= free_padding;
+  if (is_packed) header_bytes_ = 0;
   body_offset_ = segment.body_next;
   header_offset_ = segment.header_low - header_bytes_;
 
   Preamble preamble;
   preamble.magic = kPreambleMagic;
-  preamble.header_sectors = static_cast<uint32_t>(parts);
+  preamble.header_sectors = static_cast<uint16_t>(parts);
+  preamble.is_packed = is_packed;
   preamble.length = sizeof(Preamble) + records.size() + carried_.size();
   preamble.synced = links.synced;
   preamble.oldest_batch = links.oldest_batch;
@@ -139,16 +142,17 @@ void BatchBuilder::encode(MutableByteView records, Segment& segment, uint64_t nu
   head.oldest_life = links.oldest_life;
   head.body_crc = preamble.body_crc;
   // The parts end where the header ends; padding, if any, comes first.
-  const size_t padding = header_bytes_ - parts * kSectorBytes;
+  const size_t padding = is_packed ? 0 : header_bytes_ - parts * kSectorBytes;
   stamp.zone = Zone::kHeader;
-  header_->ensure(header_bytes_);
+  header_->ensure(padding + parts * kSectorBytes);
   std::memset(header_->data(), 0, padding);
-  encode_header(id, header_offset_ + padding, stamp, head, items_, header_->data() + padding);
+  const uint64_t end = segment.header_low + (is_packed ? free_padding : 0);
+  encode_header(id, end - parts * kSectorBytes, stamp, head, items_, header_->data() + padding);
 
   segment.body_next += body_bytes_;
   segment.header_low -= header_bytes_;
   if (segment.first_batch == 0) segment.first_batch = number;
-  if (segment.header.defers_headers) note_as_previous(id, number);
+  if (segment.header.defers_headers()) note_as_previous(id, number, is_packed);
 }
 
 }  // namespace kahuna::journal

@@ -17,15 +17,20 @@ class BatchBuilder {
   // Reads `records` (whole records; may be empty) and works out their items, for that segment.
   void plan(ByteView records, const SegmentHeader& segment);
   // The planned batch lies in that segment as `number`. The next batch there carries its header.
-  void note_as_previous(const SegmentId& segment, uint64_t number);
+  void note_as_previous(const SegmentId& segment, uint64_t number, bool is_packed);
   size_t body_bytes() const { return body_bytes_; }
+  // Of the header zone, with padding. 0 once the header is packed.
   size_t header_bytes() const { return header_bytes_; }
+  size_t unpadded_header_bytes() const {
+    return header_sectors(items_.states.size(), items_.ranges.size()) * kSectorBytes;
+  }
   size_t records() const { return count_; }
   const HeaderItems& items() const { return items_; }
 
-  // Builds what was planned, at the segment's free positions, and advances them.
+  // Builds what was planned, at the segment's free positions, and advances them. The header is packed if
+  // it fits `free_padding`, the unused bytes at the start of the segment's lowest header.
   void encode(MutableByteView records, Segment& segment, uint64_t number, const BatchLinks& links,
-              bool seal);
+              bool seal, size_t free_padding = 0);
   uint64_t body_offset() const { return body_offset_; }
   uint64_t header_offset() const { return header_offset_; }
   // Hold the buffers while they are being written.
@@ -39,6 +44,7 @@ class BatchBuilder {
   HeaderItems previous_items_;
   SegmentId previous_segment_;
   uint64_t previous_number_ = 0;
+  bool is_previous_packed_ = false;
   std::vector<std::byte> carried_;  // a kCarried record that ends the planned body, or nothing
   std::map<uint64_t, size_t> state_slots_;  // group -> its place in items_.states; many groups only
   size_t count_ = 0, unit_ = kSectorBytes, records_bytes_ = 0;

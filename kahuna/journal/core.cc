@@ -55,6 +55,7 @@ void Core::close() {
   closed_ = true;
   waiters_.clear();
   on_fatal_.reset();
+  fetch_ = nullptr;
   host_.clock->cancel(std::exchange(retry_timer_, 0));
   host_.clock->cancel(std::exchange(surplus_timer_, 0));
   host_.clock->cancel(std::exchange(headers_timer_, 0));
@@ -272,13 +273,15 @@ void Core::launch(MutableByteView records, uint64_t end) {
   flight_.body_done = 0;
   const HeaderQueue::Place place{flight_.number, flight_.segment->body_next,
                                  flight_.segment->header_low};
-  builder_.encode(records, *flight_.segment, flight_.number, links, false);
+  flight_.awaits_headers = awaits_headers(*flight_.segment);
+  const bool may_pack = flight_.segment->header.packs_headers() && !flight_.awaits_headers;
+  builder_.encode(records, *flight_.segment, flight_.number, links, false,
+                  may_pack ? headers_.free_padding(*flight_.segment) : 0);
   const bool is_first_waiting = !headers_.has_waiting();
-  headers_.add(flight_.segment, place, builder_.header()->view(builder_.header_bytes()));
+  queue_header(place);
   statistics_.records += builder_.records();
   statistics_.bytes += builder_.body_bytes() + builder_.header_bytes();
   flight_.writing_body = true;
-  flight_.awaits_headers = awaits_headers(*flight_.segment);
   // Recovery bounds a garbled batch by the unwritten unit below its header (format.md).
   const uint32_t unit = flight_.segment->header.unit;
   flight_.holds_headers = builder_.header_bytes() > unit || flight_.segment->room() < unit;
@@ -295,11 +298,20 @@ void Core::launch(MutableByteView records, uint64_t end) {
   });
 }
 
+void Core::queue_header(const HeaderQueue::Place& place) {
+  const size_t padded = builder_.header_bytes(), unpadded = builder_.unpadded_header_bytes();
+  if (padded > 0)
+    return headers_.add(flight_.segment, place, builder_.header()->view(padded), padded - unpadded);
+  SOMETIMES(journal_packs_a_header);
+  headers_.pack(builder_.header()->view(unpadded));
+}
+
 // Of the batch in flight. format.md, "Deferred headers", gives the reasons.
 bool Core::awaits_headers(const Segment& segment) const {
-  if (!segment.header.defers_headers || options_.distrust_tears) return true;
+  if (!segment.header.defers_headers() || options_.distrust_tears) return true;
   if (FAULT_POINT(journal_awaits_a_header)) return true;
-  const uint64_t first = segment.first_batch + (segment.header.for_seal ? 1 : 0);
+  const uint64_t first = (segment.first_batch != 0 ? segment.first_batch : flight_.number) +
+                         (segment.header.for_seal ? 1 : 0);
   return (flight_.number <= first && !MUTANT(first_header_deferred)) ||
          (!votes_.empty() && !MUTANT(header_of_a_vote_deferred)) ||
          headers_.bytes() > kDeferredBytesMax;
@@ -329,9 +341,8 @@ size_t Core::next_chunk() const {
 // Plans the batch and sees to it that used_.back() has room. False: it must wait for a segment.
 bool Core::make_room(size_t chunk) {
   builder_.plan(ByteView(queue_).first(chunk), used_.back()->header);
-  const bool leaves =
-      !spares_.empty() && (used_.back()->damaged || (spares_.front()->header.defers_headers &&
-                                                     !used_.back()->header.defers_headers));
+  const bool leaves = !spares_.empty() && (used_.back()->damaged || spares_.front()->header.format >
+                                                                        used_.back()->header.format);
   if (!leaves && used_.back()->fits(builder_.body_bytes(), builder_.header_bytes())) return true;
   if (spares_.empty()) {
     SOMETIMES(journal_waits_for_segment);

@@ -51,7 +51,9 @@ class Core : public std::enable_shared_from_this<Core> {
   const Statistics& statistics() const { return statistics_; }
   ScrubReport scrub(Suspend suspend, size_t bytes_per_second);
   void set_memory(Memory memory) { memory_ = std::move(memory); }
-  void defer_headers();
+  void set_fetch(Fetch fetch) { fetch_ = std::move(fetch); }
+  void restate(PartitionId group, const raft::Entry& entry);
+  void raise_format(uint32_t format);
   // The owner is gone: waiters are dropped, the fiber ends.
   void close();
 
@@ -103,6 +105,7 @@ class Core : public std::enable_shared_from_this<Core> {
   size_t next_chunk() const;
   bool make_room(size_t chunk);
   bool awaits_headers(const Segment& segment) const;
+  void queue_header(const HeaderQueue::Place& place);
   void write_body();
   void write_headers();
   void write_headers_if_due();
@@ -122,10 +125,19 @@ class Core : public std::enable_shared_from_this<Core> {
   void watch_surplus();
   bool copy_due() const;
   bool copy_forward(Suspend suspend);
-  bool queue_from_memory(uint32_t life, size_t bytes_max);
+  std::vector<LogRange> queue_from_memory(uint32_t life, size_t bytes_max);
+  void queue_copy(uint64_t group, const raft::Entry& entry);
+  bool has_time_for_zeros() const;
   size_t queue_copies(const SegmentImage& image, const Segment& front);
   void wake_maintenance();
   void arm_retry();
+
+  // --- entries of other loops (core_fetch.cc) ---
+  struct Queued {
+    uint64_t bytes = 0;
+    bool lacks_entries = false;  // only the disk has them
+  };
+  Queued queue_live(Suspend suspend, uint32_t life, size_t bytes_max);
 
   // --- scrubbing (core_scrub.cc) ---
   class Pace;
@@ -141,6 +153,7 @@ class Core : public std::enable_shared_from_this<Core> {
   Options options_;
   Callback<void(Error)> on_fatal_;
   Memory memory_;
+  Fetch fetch_;
   SegmentPlace place_;
   uint64_t journal_ = 0;
   Statistics statistics_;
@@ -159,7 +172,7 @@ class Core : public std::enable_shared_from_this<Core> {
   Flight flight_;
   HeaderQueue headers_;
   TimerId headers_timer_ = 0;  // armed while headers wait, until they are due
-  bool defers_headers_ = false;  // new segments have format 2
+  uint32_t format_ = kFirstFormatVersion;  // of new segments
   std::deque<uint64_t> votes_;   // queue positions after new terms and votes that wait for J5
   uint64_t next_batch_ = 1;
 
@@ -177,6 +190,7 @@ class Core : public std::enable_shared_from_this<Core> {
   TimerId surplus_timer_ = 0;   // armed while free_ has more than kFreeKept
   size_t free_least_ = 0;       // the least size of free_ since then
   size_t free_max_ = SIZE_MAX;  // free_ shrinks to this size, once
+  uint64_t restated_bytes_ = 0;          // since open
   uint64_t copies_end_ = 0;              // queue position after the last copies
   uint64_t copy_tried_at_ = UINT64_MAX;  // synced_end_ when copying found nothing to do
   uint32_t uncopyable_life_ = 0;         // a segment found damaged while it was copied

@@ -21,8 +21,10 @@ void Core::wake_maintenance() {
   wake();
 }
 
-void Core::defer_headers() {
-  if (!std::exchange(defers_headers_, true)) wake_maintenance();
+void Core::raise_format(uint32_t format) {
+  if (format <= format_) return;
+  format_ = format;
+  wake_maintenance();
 }
 
 void Core::maintain(Suspend suspend) {
@@ -35,8 +37,8 @@ void Core::maintain(Suspend suspend) {
 
 // Does one piece of work; false: there is none.
 bool Core::maintenance_step(Suspend suspend) {
-  // Spares of format 1 begin another life.
-  while (defers_headers_ && !spares_.empty() && !spares_.front()->header.defers_headers) {
+  // Spares of an older format begin another life.
+  while (!spares_.empty() && spares_.front()->header.format < format_) {
     free_.push_back(std::move(spares_.front()));
     spares_.pop_front();
   }
@@ -106,7 +108,8 @@ Result<bool> Core::prepare_spare(Suspend suspend) {
       arm_retry();
       return false;
     }
-    auto created = create_segment(suspend, place_, new_header(next_file_++));
+    auto created = create_segment(suspend, place_, new_header(next_file_++),
+                                  [this] { return has_time_for_zeros(); });
     if (!created && created.error().code == ErrorCode::kNoSpace) {
       SOMETIMES(journal_disk_full);
       statistics_.no_space = true;
@@ -125,6 +128,13 @@ Result<bool> Core::prepare_spare(Suspend suspend) {
     schedule();
   }
   return true;
+}
+
+// A full disk must show while the last segment has room for the marks that free others.
+bool Core::has_time_for_zeros() const {
+  const Segment& last = *used_.back();
+  return !closed_ && !blocked_ && !needs_room() && !last.damaged &&
+         last.room() >= last.header.bytes / 4 * 3;
 }
 
 // With a batch waiting and a full disk somebody must look again, even if no append comes.
@@ -147,11 +157,14 @@ bool Core::copy_due() const {
 
 // What memory has need not be read: a whole segment, for the one entry of a group where nothing
 // happens. When it lacks anything all is read, and what was queued before is queued twice: copies,
-// of which the later wins.
+// of which the later wins. It may suspend and miss a wake-up, so the caller must look for other work again.
 bool Core::copy_forward(Suspend suspend) {
   SegmentPtr front = used_.front();
-  const uint64_t began_at = queue_end_;
-  if (!queue_from_memory(front->life(), options_.segment_bytes)) {
+  const Queued queued = queue_live(suspend, front->life(), options_.segment_bytes);
+  if (closed_ || fatal_) return false;
+  if (used_.front() != front) return true;
+  const uint64_t began_at = queue_end_ - queued.bytes;
+  if (queued.lacks_entries) {
     SOMETIMES(journal_copies_from_disk);
     auto read = read_image(suspend, front, front->header.bytes);
     // The world may have moved on while reading.
@@ -159,7 +172,7 @@ bool Core::copy_forward(Suspend suspend) {
     if (used_.front() != front || used_.size() < 2) return true;
     if (!read) {
       uncopyable_life_ = front->life();
-      return false;
+      return true;
     }
     SegmentImage image(front->header, std::move(*read));
     statistics_.copied += queue_copies(image, *front);
@@ -171,7 +184,7 @@ bool Core::copy_forward(Suspend suspend) {
   }
   if (queue_end_ == began_at) {
     copy_tried_at_ = synced_end_;
-    return false;
+    return true;
   }
   SOMETIMES(journal_copies_forward);
   copies_end_ = queue_end_;
@@ -180,33 +193,35 @@ bool Core::copy_forward(Suspend suspend) {
 }
 
 // Queues what is live in that segment, states and entries, as far as memory has the latter; some of
-// it, when it is much. False: there is more.
-bool Core::queue_from_memory(uint32_t life, size_t bytes_max) {
+// it, when it is much. Returns the other entries.
+std::vector<LogRange> Core::queue_from_memory(uint32_t life, size_t bytes_max) {
   size_t copied = 0;
-  bool all = true;
+  std::vector<LogRange> missing;
   for (auto& [id, group] : index_.groups()) {
     bool state_due = group.state_life == life;
     for (const Extent& extent : group.extents) {
       if (extent.life != life || (extent.faulty && MUTANT(lost_base_keeps_its_segment))) continue;
       state_due |= extent.first <= group.queued.released;  // it says so
       const uint64_t first = std::max(extent.first, group.queued.released + 1);
+      const size_t earlier = missing.size();
       for (uint64_t i = first; i <= extent.last && i < group.pending_first; ++i) {
         auto entry = memory_ && copied < bytes_max && !FAULT_POINT(journal_memory_lacks_an_entry)
                          ? memory_(PartitionId(id), Index(i))
                          : std::nullopt;
         // The replica fetches a lost entry and appends it itself, unless the entry is its base.
-        if (extent.faulty && (!entry || entry->kind != raft::EntryKind::kBase)) break;
+        if (extent.faulty && (!entry || entry->kind != raft::EntryKind::kBase)) {
+          if (!entry) missing.push_back({PartitionId(id), Index(i), Index(extent.last), true});
+          break;
+        }
         if (!entry || entry->payload.size() > entry_bytes_max(options_)) {
-          all = false;
+          if (missing.size() == earlier)
+            missing.push_back({PartitionId(id), Index(i), Index(extent.last)});
           if (copied >= bytes_max) break;
           continue;
         }
         CHECK_EQ(entry->index.value(), i);
-        const size_t at = queue_.size();
-        append_entry(queue_, RecordType::kCopied, id, *entry);
-        queue_end_ += queue_.size() - at;
-        copied += queue_.size() - at;
-        ++statistics_.copied;
+        queue_copy(id, *entry);
+        copied += record_bytes(entry->payload.size());
       }
     }
     if (!state_due || MUTANT(idle_votes_not_copied)) continue;
@@ -214,7 +229,13 @@ bool Core::queue_from_memory(uint32_t life, size_t bytes_max) {
     ++statistics_.copied;
   }
   schedule();
-  return all;
+  return missing;
+}
+
+void Core::queue_copy(uint64_t group, const raft::Entry& entry) {
+  append_entry(queue_, RecordType::kCopied, group, entry);
+  queue_end_ += record_bytes(entry.payload.size());
+  ++statistics_.copied;
 }
 
 // Queues the live entries of `front`. Returns how many.

@@ -193,9 +193,9 @@ void Core::leave_damaged(Suspend suspend, Pace& pace) {
 bool Core::leave_front(Suspend suspend, Pace& pace) {
   const SegmentPtr front = used_.front(), back = used_.back();
   const LiveCount before = index_.live(front->life());
-  const uint64_t began_at = queue_end_;
-  if (front != back) (void)queue_from_memory(front->life(), kCopyBytes);
-  const uint64_t queued = queue_end_ - began_at;
+  const uint64_t queued = front != back ? queue_live(suspend, front->life(), kCopyBytes).bytes : 0;
+  if (closed_ || fatal_) return false;
+  if (used_.front() != front) return true;
   // A batch must follow: to free what is dead, or to leave the last segment.
   if (queued == 0 && front != back && !before.dead()) return false;
   if (queued == 0 && !queue_any_state()) return false;

@@ -20,7 +20,7 @@ SegmentHeader Core::new_header(uint32_t file) {
   return {.id = {journal_, file, next_life_++},
           .bytes = options_.segment_bytes,
           .unit = unit(),
-          .defers_headers = defers_headers_};
+          .format = format_};
 }
 
 Result<> Core::start(Suspend suspend, Fibers& fibers) {
@@ -29,7 +29,7 @@ Result<> Core::start(Suspend suspend, Fibers& fibers) {
   journal_ = found.journal != 0 ? found.journal : host_.random("journal").next() | 1;
   next_life_ = found.next_life;
   next_file_ = found.next_file;
-  defers_headers_ = found.defers_headers;
+  format_ = found.format;
   // What was read may sit in a cache that a killed process left behind.
   if (found.last) RETURN_IF_ERROR(sync_segment(suspend, found.last));
   used_.assign(found.used.begin(), found.used.end());
@@ -144,6 +144,7 @@ Result<> Core::remove_last_free(Suspend suspend, Recovery& found) {
 void Core::go_on(Recovery& found) {
   SOMETIMES(journal_goes_on);
   Segment& last = *found.last;
+  const bool is_packed = last.header_low == found.header_low;  // the last header took no room
   last.body_next = found.body_next;
   last.header_low = found.header_low;
   if (last.first_batch == 0) {
@@ -151,7 +152,8 @@ void Core::go_on(Recovery& found) {
     used_.push_back(found.last);
   }
   next_batch_ = found.seal_batch + 1;
-  builder_.note_as_previous(last.header.id, found.seal_batch);  // begin_segment() has planned it
+  // begin_segment() has planned it.
+  builder_.note_as_previous(last.header.id, found.seal_batch, is_packed);
   replaced_ = found.superseded;
   found.replay.move_life(found.next_life, last.life());
 }
@@ -178,7 +180,12 @@ class OpenJournal : public Journal {
   bool has_room() override { return core_->has_room(); }
   void set_short_of_room(bool is_short) override { core_->set_short_of_room(is_short); }
   void set_memory(Memory memory) override { core_->set_memory(std::move(memory)); }
-  void defer_headers() override { core_->defer_headers(); }
+  void set_fetch(Fetch fetch) override { core_->set_fetch(std::move(fetch)); }
+  void restate(PartitionId group, const raft::Entry& entry) override {
+    core_->restate(group, entry);
+  }
+  void defer_headers() override { core_->raise_format(kDeferringFormatVersion); }
+  void pack_headers() override { core_->raise_format(kFormatVersion); }
   const Statistics& statistics() const override { return core_->statistics(); }
 
  private:

@@ -82,9 +82,8 @@ std::optional<uint32_t> parse_segment_name(std::string_view name) {
 
 void encode_segment_header(const SegmentHeader& header, MutableByteView sector) {
   CHECK_EQ(sector.size(), kSectorBytes);
-  const uint32_t version = header.defers_headers ? kFormatVersion : kFirstFormatVersion;
   SegmentHeaderBytes out{
-      kSegmentMagic,        version,           header.unit,
+      kSegmentMagic,        header.format,     header.unit,
       header.level.value(), header.id.journal, header.bytes,
       header.id.file,       header.id.life,    header.for_seal ? kForSealFlag : 0};
   std::memset(sector.data(), 0, sector.size());
@@ -117,7 +116,7 @@ Result<SegmentHeader> decode_segment_header(ByteView sector) {
                        in.unit,
                        SemanticLevel(in.level),
                        (in.flags & kForSealFlag) != 0,
-                       in.version > kFirstFormatVersion};
+                       in.version};
 }
 
 void stamp_sector(const SegmentId& id, uint64_t offset, const SectorStamp& stamp,
@@ -378,7 +377,7 @@ uint64_t faulty_last_of(const Record& record) {
 }
 
 void append_carried(std::vector<std::byte>& out, uint64_t batch, const HeaderItems& items,
-                    size_t bytes_min) {
+                    size_t bytes_min, bool is_packed) {
   const ByteView states = std::as_bytes(std::span(items.states));
   const ByteView ranges = std::as_bytes(std::span(items.ranges));
   const size_t bytes = std::max(record_bytes(sizeof(CarriedHead) + states.size() + ranges.size()),
@@ -386,6 +385,7 @@ void append_carried(std::vector<std::byte>& out, uint64_t batch, const HeaderIte
   const size_t end = out.size() + bytes;
   put_pod(out, RecordHead{.length = static_cast<uint32_t>(bytes - sizeof(RecordHead)),
                           .type = static_cast<uint8_t>(RecordType::kCarried),
+                          .kind = is_packed,
                           .index = batch});
   put_pod(out, CarriedHead{static_cast<uint32_t>(items.states.size()),
                            static_cast<uint32_t>(items.ranges.size())});

@@ -30,8 +30,8 @@ inline constexpr size_t kSectorPayload = kSectorBytes - kTrailerBytes;
 // Two copies of the segment header, each in a page of its own; the body zone follows.
 inline constexpr uint64_t kHeaderCopyOffset = kPageBytes;
 inline constexpr uint64_t kBodyZone = 2 * kPageBytes;
-// Format 2 defers the headers of batches (format.md, "Deferred headers").
-inline constexpr uint32_t kFirstFormatVersion = 1, kFormatVersion = 2;
+// Format 2 defers the headers of batches, and format 3 also packs them (format.md).
+inline constexpr uint32_t kFirstFormatVersion = 1, kDeferringFormatVersion = 2, kFormatVersion = 3;
 inline constexpr size_t kSegmentBytesMin = 64 * 1024;
 inline constexpr size_t kSegmentBytesMax = size_t{1} << 32;
 
@@ -59,7 +59,9 @@ struct SegmentHeader {
   uint32_t unit = 0;   // writes start and end on multiples of this: 512 or 4096
   SemanticLevel level = kFirstSemanticLevel;
   bool for_seal = false;  // made at an open; its first batch is a seal
-  bool defers_headers = false;  // format 2
+  uint32_t format = kFirstFormatVersion;
+  bool defers_headers() const { return format >= kDeferringFormatVersion; }
+  bool packs_headers() const { return format > kDeferringFormatVersion; }
 };
 
 std::string segment_name(uint32_t file);  // "00000012"
@@ -133,7 +135,8 @@ struct BatchLinks {
 // First bytes of a body.
 struct Preamble {
   uint32_t magic = 0;
-  uint32_t header_sectors = 0;
+  uint16_t header_sectors = 0;
+  uint16_t is_packed = 0;  // 1: the header lies in the padding of an earlier one
   uint64_t length = 0;  // of the body, this preamble included, in payload bytes
   uint64_t synced = 0;
   uint64_t oldest_batch = 0;
@@ -216,7 +219,7 @@ struct RecordHead {
   uint32_t length = 0;  // payload bytes
   uint64_t group = 0;
   uint8_t type = 0;  // RecordType
-  uint8_t kind = 0;  // raft::EntryKind; kFaulty: 1 if the entries may be torn
+  uint8_t kind = 0;  // raft::EntryKind; kFaulty: 1 if the entries may be torn; kCarried: is_packed
   uint16_t reserved = 0;
   uint32_t level = 0;
   uint64_t term = 0;
@@ -264,7 +267,7 @@ struct CarriedHead {
 inline constexpr size_t kRecordsBytesMin = kSectorPayload - sizeof(Preamble) + 1;
 // The record takes at least `bytes_min`. Batch 0: it carries no header, and only pads the body.
 void append_carried(std::vector<std::byte>& out, uint64_t batch, const HeaderItems& items,
-                    size_t bytes_min);
+                    size_t bytes_min, bool is_packed = false);
 // Nullopt when the record is not well formed.
 std::optional<HeaderItems> carried_of(const Record& record);
 

@@ -6,13 +6,27 @@
 
 namespace kahuna::journal {
 
-void HeaderQueue::add(const SegmentPtr& segment, const Place& place, ByteView header) {
+void HeaderQueue::add(const SegmentPtr& segment, const Place& place, ByteView header,
+                      size_t padding) {
   if (!has_waiting() || runs_.back().segment != segment) runs_.push_back({segment, place});
   Run& run = runs_.back();
   CHECK_EQ(run.first.header_end - run.bytes, place.header_end);
   run.bytes += header.size();
   waiting_.insert(waiting_.end(), header.begin(), header.end());
   sizes_.push_back(header.size());
+  free_padding_ = padding;
+}
+
+size_t HeaderQueue::free_padding(const Segment& segment) const {
+  return has_waiting() && runs_.back().segment.get() == &segment ? free_padding_ : 0;
+}
+
+void HeaderQueue::pack(ByteView header) {
+  CHECK(has_waiting());
+  CHECK_LE(header.size(), free_padding_);
+  free_padding_ -= header.size();
+  std::memcpy(&waiting_[waiting_.size() - sizes_.back() + free_padding_], header.data(),
+              header.size());
 }
 
 size_t HeaderQueue::bytes() const {

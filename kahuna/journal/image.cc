@@ -68,7 +68,7 @@ SegmentImage::SegmentImage(const SegmentHeader& header, SegmentBytes bytes)
         links = BatchLinks{slot->synced, slot->oldest_batch, slot->oldest_life};
     } else if (auto preamble = preamble_at(at, sector.batch)) {
       links = BatchLinks{preamble->synced, preamble->oldest_batch, preamble->oldest_life};
-      if (header.defers_headers) bodies_.push_back({sector.batch, at});
+      if (header.defers_headers()) bodies_.push_back({sector.batch, at});
     }
     if (links && sector.batch >= links_batch) {
       links_batch = sector.batch;
@@ -93,7 +93,7 @@ std::optional<Preamble> SegmentImage::preamble_at(uint64_t offset, uint64_t numb
   std::memcpy(&preamble, bytes_at(offset).data(), sizeof(preamble));
   if (preamble.magic != kPreambleMagic || preamble.length < sizeof(Preamble) ||
       preamble.length > header_.bytes || preamble.header_sectors == 0 ||
-      preamble.header_sectors > kHeaderSectorsMax ||
+      preamble.is_packed > (header_.packs_headers() ? 1 : 0) ||
       offset + sectors_for(preamble.length) * kSectorBytes > header_.bytes)
     return std::nullopt;
   return preamble;
@@ -126,8 +126,9 @@ void SegmentImage::take_carried(uint64_t number, uint64_t body_at, uint64_t head
     if (static_cast<RecordType>(record->head.type) != RecordType::kCarried) continue;
     auto items = record->head.index == number ? carried_of(*record) : std::nullopt;
     if (!items || !is_bounded(*items)) return;
-    const uint64_t header_bytes = round_up(
-        header_sectors(items->states.size(), items->ranges.size()) * kSectorBytes, header_.unit);
+    const uint64_t parts = header_sectors(items->states.size(), items->ranges.size());
+    const bool is_packed = header_.packs_headers() && record->head.kind != 0;
+    const uint64_t header_bytes = is_packed ? 0 : round_up(parts * kSectorBytes, header_.unit);
     if (next->offset + header_bytes > header_end) return;
     SOMETIMES(journal_header_found_in_next_body);
     result.header_good = result.is_carried = true;
@@ -147,13 +148,17 @@ Judgement SegmentImage::judge_in_place(uint64_t number, uint64_t body_at,
   auto preamble = preamble_at(body_at, number);
   // The first header sector that agrees with where this batch must lie.
   std::optional<SlotHead> slot;
+  uint64_t slot_end = 0;
   auto from = std::lower_bound(headers_.begin(), headers_.end(), HeaderSector{number, 0});
   for (auto it = from; it != headers_.end() && it->batch == number && !slot; ++it) {
     result.seen = true;
     auto candidate = decode_slot(bytes_at(it->offset), nullptr);
     if (!candidate || candidate->body_offset != body_at) continue;
-    if (it->offset + uint64_t(candidate->parts - candidate->part) * kSectorBytes != header_end)
-      continue;
+    slot_end = it->offset + uint64_t(candidate->parts - candidate->part) * kSectorBytes;
+    const bool is_in_padding = header_.packs_headers() && header_end < header_.bytes &&
+                               slot_end >= header_end + candidate->parts * kSectorBytes &&
+                               slot_end < header_end + header_.unit;
+    if (slot_end != header_end && !is_in_padding) continue;
     if (body_at + sectors_for(candidate->body_length) * kSectorBytes > header_end) continue;
     if (candidate->body_length > header_.bytes) continue;
     if (candidate->body_length < sizeof(Preamble)) continue;
@@ -162,7 +167,7 @@ Judgement SegmentImage::judge_in_place(uint64_t number, uint64_t body_at,
   if (preamble) result.seen = true;
   if (!preamble && !slot) {
     // Its extent is unknown, but its first body sectors and its last header sector have fixed places.
-    if (header_.defers_headers)
+    if (header_.defers_headers())
       result.unwritten = sector_at(body_at + kSectorBytes).state == SectorState::kUnwritten;
     for (uint64_t at : {body_at, header_last}) {
       Sector sector = sector_at(at);
@@ -178,12 +183,13 @@ Judgement SegmentImage::judge_in_place(uint64_t number, uint64_t body_at,
   uint64_t parts = slot ? slot->parts : preamble->header_sectors;
   uint32_t crc = slot ? slot->body_crc : preamble->body_crc;
   result.body_bytes = round_up(sectors_for(length) * kSectorBytes, header_.unit);
-  result.header_bytes = round_up(parts * kSectorBytes, header_.unit);
+  const bool is_packed = slot ? slot_end != header_end : preamble->is_packed != 0;
+  result.header_bytes = is_packed ? 0 : round_up(parts * kSectorBytes, header_.unit);
   if (result.body_bytes + result.header_bytes > header_end - body_at) return result;
 
   judge_body(number, body_at, length, crc, result);
   if (slot) {
-    judge_header(number, header_end - parts * kSectorBytes, *slot, result);
+    judge_header(number, slot_end - parts * kSectorBytes, *slot, result);
   } else if (header_proves_tears()) {
     for (uint64_t at = header_end - parts * kSectorBytes; at < header_end; at += kSectorBytes)
       result.unwritten |= sector_at(at).state == SectorState::kUnwritten;

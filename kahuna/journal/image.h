@@ -99,7 +99,7 @@ class SegmentImage {
 
  private:
   bool header_proves_tears() const {
-    return !header_.defers_headers || MUTANT(deferred_header_proves_a_tear);
+    return !header_.defers_headers() || MUTANT(deferred_header_proves_a_tear);
   }
   Sector sector_at(uint64_t offset) const;
   ByteView bytes_at(uint64_t offset) const { return bytes_.sector(offset); }

@@ -1,4 +1,4 @@
-// The write-ahead log shared by all Raft groups of an event loop: one sync per batch, whatever the
+// The write-ahead log shared by all Raft groups of a node: one sync per batch, whatever the
 // number of groups. While a sync is in flight everything that arrives joins the next batch.
 //
 // Disk shape: journal/format.md. See also docs/architecture.md, "Durability".
@@ -84,6 +84,17 @@ struct Statistics {
 // of an index whose content the state has made unnecessary, a kBase entry. Does not suspend.
 using Memory = std::function<std::optional<raft::Entry>(PartitionId, Index)>;
 
+// The entries [first, last] of a group.
+struct LogRange {
+  PartitionId group;
+  Index first, last;
+  bool is_lost = false;  // on the disk; only a kBase entry can take its place
+};
+// Requests entries that Memory lacks because their replicas run on other event loops. It passes about
+// `bytes_max` of them at most to Journal::restate(), and then calls `done`, which it may also never do.
+using Fetch =
+    std::function<void(const std::vector<LogRange>& ranges, size_t bytes_max, Callback<void()> done)>;
+
 struct ScrubReport {
   uint64_t bytes = 0;                // read
   std::vector<std::string> damaged;  // a sentence for each segment that is
@@ -138,11 +149,16 @@ class Journal {
 
   // Changes to format 2, for good: a batch then takes one write (format.md, "Deferred headers").
   virtual void defer_headers() {}
+  // Changes to format 3, for good: deferred headers share their pages (format.md, "Packed headers").
+  virtual void pack_headers() {}
 
   // Where live entries are had from when they are to be appended again. Without it, or for what it
   // lacks, they are read from the disk, and a scrub does not free their segment. Called until it is
   // set anew.
   virtual void set_memory(Memory memory) { (void)memory; }
+  virtual void set_fetch(Fetch fetch) { (void)fetch; }
+  // Appends the entry again if it keeps the oldest segment in use. Memory could return it now.
+  virtual void restate(PartitionId /*group*/, const raft::Entry& /*entry*/) {}
 
   // Reads back from the disk what is at rest there: the synced batches of the segments in use, and
   // those that are kept for use. A segment in which anything is damaged, needed or not, is left:

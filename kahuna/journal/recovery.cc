@@ -119,7 +119,7 @@ Result<> Recoverer::open_files() {
     if (header.id.journal != out_.journal)
       return fail(ErrorCode::kDamaged,
                   "journal file " + name + " belongs to another journal than its neighbours");
-    out_.defers_headers |= header.defers_headers;
+    out_.format = std::max(out_.format, header.format);
     out_.next_life = std::max(out_.next_life, header.id.life + 1);
     out_.next_file = std::max(out_.next_file, *file + 1);
     segments_.push_back(std::move(*opened));
@@ -297,7 +297,7 @@ Result<> Recoverer::walk_segment(const Survey& survey, uint64_t cut) {
                    next_,
                    batch.body_bytes,
                    batch.header_bytes,
-                   batch.header_good || segment.header.defers_headers,
+                   batch.header_good || segment.header.defers_headers(),
                    std::move(batch.body)};
     } else if (later && batch.header_good) {
       SOMETIMES(journal_body_lost_inside);
@@ -310,7 +310,7 @@ Result<> Recoverer::walk_segment(const Survey& survey, uint64_t cut) {
       return judge_last(*image, segment, batch);
     }
     if (segment.first_batch == 0) segment.first_batch = next_;
-    segment.lacks_headers |= segment.header.defers_headers && (!batch.header_good || batch.is_carried);
+    segment.lacks_headers |= segment.header.defers_headers() && (!batch.header_good || batch.is_carried);
     segment.body_next += batch.body_bytes;
     segment.header_low -= batch.header_bytes;
     ++next_;

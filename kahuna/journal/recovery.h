@@ -25,7 +25,7 @@ struct Recovery {
   SegmentPtr garbled;                  // behind `last`; it shows only a garbled first batch
   std::vector<std::string> leftovers;  // names of unfinished files, to be removed
   uint32_t next_life = 1, next_file = 1;
-  bool defers_headers = false;  // some segment has format 2
+  uint32_t format = kFirstFormatVersion;  // the highest of any segment
   uint64_t oldest_batch = 1;  // where the next recovery must start
   uint32_t oldest_life = 0;   // 0 = at the seal
 

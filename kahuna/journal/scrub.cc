@@ -44,7 +44,7 @@ bool ScrubJudge::judge_head(ByteView sector) const {
   auto head = decode_segment_header(sector);
   return head && head->id == expected_.header.id && head->bytes == expected_.header.bytes &&
          head->unit == expected_.header.unit && head->for_seal == expected_.header.for_seal &&
-         head->defers_headers == expected_.header.defers_headers;
+         head->format == expected_.header.format;
 }
 
 bool ScrubJudge::judge_body(uint64_t at, const Sector& sector, ByteView bytes) {
@@ -70,10 +70,14 @@ bool ScrubJudge::judge_body(uint64_t at, const Sector& sector, ByteView bytes) {
 bool ScrubJudge::judge_header(const Sector& sector, ByteView bytes) {
   const bool written = sector.state == SectorState::kWritten && sector.zone == Zone::kHeader;
   if (expected_.lacks_headers) return written || sector.state == SectorState::kUnwritten;
-  if (!written) {  // fills up a unit
-    ++padding_;
-    return header_left_ == 0 && sector.state == SectorState::kUnwritten && sector.batch == 0 &&
-           padding_ < expected_.header.unit / kSectorBytes;
+  // The lowest page may also hold headers of later batches, which are in flight or were torn.
+  const bool is_packed = expected_.header.packs_headers();
+  const bool is_later = is_packed && written && headers_end_ == expected_.batch_end &&
+                        sector.batch >= expected_.batch_end;
+  if (!written || is_later) {  // fills up a unit
+    const bool is_blank = sector.state == SectorState::kUnwritten && (sector.batch == 0 || is_packed);
+    return header_left_ == 0 && (is_blank || is_later) &&
+           ++padding_ < expected_.header.unit / kSectorBytes;
   }
   padding_ = 0;
   auto slot = decode_slot(bytes, nullptr);

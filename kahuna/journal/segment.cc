@@ -10,6 +10,10 @@
 namespace kahuna::journal {
 namespace {
 constexpr size_t kChunkBytes = size_t{1} << 20;
+// Paced zeros take a fifth of the disk's time.
+constexpr size_t kSmallStepBytes = size_t{256} << 10, kUnsyncedZerosMax = size_t{4} << 20;
+constexpr int64_t kPauseFactor = 4;
+constexpr Duration kPauseMax = Duration::millis(10);
 constexpr std::byte kUnreadable{0xdb};
 constexpr std::string_view kTemporarySuffix = ".new";
 }  // namespace
@@ -120,11 +124,23 @@ Result<> write_header_copy(Suspend suspend, SegmentPtr segment, uint64_t offset,
   return write_part(suspend, segment, offset, page, kPageBytes);
 }
 
-Result<> fill_segment(Suspend suspend, SegmentPtr segment) {
-  static_assert(kZeroBytesMax % kPageBytes == 0);
-  for (uint64_t at = 0; at < segment->header.bytes; at += kZeroBytesMax) {
-    size_t size = std::min<uint64_t>(kZeroBytesMax, segment->header.bytes - at);
+Result<> fill_segment(Suspend suspend, SegmentPtr segment, const std::function<bool()>& has_time) {
+  static_assert(kZeroBytesMax % kPageBytes == 0 && kSmallStepBytes % kPageBytes == 0);
+  const Clock& clock = suspend.fibers().clock();
+  for (uint64_t at = 0, synced = 0; at < segment->header.bytes;) {
+    const bool is_paced = has_time && has_time();
+    const Time began = clock.now();
+    const size_t size =
+        std::min<uint64_t>(is_paced ? kSmallStepBytes : kZeroBytesMax, segment->header.bytes - at);
     RETURN_IF_ERROR(write_bytes(suspend, segment, at, zero_bytes().first(size), nullptr));
+    at += size;
+    if (!is_paced || at == segment->header.bytes) continue;
+    if (at - synced >= kUnsyncedZerosMax) {
+      RETURN_IF_ERROR(sync_segment(suspend, segment));
+      synced = at;
+    }
+    const Duration pause = std::min((clock.now() - began) * kPauseFactor, kPauseMax);
+    if (pause > Duration()) suspend.sleep_until(clock.now() + pause);
   }
   RETURN_IF_ERROR(write_header_copy(suspend, segment, 0, segment->header));
   RETURN_IF_ERROR(write_header_copy(suspend, segment, kHeaderCopyOffset, segment->header));
@@ -133,7 +149,8 @@ Result<> fill_segment(Suspend suspend, SegmentPtr segment) {
 }  // namespace
 
 Result<SegmentPtr> create_segment(Suspend suspend, const SegmentPlace& place,
-                                  const SegmentHeader& header) {
+                                  const SegmentHeader& header,
+                                  const std::function<bool()>& has_time) {
   std::string name = segment_name(header.id.file);
   std::string temporary = place.path(name) + std::string(kTemporarySuffix);
   auto segment = std::make_shared<Segment>();
@@ -144,7 +161,7 @@ Result<SegmentPtr> create_segment(Suspend suspend, const SegmentPlace& place,
   how.write = true;
   how.direct = place.direct;
   ASSIGN_OR_RETURN(segment->file, kahuna::open(suspend, *place.disk, temporary, how));
-  auto filled = fill_segment(suspend, segment);
+  auto filled = fill_segment(suspend, segment, has_time);
   if (!filled) {
     if (filled.error().code == ErrorCode::kNoSpace) {
       segment->file.reset();

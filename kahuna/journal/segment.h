@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -87,9 +88,11 @@ inline constexpr int kReadAttempts = 4;
 Result<SegmentBytes> read_image(Suspend suspend, SegmentPtr segment, uint64_t bytes);
 
 // Creates the file, full of zeros and with both header copies, under a temporary name, and gives it
-// its own once it is durable. kNoSpace: the temporary file was removed.
+// its own once it is durable. kNoSpace: the temporary file was removed. While `has_time` returns true,
+// the zeros go in small steps with pauses, since every synced write on the disk waits for them.
 Result<SegmentPtr> create_segment(Suspend suspend, const SegmentPlace& place,
-                                  const SegmentHeader& header);
+                                  const SegmentHeader& header,
+                                  const std::function<bool()>& has_time = {});
 // Starts a new life: rewrites the header copies one after the other, each synced, so that one of
 // them is whole at any instant.
 Result<> begin_life(Suspend suspend, SegmentPtr segment, const SegmentHeader& header);

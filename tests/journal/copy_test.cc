@@ -51,6 +51,7 @@ std::vector<Command> commands_that_copy_forward(RandomStream random, size_t coun
 std::string run(uint64_t seed) {
   Harness harness(seed);
   harness.remembers = false;
+  harness.packs_headers = harness.options.direct = seed > 100;
   harness.expect_faulty = harness.lost_acknowledged = true;
   RandomStream random(seed, "rot");
   const uint64_t every = random.between(3, 40);
@@ -66,7 +67,7 @@ std::string run(uint64_t seed) {
 
 // Whatever the journal makes of a damaged segment, an entry that was replaced does not come back.
 TEST(JournalCopies, NothingThatWasReplacedFromRottenSegments) {
-  for (uint64_t seed = 1; seed <= 100; ++seed) ASSERT_EQ(run(seed), "") << "seed " << seed;
+  for (uint64_t seed = 1; seed <= 130; ++seed) ASSERT_EQ(run(seed), "") << "seed " << seed;
 }
 
 #ifdef KAHUNA_MUTANTS

@@ -1,4 +1,4 @@
-// Format 2: one write a batch, and what is left of the repair of rot (format.md, "Deferred headers").
+// Formats 2 and 3: one write a batch, and what is left of the repair of rot (format.md, "Deferred headers").
 #include <gtest/gtest.h>
 
 #include "kahuna/journal/format.h"
@@ -8,10 +8,13 @@
 namespace kahuna::journal_test {
 namespace {
 
-class JournalDeferred : public testing::TestWithParam<bool> {
+enum class Mode : uint8_t { kBuffered, kDirect, kPacked };
+
+class JournalDeferred : public testing::TestWithParam<Mode> {
  protected:
   JournalDeferred() : h_(7, options()) {
     h_.defers_headers = true;
+    h_.packs_headers = GetParam() == Mode::kPacked;
     h_.expect_faulty = h_.lost_acknowledged = true;
     open_ready(h_);
     add_and_settle(h_, 1);  // the first batch of the segment, with the group's first vote
@@ -19,7 +22,7 @@ class JournalDeferred : public testing::TestWithParam<bool> {
   static journal::Options options() {
     journal::Options options = Harness::small_options();
     options.segment_bytes = size_t{512} << 10;
-    options.direct = GetParam();
+    options.direct = GetParam() != Mode::kBuffered;
     return options;
   }
 
@@ -149,7 +152,7 @@ TEST_P(JournalDeferred, AScrubTakesNoDeferredHeaderForDamage) {
 }
 
 TEST_P(JournalDeferred, TheFormatStaysAfterARestart) {
-  h_.defers_headers = false;
+  h_.defers_headers = h_.packs_headers = false;
   h_.kill();
   open_ready(h_);
   add_batches(1);
@@ -184,11 +187,12 @@ TEST_P(JournalDeferredMutant, ThatTakesRotForATearIsSeen) {
   EXPECT_FALSE(reports_rot_in_the_newest_body());
 }
 
-INSTANTIATE_TEST_SUITE_P(Buffered, JournalDeferredMutant, testing::Values(false));
+INSTANTIATE_TEST_SUITE_P(Buffered, JournalDeferredMutant, testing::Values(Mode::kBuffered));
 #endif
 
-INSTANTIATE_TEST_SUITE_P(Buffered, JournalDeferred, testing::Values(false));
-INSTANTIATE_TEST_SUITE_P(Direct, JournalDeferred, testing::Values(true));
+INSTANTIATE_TEST_SUITE_P(Buffered, JournalDeferred, testing::Values(Mode::kBuffered));
+INSTANTIATE_TEST_SUITE_P(Direct, JournalDeferred, testing::Values(Mode::kDirect));
+INSTANTIATE_TEST_SUITE_P(Packed, JournalDeferred, testing::Values(Mode::kPacked));
 
 TEST(JournalFormats, AJournalOfFormat1GoesOnInFormat2AtOnce) {
   Harness h(3);

@@ -88,6 +88,7 @@ std::string Harness::open() {
   if (open_error) return "open failed: " + open_error->text;
   if (remembers) journal->set_memory(memory());
   if (defers_headers) journal->defer_headers();
+  if (packs_headers) journal->pack_headers();
   return check_recovered(journal->take_recovered());
 }
 

@@ -33,6 +33,7 @@ TEST(JournalModel, ManySeedsOfAppendsAndCrashes) {
     harness.disk.short_transfers = seed % 3 == 0;
     harness.remembers = seed % 8 >= 4;
     harness.defers_headers = seed % 11 >= 4;
+    harness.packs_headers = seed % 11 >= 6;
     std::string error = harness.run(
         random_commands(RandomStream(seed, "commands"), 150 + seed % 2 * 150, seed % 2 == 1));
     ASSERT_EQ(error, "") << "seed " << seed;
@@ -43,7 +44,8 @@ TEST(JournalModel, ManySeedsOfAppendsAndCrashes) {
   for (ProbeSite* site = first_probe_site(); site; site = site->next)
     if (site->hits > 0) reached.insert(site->name);
   for (const char* name :
-       {"journal_defers_a_header", "journal_copies_forward", "journal_copies_from_disk", "journal_faulty_body",
+       {"journal_defers_a_header", "journal_packs_a_header",
+        "journal_copies_forward", "journal_copies_from_disk", "journal_faulty_body",
         "journal_header_lost", "journal_recycles", "journal_seals", "journal_short_write",
         "journal_splits_queue", "journal_torn_batch", "journal_torn_body", "journal_torn_seal",
         "journal_truncates_tail", "journal_waits_for_segment"})
@@ -59,6 +61,7 @@ TEST(JournalModel, PowerLossesThatGarblePagesNeverKeepItClosed) {
     harness.expect_faulty = harness.disk.garbles = true;
     harness.disk.short_transfers = seed % 7 == 0;
     harness.defers_headers = seed % 5 > 0;
+    harness.packs_headers = seed % 5 > 2;
     ASSERT_EQ(harness.run(random_commands(RandomStream(seed, "commands"), 200, seed % 2 == 1)), "")
         << "seed " << seed;
     uncertain += harness.is_uncertain;

@@ -76,9 +76,10 @@ bool idle(const std::vector<std::byte>& bytes, size_t sector) {
 
 TEST(JournalRot, NoByteCanChangeUnnoticed) {
   Outcome outcome;
-  for (uint64_t seed = 1; seed <= 6; ++seed) {
+  for (uint64_t seed = 1; seed <= 8; ++seed) {
     Harness h(seed);
     h.defers_headers = seed > 3;
+    h.packs_headers = h.options.direct = seed > 6;
     build(h, seed);
     FakeDisk damaged = h.disk.clone();
     for (const std::string& name : damaged.names()) {
@@ -105,9 +106,10 @@ TEST(JournalRot, NoByteCanChangeUnnoticed) {
 
 TEST(JournalRot, SeveralDamagedSectorsAreNeverSilent) {
   Outcome outcome;
-  for (uint64_t seed = 1; seed <= 8; ++seed) {
+  for (uint64_t seed = 1; seed <= 11; ++seed) {
     Harness h(seed);
     h.defers_headers = seed > 4;
+    h.packs_headers = h.options.direct = seed > 8;
     build(h, seed);
     RandomStream random(seed, "sectors");
     for (int round = 0; round < 400; ++round) {

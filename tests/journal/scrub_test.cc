@@ -92,6 +92,7 @@ TEST(JournalScrub, FindsNothingWhereNothingIsDamaged) {
     options.direct = seed % 3 == 1;
     Harness h(seed, options);
     h.disk.short_transfers = seed % 2 == 0;
+    h.packs_headers = seed > 20;
     build(h, seed, 80);
     const ScrubReport report = scrub(h);
     EXPECT_EQ(report.damaged, std::vector<std::string>()) << seed;
@@ -207,6 +208,7 @@ void run_beside(uint64_t seed, bool rots, uint64_t& scrubs, uint64_t& found) {
   options.copy_forward_segments = seed % 5 == 2 ? 8 : 3;
   Harness h(seed, options);
   h.disk.short_transfers = seed % 3 == 0;
+  h.packs_headers = seed % 8 == 1;
   RandomStream random(seed, "beside");
   ASSERT_EQ(h.open(), "");
   Machine* machine = nullptr;
@@ -240,6 +242,7 @@ void run_beside(uint64_t seed, bool rots, uint64_t& scrubs, uint64_t& found) {
     }
     if (rots && !rotten && random.chance(1, 10)) {
       h.machine->settle();
+      if (h.packs_headers) settle(h);  // a scrub reads a batch once its header is written
       const auto where = places(h.disk);
       const auto& [name, sector] = where[random.below(where.size())];
       h.disk.rot(name, sector + random.below(kSector), std::byte(1 + random.below(255)));

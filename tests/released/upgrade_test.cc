@@ -109,7 +109,7 @@ class Upgrade : public ::testing::TestWithParam<std::string> {
     EXPECT_EQ(cluster_.process(node).wait(Duration()), 1) << cluster_.log(node);
     // The journal changes its format a moment after the level has risen.
     EXPECT_TRUE(cluster_.log(node).contains("needs a newer version") ||
-                cluster_.log(node).contains("journal format 2 is not readable"))
+                cluster_.log(node).contains("is not readable by this version"))
         << cluster_.log(node);
   }
   // Some server is of the release: additions are refused, unless the release knows them.
