@@ -43,8 +43,12 @@ class FaultInjector {
 void set_fault_injector(FaultInjector* injector);  // null removes it
 bool fault_point_fires(const FaultSite& site);
 
+// A server clears it before it starts threads, since all loops would write to the same counters.
+inline bool counts_probe_hits = true;
+
 #define SOMETIMES(probe_name)                                 \
   do {                                                        \
+    if (!::kahuna::counts_probe_hits) break;                  \
     static ::kahuna::ProbeSite probe_site_(#probe_name);      \
     probe_site_.hits.fetch_add(1, std::memory_order_relaxed); \
   } while (0)

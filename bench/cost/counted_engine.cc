@@ -31,6 +31,7 @@ class CountedEngine final : public engine::Engine {
     count_rows(*batch);
     engine_->start_write(std::move(batch), std::move(done));
   }
+  std::shared_ptr<engine::Writer> writer() override { return engine_->writer(); }
 
   Result<bool> get(std::string_view row, std::string& value) override {
     return engine_->get(row, value);

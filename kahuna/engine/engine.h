@@ -10,8 +10,7 @@
 //   E5 a record row may be dropped when keep() allows it: by compaction, or when a newer one comes;
 //      nothing else is ever removed without a remove();
 //   E6 first(), get(), scan() and view() may be called on every loop of the node at once, whatever
-//   is under
-//      way; all else belongs to the loop that opened the engine.
+//      is under way, and so may its Writer; all else belongs to the loop that opened the engine.
 //   E7 what is put into a range that was removed is not older than what was there: of a record row
 //   that
 //      sorts behind a removed one of the same position nothing may be left.
@@ -193,6 +192,15 @@ class View {
 };
 using RowRange = std::pair<std::string, std::string>;  // [from, to)
 
+// Engine::write() for any thread. Writes that are under way at the same time share no row and no mark.
+// Once a write has returned, applied() shows its marks, and the next flush covers it. A writer may outlive
+// its engine; its writes are lost then.
+class Writer {
+ public:
+  virtual ~Writer() = default;
+  virtual Result<> write(const WriteBatch& batch) = 0;  // blocks
+};
+
 class Engine {
  public:
   virtual ~Engine() = default;
@@ -202,11 +210,13 @@ class Engine {
   // replica.
   virtual Result<> write(const WriteBatch& batch) = 0;
   // write() with its work done away from the loop: visible at some moment before `done` runs, which
-  // is on the loop and never inside this call. Between the two no other write begins (CHECKed) and
+  // is on the loop and never inside this call. Between the two this loop begins no write (CHECKed) and
   // the batch does not change. Does not happen, or happens whole, when the engine is destroyed
   // first.
   virtual void start_write(std::shared_ptr<const WriteBatch> batch,
                            Callback<void(Result<>)> done) = 0;
+  // For the other loops of the node. Null: this engine serves one loop only.
+  virtual std::shared_ptr<Writer> writer() { return nullptr; }
 
   // Reads may wait for the disk, unless a CachedReads forbids it (cached_reads.h).
   // Exact row; false when absent.

@@ -1,6 +1,7 @@
 #include "kahuna/engine/memory_engine.h"
 
 #include <algorithm>
+#include <atomic>
 #include <mutex>
 #include <vector>
 
@@ -48,6 +49,24 @@ class MemoryView final : public View {
   Marks marks_;
 };
 
+class MemoryWriter final : public Writer {
+ public:
+  using Write = std::function<Result<>(const WriteBatch&)>;
+  explicit MemoryWriter(Write write) : write_(std::move(write)) {}
+  Result<> write(const WriteBatch& batch) override {
+    std::lock_guard lock(mutex_);
+    return write_ ? write_(batch) : fail(ErrorCode::kClosed, "engine: it was closed");
+  }
+  void close() {
+    std::lock_guard lock(mutex_);
+    write_ = nullptr;
+  }
+
+ private:
+  std::mutex mutex_;
+  Write write_;
+};
+
 class MemoryEngine final : public Engine {
  public:
   // `fibers` and `disk` null: volatile.
@@ -57,11 +76,15 @@ class MemoryEngine final : public Engine {
         fibers_(fibers),
         dir_(std::move(dir)),
         pace_(std::move(pace)) {}
+  ~MemoryEngine() override {
+    if (writer_) writer_->close();
+  }
 
   Result<> load(Suspend suspend);
 
   Result<> write(const WriteBatch& batch) override;
   void start_write(std::shared_ptr<const WriteBatch> batch, Callback<void(Result<>)> done) override;
+  std::shared_ptr<Writer> writer() override;
   Result<bool> get(std::string_view row, std::string& value) override;
   Result<> visit_rows(const Scan& scan, const RowVisitor& visit) override;
   void keep(Retention retention) override {
@@ -76,7 +99,7 @@ class MemoryEngine final : public Engine {
     std::lock_guard lock(mutex_);
     return std::make_unique<MemoryView>(rows_, ranges, applied_);
   }
-  const Marks& applied() const override { return applied_; }
+  const Marks& applied() const override;
   const Marks& flushed() const override { return flushed_; }
   size_t unflushed_bytes() const override { return unflushed_bytes_; }
   void flush(Callback<void(Result<>)> done) override;
@@ -84,6 +107,7 @@ class MemoryEngine final : public Engine {
 
  private:
   Result<std::vector<ImageName>> list_images(Suspend suspend);
+  Result<> store(const WriteBatch& batch);
   void replay(std::string_view operations);
   WriteBatch restate_removed_records(const WriteBatch& batch) const;
   std::string make_image(ImageName name);
@@ -97,13 +121,16 @@ class MemoryEngine final : public Engine {
   Fibers* fibers_;
   std::string dir_;
   const Pace pace_;
-  mutable std::mutex mutex_;  // E6: held to change rows_ and applied_, and to read them on any loop
+  mutable std::mutex mutex_;  // E6: guards all that store() uses
   OrderedRows rows_;
   Marks applied_, flushed_;
+  mutable Marks shown_;  // applied_, for the engine's own loop
+  mutable std::atomic<bool> is_shown_ = false;
+  std::shared_ptr<MemoryWriter> writer_;
 
   std::string pending_;         // operations since the last image's cut, as in WriteBatch
   bool marks_pending_ = false;  // a mark changed since then
-  size_t unflushed_bytes_ = 0;
+  std::atomic<size_t> unflushed_bytes_ = 0;
   size_t delta_bytes_ = 0;   // of the deltas above the last full image
   uint64_t last_image_ = 0;  // number of the newest image
   bool has_full_ = false;
@@ -187,14 +214,38 @@ Result<> MemoryEngine::load(Suspend suspend) {
     if (!name.full) delta_bytes_ += image.bytes.size();
   }
   has_full_ = full != 0;
-  flushed_ = applied_;
+  flushed_ = applied();
   return {};
 }
 
 Result<> MemoryEngine::write(const WriteBatch& batch) {
   CHECK(!writing_);
-  if (broken_) return fail(*broken_);
+  RETURN_IF_ERROR(store(batch));
+  for (const auto& [group, mark] : batch.marks()) shown_[group] = mark;
+  return {};
+}
+
+std::shared_ptr<Writer> MemoryEngine::writer() {
+  if (!writer_)
+    writer_ = std::make_shared<MemoryWriter>([this](const WriteBatch& batch) {
+      Result<> stored = store(batch);
+      is_shown_ = false;
+      return stored;
+    });
+  return writer_;
+}
+
+const Marks& MemoryEngine::applied() const {
+  if (is_shown_.exchange(true)) return shown_;
   std::lock_guard lock(mutex_);
+  for (const auto& [group, mark] : applied_) shown_[group] = mark;
+  return shown_;
+}
+
+// On any thread.
+Result<> MemoryEngine::store(const WriteBatch& batch) {
+  std::lock_guard lock(mutex_);
+  if (broken_) return fail(*broken_);
   replay(batch.bytes());
   if (disk_) pending_.append(batch.bytes()).append(restate_removed_records(batch).bytes());
   for (const WriteBatch::LatePut& put : batch.late_puts()) {
@@ -264,6 +315,7 @@ void MemoryEngine::flush(Callback<void(Result<>)> done) {
   auto later = [&](Result<> result) {
     post([done = std::move(done), result]() mutable { done(std::move(result)); });
   };
+  std::unique_lock lock(mutex_);
   if (broken_) return later(fail(*broken_));
   if (done_) return later(fail(ErrorCode::kOverloaded, "a flush is already under way"));
   unflushed_bytes_ = 0;
@@ -281,8 +333,10 @@ void MemoryEngine::flush(Callback<void(Result<>)> done) {
   job_->name = {last_image_ + 1, full};
   job_->bytes = make_image(job_->name);
   // Kept until the image is durable: after kNoSpace the next flush has to cover it again.
+  const size_t cut_bytes = pending_.size();
+  lock.unlock();
   fibers_->spawn("engine flush", [this, alive = std::weak_ptr<bool>(alive_), job = job_,
-                                  cut_bytes = pending_.size(), pace = pace_](Suspend suspend) {
+                                  cut_bytes, pace = pace_](Suspend suspend) {
     auto take_time = [&] {
       if (pace) suspend.sleep_until(suspend.fibers().clock().now() + pace());
       return !alive.expired();
@@ -290,7 +344,7 @@ void MemoryEngine::flush(Callback<void(Result<>)> done) {
     if (!take_time()) return;
     Result<> result = write_image(suspend, *job);
     if (!take_time()) return;
-    if (result) pending_.erase(0, cut_bytes);
+    if (const std::lock_guard erasing(mutex_); result) pending_.erase(0, cut_bytes);
     finish(std::move(result));
   });
 }
@@ -351,6 +405,7 @@ Result<uint64_t> MemoryEngine::scrub(Suspend suspend, size_t bytes_per_second) {
 }
 
 void MemoryEngine::finish(Result<> result) {
+  std::unique_lock lock(mutex_);
   if (result) {
     flushed_ = MUTANT(flush_covers_what_came_meanwhile) ? applied_ : cut_;
     if (job_) {
@@ -360,10 +415,11 @@ void MemoryEngine::finish(Result<> result) {
     }
   } else if (result.error().code == ErrorCode::kNoSpace) {
     marks_pending_ = true;
-    unflushed_bytes_ = std::max(unflushed_bytes_, pending_.size());
+    unflushed_bytes_ = std::max(unflushed_bytes_.load(), pending_.size());
   } else {
     broken_ = result.error();
   }
+  lock.unlock();
   job_.reset();
   auto done = std::move(done_);
   done(std::move(result));

@@ -117,7 +117,7 @@ Result<> RocksDatabase::open() {
   needed_->is_newest = [this](std::string_view row) {
     return is_open_ && is_newest_row(*this, row);
   };
-  rocksdb::Options settings = rocks_settings(options_, env_.get(), hints_, needed_, cache_);
+  rocksdb::Options settings = rocks_settings(options_, env_.get(), needed_, cache_);
   if (machine_env_) settings.env = machine_env_.get();
   settings.info_log = log_;
   settings.listeners.push_back(std::make_shared<Listener>(*this));
@@ -319,6 +319,18 @@ Result<> RocksDatabase::verify_manifest() {
   return fail(error_of(status));
 }
 
+rocksdb::Status RocksDatabase::write(const rocksdb::WriteOptions& options,
+                                     rocksdb::WriteBatch& batch) {
+#ifdef __has_feature
+#if __has_feature(thread_sanitizer)
+  // The library is not instrumented, so the sanitizer misses how its writers hand over their batches.
+  static std::mutex one_at_a_time;
+  const std::lock_guard lock(one_at_a_time);
+#endif
+#endif
+  return db_->Write(options, &batch);
+}
+
 void RocksDatabase::pace() {
   if (!limiter_) return;
   using Properties = rocksdb::DB::Properties;
@@ -328,7 +340,8 @@ void RocksDatabase::pace() {
   CHECK(db_->GetProperty(Properties::kNumFilesAtLevelPrefix + "0", &tables));
   const bool is_behind = memtables_waiting() >= kBehindMemtables || bytes >= kBehindBytes ||
                          std::stoi(tables) >= kBehindTables;
-  limiter_->SetBytesPerSecond(is_behind ? kHurriedBytesPerSecond : kCalmBytesPerSecond);
+  limiter_->SetBytesPerSecond(is_behind ? kHurriedBytesPerSecondAndJob * options_.jobs
+                                        : kCalmBytesPerSecond);
 }
 
 // A batch thread preempts no other when it wakes. From Linux 6.12 on, a waking thread also preempts

@@ -92,7 +92,8 @@ class RocksDatabase : public std::enable_shared_from_this<RocksDatabase> {
   bool simulated() const { return env_ != nullptr; }
   rocksdb::DB& db() { return *db_; }
   PointIterators& point_iterators() { return point_iterators_; }
-  InsertionHints& hints() { return *hints_; }
+  // DB::Write(), on any thread.
+  rocksdb::Status write(const rocksdb::WriteOptions& options, rocksdb::WriteBatch& batch);
   // To hold around every RocksDB call on the loop's thread.
   RocksEntropy* entropy() { return entropy_ ? &*entropy_ : nullptr; }
 
@@ -104,7 +105,6 @@ class RocksDatabase : public std::enable_shared_from_this<RocksDatabase> {
 
   RocksOptions options_;
   std::string path_;
-  std::shared_ptr<InsertionHints> hints_ = std::make_shared<InsertionHints>();
   std::shared_ptr<RowsNeeded> needed_ = std::make_shared<RowsNeeded>();
   std::optional<RocksEntropy> entropy_;        // simulation only
   std::unique_ptr<RocksSimEnv> env_;           // simulation only

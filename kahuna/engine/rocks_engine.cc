@@ -9,6 +9,7 @@
 #include "kahuna/engine/garbage_ledger.h"
 #include "kahuna/engine/rocks_batch.h"
 #include "kahuna/engine/rocks_database.h"
+#include "kahuna/engine/write_ledger.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 #include "runtime/timer.h"
@@ -82,6 +83,7 @@ class RocksEngine final : public Engine {
 
   Result<> write(const WriteBatch& batch) override;
   void start_write(std::shared_ptr<const WriteBatch> batch, Callback<void(Result<>)> done) override;
+  std::shared_ptr<Writer> writer() override;
   Result<bool> get(std::string_view row, std::string& value) override;
   Result<> visit_rows(const Scan& scan, const RowVisitor& visit) override {
     return scan_rows(*database_, nullptr, scan, visit);
@@ -92,16 +94,22 @@ class RocksEngine final : public Engine {
   }
   Retention kept() const override { return database_->kept(); }
   std::unique_ptr<View> view(std::vector<RowRange> ranges) override;
-  const Marks& applied() const override { return applied_; }
+  const Marks& applied() const override {
+    take_other_writes();
+    return applied_;
+  }
   const Marks& flushed() const override { return flushed_; }
-  size_t unflushed_bytes() const override { return unflushed_bytes_; }
+  size_t unflushed_bytes() const override {
+    take_other_writes();
+    return unflushed_bytes_;
+  }
   uint64_t approximate_bytes(std::string_view from, std::string_view to) override {
     return database_->approximate_bytes(from, to);
   }
   uint64_t stored_bytes() const override { return database_->stored_bytes(); }
   Usage usage() const override {
     Usage usage = database_->usage();
-    usage.garbage_bytes = garbage_.total().bytes;
+    usage.garbage_bytes = ledger_->garbage().bytes;
     return usage;
   }
   void set_short_of_room(bool is_short) override {
@@ -109,7 +117,7 @@ class RocksEngine final : public Engine {
     consider_sweep();
   }
   bool awaits_horizon() const override {
-    const Garbage all = garbage_.total();
+    const Garbage all = ledger_->garbage();
     return all.version > kept().horizon && garbage_.is_worth_a_compaction(all.bytes, stored_bytes());
   }
   void flush(Callback<void(Result<>)> done) override;
@@ -123,6 +131,7 @@ class RocksEngine final : public Engine {
   void consider_sweep();
   void sweep(std::shared_ptr<RocksDatabase::Sweep> sweep, uint64_t bytes);
   Result<> written(const WriteBatch& batch, Result<> result);
+  void take_other_writes() const;
   void post_pump(Duration after = Duration());
   void pump();
   void start_production_flush();
@@ -136,14 +145,16 @@ class RocksEngine final : public Engine {
   std::string dir_;
   bool simulated_;
   const Pace pace_;
-  GarbageLedger garbage_;
+  const std::shared_ptr<WriteLedger> ledger_ = std::make_shared<WriteLedger>();
+  mutable GarbageLedger garbage_;  // take_other_writes() changes the mutable members
   bool is_sweeping_ = false;
   std::shared_ptr<RocksDatabase> database_;
   bool writing_ = false;       // a start_write() is under way
-  Marks applied_, flushed_, cut_;
-  size_t unflushed_bytes_ = 0;
+  mutable Marks applied_;
+  Marks flushed_, cut_;
+  mutable size_t unflushed_bytes_ = 0;
   size_t flushing_bytes_ = 0;  // of the flush under way
-  bool unflushed_ = false;     // something was written since the last flush's cut
+  mutable bool unflushed_ = false;  // something was written since the last flush's cut
   Callback<void(Result<>)> done_;
   bool pump_posted_ = false;
   Timer held_jobs_timer_{clock_};
@@ -195,6 +206,7 @@ Result<> RocksEngine::load_garbage() {
     garbage_.written({.bytes = stored_bytes()});
   garbage_.flush_begins();
   garbage_.flush_ended();
+  ledger_->set_taken_garbage(garbage_.total());
   return {};
 }
 
@@ -202,6 +214,7 @@ void RocksEngine::consider_sweep() {
   garbage_.ripen(kept().horizon);
   if (is_sweeping_ || broken_) return;
   garbage_.reclaimed(database_->take_reclaimed_bytes());
+  ledger_->set_taken_garbage(garbage_.total());
   if (!garbage_.is_worth_a_compaction(garbage_.ripe_bytes(), stored_bytes())) return;
   is_sweeping_ = true;
   sweep(std::make_shared<RocksDatabase::Sweep>(database_->begin_sweep()), garbage_.ripe_bytes());
@@ -259,17 +272,47 @@ Result<> write_to(RocksDatabase& database, const WriteBatch& batch, Garbage garb
   rocksdb::WriteOptions options;
   options.disableWAL = true;
   options.no_slowdown = true;
-  database.hints().use(is_sorted);
-  rocksdb::Status status = database.db().Write(options, &scratch);
+  options.memtable_insert_hint_per_batch = is_sorted;  // for a write beside others
+  InsertionHints::use(is_sorted);
+  rocksdb::Status status = database.write(options, scratch);
   database.point_iterators().invalidate();
   if (!status.ok()) return fail(database.failure_or(error_of(status)));
   return {};
 }
 
+class RocksWriter final : public Writer {
+ public:
+  RocksWriter(std::shared_ptr<RocksDatabase> database, std::shared_ptr<WriteLedger> ledger)
+      : database_(std::move(database)), ledger_(std::move(ledger)) {}
+  Result<> write(const WriteBatch& batch) override {
+    database_->yield_to_loops();
+    RETURN_IF_ERROR(write_to(*database_, batch, ledger_->garbage()));
+    ledger_->add(batch);
+    return {};
+  }
+
+ private:
+  const std::shared_ptr<RocksDatabase> database_;
+  const std::shared_ptr<WriteLedger> ledger_;
+};
+
+std::shared_ptr<Writer> RocksEngine::writer() {
+  return std::make_shared<RocksWriter>(database_, ledger_);
+}
+
+void RocksEngine::take_other_writes() const {
+  const auto sum = ledger_->take();
+  if (!sum) return;
+  for (const auto& [group, mark] : sum->marks) applied_[group] = mark;
+  garbage_.written(sum->garbage);
+  unflushed_bytes_ += sum->bytes;
+  unflushed_ = true;
+}
+
 Result<> RocksEngine::write(const WriteBatch& batch) {
   CHECK(!writing_);
   if (broken_) return fail(*broken_);
-  return written(batch, write_to(*database_, batch, garbage_.total()));
+  return written(batch, write_to(*database_, batch, ledger_->garbage()));
 }
 
 void RocksEngine::start_write(std::shared_ptr<const WriteBatch> batch,
@@ -278,7 +321,7 @@ void RocksEngine::start_write(std::shared_ptr<const WriteBatch> batch,
   auto result = std::make_shared<Result<>>();
   if (broken_) *result = fail(*broken_);
   offload_.run(
-      [database = database_, batch, result, garbage = garbage_.total()] {
+      [database = database_, batch, result, garbage = ledger_->garbage()] {
         database->yield_to_loops();
         if (*result) *result = write_to(*database, *batch, garbage);
       },
@@ -294,8 +337,10 @@ Result<> RocksEngine::written(const WriteBatch& batch, Result<> result) {
     if (result.error().code == ErrorCode::kOverloaded) SOMETIMES(rocks_engine_refuses_to_stall);
     return result;
   }
+  take_other_writes();  // one of them may have the first mark of a split's child
   for (const auto& [group, mark] : batch.marks()) applied_[group] = mark;
   garbage_.written(batch.garbage());
+  ledger_->set_taken_garbage(garbage_.total());
   unflushed_bytes_ += batch.size_bytes();
   unflushed_ = true;
   return {};
@@ -325,7 +370,7 @@ void RocksEngine::flush(Callback<void(Result<>)> done) {
     return;
   }
   done_ = std::move(done);
-  cut_ = applied_;
+  cut_ = applied();
   garbage_.flush_begins();
   flushing_bytes_ = std::exchange(unflushed_bytes_, 0);
   if (!std::exchange(unflushed_, false)) return finish_soon({});

@@ -34,6 +34,7 @@ struct RocksOptions {
   size_t table_bytes = size_t{64} << 20;         // a file that compaction writes, about
   int level0_tables = 4;  // start a compaction; more of them mean less rewriting, and slower reads
   int level0_tables_max = 64;  // stop writes and flushes until a compaction has ended
+  int jobs = 2;                // threads for flushes and compactions; 2 or more
   int open_files_max = -1;                       // 20 or more; -1 = as many as there are
   // Receives RocksDB's warnings and errors (rocks_log.h) on any thread, while the engine lives.
   std::function<void(std::string text)> on_warning;

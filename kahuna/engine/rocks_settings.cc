@@ -116,7 +116,6 @@ class NoLog final : public rocksdb::Logger {
 }  // namespace
 
 rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
-                                std::shared_ptr<const InsertionHints> hints,
                                 std::shared_ptr<RowsNeeded> needed,
                                 std::shared_ptr<rocksdb::Cache> cache) {
   rocksdb::Options o;
@@ -130,11 +129,12 @@ rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
   // error tears would look like damage to the whole store.
   o.max_manifest_file_size = 1;
 
-  // One writer; every memtable reaches the disk only by flushes.
-  o.allow_concurrent_memtable_write = false;
+  // One writer for each loop. Only the batches of one group are inserted in parallel.
+  o.allow_concurrent_memtable_write = true;
+  o.max_write_batch_group_size_bytes = uint64_t{256} << 20;
   o.enable_write_thread_adaptive_yield = false;
   o.enable_pipelined_write = false;
-  o.memtable_insert_with_hint_prefix_extractor = std::move(hints);
+  o.memtable_insert_with_hint_prefix_extractor = std::make_shared<InsertionHints>();
   o.prefix_extractor = std::make_shared<PositionPrefix>();
   o.memtable_prefix_bloom_size_ratio = 0.02;
   o.avoid_flush_during_shutdown = true;
@@ -143,13 +143,13 @@ rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
   // delays.
   o.max_write_buffer_number = 2 * kMemtablesWaitingMax + 2;
 
-  // Compactions: one thread's worth, spread over what levels need. Writes are refused, not slowed,
-  // and only when compaction has fallen far behind.
+  // Writes are refused, not slowed, and only when compaction has fallen far behind.
   compact_name_tombstones(o, needed, options.garbage_bytes_min / 8);
   o.compaction_filter_factory = std::make_shared<SupersededFilterFactory>(std::move(needed));
   o.table_properties_collector_factories.push_back(std::make_shared<RemovalSpotterFactory>());
-  o.max_background_jobs = 2;
-  o.max_subcompactions = 1;
+  o.max_background_jobs = options.jobs;
+  // They split the one compaction of level 0. They start their own threads, which a simulation cannot have.
+  o.max_subcompactions = env ? 1 : static_cast<uint32_t>(std::clamp(options.jobs / 2, 1, 4));
   o.level0_file_num_compaction_trigger = options.level0_tables;
   o.max_bytes_for_level_base = 16 * options.write_buffer_bytes;
   o.level0_slowdown_writes_trigger = std::min(48, options.level0_tables_max);
@@ -173,7 +173,7 @@ rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
   // for all that is on its way there.
   o.bytes_per_sync = kBytesPerSync;
   if (!env) {
-    o.rate_limiter = make_rate_limiter(kHurriedBytesPerSecond);
+    o.rate_limiter = make_rate_limiter(kHurriedBytesPerSecondAndJob * options.jobs);
     o.avoid_unnecessary_blocking_io = true;  // an iterator that ends on a loop deletes no file
     o.compaction_readahead_size = size_t{1} << 20;
   }

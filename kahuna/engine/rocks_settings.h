@@ -15,7 +15,7 @@ namespace kahuna::engine {
 // Of flushes and compactions together. They hurry only when they fall behind, since the journal's
 // syncs wait for their writes.
 inline constexpr int64_t kCalmBytesPerSecond = int64_t{32} << 20;
-inline constexpr int64_t kHurriedBytesPerSecond = int64_t{128} << 20;
+inline constexpr int64_t kHurriedBytesPerSecondAndJob = int64_t{64} << 20;
 
 // Our own bound on full memtables. RocksDB's is higher, since beyond it a flush is not begun any
 // more unless somebody waits for it.
@@ -23,16 +23,16 @@ inline constexpr int kMemtablesWaitingMax = 3;
 
 // Has rows looked for beside the row of the same kind that was inserted before, which helps batches
 // in order of rows. RocksDB keeps one place per prefix for rows and removed ranges, which lie in
-// different lists: while a batch removes ranges no hint may be used. Set by the one writer.
+// different lists: while a batch removes ranges no hint may be used. Each writing thread sets it.
 class InsertionHints final : public rocksdb::SliceTransform {
  public:
-  void use(bool on) { on_ = on; }
+  static void use(bool on) { on_ = on; }
   const char* Name() const override { return "kahuna-insertion-hints"; }
   rocksdb::Slice Transform(const rocksdb::Slice& row) const override { return {row.data(), 1}; }
   bool InDomain(const rocksdb::Slice& row) const override { return on_ && !row.empty(); }
 
  private:
-  bool on_ = false;
+  static inline thread_local bool on_ = false;
 };
 
 // Decides which record rows a flush or compaction may drop. Set on the loop, read by RocksDB's
@@ -54,7 +54,6 @@ struct RowsNeeded {
 // that a snapshot still needs. One that began earlier drops only what a view taken since may do
 // without, too.
 rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
-                                std::shared_ptr<const InsertionHints> hints,
                                 std::shared_ptr<RowsNeeded> needed,
                                 std::shared_ptr<rocksdb::Cache> cache);
 

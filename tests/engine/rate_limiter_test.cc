@@ -47,7 +47,7 @@ TEST(WriteSchedule, GivesAFlushTheFullRateWithoutStoppingACompaction) {
 TEST(RateLimiter, EndsTheLastWritesOfTwoThreads) {
   constexpr int kRounds = 40;
   const auto run_rounds = [](unsigned seed) {
-    const auto limiter = rocks_settings({}, nullptr, nullptr, nullptr, nullptr).rate_limiter;
+    const auto limiter = rocks_settings({}, nullptr, nullptr, nullptr).rate_limiter;
     const int64_t bytes = limiter->GetSingleBurstBytes();
     std::minstd_rand random(seed);
     for (int round = 0; round < kRounds; ++round) {
