@@ -9,7 +9,7 @@ namespace kahuna::node {
 
 Result<> NodeImpl::boot(Suspend s) {
   disk_.make_room_to_start(s);
-  ASSIGN_OR_RETURN(identity_, Identity::load(s, host_, options_.name, loops(), longest_promise()));
+  ASSIGN_OR_RETURN(identity_, Identity::load(s, host_, options_.name, journals(), longest_promise()));
   if (identity_->removed()) return fail(was_removed(options_.name));
   // An address that is in use is found out before logs and engine are opened, which leaves
   // something in the directory each time: whoever supervises this node may start it again and
@@ -25,11 +25,10 @@ Result<> NodeImpl::boot(Suspend s) {
   if ((options_.security.tls || is_only_member()) && !MUTANT(users_assumed_absent_at_start))
     gate_.directory.doubt();
   gate_.directory.send_changed();
+  peers_.arrivals().set_tls(gate_.native_tls());
   ASSIGN_OR_RETURN(listener_, once_free(s, [this] {
-                     return gate_.native_host().network->listen(
-                         options_.listen, [this](std::unique_ptr<Stream> stream) {
-                           peers_.arrivals().accept(std::move(stream));
-                         });
+                     return host_.network->listen(
+                         options_.listen, std::bind_front(&Arrivals::accept, &peers_.arrivals()));
                    }));
   peers_.listens_on(listener_->address());
   for (size_t place = 0; place < options_.fronts.size(); ++place) {
@@ -49,8 +48,8 @@ Result<> NodeImpl::open_journals(Suspend s) {
     RETURN_IF_ERROR(remove_other_journals(s, host_, options_.journal, identity_->layout()));
     RETURN_IF_ERROR(identity_->lay_out(s, host_, identity_->layout(), false));
   }
-  if (identity_->layout().loops != loops()) return lay_out_journals(s);
-  return shards_.open(s, identity_->layout(), options_.journal.dir, had_journals());
+  if (identity_->layout().loops != journals()) return lay_out_journals(s);
+  return shards_.open(s, identity_->layout(), had_journals());
 }
 
 // A node is founded, or let in, with its journals open.
@@ -58,20 +57,29 @@ bool NodeImpl::had_journals() const {
   return identity_->founding().has_value();
 }
 
-// The number of loops has changed: journals.h.
+// The number of journals changes: journals.h.
 Result<> NodeImpl::lay_out_journals(Suspend s) {
   SOMETIMES(journals_laid_out_anew);
-  const Layout before = identity_->layout(), after{loops(), identity_->boot().number};
+  const Layout before = identity_->layout(), after{journals(), identity_->boot().number};
   if (auto copied = copy_journals(s, before, after); !copied) {
     Error error = std::move(copied.error());
-    error.text += "; this happened while copying the logs for --loops " +
-                  std::to_string(after.loops) + "; they are unchanged, and still fit --loops " +
-                  std::to_string(before.loops);
+    if (error.code == ErrorCode::kNoSpace && before.loops == loops())
+      return keep_journals(s, before);
+    error.text += "; this happened while copying the logs into one journal; they are unchanged, and "
+                  "need no copy with --loops " + std::to_string(before.loops);
     return fail(std::move(error));
   }
   RETURN_IF_ERROR(identity_->lay_out(s, host_, after, true));
   RETURN_IF_ERROR(remove_other_journals(s, host_, options_.journal, after));
   return identity_->lay_out(s, host_, after, false);
+}
+
+// A node with a full disk must start, so that keys can be deleted. The next start copies again.
+Result<> NodeImpl::keep_journals(Suspend s, const Layout& layout) {
+  SOMETIMES(journals_stay_apart_on_a_full_disk);
+  shards_.home().close_journal();
+  (void)remove_other_journals(s, host_, options_.journal, layout);  // or the next start does
+  return shards_.open(s, layout, had_journals());
 }
 
 Result<> NodeImpl::copy_journals(Suspend s, const Layout& before, const Layout& after) {
@@ -82,7 +90,7 @@ Result<> NodeImpl::copy_journals(Suspend s, const Layout& before, const Layout& 
     RETURN_IF_ERROR(identity_->lay_out(s, host_, after, true));
   if (MUTANT(old_journals_removed_before_layout))
     RETURN_IF_ERROR(remove_other_journals(s, host_, options_.journal, after));
-  RETURN_IF_ERROR(shards_.open(s, after, options_.journal.dir, false));
+  RETURN_IF_ERROR(shards_.open(s, after, false));
   return shards_.adopt(s, after, groups);
 }
 
@@ -97,7 +105,6 @@ Result<> NodeImpl::start_groups(Suspend s) {
                                .founding = founding,
                                .partitions = partition::founding_descriptors(founding.partitions),
                                .alone = is_alone(),
-                               .layout = identity_->layout(),
                                .promise = identity_->longest_promise()},
                               *engine_);
   if (!hosted) {

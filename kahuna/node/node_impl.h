@@ -136,6 +136,8 @@ class NodeImpl final : public Node,
   Result<> boot(Suspend s);
   Result<> open_journals(Suspend s);
   Result<> lay_out_journals(Suspend s);
+  Result<> keep_journals(Suspend s, const Layout& layout);
+  size_t journals() const { return options_.has_journal_for_each_loop ? loops() : 1; }
   Result<> copy_journals(Suspend s, const Layout& before, const Layout& after);
   bool had_journals() const;
   Result<> start_groups(Suspend s);

@@ -82,6 +82,10 @@ class SecuredHost final : private Network {
   SecuredHost(const SecuredHost&) = delete;
   Host& host() { return secured_; }
   const Context& context() const { return *context_; }
+  // As its listeners do with an accepted stream.
+  std::unique_ptr<Stream> secure(std::unique_ptr<Stream> stream) const {
+    return as_server(plain_, std::move(stream), *context_, serving_);
+  }
 
  private:
   Result<std::unique_ptr<Listener>> listen(

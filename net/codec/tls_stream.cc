@@ -330,7 +330,7 @@ Result<std::unique_ptr<Listener>> SecuredHost::listen(
     const Address& address, Callback<void(std::unique_ptr<Stream>)> on_accept) {
   return plain_.network->listen(
       address, [this, on_accept = std::move(on_accept)](std::unique_ptr<Stream> stream) mutable {
-        on_accept(as_server(plain_, std::move(stream), *context_, serving_));
+        on_accept(secure(std::move(stream)));
       });
 }
 

@@ -29,6 +29,8 @@ ClusterOptions draw_cluster(Spec& spec) {
                  : EngineKind::kMemory;
   o.loops = spec.pick("loops", {{1, 70}, {2, 18}, {3, 12}});
   o.loops_vary = spec.flag("loops-vary", 50, 100);
+  o.journals_vary = spec.flag("journals-vary", 30, 100);
+  o.engine_jobs = static_cast<int>(spec.pick("engine-jobs", {{2, 70}, {8, 30}}));
   o.timeouts_vary = spec.flag("timeouts-vary", 20, 100);
   uint64_t pace = spec.pick("raft-pace-percent", {{100, 60}, {30, 20}, {15, 10}, {200, 10}});
   auto paced = [&](Duration d) { return d * static_cast<int64_t>(pace) / 100; };
@@ -69,6 +71,9 @@ ClusterOptions draw_cluster(Spec& spec) {
       spec.pick("segment-bytes",
                 {{80 << 10, 20}, {128 << 10, 25}, {1 << 20, 25}, {4 << 20, 25}, {32 << 20, 5}});
   o.journal_batch_bytes = spec.pick("journal-batch-bytes", {{4 << 20, 60}, {4096, 20}, {512, 20}});
+  // With pages, tiny segments or batches would hold little but padding and copies.
+  o.is_journal_direct = spec.flag("journal-direct", 60, 100) && o.segment_bytes >= (1 << 20) &&
+                        o.journal_batch_bytes >= 4096;
   o.copy_forward_segments = spec.pick("copy-forward-segments", {{3, 60}, {2, 40}});
   o.save_entries = spec.pick("save-entries", {{1, 20}, {16, 30}, {256, 25}, {4096, 25}});
   o.unsaved_factor = spec.pick("unsaved-factor", {{8, 60}, {2, 20}, {1, 20}});
@@ -363,6 +368,8 @@ node::Options Cluster::node_options(size_t node) {
   o.raft = options_.raft;
   o.raft.election_timeout_min = draw_election_timeout(node);
   o.journal.segment_bytes = options_.segment_bytes;
+  o.journal.direct = options_.is_journal_direct;
+  o.has_journal_for_each_loop = options_.journals_vary && nodes.dice("journals", node).chance(1, 2);
   o.journal.distrust_tears = options_.distrust_tears;
   o.value_bytes_max = options_.value_bytes_max;
   o.journal.batch_bytes_max = std::min(options_.journal_batch_bytes, options_.segment_bytes / 2);
@@ -442,6 +449,7 @@ node::OpenEngine Cluster::engine_on(SimSyncFileSystem* files, engine::Pace pace)
     engine::RocksOptions rocks;
     rocks.pace = pace;
     rocks.simulated = files;
+    rocks.jobs = options_.engine_jobs;
     if (options_.flush_bytes < node::Options().flush_bytes) {  // else all is as in production
       rocks.block_cache_bytes = size_t{1} << 20;
       rocks.garbage_bytes_min = 256;

@@ -29,8 +29,11 @@ struct ClusterOptions {
   size_t vacancies = 0;  // machines of these, the last, on which there is no member at first
   size_t groups = 1;     // user partitions
   EngineKind engine = EngineKind::kMemory;
-  size_t loops = 1;         // event loops of a node, at most
-  bool loops_vary = false;  // each start of a node draws how many
+  size_t loops = 1;                // event loops of a node, at most
+  bool loops_vary = false;         // each start of a node draws how many
+  bool journals_vary = false;      // ... and whether each loop has a journal, as in older releases
+  bool is_journal_direct = false;  // it writes whole pages, as in production
+  int engine_jobs = 2;
   bool timeouts_vary =
       false;  // ... and its shortest election timeout, which is what its promises are worth
   raft::Options raft;

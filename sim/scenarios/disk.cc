@@ -224,8 +224,8 @@ constexpr Scenario kDiskScenarios[] = {
      "interval=200ms",
      "batching", idle_groups_pin},
     {"journal-loop-count", "T-32",
-     "nodes restart with other numbers of event loops, and lose power on the way",
-     "groups=8,loops=3,loops-vary=on", "batching", loops_change},
+     "nodes restart with other numbers of event loops and journals, and lose power on the way",
+     "groups=8,loops=3,loops-vary=on,journals-vary=on", "batching", loops_change},
     {"store-read-errors", "T-30-passing", "transient read errors of a store do not count as damage",
      "engine=rocks,rate=200,keys=40,value-bytes-max=1000,flush-interval=200ms,save-entries=1,"
      "segment-bytes=1048576,"

@@ -342,7 +342,7 @@ inline constexpr std::string_view kScenarioSpec =
     "garbled-pages=off,"
     "short-checks=off,joins-wait=off,crash-installing=off,scrub-interval-ms=0,time=2s,"
     "net.place=rack,raft-pace-percent=100,lulls=off,in-flight-max=65536,founding-disturbed=off,"
-    "journal-batch-bytes=4194304,copy-forward-segments=3,"
+    "journal-batch-bytes=4194304,copy-forward-segments=3,journals-vary=off,journal-direct=off,"
     "focus=none,models=0,save-bytes=16777216,requests-max=65536,request-timeout-ms=10000,"
     "client-stall-ms=30000,"
     "request-memory-bytes=536870912,"
@@ -370,6 +370,7 @@ std::span<const Scenario> round_trip_scenarios();
 std::span<const Scenario> order_scenarios();
 std::span<const Scenario> version_scenarios();
 std::span<const Scenario> disk_scenarios();
+std::span<const Scenario> shared_journal_scenarios();
 std::span<const Scenario> bad_disk_scenarios();
 std::span<const Scenario> damage_scenarios();
 std::span<const Scenario> snapshot_scenarios();

@@ -171,7 +171,8 @@ Result<size_t> SimDisk::write(Inode& file, uint64_t offset, ByteView bytes) {
       // Sectors are the device's unit: a write ends early between two of them, never inside one
       // (what a crash then leaves of a sector is its old content or its new one, not a mixture).
       uint64_t end = offset + fault_random_.between(1, bytes.size() - 1);
-      end -= end % kSectorBytes;
+      // A write of whole pages may be unbuffered, and then ends between two pages.
+      end -= end % ((offset | bytes.size()) % kPageBytes == 0 ? kPageBytes : kSectorBytes);
       if (end > offset) bytes = bytes.first(end - offset);
     }
   }

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <csignal>
+#include <filesystem>
 
 #include "tests/cluster/cluster.h"
 #include "tests/cluster/judge.h"
@@ -81,6 +82,18 @@ TEST(LoopsMemory, OneBucketOfEphemeralKeysUsesWhatOtherLoopsLeaveFree) {
   EXPECT_EQ(cluster.run({"get", "cache/0", "--ephemeral"}).status, 0);
   put(10, 40);
   EXPECT_EQ(cluster.run({"get", "cache/1", "--ephemeral"}).status, 1);
+}
+
+TEST(LoopsDisk, SixteenLoopsShareOneJournal) {
+  Cluster cluster(1, {"--loops", "16", "--memory-mib", "2048"});
+  cluster.start_all();
+  ASSERT_TRUE(cluster.await_ready()) << cluster.log(0);
+  for (int i = 0; i < 16; ++i)
+    ASSERT_EQ(cluster.run({"put", "key" + std::to_string(i), "value"}).status, 0);
+  size_t journals = 0;
+  for (const auto& each : std::filesystem::directory_iterator(cluster.directory(0)))
+    journals += each.path().filename().string().starts_with("journal");
+  EXPECT_EQ(journals, 1u);
 }
 
 INSTANTIATE_TEST_SUITE_P(Kinds, Loops,

@@ -15,7 +15,7 @@ namespace kahuna::testing {
 // The kahuna binary: $KAHUNA_BINARY, or ../bin/kahuna beside this test.
 std::string kahuna_binary();
 
-// A new node writes 68 MB of zeros for each of its loops, and tests that share a disk would wait
+// A new node writes 68 MB of zeros, and tests that share a disk would wait
 // for each other's writes.
 enum class Storage : uint8_t {
   kDisk,    // $TMPDIR, or /tmp

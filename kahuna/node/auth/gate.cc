@@ -62,6 +62,10 @@ Host& Gate::native_host() {
   return secured_host(host_, "native", security_.tls, std::move(frame));
 }
 
+const tls::SecuredHost* Gate::native_tls() {
+  return &native_host() == &host_ ? nullptr : &hosts_.find("native")->second;
+}
+
 Host& Gate::secured_host(Host& plain, std::string_view frontend,
                          std::shared_ptr<const tls::Context> context, std::string plain_refusal) {
   tls::Serving serving{

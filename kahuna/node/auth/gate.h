@@ -35,6 +35,8 @@ class Gate {
 
   // The host for the native port and for connections to other nodes.
   Host& native_host();
+  // The TLS of that host; null: there is none.
+  const tls::SecuredHost* native_tls();
   // The host without TLS, for connections that this node relays.
   Host& plain_host() { return host_; }
   // The ports that speak TLS, by name.

@@ -2,7 +2,7 @@
 //
 // 1. The lock is held for the life of the object: a second server on the directory gets kInUse.
 // 2. The file is replaced atomically (temporary file, sync, rename, sync of the directory).
-// 3. It says which journals count: the number of loops that the directory's logs are laid out for,
+// 3. It says which journals count: the number of journals that hold the directory's logs,
 //    and the boot that laid them out. A journal of any other layout counts for nothing, whatever it
 //    holds; so storing a new layout moves all logs at once, and nothing but that does.
 // 4. The roster is a copy of what meta records, for a start without meta; it only ever gets newer.
@@ -81,7 +81,8 @@ struct Roster {
   Revision revision;                  // of meta's record; below 0: as founded
 };
 
-// One journal per event loop, and which partition's log is in which (id % loops).
+// Assigns partitions to journals or to event loops (id % loops). A node has one journal. Releases up to
+// 0.4.0 have one for each loop.
 struct Layout {
   size_t loops = 1;
   uint64_t made =
@@ -98,7 +99,7 @@ Result<Founding> decode_founding(ByteView bytes);
 
 class Identity {
  public:
-  // Locks the directory, reads the identity or formats an empty directory, for `loops` event loops,
+  // Locks the directory, reads the identity or formats an empty directory, for `loops` journals,
   // and notes that lease promises of `promise` will be made (zero: none will). Suspends. kInUse:
   // another server; kVersion: other layout; kDamaged: bad checksum, or data without identity;
   // kInvalid: the directory belongs to a node of another name.

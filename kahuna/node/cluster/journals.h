@@ -1,7 +1,7 @@
-// The journals of a node: one per event loop, laid out anew when the number of loops has changed.
+// The journals of a node. It has one; a directory with one for each event loop is laid out anew.
 //
-// Laying out: what the old journals hold is read (they are not changed), every loop takes its
-// groups over into a new journal, and when all of that is durable the identity's layout is
+// Laying out: what the old journals hold is read (they are not changed), the new journal takes the
+// groups over, and when all of that is durable the identity's layout is
 // replaced, in one atomic step. Before that step the old journals count, after it the new ones; at
 // no time do both. No replica runs before it, so nobody was told anything that only a journal of
 // the other side knows. What is left over of either side is removed afterwards, or at the next

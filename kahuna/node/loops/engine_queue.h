@@ -1,9 +1,8 @@
-// One engine for the replicas of several loops: their writes go one at a time, in the order in
-// which they came; a flush covers what was written before it was asked for. Lives on the home loop,
+// One engine for the replicas of several loops: their flushes go one at a time, and
+// each covers what was written before it was asked for. Lives on the home loop,
 // whose own replicas use it like the engine itself. With one loop there is none.
 #pragma once
 
-#include <deque>
 #include <memory>
 #include <vector>
 
@@ -21,7 +20,9 @@ class EngineQueue final : public engine::Engine {
 
   Result<> write(const engine::WriteBatch& batch) override { return engine_.write(batch); }
   void start_write(std::shared_ptr<const engine::WriteBatch> batch,
-                   Callback<void(Result<>)> done) override;
+                   Callback<void(Result<>)> done) override {
+    engine_.start_write(std::move(batch), std::move(done));
+  }
   Result<bool> get(std::string_view row, std::string& value) override {
     return engine_.get(row, value);
   }
@@ -47,17 +48,10 @@ class EngineQueue final : public engine::Engine {
 
  private:
   using Done = Callback<void(Result<>)>;
-  struct Write {
-    std::shared_ptr<const engine::WriteBatch> batch;
-    Done done;
-  };
-  void next_write();
   void begin_flush();
 
   engine::Engine& engine_;  // whose completions end with it, so this goes first
   Callback<void()> on_flushed_;
-  std::deque<Write> writes_;         // one of each loop at most
-  bool writing_ = false;             // the first of writes_ is under way
   std::vector<Done> flush_waiters_;  // for the next flush
   bool flushing_ = false;
   Lifetime lifetime_;

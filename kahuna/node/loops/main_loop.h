@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
-#include "kahuna/engine/engine.h"
 #include "kahuna/node/api/replica_events.h"
+#include "kahuna/node/loops/journal_messages.h"
 #include "runtime/callback.h"
 #include "runtime/error.h"
 
@@ -26,8 +26,8 @@ class MainLoop {
   // Runs `call` on the main loop.
   virtual void run(Callback<void()> call) = 0;
 
-  // One write and one flush at a time. The batch does not change while it is written.
-  virtual void ask_write(std::shared_ptr<const engine::WriteBatch> batch) = 0;
+  virtual void send_to_journal(JournalRequest request) = 0;
+  // Of the engine; one at a time.
   virtual void ask_flush() = 0;
 };
 

@@ -28,7 +28,9 @@ class MainLoopOutlet final : public MainLoop {
   void publish(ReplicaEvent event) override { batch().events.push_back(std::move(event)); }
   void wake(PartitionId partition) override { batch().wanted.push_back(partition); }
   void run(Callback<void()> call) override { batch().calls.push_back(std::move(call)); }
-  void ask_write(std::shared_ptr<const engine::WriteBatch> write) override;
+  void send_to_journal(JournalRequest request) override {
+    batch().journal.push_back(std::move(request));
+  }
   void ask_flush() override { batch().wants_flush = true; }
 
  private:

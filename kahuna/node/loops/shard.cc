@@ -59,11 +59,13 @@ void Shard::spawn(const char* name, Callback<Result<>(Suspend)> work, Done done)
   });
 }
 
-void Shard::open(std::string journal_dir, bool must_exist, Done done) {
-  auto work = [this, dir = std::move(journal_dir), must_exist](Suspend s) -> Result<> {
-    journal::Options options = options_.journal;
-    options.dir = dir;
-    options.must_exist = must_exist;
+void Shard::close_journal() {
+  journal_.reset();
+  recovered_.clear();
+}
+
+void Shard::open(journal::Options options, Done done) {
+  auto work = [this, options = std::move(options)](Suspend s) mutable -> Result<> {
     ASSIGN_OR_RETURN(journal_,
                      journal::Journal::open(s, host_, fibers_, std::move(options),
                                             [this](Error error) { publish(StorageFailed{std::move(error)}); }));
@@ -80,12 +82,25 @@ void Shard::adopt(RecoveredGroups groups, Done done) {
       "adopt", [this](Suspend s) { return journal_->adopt(s, recovered_); }, std::move(done));
 }
 
+void Shard::share_journal(RecoveredGroups recovered) {
+  auto shared = std::make_unique<ShardJournal>(
+      options_.journal, [this](JournalRequest request) { home_.send_to_journal(std::move(request)); },
+      [this](const Error& error) {
+        if (groups_) groups_->on_journal_refused(error);
+      });
+  shared_journal_ = shared.get();
+  journal_ = std::move(shared);
+  recovered_ = std::move(recovered);
+}
+
 void Shard::start(Start start, Done done) {
   auto work = [this, start = std::move(start)](Suspend) mutable -> Result<> {
     self_ = start.self;
     layout_ = start.layout;
+    if (!journal_) share_journal(std::move(start.recovered));
     if (loop_ != 0)
-      engine_ = std::make_unique<ShardEngine>(*start.engine, std::move(start.applied), *this);
+      engine_ = std::make_unique<ShardEngine>(*start.engine, std::move(start.writer),
+                                              std::move(start.applied), *host_.offload, home_);
     engine::Engine& engine = engine_ ? *engine_ : *start.engine;
     auto groups =
         std::make_unique<Groups>(host_, *this, *journal_, engine, self_, options_, observer_,
@@ -118,6 +133,7 @@ void Shard::set_level(SemanticLevel level) {
   level_ = std::max(level_, level);
   groups_->set_level(level);
   if (level >= kDeferredHeadersLevel) journal_->defer_headers();
+  if (level >= kPackedHeadersLevel) journal_->pack_headers();
   packs_messages_ = level >= kPackedMessagesLevel;
 }
 
@@ -157,12 +173,13 @@ void Shard::take(ToShard batch) {
     note_leader(change);
     links_.events->publish(change);
   }
+  link_choice_.note_synced(batch.journal.synced, batch.journal.shared);
+  if (shared_journal_) shared_journal_->receive(std::move(batch.journal));
   if (!groups_) return;
   for (const PeerFrame& frame : batch.frames)
     receive(frame.peer, *flatbuffers::GetRoot<wire::PeerBatch>(frame.bytes.data()));
   for (NodeId peer : batch.disconnected) groups_->peer_disconnected(peer);
   for (PartitionId partition : batch.wanted) groups_->wake(partition);
-  if (batch.written) engine_->written(std::move(*batch.written));
   if (batch.flushed) {
     engine_->set_flushed(std::move(*batch.flushed));
     groups_->on_flushed();
@@ -265,7 +282,13 @@ void Shard::messages_sent() {
 void Shard::ship(Outbox& outbox) {
   outbox.messages.disk_rank = groups_->disk_policy().health().rank();
   high_water_.observe(groups_->proposer().high_water());
-  links_.peers->send_frame(outbox.peer, outbox.messages.finish(self_, outbox.peer, high_water_.marks()));
+  const ByteView frame = outbox.messages.finish(self_, outbox.peer, high_water_.marks());
+  if (shared_journal_ && link_choice_.uses_main_loop(host_.clock->now(), frame.size())) {
+    SOMETIMES(loop_replicates_by_the_main_loops_link);
+    home_.send_frame(outbox.peer, frame);
+  } else {
+    links_.peers->send_frame(outbox.peer, frame);
+  }
   outbox.messages.clear();
 }
 

@@ -1,5 +1,5 @@
-// What a node has on one event loop: a journal, and the replicas of the partitions that are pinned
-// to it. Built, used and destroyed on that loop. The home loop has one as well.
+// What a node has on one event loop: the replicas of the partitions that are pinned to it.
+// Built, used and destroyed on that loop. The home loop has one as well, with the journal.
 //
 //   H1 other loops call it through take() only. It shares nothing with them but the high-water marks, the owners
 //      of ranges, and the engine, whose contract allows it (E6);
@@ -15,17 +15,19 @@
 #include "kahuna/node/api/partitions.h"
 #include "kahuna/node/cluster/identity.h"
 #include "kahuna/node/cluster/journals.h"
+#include "kahuna/node/loops/link_choice.h"
 #include "kahuna/node/loops/main_loop.h"
 #include "kahuna/node/loops/main_loop_outlet.h"
 #include "kahuna/node/loops/shard_batches.h"
 #include "kahuna/node/loops/shard_engine.h"
+#include "kahuna/node/loops/shard_journal.h"
 #include "kahuna/node/ordering/prepare_times.h"
 #include "kahuna/node/transport/wire.h"
 #include "kahuna/partition/format/map.h"
 
 namespace kahuna::node {
 
-class Shard final : public Partitions, public Groups::Hooks, public ShardEngine::Hooks {
+class Shard final : public Partitions, public Groups::Hooks {
  public:
   using Done = Callback<void(Result<>)>;  // made on the home loop and run there
 
@@ -67,8 +69,10 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
 
   // --- from the home loop ---
   void take(ToShard batch);
-  // What follows is done once, in this order, through ToShard::calls.
-  void open(std::string journal_dir, bool must_exist, Done done);  // journal::Options
+  // What follows is done in this order, through ToShard::calls. A loop that opens no journal uses
+  // the home loop's.
+  void open(journal::Options options, Done done);
+  void close_journal();  // after a failed adopt()
   void adopt(RecoveredGroups groups, Done done);                   // only when the journal is new
   struct Start {
     NodeId self;
@@ -78,11 +82,17 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
     bool alone;  // no other node has what this one has
     Layout layout;
     Duration promise;  // the longest of any boot
-    // On the home loop the replicas write to it themselves; from other loops by way of home.
     engine::Engine* engine;
+    std::shared_ptr<engine::Writer> writer;  // the engine's, for loops other than home
     Marks applied;
+    RecoveredGroups recovered;  // by the home loop's journal, if this loop has none
     std::shared_ptr<RangeOwners> range_owners;
   };
+  // On the home loop, for Start::recovered of that loop.
+  RecoveredGroups take_recovered(size_t loop, const Layout& layout) {
+    return take_groups_of(loop, layout, recovered_);
+  }
+  journal::Journal& journal() { return *journal_; }
   void start(Start start, Done done);
   // The replicas begin to act.
   void begin() { has_begun_ = true, groups_->start(); }
@@ -130,12 +140,6 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
     return links_.barrier && links_.barrier->is_held(partition, position);
   }
 
-  // --- ShardEngine::Hooks ---
-  void ask_write(std::shared_ptr<const engine::WriteBatch> batch) override {
-    home_.ask_write(std::move(batch));
-  }
-  void ask_flush() override { home_.ask_flush(); }
-
  private:
   struct Outbox {
     NodeId peer;
@@ -149,6 +153,7 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
   Result<> propose_with_time(PartitionId partition, partition::Command&& command, Written&& done);
   void finish_read(Token token, Result<ReadAnswer>&& answer);
   void spawn(const char* name, Callback<Result<>(Suspend)> work, Done done);
+  void share_journal(RecoveredGroups recovered);
   template <class Value>
   void send_to(NodeId peer, const Value& value);
   void ship(Outbox& outbox);
@@ -181,6 +186,7 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
   Links links_;
   const size_t loop_;  // 0: the home loop
   std::unique_ptr<journal::Journal> journal_;
+  ShardJournal* shared_journal_ = nullptr;  // journal_, if it leads to the home loop's
   RecoveredGroups recovered_;
   std::unique_ptr<ShardEngine> engine_;  // null on the home loop
   NodeId self_;
@@ -189,6 +195,7 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
   Layout layout_;
   std::unique_ptr<Groups> groups_;
   std::vector<std::unique_ptr<Outbox>> outboxes_;
+  LinkChoice link_choice_{host_.loops ? host_.loops->count() : 1};
   Waiting<Written> writes_;
   PrepareTimes prepare_times_{host_};
   Waiting<Reader> reads_;

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "kahuna/node/loops/journal_messages.h"
 #include "kahuna/node/loops/status.h"
 #include "kahuna/node/replica/groups.h"
 #include "runtime/callback.h"
@@ -53,9 +54,9 @@ struct ToShard {
   PeerFrames frames;  // verified; with messages for this loop's groups among others
   std::vector<NodeId> disconnected;
   std::vector<PartitionId> wanted;      // their leaders are about to be asked for something
+  JournalReport journal;
   std::optional<Marks> flushed;         // the engine's marks, after a flush
-  std::optional<Result<>> written;      // the write that this loop asked for
-  std::optional<Result<>> flush_ended;  // the flush that it asked for
+  std::optional<Result<>> flush_ended;  // the flush that this loop asked for
 };
 
 struct ToHome {
@@ -63,9 +64,8 @@ struct ToHome {
   PeerFrames frames;
   std::vector<ReplicaEvent> events;  // published first, in order
   std::vector<PartitionId> wanted;   // as in ToShard
-  // One of each at a time. The batch is not changed while it is written.
-  std::shared_ptr<const engine::WriteBatch> write;
-  bool wants_flush = false;
+  std::vector<JournalRequest> journal;
+  bool wants_flush = false;  // one at a time
   std::vector<Callback<void()>> calls;
 };
 

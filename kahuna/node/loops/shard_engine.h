@@ -1,26 +1,26 @@
-// The node's engine as the replicas of a loop other than its home use it: they read it directly
-// (E6); writes and flushes are carried out by the home loop (engine_queue.h).
+// The node's engine as the replicas of a loop other than its home use it: they read it directly,
+// and write it on their loop's Offload (E6). The home loop carries out flushes (engine_queue.h).
 #pragma once
 
 #include <memory>
 
 #include "kahuna/engine/engine.h"
+#include "kahuna/node/loops/main_loop.h"
 #include "kahuna/node/loops/shard_batches.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
 class ShardEngine final : public engine::Engine {
  public:
-  // Asks the home loop, which answers by written() and flush_ended().
-  class Hooks {
-   public:
-    virtual ~Hooks() = default;
-    virtual void ask_write(std::shared_ptr<const engine::WriteBatch> batch) = 0;
-    virtual void ask_flush() = 0;
-  };
   // `applied`: the engine's marks before any replica runs.
-  ShardEngine(engine::Engine& shared, Marks applied, Hooks& hooks)
-      : shared_(shared), hooks_(hooks), applied_(std::move(applied)) {}
+  ShardEngine(engine::Engine& shared, std::shared_ptr<engine::Writer> writer, Marks applied,
+              Offload& offload, MainLoop& home)
+      : shared_(shared),
+        writer_(std::move(writer)),
+        offload_(offload),
+        home_(home),
+        applied_(std::move(applied)) {}
 
   Result<> write(const engine::WriteBatch& batch) override;  // CHECKs: only start_write() here
   void start_write(std::shared_ptr<const engine::WriteBatch> batch,
@@ -47,20 +47,24 @@ class ShardEngine final : public engine::Engine {
   void flush(Callback<void(Result<>)> done) override;
 
   // From the home loop.
-  void written(Result<> result);
   void set_flushed(Marks marks);
   // Another loop has written the first mark of a partition of this loop.
   void set_applied(PartitionId id, raft::LogPosition mark) { applied_[id] = mark; }
   void flush_ended(Result<> result);
 
  private:
+  void written(Result<> result);
+
   engine::Engine& shared_;
-  Hooks& hooks_;
+  const std::shared_ptr<engine::Writer> writer_;
+  Offload& offload_;
+  MainLoop& home_;
   Marks applied_, flushed_;
   Marks own_;  // written from here
   size_t unflushed_bytes_ = 0;
   std::shared_ptr<const engine::WriteBatch> writing_;
   Callback<void(Result<>)> write_done_, flush_done_;
+  Lifetime lifetime_;
 };
 
 }  // namespace kahuna::node

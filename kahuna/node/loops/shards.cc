@@ -34,6 +34,7 @@ Shards::Shards(Host& host, HighWater& high_water, const ReplicaEvents& events,
 
 Shards::~Shards() {
   near_.reset();
+  journal_hub_.reset();
   engine_queue_.reset();
   sink_->receive.reset();
   for (size_t loop = 1; loop < cells_.size(); ++loop) leave(loop);
@@ -77,14 +78,14 @@ std::vector<PartitionId> Shards::ids() const {
 
 // --- boot ---
 
-Result<> Shards::ask_all(Suspend suspend, const std::function<Call(size_t)>& make) {
+Result<> Shards::ask_all(Suspend suspend, size_t count, const std::function<Call(size_t)>& make) {
   struct Asked {
     size_t left;
     Result<> result;
     Callback<void()> wake;
   };
-  auto asked = std::make_shared<Asked>(loops(), Result<>(), suspend.waker());
-  for (size_t loop = 0; loop < loops(); ++loop) {
+  auto asked = std::make_shared<Asked>(count, Result<>(), suspend.waker());
+  for (size_t loop = 0; loop < count; ++loop) {
     Shard::Done done = [asked](Result<> result) {
       if (!result && asked->result) asked->result = std::move(result);
       if (--asked->left == 0) asked->wake();
@@ -101,20 +102,22 @@ Result<> Shards::ask_all(Suspend suspend, const std::function<Call(size_t)>& mak
   return std::move(asked->result);
 }
 
-Result<> Shards::open(Suspend suspend, const Layout& layout, const std::string& journals,
-                      bool must_exist) {
-  CHECK_EQ(layout.loops, loops());
-  layout_ = layout;
-  return ask_all(suspend, [&](size_t loop) -> Call {
-    return [dir = layout.journal_dir(journals, loop), must_exist](Shard& shard,
-                                                                  Shard::Done done) mutable {
-      shard.open(std::move(dir), must_exist, std::move(done));
+Result<> Shards::open(Suspend suspend, const Layout& layout, bool must_exist) {
+  CHECK(layout.loops == 1 || layout.loops == loops());
+  journals_ = layout.loops;
+  return ask_all(suspend, journals_, [&](size_t loop) -> Call {
+    journal::Options its = options_.journal;
+    its.dir = layout.journal_dir(its.dir, loop);
+    its.must_exist = must_exist;
+    its.pending_bytes_max *= loops() / journals_;  // no loop can take the room of the main loop
+    return [its = std::move(its)](Shard& shard, Shard::Done done) mutable {
+      shard.open(std::move(its), std::move(done));
     };
   });
 }
 
 Result<> Shards::adopt(Suspend suspend, const Layout& layout, RecoveredGroups& groups) {
-  return ask_all(suspend, [&](size_t loop) -> Call {
+  return ask_all(suspend, journals_, [&](size_t loop) -> Call {
     return [mine = take_groups_of(loop, layout, groups)](Shard& shard, Shard::Done done) mutable {
       shard.adopt(std::move(mine), std::move(done));
     };
@@ -126,17 +129,28 @@ Result<> Shards::start(Suspend suspend, Shard::Start start, engine::Engine& engi
   RETURN_IF_ERROR(range_owners_->load(engine, stored));
   start.partitions.insert(start.partitions.end(), stored.begin(), stored.end());
   start.range_owners = range_owners_;
+  start.layout = layout_;
   start.engine = &engine;
   start.applied = engine.applied();
+  if (journals_ < loops())
+    journal_hub_ = std::make_unique<JournalHub>(
+        *host_.clock, near_->journal(), layout_,
+        [this](size_t loop) -> JournalReport& { return to(loop).journal; });
+  std::vector<RecoveredGroups> recovered(loops());
+  for (size_t loop = journals_; loop < loops(); ++loop)
+    recovered[loop] = near_->take_recovered(loop, layout_);
   if (loops() > 1) {
+    start.writer = engine.writer();
+    CHECK(start.writer != nullptr);
     engine_queue_ = std::make_unique<EngineQueue>(engine, [this, &engine] {
       const Marks& marks = MUTANT(unflushed_marks_told) ? engine.applied() : engine.flushed();
       for (size_t loop = 1; loop < loops(); ++loop) to(loop).flushed = marks;
       near_->groups()->on_flushed();
     });
   }
-  return ask_all(suspend, [&](size_t loop) -> Call {
+  return ask_all(suspend, loops(), [&](size_t loop) -> Call {
     Shard::Start its = start;
+    its.recovered = std::move(recovered[loop]);
     if (loop == 0 && engine_queue_) its.engine = engine_queue_.get();
     return [its = std::move(its)](Shard& shard, Shard::Done done) mutable {
       shard.start(std::move(its), std::move(done));
@@ -337,16 +351,11 @@ void Shards::publish(ReplicaEvent event) {
 
 // --- from other loops ---
 
-void Shards::ask_write(std::shared_ptr<const engine::WriteBatch>) {
-  UNREACHABLE("replicas of the main loop write to the engine themselves");
+void Shards::send_to_journal(JournalRequest) {
+  UNREACHABLE("replicas of the main loop write to the journal themselves");
 }
 void Shards::ask_flush() {
   UNREACHABLE("replicas of the main loop flush the engine themselves");
-}
-
-void Shards::write_for(size_t loop, std::shared_ptr<const engine::WriteBatch> batch) {
-  engine_queue_->start_write(
-      std::move(batch), [this, loop](Result<> result) { to(loop).written = std::move(result); });
 }
 
 void Shards::flush_for(size_t loop) {
@@ -365,9 +374,9 @@ void Shards::receive_batch(ToHome batch) {
     std::erase_if(batch.events, is_failure(false));
   for (ReplicaEvent& event : batch.events) publish(std::move(event));
   for (const PeerFrame& frame : batch.frames) peers_->send_frame(frame.peer, as_bytes(frame.bytes));
+  if (!batch.journal.empty()) journal_hub_->receive(batch.loop, std::move(batch.journal));
   for (const PartitionId partition : batch.wanted) wake(partition);
   for (auto& call : batch.calls) call();
-  if (batch.write) write_for(batch.loop, std::move(batch.write));
   if (batch.wants_flush) flush_for(batch.loop);
 }
 

@@ -13,6 +13,7 @@
 #include "kahuna/node/api/partitions.h"
 #include "kahuna/node/api/waiting.h"
 #include "kahuna/node/loops/engine_queue.h"
+#include "kahuna/node/loops/journal_hub.h"
 #include "kahuna/node/loops/shard.h"
 
 namespace kahuna::node {
@@ -37,8 +38,8 @@ class Shards final : public MainLoop {
   void leave(size_t loop);
 
   // --- boot; each suspends until all loops have answered, and returns the first error ---
-  Result<> open(Suspend suspend, const Layout& layout, const std::string& journals,
-                bool must_exist);
+  // `layout` has one journal, or one for each loop.
+  Result<> open(Suspend suspend, const Layout& layout, bool must_exist);
   Result<> adopt(Suspend suspend, const Layout& layout, RecoveredGroups& groups);
   // `engine` outlives it.
   Result<> start(Suspend suspend, Shard::Start start, engine::Engine& engine);
@@ -97,7 +98,8 @@ class Shards final : public MainLoop {
   using Call = Callback<void(Shard&, Shard::Done)>;
   using ShardOutlet = Outlet<ToShard, ShardCell>;
   struct Collection;
-  Result<> ask_all(Suspend suspend, const std::function<Call(size_t loop)>& make);
+  // Of the first `count` loops.
+  Result<> ask_all(Suspend suspend, size_t count, const std::function<Call(size_t loop)>& make);
   bool is_near(PartitionId partition) const { return layout_.loop_of(partition) == 0; }
   Groups* groups_of(PartitionId partition) const { return groups(layout_.loop_of(partition)); }
   Groups* groups(size_t loop) const;
@@ -105,21 +107,21 @@ class Shards final : public MainLoop {
   void receive_batch(ToHome batch);
   void run_near_calls();
   void call_all(void (Shard::*step)(Shard::Done), Callback<void()> done);
-  void write_for(size_t loop, std::shared_ptr<const engine::WriteBatch> batch);
   void flush_for(size_t loop);
 
   // --- MainLoop, of the replicas on this loop ---
   void send_frame(NodeId peer, ByteView frame) override { peers_->send_frame(peer, frame); }
   void publish(ReplicaEvent event) override;
   void run(Callback<void()> call) override { call(); }
-  void ask_write(std::shared_ptr<const engine::WriteBatch>) override;
+  void send_to_journal(JournalRequest request) override;
   void ask_flush() override;
 
   Host& host_;
   const ReplicaEvents& events_;
   Forwarder* peers_ = nullptr;
   const ReplicaOptions& options_;
-  Layout layout_;
+  Layout layout_;        // of the partitions on the loops
+  size_t journals_ = 0;  // that are open
   bool started_ = false;
   size_t full_loops_ = 0;  // whose disk is full
   std::shared_ptr<Collection> oldest_collection_;
@@ -129,6 +131,7 @@ class Shards final : public MainLoop {
   std::shared_ptr<RangeOwners> range_owners_ = std::make_shared<RangeOwners>();
   std::vector<Callback<void(Shard&)>> near_calls_;  // for the home loop
   std::unique_ptr<EngineQueue> engine_queue_;       // null when there is no other loop
+  std::unique_ptr<JournalHub> journal_hub_;         // null when each loop has a journal
   std::unique_ptr<Shard> near_;                     // of the home loop
 };
 

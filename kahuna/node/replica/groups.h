@@ -91,6 +91,8 @@ class Groups final : SnapshotStreams::Hooks,
   void flush(Callback<void()> done);
   // This loop or another has flushed the engine.
   void on_flushed() override;
+  // The main loop's journal has refused an append of this loop (loops/shard_journal.h).
+  void on_journal_refused(const Error& error) { log_.on_refused(error); }
 
   void receive(raft::Message message);
   void receive(SnapshotPart part);

@@ -36,13 +36,16 @@ void LogWriter::persist(Group& group, const raft::Persist& persist) {
     return;
   }
   SOMETIMES(journal_refused_an_append);
-  if (queued.error().code != ErrorCode::kOverloaded && queued.error().code != ErrorCode::kNoSpace) {
-    return groups_.stop(queued.error());
-  }
   own(group).refused.push_back(persist);
-  stalls_.set_error(DiskOperation::kLogWrite, queued.error().text);
-  if (queued.error().code == ErrorCode::kNoSpace)
-    disk_.found_full(DiskWatch::Part::kJournal, queued.error().text);
+  on_refused(queued.error());
+}
+
+void LogWriter::on_refused(const Error& error) {
+  if (groups_.stopped()) return;
+  if (error.code != ErrorCode::kOverloaded && error.code != ErrorCode::kNoSpace)
+    return groups_.stop(error);
+  stalls_.set_error(DiskOperation::kLogWrite, error.text);
+  if (error.code == ErrorCode::kNoSpace) disk_.found_full(DiskWatch::Part::kJournal, error.text);
   on_refused_();
 }
 

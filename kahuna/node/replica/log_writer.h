@@ -41,6 +41,8 @@ class LogWriter {
   ~LogWriter() { journal_.set_memory(nullptr); }
 
   void persist(Group& group, const raft::Persist& persist);
+  // The journal has refused an append, which waits for a retry.
+  void on_refused(const Error& error);
   void retry_refused();
   void retry_full_disk();
   // Makes the journal hold `position`, and no earlier entry that contradicts it. `held`: the replica's log

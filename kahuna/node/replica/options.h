@@ -23,6 +23,8 @@ struct ReplicaOptions : SnapshotOptions {
   size_t unsaved_factor = 4;
   // A follower collects committed commands for so long, and applies them together.
   Duration follower_apply_delay = Duration::millis(4);
+  // As in releases up to 0.4.0. The simulator sets it, to get their directories.
+  bool has_journal_for_each_loop = false;
   // Like log_keep_bytes: in entries, and for all partitions of a loop.
   size_t log_keep_entries = 1'000'000;
   size_t log_keep_total_bytes = size_t{1} << 30;

@@ -38,6 +38,8 @@ OtherLoop::OtherLoop(Host& host, const ServingOptions& options,
   };
   pass_reports_on();
   if (options.open_door) arrivals_.set_frontend(options.open_door(host, fibers_, service));
+  arrivals_.set_tls(serving_.gate.native_tls());
+  arrivals_.set_other_loops({.move = std::bind_front(&SharedParts::move_arrival, &shared)});
   shared.entries[service.view().loop()]->adopt = std::bind_front(&Arrivals::adopt, &arrivals_);
 }
 

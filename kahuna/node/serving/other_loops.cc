@@ -10,6 +10,7 @@ OtherLoops::OtherLoops(Serving& serving, Shards& shards, Peers& peers, const Par
 }
 
 OtherLoops::~OtherLoops() {
+  serving_.world.shared.entries[0]->adopt = nullptr;
   for (size_t loop = 1; loop < cells_.size(); ++loop) leave(loop);
 }
 
@@ -32,16 +33,11 @@ void OtherLoops::build() {
                     });
   }
   peers_.arrivals().set_other_loops(
-      {.move =
-           [&world](size_t loop, std::unique_ptr<Stream> stream,
-                    Arrivals::HandshakeResult completed) {
-             move_stream(std::move(stream), loop,
-                         [entry = world.shared.entries[loop], completed = std::move(completed)](
-                             Host&, std::unique_ptr<Stream> moved) mutable {
-                           if (entry->adopt) entry->adopt(std::move(moved), std::move(completed));
-                         });
-           },
+      {.move = std::bind_front(&SharedParts::move_arrival, &world.shared),
        .make_room = [this] { on_each([](OtherLoop& other) { other.arrivals().make_room(); }); }});
+  world.shared.entries[0]->adopt = std::bind_front(&Arrivals::adopt, &peers_.arrivals());
+  await_each([](OtherLoop&, Callback<void()> built) { built(); },
+             [this] { peers_.arrivals().share_tls_handshakes(); });
   serving_.gate.directory.send_copy = [this](Directory::Copy copy, Callback<void()> done) {
     await_each(
         [shared = std::make_shared<const Directory::Copy>(std::move(copy))](

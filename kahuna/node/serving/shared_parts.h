@@ -80,6 +80,16 @@ struct SharedParts {
     while (entries.size() < loops) entries.push_back(std::make_shared<LoopEntry>());
   }
 
+  // Arrivals::OtherLoops::move.
+  void move_arrival(size_t loop, std::unique_ptr<Stream> stream,
+                    Arrivals::HandshakeResult state) const {
+    move_stream(std::move(stream), loop,
+                [entry = entries[loop], state = std::move(state)](
+                    Host&, std::unique_ptr<Stream> moved) mutable {
+                  if (entry->adopt) entry->adopt(std::move(moved), std::move(state));
+                });
+  }
+
   HighWater high_water;
   std::shared_ptr<AgreedClock::Offset> clock_offset =
       std::make_shared<AgreedClock::Offset>(AgreedClock::kNoOffset);

@@ -25,17 +25,26 @@ Arrivals::~Arrivals() {
   sessions_.clear();
 }
 
-void Arrivals::accept(std::unique_ptr<Stream> stream) {
+void Arrivals::accept(std::unique_ptr<Stream> plain) {
   while (count_.value() >= options_.sessions_max && make_room()) {
   }
   if (count_.value() >= options_.sessions_max && other_loops_.make_room) other_loops_.make_room();
   if (count_.value() >= options_.sessions_max + options_.sessions_spare)
     return report_crowded();  // closes it
-  add(std::move(stream), count_.add());
+  HandshakeResult fresh{.counted = count_.add(), .stage = HandshakeResult::Stage::kPlain};
+  const size_t loop = tls_ && shares_tls_handshakes_ ? next_tls_loop_++ % host_.loops->count() : 0;
+  if (loop == 0) return adopt(std::move(plain), std::move(fresh));
+  SOMETIMES(tls_handshake_runs_on_another_loop);
+  other_loops_.move(loop, std::move(plain), std::move(fresh));
 }
 
 void Arrivals::adopt(std::unique_ptr<Stream> stream, HandshakeResult completed) {
+  if (completed.stage == HandshakeResult::Stage::kPlain && tls_)
+    stream = tls_->secure(std::move(stream));
   Session& session = add(std::move(stream), std::move(completed.counted));
+  if (completed.stage == HandshakeResult::Stage::kPlain) return;
+  if (completed.stage == HandshakeResult::Stage::kSecured)
+    return session.connection->on_data(as_bytes(completed.unread));
   const uint64_t id = session.connection->tag;
   (void)session.connection->send(codec::FrameKind::kHello,
                                  as_bytes(encode_hello(completed.answer)));
@@ -100,6 +109,8 @@ void Arrivals::on_frame(codec::FrameConnection& connection, codec::FrameKind kin
   const uint64_t id = connection.tag;
   Session& session = sessions_.find(id)->second;
   session.last_frame = host_.clock->now();
+  if (!session.is_established && !session.leaving && !handshakes_)
+    move_later(session, 0, {.stage = HandshakeResult::Stage::kSecured});
   if (session.leaving) {
     SOMETIMES(frame_follows_a_connection_to_its_loop);
     return codec::append_frame(session.leaving->unread, kind, payload);

@@ -1,6 +1,7 @@
 // Accepts incoming connections and runs their handshake. It passes the frames of clients to the native frontend, and
 // those of nodes to its hooks. Each loop has one. That of the main loop runs all handshakes, and then moves clients to
-// the loops in turn, and the connection of a peer's loop to the loop of the same number.
+// the loops in turn, and the connection of a peer's loop to the loop of the same number. With TLS a connection first visits
+// the loops in turn for its TLS handshake, and returns with its first frame.
 //
 //   ARR1 any frame before the handshake ends the connection, except an accepted relay request;
 //   ARR2 a node that dials again has lost its earlier connection, which is closed;
@@ -15,6 +16,7 @@
 #include "kahuna/node/api/frontend.h"
 #include "kahuna/node/transport/options.h"
 #include "kahuna/node/transport/wire.h"
+#include "net/codec/tls.h"
 #include "runtime/shared_count.h"
 #include "runtime/timer.h"
 
@@ -55,17 +57,22 @@ class Arrivals final : public codec::FrameConnection::Owner {
     virtual void observe(const Hello& hello) = 0;
   };
 
-  // An accepted connection whose handshake is not answered yet.
+  // A connection on its way to another loop.
   struct HandshakeResult {
+    enum class Stage : uint8_t {
+      kAccepted,  // `answer` is still to be sent
+      kPlain,     // nothing was read yet
+      kSecured,   // `unread` begins with the first frame
+    };
     Hello hello, answer;
     std::string unread;  // what has followed the handshake
     SharedCount::Unit counted;
+    Stage stage = Stage::kAccepted;
   };
-  // Both are called on the main loop.
   struct OtherLoops {
     // Ends in adopt() on that loop.
     std::function<void(size_t loop, std::unique_ptr<Stream>, HandshakeResult)> move;
-    // Calls make_room() on all of them.
+    // Calls make_room() on all of them. Only the main loop has it.
     std::function<void()> make_room;
   };
 
@@ -75,7 +82,11 @@ class Arrivals final : public codec::FrameConnection::Owner {
 
   void set_frontend(std::unique_ptr<NativeFrontend> frontend) { frontend_ = std::move(frontend); }
   void set_other_loops(OtherLoops loops) { other_loops_ = std::move(loops); }
-  void accept(std::unique_ptr<Stream> stream);
+  // `tls` outlives it; null: the port has none.
+  void set_tls(const tls::SecuredHost* tls) { tls_ = tls; }
+  // On the main loop, once the other loops can adopt connections.
+  void share_tls_handshakes() { shares_tls_handshakes_ = true; }
+  void accept(std::unique_ptr<Stream> plain);
   void adopt(std::unique_ptr<Stream> stream, HandshakeResult completed);
   // Closes the connection that is likeliest dead; false: none may be.
   bool make_room();
@@ -125,7 +136,9 @@ class Arrivals final : public codec::FrameConnection::Owner {
   Hooks& hooks_;
   Handshakes* const handshakes_;
   OtherLoops other_loops_;
-  size_t next_loop_ = 0;
+  const tls::SecuredHost* tls_ = nullptr;
+  bool shares_tls_handshakes_ = false;
+  size_t next_loop_ = 0, next_tls_loop_ = 0;
   // On the main loop, for all loops: the links of peers' other loops, and all other sessions.
   SharedCount links_, count_;
   const ConnectionOptions& options_;

@@ -95,7 +95,7 @@ std::optional<std::vector<journal::RangeItem>> ranges_of(SimDisk& disk, const Se
   return std::move(items.ranges);
 }
 
-// A node has a journal for each of its event loops.
+// A node may have a journal for each of its event loops.
 Sectors look_at_one(SimDisk& disk, RandomStream& random) {
   std::vector<std::string> journals;
   Sectors found;
