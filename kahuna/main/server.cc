@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
+#include <filesystem>
 #include <fstream>
 #include <optional>
 #include <span>
@@ -20,6 +21,7 @@
 #include "kahuna/cli/output/version.h"
 #include "kahuna/cli/server/advertise.h"
 #include "kahuna/cli/server/cores.h"
+#include "kahuna/cli/server/former_journals.h"
 #include "kahuna/cli/server/memory.h"
 #include "kahuna/client/limits.h"
 #include "kahuna/engine/memory_engine.h"
@@ -40,6 +42,7 @@
 #include "net/posix_volume.h"
 #include "net/sockets.h"
 #include "runtime/address.h"
+#include "runtime/probe.h"
 
 namespace kahuna {
 namespace {
@@ -202,13 +205,15 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   result.retention = options.retention;
   result.limits.revisions = options.revisions;
   if (options.engine == "rocks") {
-    result.open_engine = [files = descriptors.engine_files, memory, &log](
+    result.open_engine = [files = descriptors.engine_files, memory, &log,
+                          jobs = cli::engine_jobs(cli::machine_cores(), options.loops)](
                              Suspend suspend, Host& host, Fibers& fibers, const std::string& dir) {
       engine::RocksOptions rocks;
       rocks.open_files_max = files;
       rocks.block_cache_bytes = memory.block_cache;
       rocks.write_buffer_bytes = memory.write_buffer;
       rocks.level0_tables = 8;
+      rocks.jobs = jobs;
       rocks.dir = dir;
       rocks.on_warning = [&log](std::string text) { log.warn("rocksdb", {{"text", std::move(text)}}); };
       return engine::open_rocks_engine(suspend, host, fibers, rocks);
@@ -488,7 +493,11 @@ cli::ServerOptions fitted_to_machine(cli::ServerOptions options, uint64_t files_
   // Each loop takes some descriptors, and most are for clients and the store.
   constexpr uint64_t kFilesPerLoop = 256;
   options.loops = cli::default_loops(
-      std::min<uint64_t>(cli::machine_cores(), files_max / kFilesPerLoop), options.memory_bytes >> 20);
+      std::min<uint64_t>(cli::machine_cores(), 2 * (files_max / kFilesPerLoop)),
+      options.memory_bytes >> 20);
+  std::error_code error;  // of a new directory, which has no journals
+  const uint64_t free_bytes = std::filesystem::space(options.data, error).available;
+  options.loops = cli::journals_without_room(options.data, free_bytes).value_or(options.loops);
   return options;
 }
 
@@ -498,6 +507,7 @@ int run_server(const cli::ServerOptions& given) {
   // Linux names a process "exe" that was started as /proc/self/exe. A name has at most 15 bytes.
   pthread_setname_np(pthread_self(),
                      std::string(program_invocation_short_name).substr(0, 15).c_str());
+  counts_probe_hits = false;
   net::ignore_write_signals();
   net::reset_signals_for_daemon();
   const uint64_t files_max = net::raise_descriptor_limit();

@@ -6,6 +6,7 @@
 #include <fstream>
 
 #include "kahuna/cli/server/cores.h"
+#include "kahuna/cli/server/former_journals.h"
 
 namespace kahuna::cli {
 namespace {
@@ -65,11 +66,33 @@ TEST_F(MachineCores, FollowAContainersQuotaInVersionOne) {
   EXPECT_EQ(machine_cores(root_), 1U);
 }
 
-TEST(DefaultLoops, AreOneForEachCoreThatHasAGibibyte) {
-  EXPECT_EQ(default_loops(8, 16 << 10), 8U);
+TEST(DefaultLoops, TakeHalfOfTheCoresAndAGibibyteEach) {
+  EXPECT_EQ(default_loops(8, 16 << 10), 4U);
+  EXPECT_EQ(default_loops(3, 16 << 10), 1U);
+  EXPECT_EQ(default_loops(1, 16 << 10), 1U);
   EXPECT_EQ(default_loops(8, 3 << 10), 3U);
   EXPECT_EQ(default_loops(8, 256), 1U);
   EXPECT_EQ(default_loops(256, 1 << 20), 64U);
+}
+
+using FormerJournals = MachineMemory;
+
+TEST_F(FormerJournals, DecideTheLoopsOnlyIfTheirCopyMayNotFit) {
+  EXPECT_EQ(journals_without_room(root_ + "/absent", 0), std::nullopt);
+  write("/data/journal-0.7/00000001", "x");
+  EXPECT_EQ(journals_without_room(root_ + "/data", 0), std::nullopt);
+  write("/data/journal-1.7/00000001", "x");
+  write("/data/journal-2.7/00000001", "x");
+  write("/data/journal-0.9/00000001", "of a copy that has failed");
+  EXPECT_EQ(journals_without_room(root_ + "/data", 50 << 20), 3U);
+  EXPECT_EQ(journals_without_room(root_ + "/data", kGibibyte), std::nullopt);
+}
+
+TEST(EngineJobs, TakeTheCoresThatTheLoopsLeave) {
+  EXPECT_EQ(engine_jobs(16, 8), 8);
+  EXPECT_EQ(engine_jobs(2, 1), 2);
+  EXPECT_EQ(engine_jobs(2, 16), 2);
+  EXPECT_EQ(engine_jobs(128, 64), 16);
 }
 
 TEST(MemoryShares, LeaveEachLoopRoomForTheEventsOfTheLargestWrite) {

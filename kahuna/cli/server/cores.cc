@@ -37,7 +37,12 @@ size_t machine_cores(const std::string& root) {
 }
 
 size_t default_loops(size_t cores, uint64_t memory_mib) {
-  return std::clamp<size_t>(std::min<size_t>(cores, memory_mib >> 10), 1, kLoopsMax);
+  return std::clamp<size_t>(std::min<size_t>(cores / 2, memory_mib >> 10), 1, kLoopsMax);
+}
+
+int engine_jobs(size_t cores, size_t loops) {
+  constexpr size_t kJobsMin = 2, kJobsMax = 16;
+  return static_cast<int>(std::clamp(cores - std::min(cores, loops), kJobsMin, kJobsMax));
 }
 
 }  // namespace kahuna::cli

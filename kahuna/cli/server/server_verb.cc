@@ -46,8 +46,8 @@ void ServerVerb::declare(Syntax& syntax) {
          {32, 1'048'576, "its share of --memory-mib"},
          "MiB for the requests, replies and open transactions of all clients; 0: their share of "
          "--memory-mib");
-  number(syntax, "--loops", options_.loops, {1, kLoopsMax, "one on each core"},
-         "event loops, 1..64; 0: one for each core; may change at a restart");
+  number(syntax, "--loops", options_.loops, {1, kLoopsMax, "one for every two cores"},
+         "event loops, 1..64; 0: one for every two cores; may change at a restart");
   syntax.choice("--io", options_.io, {"uring", "epoll"}, "the I/O backend");
   syntax.choice("--log-level", options_.log_level, {"error", "warn", "info"},
                 "for the log on stderr");
