@@ -4,7 +4,8 @@ include(CMakePackageConfigHelpers)
 install(TARGETS kahuna COMPONENT program)
 install(FILES README.md TYPE DOC COMPONENT program)
 install(DIRECTORY docs TYPE DOC COMPONENT program FILES_MATCHING PATTERN *.md PATTERN *.svg)
-install(DIRECTORY deploy TYPE DOC COMPONENT program PATTERN debian EXCLUDE PATTERN archive EXCLUDE PATTERN optimize EXCLUDE)
+install(DIRECTORY deploy TYPE DOC COMPONENT program PATTERN debian EXCLUDE PATTERN archive EXCLUDE PATTERN optimize EXCLUDE
+        PATTERN rocksdb EXCLUDE)
 install(CODE "
   execute_process(COMMAND python3 [[${PROJECT_SOURCE_DIR}/cmake/manuals.py]] [[$<TARGET_FILE:kahuna>]]
                           [[${PROJECT_BINARY_DIR}/manuals]] COMMAND_ERROR_IS_FATAL ANY)" COMPONENT program)

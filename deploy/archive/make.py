@@ -39,15 +39,24 @@ def needed_by(file: Path) -> list[str]:
     return re.findall(r"\(NEEDED\).*\[(.*)\]", output_of("readelf", "-d", file))
 
 
+def bundled_rocksdb(program: Path) -> Path | None:
+    """The prefix of deploy/rocksdb/build that the program was linked with, if any."""
+    run_paths = re.findall(r"\(R(?:UN)?PATH\).*\[(.*)\]", output_of("readelf", "-d", program))
+    folders = [Path(folder) for each in run_paths for folder in each.split(":") if folder]
+    return next((folder.parent for folder in folders if (folder.parent / "share/SOURCE").exists()), None)
+
+
 def libraries_of(program: Path, triplet: str) -> dict[str, Path]:
     """Maps the name of each library that the program loads, directly or not, to its file."""
     found: dict[str, Path] = {}
     pending = needed_by(program) + LOADED_LATER
+    rocksdb = bundled_rocksdb(program)
+    folders = [*([rocksdb / "lib"] if rocksdb else []), f"/usr/lib/{triplet}", f"/lib/{triplet}", "/usr/lib"]
     while pending:
         name = pending.pop()
         if name in found or GLIBC.fullmatch(name):
             continue
-        places = [Path(folder, name) for folder in (f"/usr/lib/{triplet}", f"/lib/{triplet}", "/usr/lib")]
+        places = [Path(folder, name) for folder in folders]
         file = next((place for place in places if place.exists()), None)
         if file is None:
             sys.exit(f"make.py: {name} is not among the system's libraries for {triplet}; install its package")
@@ -67,7 +76,8 @@ def packages_of(files: list[Path]) -> set[str]:
     return set(owners.values())
 
 
-def write_notices(folder: Path, files: list[Path]) -> None:
+def write_notices(folder: Path, files: list[Path], rocksdb: Path | None) -> None:
+    files = [file for file in files if not (rocksdb and file.is_relative_to(rocksdb.resolve()))]
     shutil.copytree("/usr/share/common-licenses", folder / "common-licenses")
     system = re.findall(r'^PRETTY_NAME="(.*)"', Path("/etc/os-release").read_text(), re.MULTILINE)[0]
     index = [f"Kahuna uses these packages of {system}, unchanged. `apt-get source SOURCE=VERSION` fetches their sources.",
@@ -79,6 +89,10 @@ def write_notices(folder: Path, files: list[Path]) -> None:
             sys.exit(f"make.py: {notice} is missing; let dpkg install /usr/share/doc, then reinstall {package}")
         shutil.copy(notice, folder / f"{name}.txt")
         index.append(output_of("dpkg-query", "-W", "-f=${Package}.txt: ${source:Package}=${source:Version}", package))
+    if rocksdb:
+        shutil.copy(rocksdb / "share/NOTICE", folder / "librocksdb.txt")
+        index += ["", "This library was compiled from its unchanged source.",
+                  f"librocksdb.txt: {(rocksdb / 'share/SOURCE').read_text().strip()}"]
     (folder / "README").write_text("\n".join(index) + "\n")
 
 
@@ -96,8 +110,9 @@ def stage(program: Path, tree: Path, architecture: str) -> int:
         shutil.copy(file, tree / "libexec/kahuna" / name)
     shutil.copy(SOURCE / "README.md", doc)
     shutil.copytree(SOURCE / "docs", doc / "docs")
-    shutil.copytree(SOURCE / "deploy", doc / "deploy", ignore=shutil.ignore_patterns("archive", "debian", "optimize"))
-    write_notices(doc / "notices", [*libraries.values(), *(Path("/usr/include", header) for header in COMPILED_IN)])
+    shutil.copytree(SOURCE / "deploy", doc / "deploy", ignore=shutil.ignore_patterns("archive", "debian", "optimize", "rocksdb"))
+    write_notices(doc / "notices", [*libraries.values(), *(Path("/usr/include", header) for header in COMPILED_IN)],
+                  bundled_rocksdb(program))
     for path in [tree, *tree.rglob("*")]:
         path.chmod(0o755 if path.is_dir() or path == binary else 0o644)
     needs = output_of("readelf", "-VW", program, *libraries.values())

@@ -6,6 +6,17 @@ file(COPY ${CMAKE_CURRENT_LIST_DIR}/kahuna.toml DESTINATION ${staged}/program/et
 # Only the program comes from the build with a profile, whose libraries hold the compiler's intermediate code.
 if(CPACK_KAHUNA_PROGRAM)
   execute_process(COMMAND strip -o ${staged}/program/usr/bin/kahuna ${CPACK_KAHUNA_PROGRAM} COMMAND_ERROR_IS_FATAL ANY)
+  # It may have its own RocksDB (deploy/rocksdb), which the package then carries.
+  execute_process(COMMAND patchelf --print-rpath ${CPACK_KAHUNA_PROGRAM} OUTPUT_VARIABLE run_path
+                  OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
+  string(REGEX REPLACE ":+$" "" run_path "${run_path}")
+  file(GLOB rocksdb ${run_path}/librocksdb.so.*)
+  if(run_path AND rocksdb)
+    file(COPY ${rocksdb} DESTINATION ${staged}/program/usr/lib/kahuna)
+    file(COPY ${run_path}/../share/ DESTINATION ${staged}/program/usr/share/doc/kahuna/rocksdb)
+    execute_process(COMMAND patchelf --set-rpath [[$ORIGIN/../lib/kahuna]] ${staged}/program/usr/bin/kahuna
+                    COMMAND_ERROR_IS_FATAL ANY)
+  endif()
 endif()
 
 string(TIMESTAMP date "%a, %d %b %Y %H:%M:%S +0000" UTC)

@@ -7,8 +7,13 @@ set_source_files_properties(arguments/command_line.cc arguments/config.cc PROPER
 
 # Every build asks git for the commit. The file changes only when the answer does.
 set(version_source ${CMAKE_CURRENT_BINARY_DIR}/version.cc)
+if(RocksDB_IS_BUNDLED)  # deploy/rocksdb
+  set(rocksdb "${RocksDB_VERSION} (bundled, optimised)")
+else()
+  set(rocksdb "${RocksDB_VERSION} (the system's library)")
+endif()
 add_custom_target(kahuna_version BYPRODUCTS ${version_source} COMMENT "Reading the commit" VERBATIM
   COMMAND ${CMAKE_COMMAND} -D VERSION=${PROJECT_VERSION} -D SOURCE=${PROJECT_SOURCE_DIR} -D OUT=${version_source}
-          -P ${PROJECT_SOURCE_DIR}/cmake/version.cmake)
+          -D ROCKSDB=${rocksdb} -P ${PROJECT_SOURCE_DIR}/cmake/version.cmake)
 add_dependencies(kahuna_cli kahuna_version)
 target_sources(kahuna_cli PRIVATE ${version_source})

@@ -38,7 +38,9 @@ TEST(Shell, VersionIsAVerbAndAFlag) {
   const Ran verb = run_kahuna({"version"});
   EXPECT_EQ(verb.status, 0);
   EXPECT_EQ(verb.out.substr(0, 7), "kahuna ");
-  EXPECT_EQ(run_kahuna({"--version"}).out, verb.out);
+  const std::string line = run_kahuna({"--version"}).out;
+  EXPECT_EQ(line.find('\n'), line.size() - 1);
+  EXPECT_TRUE(verb.out.starts_with(line + "RocksDB ")) << verb.out;
 }
 
 TEST_F(SharedVerbs, PutThenGetPrintsTheValueAlone) {

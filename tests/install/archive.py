@@ -16,7 +16,7 @@ def check(prefix):
     assert "libcurl.so.4 =>" in loaded, loaded
     for name, path in re.findall(r"(\S+) => (.*?)(?: \(0x.*)?$", loaded, re.MULTILINE):
         assert path.startswith(str(prefix)) or re.match(r"lib(c|m|dl|rt|pthread|resolv)\.so", name), (name, path)
-    assert re.fullmatch(r"kahuna [\d.]+ \(commit \S+\)\n", run(program, "version"))
+    assert re.fullmatch(r"kahuna [\d.]+ \(commit \S+\)\nRocksDB [\d.]+ \(.+\)\n", run(program, "version"))
     hashes = {re.search(r"hash=\w+", run(each, "sim", "--seed", "7", "--spec", "engine=rocks"))[0]
               for each in (program, BUILD / "bin/kahuna")}
     assert len(hashes) == 1, hashes

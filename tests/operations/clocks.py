@@ -50,7 +50,7 @@ class Clocks(WithNodes):
         self.assertAlmostEqual(began_ms / 1000, time.time(), delta=DAY_S)
 
         port = n1.ports["http"]
-        version = run(PROGRAM, "version").stdout.strip().removeprefix("kahuna ")
+        version = run(PROGRAM, "--version").stdout.strip().removeprefix("kahuna ")
         until("the node is ready", lambda: fetch(port, "/readyz")[0] == 200)
         for shown in (self.kahuna("status").stdout, self.kahuna("doctor", "cluster").stdout,
                       fetch(port, "/readyz?verbose")[1], fetch(port, "/dashboard/summary")[1]):

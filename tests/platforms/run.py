@@ -102,7 +102,8 @@ def aarch64() -> None:
     # The archive of this machine runs in the root too, so the root must not have an older glibc.
     root = Root("aarch64", "bookworm" if HOST_RELEASE == "bookworm" else "trixie", is_kept=True)
     root.run(CROSS_PACKAGES + """
-        [ -f build/aarch64/build.ninja ] || cmake --preset aarch64 >/dev/null
+        rocksdb=$(deploy/rocksdb/build "$(compile_jobs)" cmake/aarch64.cmake)
+        cmake --preset aarch64 -DRocksDB_DIR="$rocksdb" >/dev/null
         ninja -C build/aarch64 -k0 -j "$(compile_jobs)" kahuna {runtime,journal,engine,raft,partition}_tests
         deploy/archive/make.py build/aarch64 /package
         # pip refuses `/package/*.whl` if one of them is for another processor.

@@ -10,10 +10,10 @@ namespace {
 class VersionVerb final : public Verb {
  public:
   void declare(Syntax& syntax) override {
-    syntax.verb("version", "print the version", Scope::kMachine);
+    syntax.verb("version", "print the version, and that of RocksDB", Scope::kMachine);
   }
   int start(Program&, const ConnectOptions&) override {
-    console::print("{}\n", version_line());
+    console::print("{}\n{}\n", version_line(), library_line());
     return kSuccess;
   }
 };
