@@ -60,7 +60,7 @@ def add_program(parser: ArgumentParser) -> None:
 
 def add_servers(parser: ArgumentParser, loops: int = 1) -> None:
     add = parser.add_argument_group("servers").add_argument
-    add("--loops", type=int, default=os.environ.get("KAHUNA_LOOPS", loops), help="of each node; 0: one a core (%(default)s)")
+    add("--loops", type=int, default=os.environ.get("KAHUNA_LOOPS", loops), help="of each node; 0: the default (%(default)s)")
     add("--flag", action="append", default=[], help="an argument for Kahuna's servers, as in --flag=--reads=lease")
     add("--delay-ms", type=number, default=0, help="between nodes, in each direction; clients have no delay (0)")
     add("--warm-limit", type=number, metavar="S", help="seconds of puts until the first flushes, at most (60; less for short rounds)")

@@ -10,6 +10,7 @@ from .options import Failure
 
 DEFAULTS = {"delay_ms": 1, "loops": 0}  # of the options; 0 loops is the servers' own default
 REFUSED = {
+    "cores": "it sets the number of event loops",
     "idle": "it sets the number of partitions",
     "limit": "it sets the number of partitions, and its baselines have one thread",
     "loops": "it sets the number of event loops",

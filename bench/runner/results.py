@@ -11,7 +11,7 @@ from .options import ROUND_S
 from .rounds import Sample, Spread, column, mean_cpu_us, quotient, ratio
 
 FOREIGN_CORES_MAX = 0.2  # the kernel's own threads use a little
-COUNT_COLUMNS = {"switches": "switches", "packets": "packets", "writes": "disk writes"}
+COUNT_COLUMNS = {"switches": "switches", "packets": "packets", "writes": "disk writes", "disk_kb": "disk kB"}
 EXTRA_COLUMNS = {**COUNT_COLUMNS, "busiest_thread": "busiest thread", "relay_cores": "relay's cores"}
 
 

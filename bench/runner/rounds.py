@@ -49,6 +49,7 @@ class Sample:
     server_seconds: float  # processor time during the load
     deferred_seconds: float = 0  # ... and after it, above the idle cost
     disk_writes: int = 0
+    disk_bytes: int = 0
     switches: int = 0  # context switches
     packets: int = 0  # on loopback
     busiest_thread: float = 0  # its share of its node's processor time, on the node where that is highest
@@ -59,6 +60,7 @@ class Sample:
         operations, latency = self.report["operations"], self.report["latency_us"]
         return {"rate": quotient(operations, self.report["seconds"]), "p50_us": latency["p50"], "p99_us": latency["p99"],
                 "cpu_us": mean_cpu_us([self]), "writes": quotient(self.disk_writes, operations),
+                "disk_kb": quotient(self.disk_bytes / 1000, operations),
                 "switches": quotient(self.switches, operations), "packets": quotient(self.packets, operations),
                 "busiest_thread": self.busiest_thread, "relay_cores": self.relay_cores}
 

@@ -128,6 +128,8 @@ def choose_client(bench: Bench, *programs: Path) -> None:
     for program in *programs, BUILD / "bin/kahuna":
         if program.exists() and "--fill" in run(program, "bench", "--help").stdout:
             bench.results.version("client", str(program))
-            bench.options.program = Path(shutil.copy(program, bench.directory()))
+            copy = Path(shutil.copy(program, bench.directory()))
+            # The archive's program finds its libraries only in its own place.
+            bench.options.program = copy if run(copy, "--version", check=False).returncode == 0 else program
             return
     raise Failure("the load needs a newer binary, which has `kahuna bench --fill`: run ./dev build")
