@@ -73,8 +73,12 @@ bool is_timeout(const Failure& failure) {
 }
 
 // With fewer stored replies than open operations, two-phase commits expire each other's ids. They
-// begin again until their deadlines, and other requests wait behind them.
+// begin again until their deadlines, and other requests wait behind them. So do the deletions of a
+// FLUSHDB, which sends a whole page of them at once.
 bool waits_behind_expired_ids(const Failure& failure) {
+  const std::string& text = failure.request.request;
+  if (failure.is(Api::kRedis) && (text.contains("> FLUSHDB") || text.contains("> FLUSHALL")))
+    return failure.says("was not known in time");
   return is_timeout(failure) && failure.lowered.stored_replies_max < failure.load();
 }
 

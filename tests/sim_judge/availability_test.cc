@@ -116,6 +116,17 @@ TEST_F(Availability, AcceptsATimeoutOnlyWithFewerStoredRepliesThanOpenOperations
   EXPECT_EQ(limit_behind(request, history, period), "stored replies");
 }
 
+TEST_F(Availability, AcceptsTheTimeoutOfAFlushOnlyWithFewStoredReplies) {
+  fails_after(10'000, ErrorCode::kUnknown, "its outcome was not known in time");
+  request.api = Api::kRedis;
+  request.request = "n3> FLUSHDB";
+  EXPECT_FALSE(passes());
+  period.lowered.stored_replies = true;
+  EXPECT_EQ(limit_behind(request, history, period), "stored replies");
+  request.request = "n3> DEL a";
+  EXPECT_FALSE(passes());
+}
+
 TEST_F(Availability, RejectsALostSnapshotWithinTheRetention) {
   fails_after(5, ErrorCode::kInvalid, "this version is not kept any more");
   EXPECT_FALSE(passes());
