@@ -53,7 +53,8 @@ def disk_counts(directory: Path) -> tuple[int, int]:
 
 def synced_write_us(directory: Path, rate: int, seconds: float) -> list[float]:
     """The sorted times of a bare program's durable writes of 4 KiB, which overwrite a file as a journal does."""
-    pages, path, times = 1024, directory / "synced", []
+    pages, path = 1024, directory / "synced"
+    times: list[float] = []
     path.write_bytes(bytes(pages * mmap.PAGESIZE))
     try:
         file = os.open(path, os.O_WRONLY | os.O_DSYNC | os.O_DIRECT)

@@ -1,9 +1,21 @@
 #include "kahuna/engine/rocks_log.h"
 
+#include <algorithm>
 #include <array>
 #include <cstdio>
+#include <string_view>
 
 namespace kahuna::engine {
+namespace {
+
+// RocksDB 9 warns when it opens the files of RocksDB 7, which lack two hints that it can do without.
+bool is_harmless(std::string_view format) {
+  constexpr std::array<std::string_view, 2> kTexts{"Tail prefetch size",
+                                                   "epoch numbers are inferred"};
+  return std::ranges::any_of(kTexts, [&](std::string_view text) { return format.contains(text); });
+}
+
+}  // namespace
 
 void RocksLog::detach() {
   const std::lock_guard lock(mutex_);
@@ -11,7 +23,7 @@ void RocksLog::detach() {
 }
 
 void RocksLog::Logv(rocksdb::InfoLogLevel level, const char* format, va_list arguments) {
-  if (level < rocksdb::WARN_LEVEL || level > rocksdb::FATAL_LEVEL) return;
+  if (level < rocksdb::WARN_LEVEL || level > rocksdb::FATAL_LEVEL || is_harmless(format)) return;
   const std::lock_guard lock(mutex_);
   if (!sink_) return;
   const uint64_t now = env_.NowMicros();

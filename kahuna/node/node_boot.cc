@@ -65,8 +65,9 @@ Result<> NodeImpl::lay_out_journals(Suspend s) {
     Error error = std::move(copied.error());
     if (error.code == ErrorCode::kNoSpace && before.loops == loops())
       return keep_journals(s, before);
-    error.text += "; this happened while copying the logs into one journal; they are unchanged, and "
-                  "need no copy with --loops " + std::to_string(before.loops);
+    error.text += "; this happened while copying the logs into one journal; they are unchanged";
+    if (error.code == ErrorCode::kNoSpace)
+      error.text += ", and need no copy with --loops " + std::to_string(before.loops);
     return fail(std::move(error));
   }
   RETURN_IF_ERROR(identity_->lay_out(s, host_, after, true));
