@@ -1,4 +1,4 @@
-// What a node has on one event loop: the replicas of the partitions that are pinned to it.
+// A shard holds the replicas of the partitions that are pinned to one event loop.
 // Built, used and destroyed on that loop. The home loop has one as well, with the journal.
 //
 //   H1 other loops call it through take() only. It shares nothing with them but the high-water marks, the owners
@@ -69,7 +69,7 @@ class Shard final : public Partitions, public Groups::Hooks {
 
   // --- from the home loop ---
   void take(ToShard batch);
-  // What follows is done in this order, through ToShard::calls. A loop that opens no journal uses
+  // The next calls come in this order, through ToShard::calls. A loop that opens no journal uses
   // the home loop's.
   void open(journal::Options options, Done done);
   void close_journal();  // after a failed adopt()
