@@ -99,6 +99,54 @@ void watches_cross_gaps(Stage& s) {
   s.must("no watch ends as compacted", s.probe("sim_watch_compacted") == 0);
 }
 
+// The others are still connected to the node, and its last report names a stalled disk.
+void watch_awaits_a_silent_node(Stage& s) {
+  constexpr size_t kSilent = 0, kAsked = 1;
+  std::unique_ptr<client::Client> client;
+  std::optional<client::Watch> watch;
+  std::string token;
+  size_t events = 0;
+  std::optional<ErrorCode> ended;
+  const auto end_watch = [&](Host&) {
+    watch.reset();
+    client.reset();
+  };
+  const auto begin_watch = [&](Host& host) {
+    end_watch(host);
+    ended.reset();
+    client = client::Client::create(host, {.endpoints = {s.address(kAsked)}, .entity = 1ULL << 40});
+    const auto on_events = [&](const std::vector<client::Event>& seen, const std::string& next) {
+      events += seen.size();
+      token = next;
+    };
+    client::WatchOptions options;
+    options.prefix = true;
+    options.from = token;
+    watch.emplace(*client, "", options, on_events, [&](const Error& error) { ended = error.code; });
+  };
+  s.settle();
+  s.as_client(begin_watch);
+  s.until("the watch begins", [&] { return !token.empty(); });
+  s.as_client(end_watch);
+  s.writes_go_on("while nobody watches", 100);
+  s.run(Duration::seconds(2));
+  for (const size_t node : s.others(kSilent)) s.replace(node, /*lost=*/true);
+  s.lead_all(kSilent);
+  s.disk(kSilent).stall_until(s.now() + Duration::seconds(15));
+  s.until("the node hands over", [&] { return s.leader_but(kSilent).has_value(); });
+  s.run(Duration::seconds(1));
+  s.pause(kSilent);
+  events = 0;
+  s.as_client(begin_watch);
+  s.until("the first request fails", [&] { return ended.has_value(); });
+  s.must("the watch does not end as compacted", ended != ErrorCode::kTooOld);
+  s.resume(kSilent);
+  s.settle();
+  s.as_client(begin_watch);
+  s.must("the watch gets its events", [&] { return events >= 100; });
+  s.as_client(end_watch);
+}
+
 void watches_outlive_a_merge(Stage& s) {
   for (int round = 0; round < 3 && s.going(); ++round) {
     const uint64_t right = s.split("watched/1");
@@ -153,6 +201,10 @@ constexpr Scenario kAwayScenarios[] = {
      "watches go on although every replica has a gap in its events, and one node is down",
      "watches=400,event-bytes=67108864,log-keep-bytes=0,log-keep-entries=20,flush-interval=500ms",
      "", watches_cross_gaps},
+    {"watch-silent-node", "W-5",
+     "a watch waits for the only node with its events, which is connected and does not answer",
+     "event-bytes=67108864,log-keep-bytes=0,log-keep-entries=20,flush-interval=500ms", "",
+     watch_awaits_a_silent_node},
     {"member-long-absence", "H-R26",
      "a node is away for minutes: it is still a member, and catches up",
      "rate=50,log-keep-bytes=0,log-keep-entries=100,flush-interval=1s", "drift", away_for_long},

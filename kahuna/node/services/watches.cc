@@ -102,14 +102,17 @@ struct Watches::Poll {
   TimerId timer = 0;
   std::vector<watch::Position> needs;
   std::map<PartitionId, watch::Missing> missing;
+  std::set<PartitionId> unanswered;
 
   // An empty body: the leg has failed.
   void take(Leg& leg, std::string body) {
     leg.is_answered = true;
     const auto read = Body<watch::Events>::read(body);
     if (!read || !(*read)->events() || !(*read)->needs() || !(*read)->missing()) {
-      for (const auto& [partition, needed] : leg.parts)
+      for (const auto& [partition, needed] : leg.parts) {
         missing[partition] = {partition.value(), watch::Lack::Behind, false};
+        unanswered.insert(partition);
+      }
       return;
     }
     const watch::Events& reported = **read;
@@ -396,6 +399,7 @@ void Watches::start_round(const Shared& poll, const Parts& parts, Duration wait)
     poll->legs.push_back({place.first, place.second, std::move(its)});
   poll->needs.clear();
   poll->missing.clear();
+  poll->unanswered.clear();
   poll->is_hurried = false;
   ++poll->rounds;
   if (!poll->is_leg) poll->round = next_++;
@@ -499,9 +503,10 @@ bool Watches::turn_elsewhere(Poll& poll, PartitionId partition) {
   const watch::Missing& missing = poll.missing.at(partition);
   const watch::Lack lack = missing.lack();
   (missing.is_gap() ? search.has_gap : search.dropped) |= lack == watch::Lack::Dropped;
-  // A replica on a hung disk may never catch up.
+  // A replica on a hung disk may never catch up. One that has not answered may have the events.
   const NodeId asked = search.node ? search.node : identity_->node();
-  search.is_behind |= lack == watch::Lack::Behind && !shards_.disk_health(asked).is_stalled;
+  search.is_behind |= poll.unanswered.contains(partition) ||
+                      (lack == watch::Lack::Behind && !shards_.disk_health(asked).is_stalled);
   search.tried.insert(search.node);
   if (search.node && lack != watch::Lack::Dropped)
     service_.note_answer(partition, search.node, {.error = {ErrorCode::kNotLeader, {}}});
