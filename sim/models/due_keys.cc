@@ -57,6 +57,8 @@ class DueKeysModel {
       is_due ? due_.push_back(key(name)) : (void)live_.insert(key(name));
     }
     if (!commit(writer)) return false;
+    // A time to live begins when the partition resolves its intent. A read forces that.
+    range("scan the new keys of", {});
     test_.call<void>("txn: lock the keys", [&](auto done) {
       holder_.lock_bucket(bucket_, key("a"), key("w"), client::LockMode::kShared, std::move(done));
     });
