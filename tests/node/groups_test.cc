@@ -239,6 +239,23 @@ TEST_F(GroupsTest, AFlushAskedForWhileABatchIsTakenEnds) {
   EXPECT_EQ(held_->flushed().at(descriptor_.id).index, Index(3));
 }
 
+TEST_F(GroupsTest, AFlushCoversTheEntriesBehindTheLastBatchOfAnEarlierFlush) {
+  write(1);
+  write(2);
+  groups_->flush([] {});
+  held_->take();
+  turns_.settle();
+  ASSERT_TRUE(held_->holds());  // the last batch of that flush
+  write(3);
+  Index flushed;
+  groups_->flush([&] { flushed = held_->flushed().at(descriptor_.id).index; });
+  while (held_->holds()) {
+    held_->take();
+    turns_.settle();
+  }
+  EXPECT_EQ(flushed, Index(5));
+}
+
 TEST_F(GroupsTest, AFlushAskedForWhileABatchIsRefusedEnds) {
   write(1);
   held_->refuse();

@@ -241,6 +241,7 @@ void StateSaver::set_short_of_room(bool is_short) {
 
 void StateSaver::flush(Callback<void()> done) {
   flush_waiters_.push_back(std::move(done));
+  flush_follows_ = false;  // the batch in progress may lack the latest entries
   flush_with_all_events();
 }
 
