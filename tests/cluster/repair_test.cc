@@ -116,12 +116,16 @@ class Repair : public ::testing::Test {
     const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(40);
     while (std::chrono::steady_clock::now() < end) {
       if (!cluster_.process(kVictim).running() && !start_victim()) return false;
-      const cli::Json own = cluster_.status(kVictim), other = cluster_.status(0);
-      bool same = own["serving"].is_true() && own["damaged"].items.empty() &&
-                  own["partitions"].items.size() == other["partitions"].items.size();
-      for (size_t i = 0; same && i < own["partitions"].items.size(); ++i) {
-        const cli::Json &a = own["partitions"].items[i], &b = other["partitions"].items[i];
-        same = !a["installing"].is_true() && a["applied"].text == b["applied"].text;
+      const cli::Json own = cluster_.status(kVictim);
+      bool same = own["serving"].is_true() && own["damaged"].items.empty();
+      for (size_t node = 0; same && node < kVictim; ++node) {
+        const cli::Json other = cluster_.status(node);
+        same = own["partitions"].items.size() == other["partitions"].items.size();
+        for (size_t i = 0; same && i < own["partitions"].items.size(); ++i) {
+          const cli::Json &a = own["partitions"].items[i], &b = other["partitions"].items[i];
+          same = !a["installing"].is_true() && a["applied"].text == b["applied"].text &&
+                 b["applied"].text == b["last"].text;
+        }
       }
       if (same) return true;
       std::this_thread::sleep_for(std::chrono::milliseconds(100));
@@ -224,8 +228,8 @@ TEST_F(Repair, OfANodeDamagedWhileItServes) {
     ASSERT_EQ(cluster_.process(node).wait(30_s), 0) << cluster_.log(node);
   const std::vector<std::string> own = stored_state(cluster_.directory(kVictim));
   EXPECT_GT(own.size(), 100u);
-  EXPECT_EQ(own, stored_state(cluster_.directory(0)));
-  EXPECT_EQ(own, stored_state(cluster_.directory(1)));
+  EXPECT_EQ(difference_of(own, stored_state(cluster_.directory(0))), "");
+  EXPECT_EQ(difference_of(own, stored_state(cluster_.directory(1))), "");
   std::printf("  %zu rows compared, %zu reports of damage or repair, %zu stores set up anew\n",
               own.size(), reports("disk-damage"), reports("starting-again"));
 }

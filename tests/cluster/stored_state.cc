@@ -1,12 +1,18 @@
 #include "tests/cluster/stored_state.h"
 
+#include <gtest/gtest.h>
+
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <memory>
 #include <tuple>
 
 #include "kahuna/engine/rocks_engine.h"
+#include "kahuna/node/api/gathering_node.h"
+#include "kahuna/node/clock/horizon.h"
 #include "kahuna/node/clock/oracle.h"
+#include "kahuna/node/cluster/partition_map.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/format/rows.h"
 #include "net/loop.h"
@@ -16,6 +22,11 @@ namespace kahuna::testing {
 namespace {
 
 using engine::RowKind;
+
+bool may_change_in_a_stop(std::string_view key) {
+  return key == node::kTimelineKey || key == node::kHorizonKey || key == node::kOrdersKey ||
+         key.starts_with(node::PartitionMap::kKeyPrefix);
+}
 
 class Rows {
  public:
@@ -41,10 +52,9 @@ class Rows {
     return true;
   }
   bool add_record(std::string_view row, std::string_view value) {
-    if (partition::position_in_record_row(row) == timeline_) return true;
     if (partition::position_in_record_row(row) == newest_) return true;
     newest_ = partition::position_in_record_row(row);
-    return add_row(row, value);
+    return may_change_in_a_stop(partition::key_of(newest_)) || add_row(row, value);
   }
   bool add_operations(std::string_view row, std::string_view value) {
     if (row.substr(1, 8).find_first_not_of('\0') == std::string_view::npos) return true;  // meta
@@ -70,7 +80,6 @@ class Rows {
   std::vector<std::tuple<std::string, Watermark, std::string>> operations_;  // by partition
   std::map<std::string, Watermark> floors_;
   std::string newest_;
-  const std::string timeline_ = partition::position_of(node::kTimelineKey);
 };
 
 }  // namespace
@@ -95,6 +104,23 @@ std::vector<std::string> stored_state(const std::string& directory) {
   (*loop)->run();
   engine.reset();
   return rows.take();
+}
+
+std::string difference_of(const std::vector<std::string>& one,
+                          const std::vector<std::string>& other) {
+  constexpr size_t kShownMax = 5;
+  std::string text;
+  const auto add = [&](const char* side, const auto& has, const auto& lacks) {
+    std::vector<std::string> rows;
+    std::ranges::set_difference(has, lacks, std::back_inserter(rows));
+    if (rows.empty()) return;
+    text += std::to_string(rows.size()) + " rows only in the " + side + " state:\n";
+    rows.resize(std::min(rows.size(), kShownMax));
+    for (const std::string& row : rows) text += "  " + ::testing::PrintToString(row) + "\n";
+  };
+  add("first", one, other);
+  add("second", other, one);
+  return text;
 }
 
 }  // namespace kahuna::testing

@@ -11,9 +11,14 @@ namespace kahuna::testing {
 // differently: of each position the newest record only (compaction drops the others at its own
 // time), and of operations one row each (the engine's hold as many as were saved at a time), but
 // for those below the floor, which go a row at a time. Not: what says how far the log was applied.
-// Also left out: the window of timestamps, and meta's operations, which record its writes. The leader
-// of meta writes that window as it stops, and nodes that stop with it may not apply the write.
+// Also left out: the window of timestamps, the horizon, the placement of leaders, and meta's
+// operations, which record their writes. The leader of meta may write them while nodes stop, and
+// those nodes may not apply the write.
 // CHECKs on an engine that does not open.
 std::vector<std::string> stored_state(const std::string& directory);
+
+// The first rows that only one of two such states has, as text; empty: the states are equal.
+std::string difference_of(const std::vector<std::string>& one,
+                          const std::vector<std::string>& other);
 
 }  // namespace kahuna::testing
