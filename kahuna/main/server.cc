@@ -307,6 +307,10 @@ class Server {
                            {"io", std::string(name_of(loop.backend()))},
                            {"version", std::string(cli::version_text())}});
     if (!advertised_.warning.empty()) log_.warn("address", {{"text", advertised_.warning}});
+    if (const size_t journals = cli::journals_in(options_.data); journals > 1)
+      log_.info("merging-journals",
+                {{"journals", std::to_string(journals)},
+                 {"text", "this start takes longer; on a full disk, a later start merges them"}});
     world_.on_signal([this](int number) { on_signal(number); });
     started_ = world_.host().clock->now();
     node::Options options = node_options(options_, advertised_, descriptors_, protection_, log_, *backups);

@@ -84,6 +84,7 @@ TEST_F(FormerJournals, DecideTheLoopsOnlyIfTheirCopyMayNotFit) {
   write("/data/journal-1.7/00000001", "x");
   write("/data/journal-2.7/00000001", "x");
   write("/data/journal-0.9/00000001", "of a copy that has failed");
+  EXPECT_EQ(journals_in(root_ + "/data"), 3U);
   EXPECT_EQ(journals_without_room(root_ + "/data", 50 << 20), 3U);
   EXPECT_EQ(journals_without_room(root_ + "/data", kGibibyte), std::nullopt);
 }

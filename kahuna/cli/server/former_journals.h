@@ -9,6 +9,8 @@
 
 namespace kahuna::cli {
 
+size_t journals_in(const std::string& data);
+
 // The number of journals in the data directory, if there are several and their copy may not fit `free_bytes`.
 std::optional<size_t> journals_without_room(const std::string& data, uint64_t free_bytes);
 
