@@ -103,7 +103,9 @@ Result<> Place::create_journal() {
 
 Result<> Place::open_engine(bool is_rocks) {
   return run([&](Suspend s) -> Result<> {
-    ASSIGN_OR_RETURN(engine_, is_rocks ? engine::open_rocks_engine(s, host(), fibers_, {})
+    engine::RocksOptions options;
+    options.limits_write_rate = false;  // no client waits for this journal
+    ASSIGN_OR_RETURN(engine_, is_rocks ? engine::open_rocks_engine(s, host(), fibers_, options)
                                        : engine::open_memory_engine(s, host(), fibers_));
     return {};
   });

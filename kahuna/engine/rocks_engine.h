@@ -35,6 +35,7 @@ struct RocksOptions {
   int level0_tables = 4;  // start a compaction; more of them mean less rewriting, and slower reads
   int level0_tables_max = 64;  // stop writes and flushes until a compaction has ended
   int jobs = 2;                // threads for flushes and compactions; 2 or more
+  bool limits_write_rate = true;  // of flushes and compactions, which delay the journal's syncs
   int open_files_max = -1;                       // 20 or more; -1 = as many as there are
   // Receives RocksDB's warnings and errors (rocks_log.h) on any thread, while the engine lives.
   std::function<void(std::string text)> on_warning;

@@ -173,7 +173,8 @@ rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
   // for all that is on its way there.
   o.bytes_per_sync = kBytesPerSync;
   if (!env) {
-    o.rate_limiter = make_rate_limiter(kHurriedBytesPerSecondAndJob * options.jobs);
+    if (options.limits_write_rate)
+      o.rate_limiter = make_rate_limiter(kHurriedBytesPerSecondAndJob * options.jobs);
     o.avoid_unnecessary_blocking_io = true;  // an iterator that ends on a loop deletes no file
     o.compaction_readahead_size = size_t{1} << 20;
   }

@@ -88,6 +88,7 @@ def measure(bench: Bench) -> None:
         compare_puts(bench, kahuna)
 
     def restore(cluster: Cluster) -> None:
+        os.sync()  # the deletion of the cluster above would count otherwise
         with timed(bench, "restore"):
             run(given.program, "restore", saved, "--data", cluster.nodes[0].data, *cluster.nodes[0].membership(), timeout_s=None)
 
