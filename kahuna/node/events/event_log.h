@@ -15,7 +15,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -29,6 +28,7 @@
 #include "kahuna/partition/state/state_machine.h"
 #include "runtime/callback.h"
 #include "runtime/host.h"
+#include "runtime/lazy_deque.h"
 
 namespace kahuna::node {
 
@@ -122,10 +122,10 @@ class EventLog {
     Timestamp version;  // none of them is above it
   };
   struct Log {
-    std::deque<Source> sources;
+    LazyDeque<Source> sources;
     std::vector<Gap> gaps;  // ascending
     std::optional<Time> ended;
-    std::deque<Event> events;
+    LazyDeque<Event> events;
     Index floor;              // all later events are here, except for the gaps
     Timestamp floor_version;  // ... and so are all with a higher version
     Index last;
@@ -133,7 +133,7 @@ class EventLog {
 
     Index stored;               // the engine has the events up to this entry
     size_t unstored_bytes = 0;  // of the later events, dropped ones included
-    std::deque<Index> rows;     // the last entry of each event row, ascending
+    LazyDeque<Index> rows;      // the last entry of each event row, ascending
     bool ignores_budget = false;
   };
   struct Watcher {

@@ -66,7 +66,7 @@ void LogWriter::retry_refused() {
   if (groups_.stopped()) return;
   stalls_.set_error(DiskOperation::kLogWrite, "");
   for (auto& group : groups_) {
-    std::deque<raft::Persist> waiting;
+    LazyDeque<raft::Persist> waiting;
     waiting.swap(own(*group).refused);
     while (!waiting.empty()) {
       const raft::Persist next = std::move(waiting.front());

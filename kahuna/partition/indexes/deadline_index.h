@@ -5,7 +5,6 @@
 // does not maintain it, and a lock that it lacks expires in the order of the first.
 #pragma once
 
-#include <deque>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -13,6 +12,7 @@
 
 #include "kahuna/engine/engine.h"
 #include "kahuna/partition/format/types.h"
+#include "runtime/lazy_deque.h"
 
 namespace kahuna::partition {
 
@@ -51,10 +51,10 @@ class DeadlineIndex {
       places_.clear();
       all_.clear();
     }
-    const std::deque<Change>& all() const { return all_; }
+    const LazyDeque<Change>& all() const { return all_; }
 
    private:
-    std::deque<Change> all_;
+    LazyDeque<Change> all_;
     std::unordered_map<std::string_view, Change*> places_;
   };
 

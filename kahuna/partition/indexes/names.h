@@ -11,7 +11,6 @@
 //        recent snapshot looks at no dead name in the engine.
 #pragma once
 
-#include <deque>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -21,6 +20,7 @@
 #include "kahuna/partition/format/types.h"
 #include "kahuna/partition/indexes/gaps.h"
 #include "kahuna/partition/indexes/head_pool.h"
+#include "runtime/lazy_deque.h"
 
 namespace kahuna::partition {
 
@@ -105,7 +105,7 @@ class Names {
   engine::Engine& engine_;
   const Descriptor& descriptor_;
   const size_t kept_min_;
-  std::deque<Change> recent_;        // in log order
+  LazyDeque<Change> recent_;         // in log order
   size_t saving_ = 0, unsaved_ = 0;  // the last ones of recent_
   Timestamp floor_, newest_;         // newest_: of all changes
   Gaps gaps_;                        // among the engine's live names

@@ -1,7 +1,6 @@
 // A StateMachine's private state, for state_machine.cc, state_reads.cc, state_replies.cc, state_split_merge.cc, commands/dump.cc and commands/usage.cc only.
 #pragma once
 
-#include <deque>
 #include <functional>
 #include <optional>
 #include <set>
@@ -21,6 +20,7 @@
 #include "kahuna/partition/state/kinds.h"
 #include "kahuna/partition/state/split_merge.h"
 #include "kahuna/partition/state/state_machine.h"
+#include "runtime/lazy_deque.h"
 #include "schemas/split_merge_generated.h"
 
 namespace kahuna::partition {
@@ -77,10 +77,10 @@ struct StateMachine::State {
   std::vector<Noted> noted;
   void clear_changes();
   StateRow saved_state;
-  raft::LogPosition applied;              // index 0 = the engine has no applied index of this group
-  std::deque<Watermark> operations_rows;  // stamps of the rows collected, ascending
-  size_t unsaved_operations = 0;          // newest of `operations` that no row holds
-  std::string members;                    // as in the header
+  raft::LogPosition applied;             // index 0 = the engine has no applied index of this group
+  LazyDeque<Watermark> operations_rows;  // stamps of the rows collected, ascending
+  size_t unsaved_operations = 0;         // newest of `operations` that no row holds
+  std::string members;                   // as in the header
   bool members_unsaved = false;
   bool descriptor_saved = false;
   size_t unsaved_entries = 0, unsaved_bytes = 0;

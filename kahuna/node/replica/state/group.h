@@ -9,6 +9,7 @@
 #include "kahuna/node/replica/state/leadership.h"
 #include "kahuna/node/replica/state/load.h"
 #include "kahuna/raft/replica.h"
+#include "runtime/lazy_deque.h"
 
 namespace kahuna::node {
 
@@ -37,7 +38,7 @@ struct Install {
 
 struct LogState {
   // By the journal, and all later appends, until a retry succeeds. cut_journal() may empty them.
-  std::deque<raft::Persist> refused;
+  LazyDeque<raft::Persist> refused;
   // The last entry, term and vote that the journal has accepted, or had at the start.
   Index journaled;
   raft::HardState journaled_hard_state;
