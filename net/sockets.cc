@@ -25,18 +25,21 @@ constexpr int kKeepProbes = 3;
 // next one of its name (RFC 8305, connection attempt delay).
 constexpr Duration kAttemptDelay = Duration::millis(250);
 constexpr int kUserTimeoutMs = (kKeepIdleSeconds + kKeepIntervalSeconds * kKeepProbes) * 1000;
+// Linux also applies that timeout to a peer that is alive and does not read. A client may pause for
+// 60 s, which its frontend enforces.
+constexpr int kAcceptedUserTimeoutMs = 75'000;
 
 void set_option(int fd, int level, int name, int value) {
   setsockopt(fd, level, name, &value, sizeof value);  // all of them are improvements, none a need
 }
 
-void tune(int fd) {
+void tune(int fd, int user_timeout_ms) {
   set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
   set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
   set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, kKeepIdleSeconds);
   set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, kKeepIntervalSeconds);
   set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, kKeepProbes);
-  set_option(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, kUserTimeoutMs);
+  set_option(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, user_timeout_ms);
 }
 
 int open_socket(int family) {
@@ -52,7 +55,7 @@ int open_listener(const SocketAddress& address, int& result) {
   const int fd = open_socket(address.storage.ss_family);
   if (fd < 0) return errno;
   set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
-  tune(fd);  // accepted sockets inherit these
+  tune(fd, kAcceptedUserTimeoutMs);  // accepted sockets inherit these
   if (address.storage.ss_family == AF_INET6) set_option(fd, IPPROTO_IPV6, IPV6_V6ONLY, 0);
   if (bind(fd, raw(address), address.length) != 0 || ::listen(fd, kBacklog) != 0) {
     const int number = errno;
@@ -118,7 +121,7 @@ class Connector final : public Counted {
         number = errno;
         continue;
       }
-      tune(fd);
+      tune(fd, kUserTimeoutMs);
       auto attempt = make_counted<Connection>(poller_, turn_, fd, Connection::State::kConnecting);
       if (::connect(fd, raw(candidate), candidate.length) == 0 || errno == EINPROGRESS) {
         attempt->on_connected = [this, which = attempt.get()](int result) {
