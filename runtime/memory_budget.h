@@ -89,6 +89,8 @@ class MemoryAccount final : public Counted {
 
   // Credentials that are being checked. Meanwhile MB4 refuses with kOverloaded.
   size_t pending_sign_ins = 0;
+  // The node's record of the client's connection. Null: the account belongs to the node itself.
+  CountedPtr<Counted> connection;
 
  private:
   friend class MemoryCharge;
@@ -142,13 +144,18 @@ class MemoryCharge {
   size_t bytes() const { return bytes_; }
   const CountedPtr<MemoryAccount>& account() const { return account_; }
 
+  // The account of the connection that the charge serves, also if the charge is not on that
+  // account. Null: it serves the node itself. A move leaves set_client() behind.
+  const MemoryAccount* client() const { return client_ ? client_.get() : account_.get(); }
+  void set_client(CountedPtr<MemoryAccount> account) { client_ = std::move(account); }
+
   // For the charge of a request: whether its client has gone. The node then reads no further page
   // for it (kahuna/node/client/router.h). A move leaves the check behind.
   void set_abandoned_check(std::function<bool()> check) { is_abandoned_ = std::move(check); }
   bool is_abandoned() const { return is_abandoned_ && is_abandoned_(); }
 
  private:
-  CountedPtr<MemoryAccount> account_;
+  CountedPtr<MemoryAccount> account_, client_;
   std::function<bool()> is_abandoned_;
   size_t bytes_ = 0;
 };

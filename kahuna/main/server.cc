@@ -340,11 +340,17 @@ class Server {
     };
     if (options_.slow_request > Duration())
       options.on_slow_request = [this](const node::Meter::Slow& slow) {
-        log_.warn("slow-request", {{"protocol", slow.operation.protocol},
-                                   {"operation", slow.operation.name},
-                                   {"outcome", std::string(node::kEndings[size_t(slow.how)])},
-                                   {"ms", std::to_string(slow.took.millis())},
-                                   {"others", std::to_string(slow.others)}});
+        const node::SlowRequest& request = slow.request;
+        log_.warn("slow-request", {{"protocol", request.protocol},
+                                   {"operation", request.operation},
+                                   {"outcome", request.outcome},
+                                   {"ms", std::to_string(request.took.millis())},
+                                   {"others", std::to_string(slow.others)},
+                                   {"waited_for", request.waited_for},
+                                   {"client", request.address},
+                                   {"client_name", request.client_name},
+                                   {"user", request.user},
+                                   {"key", request.key}});
       };
     options.on_crowded = [this, most = options.sessions_max] {
       log_.warn(

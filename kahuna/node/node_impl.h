@@ -204,7 +204,8 @@ class NodeImpl final : public Node,
   Scrubber scrubber_;
   const std::unique_ptr<Placing> placing_ = Placing::create(
       {host_, options_, identity_, meta_, map_, shards_, service_, serving_.router, peers_});
-  Operations operations_{host_, options_, meta_, service_, serving_.router, *shared_.quotas};
+  Operations operations_{host_, options_, meta_, service_, serving_.router, *shared_.quotas,
+                         *shared_.users};
   MetaMirror mirror_{*host_.clock, service_, map_, gate_.directory, [this] { on_map(); }};
   DiskMonitor disk_{host_, options_, [this](DiskHealth health) { on_disk_health(health); }};
   std::unique_ptr<Listener> listener_;

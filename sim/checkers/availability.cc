@@ -147,6 +147,10 @@ constexpr std::array kExemptions{
                 return f.lowered.requests_of_a_loop &&
                        (f.says(" requests in flight") || f.is_busy());
               }},
+    Exemption{"window of admission",
+              [](const Failure& f) {
+                return f.lowered.admission_window && f.says("has waited for too long");
+              }},
     Exemption{"operations of a client",
               [](const Failure& f) {
                 return f.lowered.operations_of_a_client && f.says("too many operations in flight");

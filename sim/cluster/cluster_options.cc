@@ -165,6 +165,7 @@ ClusterOptions draw_cluster(Spec& spec) {
       spec.pick("scrub-bytes-per-second", {{4 << 20, 50}, {500'000, 25}, {64 << 20, 25}});
   o.save_bytes = spec.pick("save-bytes", {{16 << 20, 80}, {1, 8}, {5000, 12}});
   o.requests_max = spec.pick("requests-max", {{65'536, 92}, {16, 4}, {60, 4}});
+  o.has_small_window = spec.flag("small-window", 12, 100);
   o.request_timeout = millis("request-timeout-ms", {{10'000, 90}, {500, 10}});
   o.client_stall_max = millis("client-stall-ms", {{30'000, 90}, {500, 10}});
   return o;
@@ -411,6 +412,12 @@ node::Options Cluster::node_options(size_t node) {
   o.ephemeral_bytes = options_.ephemeral_bytes;
   o.save_bytes = options_.save_bytes;
   o.requests_max = options_.requests_max;
+  if (options_.has_small_window)
+    o.admission = {.window = Duration::micros(100),
+                   .idle_latency_max = {},
+                   .solo_window = Duration::micros(200),
+                   .allowance = Duration::micros(30),
+                   .reserve = Duration::micros(30)};
   o.request_timeout = options_.request_timeout;
   o.client_limits = {options_.client_stall_max, options_.client_stall_max * 2};
   o.limits.revisions = static_cast<uint32_t>(options_.revisions);

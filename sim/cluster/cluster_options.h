@@ -134,6 +134,7 @@ struct ClusterOptions {
   size_t scrub_bytes_per_second = size_t{16} << 20;
   size_t ephemeral_bytes = size_t{256} << 20, save_bytes = size_t{16} << 20;
   size_t requests_max = 65'536;
+  bool has_small_window = false;  // of admission: the usual workloads then form a backlog
   Duration request_timeout = Duration::seconds(10);
   Duration client_stall_max = Duration::seconds(30);  // of input; output may stall twice as long
 };

@@ -206,6 +206,7 @@ class ChoiceDraws {
       cluster.sessions_spare = 0;
     else if (cluster.sessions_spare > 0 || cluster.requests_max < ClusterOptions().requests_max)
       share = 0;
+    if (share > 0) cluster.has_small_window = false;
   }
 
   void draw_machines() {

@@ -15,6 +15,7 @@ LoweredLimits lowered_limits(const ClusterOptions& cluster, const Workload& work
   const ClusterOptions real;
   return {.stored_replies = workload.limits.drops_operation_records,
           .stored_replies_max = static_cast<int64_t>(cluster.operation_records_max),
+          .admission_window = cluster.has_small_window,
           .requests_of_a_loop = cluster.requests_max < real.requests_max,
           .operations_of_a_client = workload.in_flight_max < Workload().in_flight_max,
           .connections = workload.limits.refuses_sessions,

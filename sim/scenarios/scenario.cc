@@ -475,7 +475,8 @@ std::vector<Scenario> scenarios() {
                      large_transaction_scenarios()})
     all.insert(all.end(), part.begin(), part.end());
   for (auto part : {link_scenarios(), silence_scenarios(), redis_scenarios(), sentinel_scenarios(), order_scenarios(), operator_scenarios(),
-                    round_trip_scenarios(), redis_queue_scenarios(), gathering_scenarios(), shared_journal_scenarios()})
+                    round_trip_scenarios(), redis_queue_scenarios(), gathering_scenarios(), shared_journal_scenarios(),
+                    sharing_scenarios()})
     all.insert(all.end(), part.begin(), part.end());
   std::ranges::sort(all, {}, &Scenario::name);
   return all;

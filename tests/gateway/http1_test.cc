@@ -155,6 +155,21 @@ TEST(Http1, IdleConnectionsMakeRoomAndOthersDoNot) {
   EXPECT_TRUE(world.ask(get("/hello")).starts_with("HTTP/1.1 503 "));
 }
 
+TEST(Http1, AHealthCheckReachesTheSiteOfAFullPort) {
+  World world({.connections_max = 1, .refused_max = 1});
+  Caller busy(world.host, world.address);
+  busy.send(get("/late"));
+  world.host.settle();
+  Caller silent(world.host, world.address);
+  world.host.settle();
+  const std::string response = world.ask(get("/livez"));
+  EXPECT_FALSE(response.starts_with("HTTP/1.1 503 "));
+  EXPECT_TRUE(response.contains("connection: close"));
+  EXPECT_EQ(world.state.asked.size(), 2u);
+  EXPECT_TRUE(silent.closed);
+  EXPECT_FALSE(busy.closed);
+}
+
 TEST(Http1, RequestsUnderWayAreAnsweredBeforeThePortCloses) {
   World world;
   Caller idle(world.host, world.address), busy(world.host, world.address);

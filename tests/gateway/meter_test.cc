@@ -11,7 +11,7 @@ TEST(Meter, ReportsSlowRequestsOnceASecondButNotWaitsForLocks) {
   testing::MemoryHost host;
   std::vector<std::string> reported;
   Meter meter(host, Duration::millis(100), [&](const Meter::Slow& slow) {
-    reported.push_back(slow.operation.name + " and " + std::to_string(slow.others));
+    reported.push_back(slow.request.operation + " and " + std::to_string(slow.others));
   });
   for (const auto& [name, millis] :
        {std::pair{"get", 100}, {"lock", 5000}, {"set", 101}, {"add", 200}, {"scan", 900}}) {

@@ -115,7 +115,10 @@ Result<Timestamp> resolve(World& world, client::Client& client, const std::strin
 }
 
 std::string time_text(Timestamp version) {
-  const uint64_t millis = client::millis_of(version);
+  return wall_time_text(client::millis_of(version));
+}
+
+std::string wall_time_text(uint64_t millis) {
   const std::chrono::sys_seconds seconds{std::chrono::seconds(static_cast<int64_t>(millis / 1000))};
   const auto days = std::chrono::floor<std::chrono::days>(seconds);
   const std::chrono::year_month_day date(days);

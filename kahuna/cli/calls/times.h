@@ -30,6 +30,8 @@ Result<Timestamp> resolve(World& world, client::Client& client, const std::strin
 
 // "2026-12-21T08:30:00.123Z"
 std::string time_text(Timestamp version);
+// The same for milliseconds since 1970.
+std::string wall_time_text(uint64_t millis);
 // The JSON fields "version" and "written"; none if the server has sent no version.
 Object version_fields(Timestamp version);
 // "ttl_ms" and "lease", each unless it is zero.

@@ -27,6 +27,17 @@ Result<OperatorClient::Report> OperatorClient::report(std::string_view name,
   return Report{std::move(reply.body), std::move(json)};
 }
 
+Result<OperatorClient::Report> OperatorClient::clients(std::string command, uint32_t rows) {
+  constexpr Duration kCollection = Duration::seconds(4);
+  ASSIGN_OR_RETURN(client::Reply reply,
+                   send({.kind = static_cast<uint8_t>(wire::RequestKind::Clients),
+                         .key = std::move(command),
+                         .limit = rows,
+                         .waits = kCollection}));
+  ASSIGN_OR_RETURN(Json json, parse_json(reply.body));
+  return Report{std::move(reply.body), std::move(json)};
+}
+
 Result<std::string> OperatorClient::read(std::string_view setting) {
   std::string value;
   RETURN_IF_ERROR(edit(setting, [&value](const std::string& its) { return value = its; }));

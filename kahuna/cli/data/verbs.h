@@ -20,6 +20,9 @@ std::shared_ptr<Verb> doctor_verb();
 std::shared_ptr<Verb> top_verb();
 std::shared_ptr<Verb> du_verb();
 std::shared_ptr<Verb> quota_verb();
+std::shared_ptr<Verb> clients_verb();
+std::shared_ptr<Verb> limit_verb();
+std::shared_ptr<Verb> holds_verb();
 // `kahuna lease list`. Returns the exit status.
 int list_leases(World& world, const ConnectOptions& connect);
 

@@ -9,6 +9,7 @@
 #include "kahuna/gateway/compat/relay.h"
 #include "kahuna/gateway/compat/routing.h"
 #include "kahuna/gateway/server/admission.h"
+#include "kahuna/node/admission/fiber_permit.h"
 #include "kahuna/node/loops/status.h"
 #include "kahuna/partition/format/position.h"
 #include "runtime/probe.h"
@@ -134,20 +135,26 @@ class OperationTable final : public Operations,
 
   // --- the steps that all rows share ---
 
+  static size_t value_bytes_of(const Set& set) { return set.value ? set.value->size() : 0; }
+  static size_t value_bytes_of(const auto& /*request*/) { return 0; }
+
   template <class Work>
-  auto measure(std::string_view name, Work work) {
+  auto measure(Suspend s, std::string_view name, Work work) {
     node::Meter& meter = cluster_.service.meter();
     node::Meter::Operation*& operation = metrics_->operations[name];
     if (!operation) operation = &meter.operation(metrics_->protocol, name);
     const node::Meter::Begun begun = meter.begin(*operation);
     auto reply = work();
-    begun.end(ending_of(reply));
+    begun.end(ending_of(reply), [s] {
+      return node::Meter::Subject{.account = s.charge() ? s.charge()->account().get() : nullptr};
+    });
     return reply;
   }
   template <class Work>
-  auto perform(std::string_view name, const Result<>& permission, Work work) -> decltype(work()) {
+  auto perform(Suspend s, std::string_view name, const Result<>& permission, Work work)
+      -> decltype(work()) {
     using Reply = decltype(work());
-    if (permission) return measure(name, work);
+    if (permission) return measure(s, name, work);
     if constexpr (std::is_enum_v<Reply>)
       return refuse<Reply>(permission.error());
     else
@@ -155,23 +162,28 @@ class OperationTable final : public Operations,
   }
   // For a request that may belong to a session. `work` gets it with its user.
   template <class Request, class Work>
-  auto perform(std::string_view name, const Result<>& permission, const Request& request,
+  auto perform(Suspend s, std::string_view name, const Result<>& permission, const Request& request,
                Work work) {
-    return perform(name, permission,
+    // The steps of a session may run on another loop or node, without the client's connection.
+    node::FiberPermit permit(cluster_.service.admission());
+    if constexpr (requires { request.within.session; })
+      if (permission && request.within.session)
+        permit.acquire(s, node::demand_of_batch(1, 1, value_bytes_of(request)));
+    return perform(s, name, permission,
                    [&] { return caller_ ? work(with_user(request)) : work(request); });
   }
   // An operation on many keys is refused as a whole.
   template <class Item, class Work>
   std::vector<Entry> perform_all(Suspend s, std::string_view name, Right right,
                                  const std::vector<Item>& all, Work work) {
-    if (!caller_) return measure(name, [&] { return work(all); });
+    if (!caller_) return measure(s, name, [&] { return work(all); });
     Result<> permission = caller(s).may_enter();
     std::vector<Item> own;
     for (const Item& item : all) {
       if (permission) permission = caller_->may(right, item.key);
       own.push_back(with_user(item));
     }
-    if (permission) return measure(name, [&] { return work(own); });
+    if (permission) return measure(s, name, [&] { return work(own); });
     const Type type = refuse<Type>(permission.error());
     std::vector<Entry> entries;
     for (const Item& item : all)
@@ -211,26 +223,26 @@ class OperationTable final : public Operations,
 
   Entry set(Suspend s, const Set& set) override {
     const Right right = caller_ && MUTANT(http_writes_need_read_right) ? kRead : kWrite;
-    return perform("set", on_key(s, right, set.key), set, [&](const Set& own) {
+    return perform(s, "set", on_key(s, right, set.key), set, [&](const Set& own) {
       return own.within.session ? sessions_.set(s, own) : set_key(cluster_, s, own);
     });
   }
   Entry extend(Suspend s, const Key& key, int64_t expires_ms) override {
-    return perform("extend", on_key(s, kWrite, key.key), key, [&](const Key& own) {
+    return perform(s, "extend", on_key(s, kWrite, key.key), key, [&](const Key& own) {
       return own.within.session ? sessions_.extend(s, own, expires_ms)
                                 : extend_key(cluster_, s, own, expires_ms);
     });
   }
   Entry remove(Suspend s, const Key& key) override {
-    return perform("delete", on_key(s, kWrite, key.key), key,
+    return perform(s, "delete", on_key(s, kWrite, key.key), key,
                    [&](const Key& own) { return remove_all(s, {own})[0]; });
   }
   Entry get(Suspend s, const Read& read) override {
-    return perform("get", on_key(s, kRead, read.key), read,
+    return perform(s, "get", on_key(s, kRead, read.key), read,
                    [&](const Read& own) { return read_one(s, own, /*exists_only=*/false); });
   }
   Entry exists(Suspend s, const Read& read) override {
-    return perform("exists", on_key(s, kRead, read.key), read,
+    return perform(s, "exists", on_key(s, kRead, read.key), read,
                    [&](const Read& own) { return read_one(s, own, /*exists_only=*/true); });
   }
   std::vector<Entry> set_many(Suspend s, const std::vector<Set>& all) override {
@@ -253,23 +265,23 @@ class OperationTable final : public Operations,
   }
 
   Page bucket(Suspend s, const Read& bucket) override {
-    return perform("bucket", on_bucket(s, kRead, bucket.key), bucket, [&](const Read& own) {
+    return perform(s, "bucket", on_bucket(s, kRead, bucket.key), bucket, [&](const Read& own) {
       return own.within.session ? sessions_.bucket(s, own) : list_bucket(cluster_, s, own);
     });
   }
   Page range(Suspend s, const Range& range) override {
-    return perform("range", on_bucket(s, kRead, range.bounds.prefix), range, [&](Range own) {
+    return perform(s, "range", on_bucket(s, kRead, range.bounds.prefix), range, [&](Range own) {
       // Without its slash the prefix also names a key, which lies outside of the bucket.
       if (caller_ && !caller_->has(kRead, own.bounds.prefix)) own.bounds.prefix += '/';
       return own.within.session ? sessions_.range(s, own) : list_range(cluster_, s, own);
     });
   }
   Page prefix(Suspend s, const Read& prefix) override {
-    return perform("prefix", on_prefix(s, kRead, prefix.key),
+    return perform(s, "prefix", on_prefix(s, kRead, prefix.key),
                    [&] { return list_prefix(cluster_, s, prefix); });
   }
   ScriptReply run(Suspend s, const Script& script) override {
-    ScriptReply reply = perform("script", on_session(s), [&] {
+    ScriptReply reply = perform(s, "script", on_session(s), [&] {
       return caller_ ? run_script(cluster_, s, {script.text, script.parameters, caller_})
                      : run_script(cluster_, s, script);
     });
@@ -278,83 +290,84 @@ class OperationTable final : public Operations,
   }
 
   End begin(Suspend s, const Begin& begin, Moment& session) override {
-    return perform("begin", on_session(s), begin,
+    return perform(s, "begin", on_session(s), begin,
                    [&](const Begin& own) { return sessions_.begin(s, own, session); });
   }
   End commit(Suspend s, const SessionRef& session, const std::string& anchor) override {
-    return perform("commit", on_session(s, anchor), session,
+    return perform(s, "commit", on_session(s, anchor), session,
                    [&](const SessionRef& own) { return sessions_.commit(s, own, anchor); });
   }
   End roll_back(Suspend s, const SessionRef& session, const std::string& anchor) override {
-    return perform("roll-back", on_session(s, anchor), session,
+    return perform(s, "roll-back", on_session(s, anchor), session,
                    [&](const SessionRef& own) { return sessions_.roll_back(s, own, anchor); });
   }
   Held lock_keys(Suspend s, const LockKeys& lock) override {
-    return perform("lock-keys", on_keys(s, lock), lock,
+    return perform(s, "lock-keys", on_keys(s, lock), lock,
                    [&](const LockKeys& own) { return sessions_.lock(s, own); });
   }
   Type unlock_keys(Suspend s, const LockKeys& lock) override {
-    return perform("unlock-keys", on_session(s), lock,
+    return perform(s, "unlock-keys", on_session(s), lock,
                    [&](const LockKeys& own) { return sessions_.unlock(s, own); });
   }
 
   LockReply lock(Suspend s, const Lock& lock) override {
-    return perform("lock", on_lock(s, kWrite, lock),
+    return perform(s, "lock", on_lock(s, kWrite, lock),
                    [&] { return acquire_lock(cluster_, s, lock); });
   }
   LockReply extend_lock(Suspend s, const Lock& lock) override {
-    return perform("extend-lock", on_holder(s, lock),
+    return perform(s, "extend-lock", on_holder(s, lock),
                    [&] { return renew_lock(cluster_, s, lock); });
   }
   LockReply unlock(Suspend s, const Lock& lock) override {
-    return perform("unlock", on_holder(s, lock), [&] { return release_lock(cluster_, s, lock); });
+    return perform(s, "unlock", on_holder(s, lock),
+                   [&] { return release_lock(cluster_, s, lock); });
   }
   LockReply get_lock(Suspend s, const Lock& lock) override {
-    return perform("get-lock", on_lock(s, kRead, lock),
+    return perform(s, "get-lock", on_lock(s, kRead, lock),
                    [&] { return show_lock(cluster_, s, lock); });
   }
 
   SequenceReply create_sequence(Suspend s, const Sequence& sequence) override {
-    return perform("sequence-create", on_sequence(s, kWrite, sequence.name),
+    return perform(s, "sequence-create", on_sequence(s, kWrite, sequence.name),
                    [&] { return make_sequence(cluster_, s, sequence); });
   }
   SequenceReply change_sequence(Suspend s, const SequenceChange& change) override {
-    return perform("sequence-change", on_sequence(s, kAdmin, change.name),
+    return perform(s, "sequence-change", on_sequence(s, kAdmin, change.name),
                    [&] { return alter_sequence(cluster_, s, change); });
   }
   SequenceReply get_sequence(Suspend s, const std::string& name) override {
-    return perform("sequence-get", on_sequence(s, kRead, name),
+    return perform(s, "sequence-get", on_sequence(s, kRead, name),
                    [&] { return show_sequence(cluster_, s, name); });
   }
   SequenceReply delete_sequence(Suspend s, const std::string& name) override {
-    return perform("sequence-delete", on_sequence(s, kAdmin, name),
+    return perform(s, "sequence-delete", on_sequence(s, kAdmin, name),
                    [&] { return drop_sequence(cluster_, s, name); });
   }
   SequenceReply take(Suspend s, const std::string& name, int32_t count,
                      const std::string& idempotency) override {
-    return perform("sequence-next", on_sequence(s, kWrite, name),
+    return perform(s, "sequence-next", on_sequence(s, kWrite, name),
                    [&] { return take_values(cluster_, s, name, count, idempotency); });
   }
 
   Hold hold(Suspend s, const std::string& holder, Moment at, int64_t lease_ms) override {
-    return perform("hold", on_prefix(s, kRead, ""),
+    return perform(s, "hold", on_prefix(s, kRead, ""),
                    [&] { return begin_hold(cluster_, s, holder, at, lease_ms); });
   }
   Hold renew_hold(Suspend s, const std::string& id, int64_t lease_ms) override {
-    return perform("hold-renew", on_prefix(s, kRead, ""),
+    return perform(s, "hold-renew", on_prefix(s, kRead, ""),
                    [&] { return compat::renew_hold(cluster_, s, id, lease_ms); });
   }
   Hold release_hold(Suspend s, const std::string& id) override {
-    return perform("hold-release", on_prefix(s, kRead, ""),
+    return perform(s, "hold-release", on_prefix(s, kRead, ""),
                    [&] { return end_hold(cluster_, s, id); });
   }
   HistoryReply hold_history(Suspend s, const HistoryCommand& command) override {
-    return perform("hold-history", on_prefix(s, kRead, ""),
+    return perform(s, "hold-history", on_prefix(s, kRead, ""),
                    [&] { return compat::hold_history(cluster_, s, command); });
   }
 
   Floor floor(Suspend s) override {
-    return admits(s) ? measure("floor", [&] { return find_floor(cluster_, s); }) : Floor();
+    return admits(s) ? measure(s, "floor", [&] { return find_floor(cluster_, s); }) : Floor();
   }
 
   // --- operations on the cluster, which are not counted ---

@@ -36,6 +36,18 @@ Call::Call(ServerContext& its_context, const Method& its_method,
   begun_ = context.service.meter().begin(*operation);
 }
 
+void Call::count(node::Ending ending) {
+  std::exchange(begun_, {}).end(ending, [this] {
+    // The requests of other methods have no key in this field, and some have a password.
+    static_assert(etcdpb::Range::kKey == etcdpb::Put::kKey &&
+                  etcdpb::Range::kKey == etcdpb::Delete::kKey);
+    const bool has_key =
+        method.name == "range" || method.name == "put" || method.name == "delete-range";
+    return node::Meter::Subject{charge() ? charge()->account().get() : nullptr,
+                                has_key ? Fields(request).text(etcdpb::Range::kKey) : ""};
+  });
+}
+
 void Call::submit(Request operation) {
   this->submit(std::move(operation),
                [](Call& call, const Reply& done) { call.reply(done.status.revision); });

@@ -99,7 +99,7 @@ class Call : public std::enable_shared_from_this<Call> {
   bool accepts(const Result<Reply>& reply);
   void refuse_if_full();
   Outcome<> authorize_account(Right right, const keyspace::Keys* keys) const;
-  void count(node::Ending ending) { std::exchange(begun_, {}).end(ending); }
+  void count(node::Ending ending);
 
   const std::shared_ptr<grpc::Responder> responder_;
   node::Meter::Begun begun_;

@@ -3,6 +3,7 @@
 #include "kahuna/gateway/etcd/large_txn.h"
 #include "kahuna/gateway/etcd/members.h"
 #include "kahuna/gateway/etcd/tokens.h"
+#include "kahuna/node/admission/connections.h"
 #include "kahuna/node/auth/gate.h"
 
 namespace kahuna::gateway::etcd {
@@ -94,9 +95,16 @@ class Dispatcher final : public grpc::Handler, public std::enable_shared_from_th
 
   void admit() {
     // The authorization finds the user.
-    if (call_->caller && call_->port == 0 && call_->authorize(Right::kNone, nullptr))
+    const bool has_user = call_->caller && call_->authorize(Right::kNone, nullptr);
+    if (has_user && call_->port == 0)
       if (const auto name = context_.directory.keyspace_of(call_->caller->user()); !name.empty())
         call_->space = &context_.space(name);
+    // Connections with one token share their Caller, so it cannot be bound to one of them.
+    if (has_user)
+      if (const Result<> counted = context_.service.connections().set_user(
+              call_->charge()->account().get(), call_->caller->user());
+          !counted)
+        return call_->fail({Code::kResourceExhausted, "kahuna: " + counted.error().text});
     if (context_.is_closing) on_closing();
     if (call_->needs_leader) call_->space->suspect();
     review();

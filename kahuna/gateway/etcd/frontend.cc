@@ -24,8 +24,8 @@ class EtcdFrontend final : public node::Frontend {
  public:
   EtcdFrontend(Host& host, node::FrontendApi& service, const Options& options)
       : context_(host, service, options),
-        ports_(http::make_ports(host, fitted_for_etcd(http::charged_to(service, options.limits)))) {
-  }
+        ports_(http::make_ports(
+            host, fitted_for_etcd(http::charged_to(service, "etcd", options.limits)))) {}
 
   Result<> open() {
     RETURN_IF_ERROR(ports_->open(context_.options.listen, make_site(context_, {})));

@@ -1,6 +1,8 @@
 #include "kahuna/gateway/native/native.h"
 
 #include "kahuna/gateway/native/lock_waits.h"
+#include "kahuna/node/admission/connections.h"
+#include "kahuna/node/admission/demand.h"
 #include "kahuna/node/api/frontend_api.h"
 #include "kahuna/node/auth/boundaries.h"
 #include "kahuna/node/auth/gate.h"
@@ -27,6 +29,7 @@ struct Shared {
   node::FrontendApi& service;
   TableWriter builder;
   std::vector<std::unique_ptr<node::Request>> spare;  // so that their strings keep their memory
+  uint64_t links = 0;                                 // from other nodes, so far
   Lifetime lifetime;
 
   // The service itself refuses requests before it opens.
@@ -53,12 +56,17 @@ class Responder final : public node::Responder {
         charge_(connection.account()) {}
 
   // Charges for a request of that size until its response. Returns the id for the service.
-  Result<uint64_t> begin(uint64_t client_id, size_t payload_bytes) {
+  Result<uint64_t> begin(const wire::Request& request, size_t payload_bytes) {
     const size_t bytes = kRequestBytes + kPayloadCopies * payload_bytes;
+    bool is_overdraft = false;
     if (charge_.account())
-      if (Result<> admitted = charge_.account()->admit(bytes); !admitted)  // its frame counts too
-        return fail(refusal_for_request(std::move(admitted.error()), charge_.account(),
-                                        bytes + payload_bytes));
+      if (Result<> admitted = charge_.account()->admit(bytes); !admitted) {
+        is_overdraft = may_overdraw(request, payload_bytes);
+        if (!is_overdraft)  // its frame counts too
+          return fail(refusal_for_request(std::move(admitted.error()), charge_.account(),
+                                          bytes + payload_bytes));
+        ++overdrafts_;
+      }
     charge_.add(bytes);
     if (free_.empty()) {
       free_.push_back(pending_.size());
@@ -66,12 +74,13 @@ class Responder final : public node::Responder {
     }
     const uint64_t slot = free_.back();
     free_.pop_back();
-    pending_[slot] = {client_id, bytes};
+    pending_[slot] = {request.id(), bytes, is_overdraft};
     return slot;
   }
   void answer(uint64_t slot, node::Response&& response) override {
     const Pending ended = pending_[slot];
     charge_.set(charge_.bytes() - ended.bytes);
+    overdrafts_ -= ended.is_overdraft ? 1 : 0;
     free_.push_back(slot);
     if (free_.size() == pending_.size() && free_.size() > kKeptSlots) {
       decltype(pending_)().swap(pending_);
@@ -101,6 +110,7 @@ class Responder final : public node::Responder {
   bool is_there() const override { return connection_ != nullptr && !has_withdrawn_; }
   bool is_abandoned() const override { return connection_ == nullptr; }
   bool is_counted() const override { return !forwards_; }
+  const MemoryAccount* account() const override { return charge_.account().get(); }
   void on_request(uint64_t id, const node::Request& request) {
     lock_waits_.on_request(id, request);
     has_watched_ |= request.kind() == node::kWatchRequest;
@@ -119,6 +129,7 @@ class Responder final : public node::Responder {
     if (queued_ == 0) withdraw_waits();
     end_if_answered();
   }
+  void close() { close_(); }
   void cut() {
     connection_ = nullptr;
     withdraw_waits();
@@ -131,7 +142,19 @@ class Responder final : public node::Responder {
   struct Pending {
     uint64_t client_id = 0;
     size_t bytes = 0;
+    bool is_overdraft = false;
   };
+
+  // A client whose other requests fill its account must still renew and release its locks.
+  [[gnu::cold]] bool may_overdraw(const wire::Request& sent, size_t payload_bytes) const {
+    constexpr size_t kOverdraftsMax = 256;
+    if (overdrafts_ >= kOverdraftsMax || payload_bytes > kSpareBytesMax ||
+        !charge_.account()->is_signed_in())
+      return false;
+    node::Request request;
+    read_request(sent, request);
+    return node::is_urgent(request);
+  }
 
   void end_if_answered() {
     if (input_ended_ && unanswered() == 0) connection_->end_writing();
@@ -152,6 +175,7 @@ class Responder final : public node::Responder {
   Callback<void()> close_;
   LockWaits lock_waits_;
   size_t queued_ = 0;  // requests in the mailbox
+  size_t overdrafts_ = 0;
   bool input_ended_ = false, has_withdrawn_ = false, has_watched_ = false;
   MemoryCharge charge_;  // for the requests that have no response yet
   std::vector<Pending> pending_;
@@ -198,6 +222,13 @@ class Session final : public node::NativeFrontend::Session {
       caller = std::make_shared<node::Caller>(shared.service.gate(), "native", connection.peer(),
                                               connection.certified(), credentials);
     caller_ = caller;
+    if (forwards) {
+      link_bits_ = (++shared.links * kLoopsMax + shared.service.view().loop()) << 32;
+    } else {
+      listed_ = shared.service.connections().open(account_, "native", connection.peer(),
+                                                  [this] { responder_->close(); });
+      caller->bind(account_);
+    }
     sign_in();
     client_ = actors.spawn<QueuedRequest>("client", options, [this, caller] {
       return std::make_unique<Client>(shared_, responder_, caller);
@@ -216,7 +247,7 @@ class Session final : public node::NativeFrontend::Session {
     if (!request || (request->forwarded() && !forwards_))
       return fail(ErrorCode::kInvalid, "clients may not send this request");
     sign_in();
-    const Result<uint64_t> id = responder_->begin(request->id(), payload.size());
+    const Result<uint64_t> id = responder_->begin(*request, payload.size());
     if (!id) {
       responder_->send(request->id(), {.error = id.error()});
       return {};
@@ -229,6 +260,9 @@ class Session final : public node::NativeFrontend::Session {
       queued.request = std::make_unique<node::Request>();
     }
     read_request(*request, *queued.request);
+    // Each node numbers its connections by itself.
+    if (uint64_t& connection = queued.request->client.connection; connection != 0)
+      connection |= link_bits_;
     responder_->on_request(queued.id, *queued.request);
     // The actor gives turns to clients with many requests, and suspends for a sign-in.
     if (responder_->unanswered() == 1 && !(caller_ && shared_.checks_rights())) {
@@ -256,6 +290,8 @@ class Session final : public node::NativeFrontend::Session {
   std::shared_ptr<node::Caller> caller_;     // likewise
   const CountedPtr<Responder> responder_;
   ActorRef<QueuedRequest> client_;
+  uint64_t link_bits_ = 0;
+  std::shared_ptr<void> listed_;
 };
 
 class NativeFrontend final : public node::NativeFrontend {

@@ -48,6 +48,43 @@ void add_contention(Exposition& out, const node::NodeStatus& status) {
   out.sample(total(&Contention::shared));
 }
 
+void add_admission(Exposition& out, const node::NodeStatus& status) {
+  using node::AdmissionFigures;
+  const auto total = [&status](uint64_t AdmissionFigures::* counter) {
+    uint64_t sum = 0;
+    for (const node::LoopStatus& part : status.parts) sum += part.admission.*counter;
+    return sum;
+  };
+  out.gauge("kahuna_admission_queued_requests", "Requests that wait for admission.",
+            total(&AdmissionFigures::queued));
+  out.family("kahuna_admission_waits_total", Kind::kCounter,
+             "Requests that have waited for admission.");
+  out.sample(total(&AdmissionFigures::waits));
+  out.family("kahuna_admission_wait_seconds_total", Kind::kCounter,
+             "The time of the waits for admission.");
+  out.sample(static_cast<double>(total(&AdmissionFigures::wait_nanos)) / 1e9);
+  out.family("kahuna_admission_timeouts_total", Kind::kCounter,
+             "Requests that were refused, because they waited too long for admission.");
+  out.sample(total(&AdmissionFigures::timeouts));
+}
+
+void add_limited_users(Exposition& out, const node::NodeStatus& status) {
+  using Figures = node::UserState::Figures;
+  const auto add = [&](std::string_view name, Kind kind, std::string_view help,
+                       uint64_t Figures::* figure) {
+    out.family(name, kind, help);
+    for (const Figures& each : status.limited_users)
+      out.sample(each.*figure, {{"user", each.user}});
+  };
+  add("kahuna_user_connections", Kind::kGauge, "Connections of a user that has a limit.",
+      &Figures::connections);
+  add("kahuna_user_refused_connections_total", Kind::kCounter,
+      "Refusals of a connection, because its user had reached its limit.",
+      &Figures::refused_connections);
+  add("kahuna_user_throttled_requests_total", Kind::kCounter,
+      "Requests that have waited for the rate limit of their user.", &Figures::throttled_requests);
+}
+
 void add_certificates(Exposition& out, const node::NodeStatus& status) {
   out.family("kahuna_certificate_expiry_timestamp_seconds", Kind::kGauge,
              "When the certificate of a port expires (own), or the first of its issuers (issuer).");
@@ -228,6 +265,8 @@ std::string metrics_of(const node::NodeStatus& status, const MemoryBudget& budge
   add_partitions(out, status);
   add_writes(out, status);
   add_contention(out, status);
+  add_admission(out, status);
+  add_limited_users(out, status);
   add_requests(out, status);
   return out.text();
 }

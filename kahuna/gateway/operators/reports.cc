@@ -21,6 +21,12 @@ void send_json(http::Response& response, int status, std::string_view json) {
                    json);
 }
 
+void send_report(const std::shared_ptr<http::Response>& response, const node::Response& report) {
+  if (report.ok()) return send_json(*response, 200, report.body);
+  send_json(*response, may_retry(report.error.code) == Retry::kNever ? 400 : 503,
+            text::Object().text("error", report.error.text).take());
+}
+
 node::Request report_request(std::string_view name, std::string body, Duration timeout) {
   return {
       .command = {.kind = node::kReportsRequest, .key = std::string(name), .body = std::move(body)},
@@ -68,6 +74,17 @@ Result<std::string> parameters_of(std::string_view name, std::string_view typed)
   return out.take();
 }
 
+// `command` is that of node/services/clients_report.h.
+void collect_clients(node::FrontendApi& service, std::string_view command, const http::Head& head,
+                     const std::shared_ptr<http::Response>& response) {
+  // The reports name the keys, users and addresses of all clients.
+  if (head.admission &&
+      !head.admission->passes(head.admission->caller->may_all(access::Right::kAdmin, "")))
+    return;
+  service.ask({.command = {.kind = node::kClientsRequest, .key = std::string(command)}},
+              std::bind_front(send_report, response));
+}
+
 }  // namespace
 
 bool serve_report(node::FrontendApi& service, const http::Head& head,
@@ -75,6 +92,8 @@ bool serve_report(node::FrontendApi& service, const http::Head& head,
   const std::string_view name = std::string_view(head.path).substr(head.path.rfind('/') + 1);
   if (head.path != std::string("/dashboard/").append(name)) return false;
   if (name == "history") return collect_history(service, response), true;
+  if (name == "clients") return collect_clients(service, "list", head, response), true;
+  if (name == "slow") return collect_clients(service, "slow", head, response), true;
   if (std::ranges::count(kReportNames, name) == 0) return false;
   // Reports name keys and users.
   if (head.admission &&
@@ -88,11 +107,7 @@ bool serve_report(node::FrontendApi& service, const http::Head& head,
   node::Request request = report_request(name, *parameters, kReportTimeout);
   if (head.admission && !head.admission->caller->has(access::Right::kAdmin, ""))
     request.command.value = node::kWithoutKeyspaces;
-  service.ask(std::move(request), [response](const node::Response& report) {
-    if (report.ok()) return send_json(*response, 200, report.body);
-    send_json(*response, may_retry(report.error.code) == Retry::kNever ? 400 : 503,
-              text::Object().text("error", report.error.text).take());
-  });
+  service.ask(std::move(request), std::bind_front(send_report, response));
   return true;
 }
 

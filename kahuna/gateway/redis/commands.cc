@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "kahuna/gateway/redis/clients.h"
 #include "kahuna/gateway/redis/protocol/limits.h"
 #include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/gateway/redis/streams/streams.h"
@@ -192,7 +193,7 @@ std::vector<Command> server_commands() {
       not_for_scripts(scoped("sentinel", -2, sentinel, nullptr)),
       not_for_scripts(local("role", 1, role)),
       local("wait", 3, wait),
-      local("slowlog", -2, slowlog),
+      with(&Command::serves_at_start, scoped("slowlog", -2, slowlog, needs_for_slowlog)),
       not_for_scripts(local("latency", -2, latency)),
       not_for_scripts(local("module", -2, module)),
 
@@ -203,6 +204,7 @@ std::vector<Command> server_commands() {
       with(&Command::is_independent, setting("select", 2, select)),
       not_for_scripts(setting("client", -2, client)),
       not_for_scripts(scoped("client|list", -2, client_list, needs_to_list_clients)),
+      not_for_scripts(scoped("client|kill", -3, client_kill, needs_to_list_clients)),
       local("command", -1, command),
       local("time", 1, time),
       not_for_scripts(local("cluster", -2, cluster)),
@@ -228,9 +230,9 @@ Commands::Commands(const Clock& clock) {
 }
 
 const Command* Commands::find(Args args) const {
-  const bool lists_clients =
-      args.size() > 1 && is_keyword(args[1], "list") && is_keyword(args[0], "client");
-  return find(lists_clients ? "client|list" : args[0]);
+  if (args.size() < 2 || !is_keyword(args[0], "client")) return find(args[0]);
+  if (is_keyword(args[1], "list")) return find("client|list");
+  return find(is_keyword(args[1], "kill") ? "client|kill" : args[0]);
 }
 
 const Command* Commands::find(std::string_view name) const {

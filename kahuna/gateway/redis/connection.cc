@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/gateway/redis/clients.h"
 #include "kahuna/gateway/redis/cluster/request.h"
 #include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/node/auth/caller.h"
@@ -29,7 +30,8 @@ Connection::Connection(http::Transport& transport, ServerContext& context, bool 
               .id = ++context.port->last_client,
               .address = to_string(transport.stream().peer()),
               .since = transport.now(),
-              .subscriber = this},
+              .subscriber = this,
+              .record = node::ClientConnection::of(transport.account().get())},
       input_(transport.account()),
       commands_(transport.account()) {
   ++context_.port->clients;
@@ -438,7 +440,9 @@ size_t Connection::send(std::span<const Reply> replies) {
 }
 
 void Connection::on_replies(Entry& entry, std::span<const Reply> replies) {
-  entry.begun.end(replies.empty() ? node::Ending::kOk : ending_of(replies[0]));
+  entry.begun.end(replies.empty() ? node::Ending::kOk : ending_of(replies[0]), [&] {
+    return node::Meter::Subject{account().get(), logged_key(entry.command, entry.args())};
+  });
   if (entry.grants && !replies.empty() && replies[0].kind == Reply::Kind::kError &&
       replies[0].text.starts_with("NOPERM") && caller_)
     caller_->note("denied", printable(replies[0].text));

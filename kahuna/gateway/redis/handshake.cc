@@ -77,7 +77,7 @@ Reply hello(Args args, Client& client) {
     }
   }
   client.version = version;
-  client.name = std::move(name);
+  client.set_name(name);
   return {
       .kind = Reply::Kind::kMap,
       .items = {text("server"), text("redis"), text("version"), text(kRedisVersion), text("proto"),
@@ -127,7 +127,7 @@ Reply client(Args args, Client& client) {
   if (verb == "getname" && rest == 0) return client.name.empty() ? Reply::nil() : text(client.name);
   if (verb == "setname" && rest == 1) {
     if (!is_name(args[2])) return bad_name();
-    client.name = args[2];
+    client.set_name(args[2]);
     return Reply::ok();
   }
   if (verb == "setinfo" && rest == 2) {
@@ -143,8 +143,9 @@ Reply client(Args args, Client& client) {
   // Kahuna evicts neither clients nor keys.
   if ((verb == "no-evict" || verb == "no-touch") && rest == 1)
     return is_keyword(args[2], "on") || is_keyword(args[2], "off") ? Reply::ok() : syntax_error();
-  return other_subcommand(args, {"GETNAME", "ID", "INFO", "LIST", "NO-EVICT ON|OFF",
-                                 "NO-TOUCH ON|OFF", "SETINFO option value", "SETNAME name"});
+  return other_subcommand(
+      args, {"GETNAME", "ID", "INFO", "KILL filter value [...]", "LIST", "NO-EVICT ON|OFF",
+             "NO-TOUCH ON|OFF", "SETINFO option value", "SETNAME name"});
 }
 
 void needs_to_list_clients(Args, const NeedRight& need) {
@@ -171,6 +172,8 @@ std::string describe(const Client& client) {
          " psub=" + std::to_string(subscriber.names(ChannelKind::kPattern).size()) +
          " ssub=" + std::to_string(subscriber.names(ChannelKind::kShard).size()) +
          " cmd=" + std::string(client.last_command ? client.last_command->name : "NULL") +
+         " user=" +
+         (client.record && !client.record->user.empty() ? client.record->user : "default") +
          " resp=" + std::to_string(static_cast<int>(client.version)) +
          " lib-name=" + client.library + " lib-ver=" + client.library_version + "\n";
 }

@@ -288,14 +288,7 @@ Reply wait(Args args, Client&) {
   return read_integer(args[1]) && read_integer(args[2]) ? Reply::integer(0) : not_an_integer();
 }
 
-// SLOWLOG, LATENCY and MODULE have nothing to show.
-Reply slowlog(Args args, Client&) {
-  if (is_keyword(args[1], "get")) return Reply::list({});
-  if (is_keyword(args[1], "len")) return Reply::integer(0);
-  if (is_keyword(args[1], "reset")) return Reply::ok();
-  return other_subcommand(args, {"GET [count]", "LEN", "RESET"});
-}
-
+// LATENCY and MODULE have nothing to show.
 Reply latency(Args args, Client&) {
   if (is_keyword(args[1], "latest")) return Reply::list({});
   if (is_keyword(args[1], "histogram")) return {.kind = Reply::Kind::kMap};

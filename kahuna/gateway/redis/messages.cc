@@ -7,6 +7,7 @@
 #include "kahuna/gateway/redis/execution/name_filter.h"
 #include "kahuna/gateway/redis/execution/scope.h"
 #include "kahuna/gateway/redis/protocol/text.h"
+#include "kahuna/node/admission/fiber_permit.h"
 #include "kahuna/node/auth/caller.h"
 
 namespace kahuna::gateway::redis {
@@ -64,6 +65,8 @@ Result<Reply> publish(Args args, Scope& scope) {
       is_shard || args[2].size() > kWholeMessageBytesMax ? kNotificationsLevel : kDatabasesLevel));
   Message message{std::string(is_shard ? kShardPrefix : "").append(args[1]), std::string(args[2])};
   if (!scope.txn) {
+    node::FiberPermit permit(scope.context.cluster.service.admission());
+    permit.acquire(scope.s, node::demand_of_batch(1, 1, args[1].size() + args[2].size()));
     std::vector<Message> one;
     one.push_back(std::move(message));
     ASSIGN_OR_RETURN(const auto receivers,

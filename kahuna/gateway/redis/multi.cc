@@ -133,7 +133,7 @@ void Connection::end_transaction(const Reply& reply) {
   if (watcher_ && !watched_) end_turn(context_, *watcher_);
   const std::unique_ptr<Settings> before = std::move(before_exec_);
   if (!before || reply.kind == Reply::Kind::kList || MUTANT(redis_aborted_exec_selects)) return;
-  client_.name = std::move(before->name);
+  client_.set_name(before->name);
   client_.version = before->version;
   client_.database = before->database;
   if (reply.kind != Reply::Kind::kError || reply.text.starts_with("EXECABORT")) return;
@@ -154,7 +154,7 @@ void Connection::reset() {
   presented_.reset();
   monitor_.reset();
   caller_.reset();
-  client_.name.clear();
+  client_.set_name("");
   client_.version = Version::kResp2;
   client_.database = 0;
   context_.subscriptions.remove_all(client_.id, *this);

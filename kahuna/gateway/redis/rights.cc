@@ -51,8 +51,11 @@ Result<> check_permission(node::Caller& caller, const Command& command, Args arg
 
 std::shared_ptr<node::Caller> Connection::make_caller(access::Credentials credentials) const {
   const Stream& stream = transport_.stream();
-  return std::make_shared<node::Caller>(context_.cluster.service.gate(), "redis", stream.peer(),
-                                        stream.certified(), std::move(credentials));
+  auto caller =
+      std::make_shared<node::Caller>(context_.cluster.service.gate(), "redis", stream.peer(),
+                                     stream.certified(), std::move(credentials));
+  caller->bind(account());
+  return caller;
 }
 
 bool Connection::awaits_caller(const CountedPtr<Entry>& next) {

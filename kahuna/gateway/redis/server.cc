@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "kahuna/gateway/redis/clients.h"
 #include "kahuna/gateway/redis/connection.h"
 #include "kahuna/gateway/redis/execution/context.h"
 #include "kahuna/gateway/server/server.h"
@@ -50,6 +51,7 @@ ServerContext::ServerContext(Host& host, Fibers& fibers, node::FrontendApi& serv
     for (const auto& [id, client] : clients) out.bytes += describe(*client);
   };
   notices.on(Notice::kClients, list_clients, &port->loops);
+  serve_kills(*this);
 }
 
 node::Meter::Begun ServerContext::begin(const Command* command) {
@@ -82,7 +84,7 @@ node::OpenFrontend open_redis(Address listen, http::Limits limits, SentinelOptio
         return std::make_unique<Connection>(transport, *context, is_refused);
       };
     };
-    auto opened = http::serve(host, listen, factory, http::charged_to(service, limits));
+    auto opened = http::serve(host, listen, factory, http::charged_to(service, "redis", limits));
     if (opened && service.view().loop() == 0) {
       port->number = (*opened)->address().port;
       const std::scoped_lock lock(port->sentinel.mutex);

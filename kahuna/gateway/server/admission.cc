@@ -51,6 +51,7 @@ std::shared_ptr<node::Caller> caller_of(node::Gate& gate, const Head& head, bool
 Admission::Admission(node::Gate& gate, const Head& head, bool is_grpc,
                      std::shared_ptr<Response> response)
     : caller(caller_of(gate, head, is_grpc)), response_(std::move(response)), is_grpc_(is_grpc) {
+  if (head.charge) caller->bind(head.charge->account());
   if (!head.charge || !head.charge->account() || head.charge->account()->is_signed_in()) return;
   const CountedPtr<MemoryAccount>& account = head.charge->account();
   // A large body fits only after the sign-in, so it waits for the check of a password.

@@ -35,8 +35,13 @@ class Requests {
   std::vector<node::Response> call_all(Suspend s, std::vector<node::Request> requests,
                                        bool drops_values = false) {
     for (node::Request& request : requests) identify(request);
-    return router.call_all(s, std::move(requests), deadline(), drops_values ? nullptr : s.charge(),
-                           drops_values);
+    std::shared_ptr<MemoryCharge> charge = s.charge();
+    if (drops_values && charge) {
+      const CountedPtr<MemoryAccount> client = charge->account();
+      charge = std::make_shared<MemoryCharge>();
+      charge->set_client(client);
+    }
+    return router.call_all(s, std::move(requests), deadline(), charge, drops_values);
   }
 
   OperationId next_operation() { return ids_.next(service.view().watermark()); }

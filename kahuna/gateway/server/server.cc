@@ -1,9 +1,11 @@
 #include "kahuna/gateway/server/server.h"
 
 #include <map>
+#include <set>
 #include <utility>
 
 #include "kahuna/gateway/server/json_response.h"
+#include "kahuna/node/admission/connections.h"
 #include "kahuna/node/api/frontend_api.h"
 #include "kahuna/node/auth/gate.h"
 #include "net/codec/grpc/responder.h"
@@ -93,14 +95,23 @@ class Server final : public Ports {
 
   void accept(const std::shared_ptr<const Port>& port, std::unique_ptr<Stream> stream) {
     const bool is_refused = !make_room();
-    if (is_refused && refused_.value() >= refused_max()) return;  // closes it
+    if (is_refused && !make_room_for_refusal()) return;  // closes it
     // A refused connection lingers. If it took room, clients that retry would keep the port full.
     const bool takes_room = !is_refused || MUTANT(refused_connections_take_room);
     const uint64_t id = next_++;
     connections_[id] = {port,
                         std::make_unique<Connection>(host_, std::move(stream), *port, is_refused,
                                                      [this, id] { drop(id); }),
-                        (takes_room ? count_ : refused_).add(), is_refused};
+                        takes_room ? count_.add() : nullptr, is_refused};
+    if (is_refused) refused_ids_.insert(id);
+  }
+
+  // The oldest refused connection gives way, since the new one may be a health check.
+  bool make_room_for_refusal() {
+    if (refused_ids_.size() < refused_max()) return true;
+    if (refused_ids_.empty()) return false;
+    connections_.erase(refused_ids_.extract(refused_ids_.begin()).value());
+    return true;
   }
 
   // Each further port takes the descriptor of a connection.
@@ -136,6 +147,7 @@ class Server final : public Ports {
   void drop(uint64_t id) {
     host_.scheduler->post(lifetime_.guard([this, id] {
       connections_.erase(id);
+      refused_ids_.erase(id);
       notify_closed();
     }));
   }
@@ -148,7 +160,7 @@ class Server final : public Ports {
   Host& host_;
   const Limits limits_;
   const SharedCount count_ = limits_.connections.value_or(SharedCount());
-  const SharedCount refused_;  // of this loop
+  std::set<uint64_t> refused_ids_;  // of this loop
   std::map<uint16_t, Opened> ports_;
   std::map<uint64_t, Client> connections_;
   uint64_t next_ = 1;
@@ -176,7 +188,11 @@ std::unique_ptr<Ports> make_ports(Host& host, Limits limits) {
   return std::make_unique<Server>(host, limits);
 }
 
-Limits charged_to(node::FrontendApi& service, Limits limits) {
+Limits charged_to(node::FrontendApi& service, std::string_view protocol, Limits limits) {
+  limits.list_connection = [&service, protocol](const CountedPtr<MemoryAccount>& account,
+                                                const Address& peer, Callback<void()> close) {
+    return service.connections().open(account, protocol, peer, std::move(close));
+  };
   limits.open_account = [&service] {
     using Kind = MemoryAccount::Kind;
     const bool has_users = service.gate().has_users();
@@ -201,8 +217,8 @@ node::OpenFrontend open_http(Address listen, MakeSite make_site, Limits limits) 
   return [listen = std::move(listen), make_site = std::move(make_site),
           limits = for_all_loops(std::move(limits))](Host& host, Fibers& fibers,
                                                      node::FrontendApi& service) {
-    return on_every_loop(
-        serve_http(host, listen, make_site(host, fibers, service), charged_to(service, limits)));
+    return on_every_loop(serve_http(host, listen, make_site(host, fibers, service),
+                                    charged_to(service, "http", limits)));
   };
 }
 

@@ -3,7 +3,7 @@
 //   SV1 HTTP/1.1 and HTTP/2 share a port, and the first bytes select the version;
 //   SV2 input that is not HTTP, or is ambiguous, is refused, and its connection ends;
 //   SV3 at the connection limit, the connection that was idle longest is closed. If none is idle,
-//       new clients are refused.
+//       new clients are refused, except for a health check over HTTP/1.1.
 #pragma once
 
 #include <functional>
@@ -20,8 +20,9 @@ namespace kahuna::gateway::http {
 using MakeSite =
     std::function<std::unique_ptr<Site>(Host& host, Fibers& fibers, node::FrontendApi& service)>;
 
-// `limits`, with connections that are charged to the memory budget of that node.
-Limits charged_to(node::FrontendApi& service, Limits limits);
+// `limits`, with connections that are charged to the memory budget of that node, and listed there.
+// `protocol` is a string literal.
+Limits charged_to(node::FrontendApi& service, std::string_view protocol, Limits limits);
 
 // Marks a frontend whose state is that of a loop, or is safe to share. It takes its limits from for_all_loops().
 Result<std::unique_ptr<node::Frontend>> on_every_loop(

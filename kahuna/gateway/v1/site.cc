@@ -166,7 +166,9 @@ void start(Fibers& fibers, std::shared_ptr<Backend> backend, Arrival arrival) {
         route.metric->may_last = route.method.may_wait;
         const node::Meter::Begun begun = meter.begin(*route.metric);
         const Outcome outcome = run(s, *backend, arrival);
-        begun.end(ending_of(outcome));
+        begun.end(ending_of(outcome), [&arrival] {
+          return node::Meter::Subject{.account = arrival.settings.charge->account().get()};
+        });
         outcome ? arrival.channel->finish()
                 : arrival.channel->fail(outcome.error(), backend->service.view().watermark());
       });

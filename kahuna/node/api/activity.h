@@ -75,6 +75,13 @@ struct Contention {
   uint64_t shared = 0;                 // units that have shared a commit with others
 };
 
+// Totals of a loop's admission since the start.
+struct AdmissionFigures {
+  uint64_t queued = 0;                 // requests that wait now
+  uint64_t waits = 0, wait_nanos = 0;  // of the requests that have left the queue
+  uint64_t timeouts = 0;               // of these waits
+};
+
 struct Activity {
   Contention contention;
   Sampler contended;  // keys; `writes` marks a conflict, and the others are waits

@@ -55,7 +55,7 @@ void add_disk_conditions(const Health& health, ConditionList& list) {
             .failed_check = kLeaderCheck});
   const std::string make_room =
       "enlarge the disk, remove other files, or delete keys, whose room returns after the "
-      "retention (docs/operations.md#full-disks)";
+      "retention and after the end of 'kahuna holds' (docs/operations.md#full-disks)";
   list.add(health.is_disk_full,
            {.name = "disk_full",
             .text = "disk full: the " + placement::bytes_text(health.disk_free_bytes) +

@@ -15,6 +15,8 @@ namespace kahuna::node {
 struct NodeStatus;  // loops/status.h
 class Runner;       // transactions/runner/runner.h
 class Gate;         // auth/gate.h
+class Admission;    // admission/admission.h
+class Connections;  // admission/connections.h
 
 // Copies of the node's options with these names.
 struct FrontendOptions {
@@ -45,6 +47,8 @@ class FrontendApi {
   virtual Gate& gate() = 0;
   virtual Runner& runner() = 0;
   virtual Meter& meter() = 0;
+  virtual Admission& admission() = 0;
+  virtual Connections& connections() = 0;
   virtual const CountedPtr<MemoryBudget>& budget() const = 0;
   virtual FrontendChannel& frontends() = 0;
 };

@@ -34,6 +34,9 @@ class Responder : public Counted {
   virtual bool is_abandoned() const { return false; }
   // True: Service counts its requests under the native protocol. Other frontends count their own.
   virtual bool is_counted() const { return false; }
+  // The account of the client's connection, by which Service admits its requests. Null: the
+  // requests are the node's own, or another node has forwarded them.
+  virtual const MemoryAccount* account() const { return nullptr; }
 };
 
 using Respond = Callback<void(Response&&)>;

@@ -8,14 +8,20 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include "kahuna/node/api/fine_latencies.h"
 #include "kahuna/node/api/latencies.h"
+#include "kahuna/node/api/slow_log.h"
 #include "runtime/error.h"
 #include "runtime/host.h"
+
+namespace kahuna {
+class MemoryAccount;
+}  // namespace kahuna
 
 namespace kahuna::node {
 
@@ -42,15 +48,26 @@ class Meter {
     uint64_t begun = 0, received_bytes = 0, sent_bytes = 0;  // only the etcd frontend counts these
   };
 
+  // The client and the key of a slow request. An empty key stands for that of its slow step.
+  struct Subject {
+    const MemoryAccount* account = nullptr;
+    std::string key;
+  };
+
   // One request that is under way.
   class Begun {
    public:
     Begun() = default;
     Begun(Meter& meter, Operation& operation)
         : meter_(&meter), operation_(&operation), at_(meter.clock_.now()) {}
-    // Call it once.
+    // Call one of them once. `describe` returns a Subject, and runs only for a slow request.
     void end(Ending how) const {
-      if (meter_) meter_->note(*operation_, how, meter_->clock_.now() - at_);
+      end(how, [] { return Subject(); });
+    }
+    template <class Describe>
+    void end(Ending how, Describe describe) const {
+      if (meter_ && meter_->note(*operation_, how, meter_->clock_.now() - at_)) [[unlikely]]
+        meter_->report_slow(*operation_, how, at_, describe());
     }
 
    private:
@@ -60,18 +77,21 @@ class Meter {
   };
 
   struct Slow {
-    const Operation& operation;
-    Ending how;
-    Duration took;
-    uint64_t others;  // slow requests that were not reported since the last one
+    SlowRequest request;
+    uint64_t others = 0;  // slow requests that were not reported since the last one
   };
   using ReportSlow = std::function<void(const Slow&)>;
 
-  // Reports requests that took longer than `above` to `report`, at most once a second.
+  // Requests that took longer than `above` go to the slow log, and to `report` at most once a
+  // second. With zero, no request is slow.
   Meter(const Clock& clock, Duration above, ReportSlow report)
-      : clock_(clock), slow_above_(above), report_slow_(std::move(report)) {}
+      : clock_(clock),
+        slow_above_(above > Duration() ? above : Duration::nanos(INT64_MAX)),
+        report_slow_(std::move(report)) {}
 
   void set_report(ReportSlow report) { report_slow_ = std::move(report); }
+  void share(std::shared_ptr<SlowLog> log) { slow_log_ = std::move(log); }
+  SlowLog& slow_log() const { return *slow_log_; }
 
   // The result's address is stable.
   Operation& operation(std::string_view protocol, std::string_view name);
@@ -82,16 +102,17 @@ class Meter {
   const FineLatencies& writes_sent() const { return writes_sent_; }
 
  private:
-  void note(Operation& operation, Ending how, Duration took) {
+  // True: the request was slow.
+  bool note(Operation& operation, Ending how, Duration took) {
     operation.endings[static_cast<size_t>(how)].note(took);
-    if (took > slow_above_ && report_slow_ && !operation.may_last)
-      report_slow(operation, how, took);
+    return took > slow_above_ && !operation.may_last;
   }
-  void report_slow(const Operation& operation, Ending how, Duration took);
+  void report_slow(const Operation& operation, Ending how, Time began, Subject subject);
 
   const Clock& clock_;
   const Duration slow_above_;
   ReportSlow report_slow_;
+  std::shared_ptr<SlowLog> slow_log_ = std::make_shared<SlowLog>();
   std::deque<Operation> operations_;
   FineLatencies writes_sent_;
   Time reported_;

@@ -49,6 +49,8 @@ inline constexpr partition::CommandKind kReportsRequest =
                                             partition::kind_of(partition::RequestKind::Reports),
                                         kActivityRequest =
                                             partition::kind_of(partition::RequestKind::Activity),
+                                        kClientsRequest =
+                                            partition::kind_of(partition::RequestKind::Clients),
                                         kSettingRequest =
                                             partition::kind_of(partition::RequestKind::Setting);
 
@@ -62,6 +64,13 @@ inline constexpr partition::CommandKind kUsersRequest =
                                             partition::kind_of(partition::RequestKind::UsersRecord);
 
 class Caller;  // auth/caller.h
+
+// The client of a request, for admission on the other nodes and loops that the request passes.
+struct ClientTag {
+  uint64_t connection = 0;  // 0: a request of the node itself, which needs no admission
+  uint64_t user = 0;        // ClientConnection::user_hash
+  uint32_t work_us = 0;
+};
 
 struct Request {
   // Queries use only kind, key and body. The key of a scan is its bucket; see also argument().
@@ -81,8 +90,10 @@ struct Request {
   bool regroups = false;        // Router: kWrongPartition ends it, and its sender regroups the work
   bool is_local = false;        // a read of this node's replica, however old its state is
   bool hides_versions = false;  // a read whose versions no client can use in a condition
+  bool reads_range = false;     // a keyspace's read that may return a whole page
 
   // Set on its way.
+  ClientTag client = {};
   bool was_held = false;                 // it has waited for a new partition's leader
   uint8_t crossings = 0;                 // how often it has gone from loop to loop
   raft::Confirmation confirmation = {};  // of a forwarded read
@@ -144,6 +155,12 @@ inline size_t memory_of(const Response& response) {
     for (const partition::ScanItem& item : response.page->items)
       bytes += kItemBytes + item.key.size() + item.record.value.size();
   return 2 * bytes;
+}
+
+inline bool reads_a_page(partition::CommandKind kind) {
+  const partition::Kind& row = partition::properties_of(kind);
+  return kind == kListRequest || row.scans ||
+         (row.keys == partition::KeyPlace::kInKeyspace && row.read);
 }
 
 inline Error abandoned_read() {

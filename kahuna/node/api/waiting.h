@@ -45,6 +45,13 @@ class Waiting {
     free_.push_back(static_cast<uint32_t>(token));
     return taken;
   }
+  // As take(), for a token that is present and a waiter that is of no further use.
+  void erase(Token token) {
+    Slot& slot = slots_[static_cast<uint32_t>(token)];
+    slot.waiter.reset();
+    ++slot.generation;
+    free_.push_back(static_cast<uint32_t>(token));
+  }
   std::vector<Token> tokens() const {
     std::vector<Token> all;
     for (uint32_t slot = 0; slot < slots_.size(); ++slot)

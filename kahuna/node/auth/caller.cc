@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/keyspace/prefixes.h"
+#include "kahuna/node/admission/connections.h"
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/position.h"
@@ -174,6 +175,11 @@ Result<std::string> Caller::find_user() const {
 }
 
 Result<> Caller::identify() {
+  RETURN_IF_ERROR(identify_user());
+  return gate_.connections.set_user(account_.get(), user_);
+}
+
+Result<> Caller::identify_user() {
   const Directory& directory = gate_.directory;
   if (!gate_.has_users()) {
     identified_.reset();

@@ -37,6 +37,9 @@ class Caller : public std::enable_shared_from_this<Caller> {
   using Monitor = std::shared_ptr<void>;
   [[nodiscard]] Monitor monitor(std::function<void()> review);
 
+  // From now on each check counts that connection for the user, and may fail for the user's limit.
+  void bind(CountedPtr<MemoryAccount> account) { account_ = std::move(account); }
+
   // False: a password is to be checked, or the users are to be confirmed.
   bool is_ready();
   // `done` may run at once.
@@ -87,6 +90,7 @@ class Caller : public std::enable_shared_from_this<Caller> {
   void check_password(Callback<void()> done);
   Result<std::string> find_user() const;
   Result<> identify();
+  Result<> identify_user();
   Result<> identify_now();
   Result<> may_use(Right right, std::string_view name, bool is_prefix);
   std::unexpected<Error> refuse(Error error);
@@ -96,7 +100,8 @@ class Caller : public std::enable_shared_from_this<Caller> {
   const Address from_;
   const Certified certified_;
   const access::Credentials credentials_;
-  bool is_of_user_ = false;  // certified_ holds the name from of_user()
+  CountedPtr<MemoryAccount> account_;  // of bind(); may be null
+  bool is_of_user_ = false;            // certified_ holds the name from of_user()
 
   std::optional<std::string> checked_hash_;  // the password was compared with it
   Result<bool> matches_ = false;

@@ -28,6 +28,7 @@ Gate::Gate(Host& host, const Security& security, Meta* meta, Service& service,
     : audit(*host.clock, security),
       passwords(*host.offload, *security.password_cache),
       directory(host, meta, service, std::move(connected)),
+      connections(service.connections()),
       host_(host),
       security_(security),
       users_(service.activity().users) {

@@ -15,6 +15,7 @@
 
 namespace kahuna::node {
 
+class Connections;
 class Service;
 
 class Gate {
@@ -59,6 +60,7 @@ class Gate {
   Audit audit;
   Passwords passwords;
   Directory directory;
+  Connections& connections;
 
  private:
   Host& host_;

@@ -50,6 +50,7 @@ class AuthorizedWatch final : public Responder {
   Result<> admit_answer(size_t bytes) const override { return its_.responder->admit_answer(bytes); }
   bool is_there() const override { return its_.responder->is_there(); }
   bool is_counted() const override { return its_.responder->is_counted(); }
+  const MemoryAccount* account() const override { return its_.responder->account(); }
 
  private:
   const Admitted its_;
@@ -72,6 +73,7 @@ class AuthorizedLockWait final : public Responder {
   bool is_there() const override { return permission_ && its_.responder->is_there(); }
   bool is_abandoned() const override { return its_.responder->is_abandoned(); }
   bool is_counted() const override { return its_.responder->is_counted(); }
+  const MemoryAccount* account() const override { return its_.responder->account(); }
 
  private:
   void review() {

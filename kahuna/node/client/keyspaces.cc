@@ -1,6 +1,16 @@
 #include "kahuna/node/client/keyspaces.h"
 
 namespace kahuna::node {
+namespace {
+
+bool may_fill_a_page(const keyspace::Request& operation) {
+  constexpr int64_t kFewPairs = 16;
+  const keyspace::Step& step = operation.step;
+  return operation.what == keyspace::Request::What::kStep && !step.keys.end.empty() &&
+         (step.selection.limit <= 0 || step.selection.limit > kFewPairs);
+}
+
+}  // namespace
 
 Keyspaces::Keyspaces(Host& host, FrontendApi& service)
     : clock_(*host.clock),
@@ -30,6 +40,7 @@ void Keyspaces::read_page(std::unique_ptr<Pending> pending) {
                               .body = keyspace::encode(operation)}};
   if (partition::properties_of(request.kind()).writes())
     request.command.operation = ids_.next(service_.view().watermark());
+  request.reads_range = may_fill_a_page(operation);
   request.is_local = pending->reading.is_local;
   const Time deadline = clock_.now() + pending->timeout;
   std::shared_ptr<MemoryCharge> charge = pending->charge;

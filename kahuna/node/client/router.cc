@@ -11,12 +11,6 @@
 namespace kahuna::node {
 namespace {
 
-bool reads_a_page(partition::CommandKind kind) {
-  const partition::Kind& row = partition::properties_of(kind);
-  return kind == kListRequest || row.scans ||
-         (row.keys == partition::KeyPlace::kInKeyspace && row.read);
-}
-
 // The age of any other read would abort younger transactions.
 bool takes_a_place(const Request& request) {
   return request.command.operation.client != 0 || request.kind() == kRedisReadRequest;
@@ -40,6 +34,7 @@ class Router::Attempt final : public Responder {
     return charge_ ? charge_->admit(bytes) : Result<>();
   }
   bool is_abandoned() const override { return charge_ && charge_->is_abandoned(); }
+  const MemoryAccount* account() const override { return charge_ ? charge_->client() : nullptr; }
 
  private:
   Router& router_;

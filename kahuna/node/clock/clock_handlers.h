@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "kahuna/node/api/reports.h"
 #include "kahuna/node/clock/horizon.h"
 #include "kahuna/node/clock/oracle.h"
 #include "kahuna/node/routing/service.h"
@@ -57,7 +58,13 @@ inline void add_clock_handlers(Service& service, Oracle& oracle, Horizon& horizo
           done({.answer = Answer::kDone, .version = *issued, .at = oracle.last_election()});
         });
   };
-  auto hold = [&](Call&& call) { service.write_meta(call, horizon.hold_command(call.request)); };
+  auto hold = [&](Call&& call) {
+    if (call.request.limit != kListHolds || !call.request.argument().empty())
+      return service.write_meta(call, horizon.hold_command(call.request));
+    Result<std::string> holds = horizon.holds_json();
+    call.done(holds ? Response{.answer = Answer::kDone, .body = *std::move(holds)}
+                    : Response{.error = std::move(holds.error())});
+  };
   service.handlers().add(kTimestampRequest, {.name = "timestamp",
                                              .permission = partition::Permission::kSignedIn,
                                              .runs_on = Place::kMetaLeader,

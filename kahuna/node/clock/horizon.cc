@@ -4,6 +4,7 @@
 
 #include "kahuna/node/clock/oracle.h"
 #include "kahuna/partition/state/command.h"
+#include "kahuna/text/writer.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
@@ -99,6 +100,21 @@ void Horizon::move(Timestamp now) {
   command.conditions.if_revision = *record ? (*record)->revision : Revision();
   command.operation = ids_.next(meta_.watermark());
   moving_ = meta_.propose(std::move(command), [this](const auto&) { moving_ = false; }).has_value();
+}
+
+Result<std::string> Horizon::holds_json() const {
+  if (!meta_.state()) return fail(ErrorCode::kUnavailable, "meta cannot be read now");
+  ASSIGN_OR_RETURN(const auto holds, meta_.state()->reserved(kHoldPrefix));
+  const LogTime now = meta_.state()->log_time();
+  std::vector<std::string> rows;
+  for (const partition::ScanItem& hold : holds) {
+    text::Object out;
+    out.text_or_bytes("name", std::string_view(hold.key).substr(kHoldPrefix.size()));
+    out.text("version", std::to_string(read_timestamp(hold.record.value).value()));
+    out.number("left_ms", std::max(hold.record.fields.deadline, now).value() - now.value());
+    rows.push_back(out.take());
+  }
+  return text::Object().list("holds", std::move(rows)).take();
 }
 
 Result<partition::Command> Horizon::hold_command(const Request& request) const {

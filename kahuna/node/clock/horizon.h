@@ -56,6 +56,8 @@ class Horizon {
   void move(Timestamp now);
   // On the leader of meta: the write for a request for a hold.
   Result<partition::Command> hold_command(const Request& request) const;
+  // On the leader of meta: all holds, as the report of `kahuna holds`.
+  Result<std::string> holds_json() const;
 
  private:
   Timestamp recorded() const;

@@ -12,6 +12,7 @@
 #include "kahuna/node/api/backup_schedule.h"
 #include "kahuna/node/api/conditions.h"
 #include "kahuna/node/api/meter.h"
+#include "kahuna/node/api/user_limits.h"
 #include "kahuna/node/cluster/roster.h"
 #include "kahuna/node/replica/replica_status.h"
 #include "kahuna/node/replica/state/stages.h"
@@ -29,6 +30,7 @@ struct LoopStatus {
   std::vector<Meter::Operation> operations;
   FineLatencies writes_sent;  // Stage::kSent
   Contention contention;
+  AdmissionFigures admission;
 };
 
 struct NodeStatus {
@@ -75,6 +77,7 @@ struct NodeStatus {
   };
   std::vector<Requests> requests;  // of clients, since the start
   std::vector<LoopStatus> parts;   // of each loop that answered
+  std::vector<UserState::Figures> limited_users;
   std::string zone;
   bool drained = false;
   size_t cluster_partitions = 0;  // meta included

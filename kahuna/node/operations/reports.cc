@@ -122,6 +122,17 @@ Result<std::string> partitions(Suspend s, const UsageWalk& walk) {
   return text::Object().list("partitions", std::move(list)).take();
 }
 
+Result<std::string> holds(Suspend s, const UsageWalk& walk) {
+  // A timestamp advances the log time of an idle meta partition, by which the holds expire.
+  (void)walk.router.call(s, {.command = {.kind = kTimestampRequest}}, walk.deadline);
+  Response listed =
+      walk.router.call(s, {.command = {.kind = kHoldRequest}, .limit = kListHolds}, walk.deadline);
+  if (listed.error.code == ErrorCode::kInvalid)
+    return fail(ErrorCode::kVersion, "the list of holds needs this version on all members");
+  if (!listed.ok()) return fail(std::move(listed.error));
+  return std::move(listed.body);
+}
+
 }  // namespace
 
 Reports::Reports(Host& host, Service& service, Router& router, const BackupScheduler& backups,
@@ -166,6 +177,7 @@ Result<std::string> Reports::make(Suspend s, const Request& request) {
   if (name == "leases") return leases(s, walk, parameters);
   if (name == "quotas") return quotas(s, walk);
   if (name == "partitions") return partitions(s, walk);
+  if (name == "holds") return holds(s, walk);
   if (name == "history") return history_.json();
   if (name != "backups") return fail(ErrorCode::kVersion, "this server has no such report");
   text::Object out;

@@ -3,6 +3,7 @@
 #include "kahuna/node/api/backup_schedule.h"
 #include "kahuna/node/api/gathering_node.h"
 #include "kahuna/node/api/quotas.h"
+#include "kahuna/node/api/user_limits.h"
 #include "kahuna/partition/state/usage.h"
 
 namespace kahuna::node {
@@ -10,7 +11,7 @@ namespace {
 
 constexpr size_t kSettingBytesMax = size_t{512} << 10;
 
-// kahuna/partition/commands/dump.cc names the key of the quotas.
+// kahuna/partition/commands/dump.cc names the keys of the quotas and of the limits of users.
 std::string setting_key(std::string_view name) {
   if (name == kQuotasWithPoliciesSetting) name = kQuotasSetting;
   return std::string("__kahuna:setting:").append(name);
@@ -22,7 +23,8 @@ Result<> validate_setting(std::string_view name, std::string_view value) {
   if (name == kBackupScheduleSetting) RETURN_IF_ERROR(decode_backup_schedule(value));
   if (name == kBackupStateSetting) RETURN_IF_ERROR(decode_backup_state(value));
   if (name == kBackupScheduleSetting || name == kBackupStateSetting) return {};
-  if (name == kRedisMasterSetting) return {};
+  if (name == kUserLimitsSetting) RETURN_IF_ERROR(decode_user_limits(value));
+  if (name == kRedisMasterSetting || name == kUserLimitsSetting) return {};
   if (name != kQuotasSetting && name != kQuotasWithPoliciesSetting)
     return fail(ErrorCode::kVersion, "this server has no such setting");
   ASSIGN_OR_RETURN(const Quotas quotas, decode_quotas(value));

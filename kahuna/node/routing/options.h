@@ -1,13 +1,16 @@
 // The options for admitting and measuring requests.
 #pragma once
 
+#include "kahuna/node/admission/options.h"
 #include "kahuna/node/api/meter.h"
 #include "kahuna/node/api/options.h"
 
 namespace kahuna::node {
 
 struct RoutingOptions : virtual SharedOptions {
-  size_t requests_max = 65'536;  // in flight on each loop; beyond it kOverloaded
+  // On each loop: in flight, and again as many that wait for admission. Beyond it kOverloaded.
+  size_t requests_max = 65'536;
+  AdmissionOptions admission;
   // For the requests, replies and open transactions of all clients (runtime/memory_budget.h).
   size_t request_memory_bytes = size_t{512} << 20;
   // A client's request took longer than that.

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "kahuna/node/admission/admission.h"
+#include "kahuna/node/admission/connections.h"
 #include "kahuna/node/api/ephemeral_intents.h"
 #include "kahuna/node/cluster/roster.h"
 #include "kahuna/node/routing/fresh_read.h"
@@ -70,7 +72,11 @@ Service::Service(Host& host, Partitions& partitions, HighWater& high_water,
       partitions_(partitions),
       high_water_(high_water),
       options_(options),
-      meter_(*host.clock, options.slow_request, options.on_slow_request) {}
+      meter_(*host.clock, options.slow_request, options.on_slow_request),
+      admission_(std::make_unique<Admission>(host, options.admission, options.slow_request)),
+      connections_(std::make_unique<Connections>(host)) {}
+
+Service::~Service() = default;
 
 Meter::Operation& Service::operation_of(CommandKind kind) {
   Meter::Operation*& its = native_[static_cast<uint8_t>(kind)];
@@ -82,7 +88,8 @@ Meter::Operation& Service::operation_of(CommandKind kind) {
 
 void Service::ask(Request&& request, Callback<void(Response&&)> done) {
   request.crossings = 0;
-  ask(request, Origin{make_counted<Once>(std::move(done)), 0});
+  request.client = {};
+  ask_admitted(request, Origin{make_counted<Once>(std::move(done)), 0});
 }
 
 void Service::ask(Request& request, Origin&& origin) {
@@ -113,7 +120,7 @@ void Service::ask(Request& request, Origin&& origin) {
     return dispatch(*handler, request, std::move(origin));
   if (auto valid = validate(request); !valid) return refuse(origin, std::move(valid.error()));
   // A request that ends a transaction must not wait behind other requests.
-  if (in_flight() >= options_.requests_max && !request.own && !kind->is_of_nodes)
+  if (is_full(request) && !request.own && !kind->is_of_nodes)
     return refuse(origin, overloaded());
   if (view_.quotas().has_full_prefix() && !request.forwarded)
     if (auto admitted = admit_by_quotas(*view_.quotas().get(), request); !admitted)
@@ -184,6 +191,7 @@ void Service::await_intent(Token token, std::string_view intent, Timestamp age, 
       finish(token, {.error = {ErrorCode::kOverloaded, reason, text}, .age = waiting->age});
   };
   const Pending& pending = *pending_.find(token);
+  note_wait(pending.origin, Wait::kOtherClients);
   const Time until = Deadline(pending.received, pending.timeout).end_of_wait();
   auto timer = std::make_unique<Timer>(*host_.clock);
   timer->start_at(std::max(host_.clock->now(), until), [=, this, intent = std::string(intent)] {
@@ -303,7 +311,7 @@ void Service::dispatch(const Handler& handler, Request& request, Origin origin) 
       handler.runs_on != Place::kMetaLeader)
     return cross(request, 0, std::move(origin));
   if (handler.is_limited && view_.is_closed()) return refuse(origin, stopping());
-  if (handler.is_limited && in_flight() >= options_.requests_max)
+  if (handler.is_limited && is_full(request))
     return refuse(origin, overloaded());
   if (handler.is_limited && handler.effect == Effect::kWrites && !request.forwarded &&
       has_unseen_timestamp(request))
@@ -313,10 +321,10 @@ void Service::dispatch(const Handler& handler, Request& request, Origin origin) 
   if (handler.runs_on == Place::kKeyLeader)
     id = view_.partition_of(request.command.key, request.ephemeral);
   if (handler.check)
-    if (auto response = handler.check(request, id)) return origin.answer(*std::move(response));
+    if (auto response = handler.check(request, id)) return answer(origin, *std::move(response));
   if (!handler.has_deadline)
-    return handler.serve({std::move(request), [origin = std::move(origin)](Response&& response) {
-                            origin.answer(std::move(response));
+    return handler.serve({std::move(request), [this, origin = std::move(origin)](Response&& response) {
+                            answer(origin, std::move(response));
                           }});
   const size_t loop = handler.runs_on == Place::kKeyLeader ? partitions_.loop_of(id) : 0;
   if (handler.runs_on != Place::kAnyNode && !is_served_here(request, id, loop, origin)) return;
@@ -346,6 +354,9 @@ void Service::call_at_leader(const Handler& handler, Request& request, Partition
     partitions_.wake(id);
     return refuse(origin, {ErrorCode::kNotLeader, "this node does not lead the partition"}, id);
   }
+  // The handler of a read queues it for the lock of a transaction.
+  if (const partition::Kind* kind = partition::find_kind(request.kind()); kind && !kind->writes())
+    note_wait(origin, Wait::kOtherClients);
   request.timeout = std::min(request.timeout, kTimeoutMax);
   call(handler, add(request, id, std::move(origin)), request);
 }
@@ -380,6 +391,7 @@ void Service::write_meta(Call& call, Result<std::optional<partition::Command>> c
 
 void Service::close(Callback<void()> idle) {
   view_.close();
+  admission_->stop();
   for (Token token : pending_.tokens())
     if (const Pending* pending = pending_.find(token);
         pending && pending->handler && pending->handler->is_long_poll)
@@ -410,7 +422,7 @@ void Service::serve(Request& request, PartitionId id, Origin&& origin) {
       return refuse(origin, std::move(valid.error()));
   const Handler* handler = handlers_.find(command.kind);
   if (handler && handler->check)
-    if (auto response = handler->check(request, id)) return origin.answer(*std::move(response));
+    if (auto response = handler->check(request, id)) return answer(origin, *std::move(response));
   if (handler && handler->serve && (!handler->accepts || handler->accepts(request, id)))
     return call_at_leader(*handler, request, id, std::move(origin));
 
@@ -438,7 +450,7 @@ void Service::serve(Request& request, PartitionId id, Origin&& origin) {
     return this->read(token, std::move(read));
   }
   if (request.age == kNoWait && links_.barrier->is_locked(id, command, request.ephemeral))
-    return origin.answer({.answer = Answer::kNotSet, .body = std::string(txn::kLockedBody)});
+    return answer(origin, {.answer = Answer::kNotSet, .body = std::string(txn::kLockedBody)});
   const Token token = add(request, id, std::move(origin));
   if (request.age > kNoWait) pending_.find(token)->age = request.age;
   if (request.ephemeral || links_.time->is_fresh())
@@ -510,6 +522,7 @@ void Service::write(Token token, PartitionId id, partition::Command& command, bo
   const auto its = std::make_shared<WriteBarrier::Write>(
       id, ephemeral, std::move(command), pending.age,
       Deadline(pending.received, pending.timeout).end_of_wait());
+  pending.waits_for_keys = true;
   links_.barrier->admit(*its, [this, token, its](std::optional<Response> refusal) {
     const auto done = [this, token, its](Result<partition::Reply>&& reply) {
       if (its->on_reply) its->on_reply(reply);
@@ -520,12 +533,16 @@ void Service::write(Token token, PartitionId id, partition::Command& command, bo
     if (refusal && !refusal->ok()) refusal->age = its->age;
     if (refusal) return finish(token, *std::move(refusal));
     admitted->age = its->age;
+    admitted->waits_for_keys = false;
     its->ephemeral ? apply_ephemeral(its->partition, its->command, done)
                    : propose(its->partition, its->command, done);
   });
+  if (const Pending* queued = pending_.find(token); queued && queued->waits_for_keys)
+    note_wait(queued->origin, Wait::kOtherClients);
 }
 
 void Service::forward(Request& request, PartitionId id, NodeId leader, Origin origin) {
+  note_wait(origin, Wait::kLeader);
   const Token token = add(request, id, std::move(origin));
   pending_.find(token)->forwarded_to = leader;
   pending_.find(token)->to_leader = true;
@@ -660,15 +677,16 @@ std::optional<Route> Service::route_of(PartitionId partition) const {
 
 void Service::finish(Token token, Response&& response) {
   Pending ended = pending_.take(token);
+  if (ended.unadmitted) forget_unadmitted(token, *ended.unadmitted);
   if (ended.to_leader) hints_.miss(ended.partition, ended.forwarded_to, {});  // it has not answered
   consider_idle();
-  if (ended.origin.asker) ended.origin.answer(std::move(response));
+  if (ended.origin.asker) answer(ended.origin, std::move(response));
 }
 
 void Service::refuse(const Origin& origin, Error error, std::optional<PartitionId> partition) {
   Response response{.error = std::move(error)};
   if (partition) response.route = route_of(*partition);
-  origin.answer(std::move(response));
+  answer(origin, std::move(response));
 }
 
 // --- deadlines ---
@@ -711,6 +729,10 @@ void Service::expire() {
     for (Token token : tokens) {
       const Pending* pending = pending_.find(token);
       if (!pending) continue;
+      if (pending->unadmitted) {
+        finish(token, {.error = admission_timeout(*pending)});
+        continue;
+      }
       SOMETIMES(request_expired);
       const auto route = route_of(pending->partition);
       if (pending->writes)

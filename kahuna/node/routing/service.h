@@ -14,7 +14,9 @@
 //      ends with kUnavailable, every key lies in meta, and no partition has a leader or a route;
 //   S9 a request is served on the loop of its partition. Another loop passes it on as it is, and passes back its response;
 //   S10 a request that waits at a silent node (net/codec/silence.h) ends once another leader is known.
-//      Without a replica here it ends at once, and the next attempts go to the other replicas.
+//      Without a replica here it ends at once, and the next attempts go to the other replicas;
+//   S11 a client's request passes admission (../admission/admission.h) on each loop of its way. It
+//      is refused, and not done, once it has waited there for half of its timeout.
 //
 // Each event loop has one. It knows no protocol: frontends turn theirs into requests (request.h).
 #pragma once
@@ -26,6 +28,7 @@
 #include <vector>
 
 #include "kahuna/node/api/activity.h"
+#include "kahuna/node/api/client_connection.h"
 #include "kahuna/node/api/frontend_api.h"
 #include "kahuna/node/api/interfaces.h"
 #include "kahuna/node/api/meta.h"
@@ -63,6 +66,7 @@ class Service final : public FrontendApi {
   static constexpr Duration kHoldMax = Duration::millis(100);  // S7
 
   Service(Host& host, Partitions& partitions, HighWater& high_water, const RoutingOptions& options);
+  ~Service() override;
   Links& links() { return links_; }
   Handlers& handlers() { return handlers_; }
 
@@ -72,12 +76,7 @@ class Service final : public FrontendApi {
   }
 
   // --- FrontendApi ---
-  void ask(Request&& request, CountedPtr<Responder> asker, uint64_t id) override {
-    Meter::Begun begun;
-    if (asker->is_counted()) begun = meter_.begin(operation_of(request.kind()));
-    request.crossings = 0;
-    ask(request, Origin{std::move(asker), id, begun});
-  }
+  void ask(Request&& request, CountedPtr<Responder> asker, uint64_t id) override;
   void ask(Request&& request, Respond done) override;
   void send_via(NodeId node, Request&& request, Respond done) override;
   void send_to_loop(size_t loop, Request&& request, Respond done) override;
@@ -92,6 +91,8 @@ class Service final : public FrontendApi {
   Gate& gate() override { return *links_.gate; }
   Runner& runner() override { return *links_.runner; }
   Meter& meter() override { return meter_; }
+  Admission& admission() override { return *admission_; }
+  Connections& connections() override { return *connections_; }
   const CountedPtr<MemoryBudget>& budget() const override { return budget_; }
   FrontendChannel& frontends() override { return frontends_; }
 
@@ -138,6 +139,7 @@ class Service final : public FrontendApi {
   // Hints learn from the answers to requests that others have sent to leader_of().
   void note_answer(PartitionId partition, NodeId asked, const Response& response);
   size_t in_flight() const { return pending_.size(); }
+  size_t open_permits() const;
   size_t deadlines() const { return dated_; }
   AgreedClock& agreed_clock() { return agreed_clock_; }
   Activity& activity() { return activity_; }
@@ -149,10 +151,7 @@ class Service final : public FrontendApi {
     CountedPtr<Responder> asker;
     uint64_t id = 0;
     Meter::Begun begun = {};
-    void answer(Response&& response) const {
-      begun.end(ending_of(response));
-      asker->answer(id, std::move(response));
-    }
+    Token permit = 0;  // of admission; 0: none
   };
   struct Pending {
     Origin origin;
@@ -166,8 +165,9 @@ class Service final : public FrontendApi {
     Time received;
     Duration timeout;
     Timestamp age;  // of a write that has queued
-    bool is_proposed = false;
+    bool is_proposed = false, waits_for_keys = false;
     std::unique_ptr<Request> queued_read = {};  // its handler takes it if it meets a due key
+    std::unique_ptr<Request> unadmitted = {};   // it waits for admission
   };
 
   struct Held {
@@ -175,6 +175,18 @@ class Service final : public FrontendApi {
     std::vector<std::pair<Token, Request>> requests;
     Timer timer;
   };
+
+  // S11 (service_admission.cc).
+  void ask_admitted(Request& request, Origin&& origin);
+  void await_admission(Request& request, Origin&& origin);
+  void on_admitted(Token token);
+  void admit_withdrawn(const Request& withdrawal);
+  void forget_unadmitted(Token token, const Request& request);
+  Error admission_timeout(const Pending& pending) const;
+  // Whether the loop has its limit of admitted requests, and this one may not pass it.
+  bool is_full(const Request& request) const;
+  void note_wait(const Origin& origin, Wait wait);
+  void answer(const Origin& origin, Response&& response);
 
   void ask(Request& request, Origin&& origin);
   // Finds the partitions of a sound request by the map of this turn.
@@ -264,6 +276,10 @@ class Service final : public FrontendApi {
   size_t dated_ = 0;  // tokens there
   Timer timer_{*host_.clock};
   Meter meter_;
+  const std::unique_ptr<Admission> admission_;
+  const std::unique_ptr<Connections> connections_;
+  size_t unadmitted_ = 0;  // of pending_
+  std::multimap<std::pair<uint64_t, uint64_t>, Token> unadmitted_locks_;  // by operation
   Activity activity_;
   std::array<Meter::Operation*, 256> native_{};  // by kind
 };

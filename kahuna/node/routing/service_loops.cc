@@ -29,7 +29,7 @@ void Service::cross(Request& request, size_t loop, Origin origin) {
 void Service::on_loop_request(NodeId via, Request& request, CountedPtr<Responder> responder,
                               Token token) {
   Origin origin{std::move(responder), token};
-  via ? send_via(via, request, std::move(origin)) : ask(request, std::move(origin));
+  via ? send_via(via, request, std::move(origin)) : ask_admitted(request, std::move(origin));
 }
 
 void Service::on_loop_response(Token token, Response&& response) {

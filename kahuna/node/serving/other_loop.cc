@@ -57,8 +57,7 @@ void OtherLoop::pass_reports_on() {
   const Meter::ReportSlow& report = serving_.world.options.on_slow_request;
   if (!report) return;
   serving_.service.meter().set_report([this, &report](const Meter::Slow& slow) {
-    shard_.answer([&report, operation = slow.operation, how = slow.how, took = slow.took,
-                   others = slow.others] { report({operation, how, took, others}); });
+    shard_.answer([&report, slow] { report(slow); });
   });
 }
 

@@ -2,7 +2,11 @@
 
 #include <utility>
 
+#include "kahuna/node/admission/admission.h"
+#include "kahuna/node/admission/connections.h"
+#include "kahuna/node/admission/modest_poll.h"
 #include "kahuna/node/services/activity_report.h"
+#include "kahuna/node/services/clients_report.h"
 
 namespace kahuna::node {
 
@@ -36,6 +40,11 @@ Serving::Serving(World its_world)
   service.links().members = world.members;
   service.links().quotas = world.shared.quotas;
   serve_activity(world.host, service, lock_queues_);
+  serve_clients(world.host, service);
+  service.admission().share(world.shared.modest_clients);
+  service.admission().poll_members = [this] { poll_modest_clients(*world.host.clock, service); };
+  service.connections().share(world.shared.users);
+  service.meter().share(world.shared.slow_log);
   service.budget()->share(world.shared.memory);
   timestamps.share(world.shared.freshness);
   service.agreed_clock().share(world.shared.clock_offset);
@@ -62,6 +71,7 @@ Shard::Links Serving::links(Forwarder& peers, const Arrivals& arrivals) {
             status.operations.assign(meter.operations().begin(), meter.operations().end());
             status.writes_sent = meter.writes_sent();
             status.contention = service.activity().contention;
+            status.admission = service.admission().figures();
           }};
 }
 
@@ -137,6 +147,7 @@ void Serving::end_frontends() {
 
 Serving::OpenWork Serving::open_work() const {
   return {{"requests", service.in_flight()},
+          {"permits of admission", service.open_permits()},
           {"requests to replicas", world.shard.open_requests()},
           {"routed requests", router.open_requests()},
           {"bytes of requests, replies and sessions", service.budget()->used()},

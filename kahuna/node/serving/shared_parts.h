@@ -6,11 +6,13 @@
 #include <utility>
 #include <vector>
 
+#include "kahuna/node/admission/modest_clients.h"
 #include "kahuna/node/api/agreed_clock.h"
 #include "kahuna/node/api/freshness.h"
 #include "kahuna/node/api/high_water.h"
 #include "kahuna/node/api/quotas.h"
 #include "kahuna/node/api/request.h"
+#include "kahuna/node/api/user_limits.h"
 #include "kahuna/node/loops/shard_batches.h"
 #include "kahuna/node/scripting/program_cache.h"
 #include "kahuna/node/transport/arrivals.h"
@@ -97,6 +99,9 @@ struct SharedParts {
   std::shared_ptr<MemoryBudget::Totals> memory = std::make_shared<MemoryBudget::Totals>();
   std::shared_ptr<ProgramCache> programs = std::make_shared<ProgramCache>();
   std::shared_ptr<SharedQuotas> quotas = std::make_shared<SharedQuotas>();
+  std::shared_ptr<UserStates> users = std::make_shared<UserStates>();
+  std::shared_ptr<ModestClients> modest_clients = std::make_shared<ModestClients>();
+  std::shared_ptr<SlowLog> slow_log = std::make_shared<SlowLog>();
   std::vector<std::shared_ptr<LoopEntry>> entries;  // by loop
 };
 

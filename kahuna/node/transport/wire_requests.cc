@@ -102,6 +102,8 @@ static constexpr uint8_t kHidesVersions = 16;  // of its flags
   if (const wire::Confirmation* by = r.confirmation(); by && request.forwarded)
     request.confirmation = {
         {NodeId(by->node()), by->incarnation()}, PartitionId(by->partition()), Term(by->term())};
+  request.client = {};
+  if (request.forwarded) request.client = {r.connection(), r.user(), r.work_us()};
   // The node may have set these on the frontend's previous request.
   request.own = request.regroups = request.was_held = false;
   request.caller.reset();
@@ -131,7 +133,8 @@ static constexpr uint8_t kHidesVersions = 16;  // of its flags
       request.limit, cursor, static_cast<uint64_t>(request.timeout.micros()), request.forwarded,
       request.partition.value(), body, c.heard.value(),
       request.at == kLatest ? 0 : request.at.value(), request.age.value(), request.again,
-      confirmation));
+      confirmation, static_cast<uint32_t>(request.client.connection), request.client.work_us,
+      request.client.user));
   return bytes_of(b);
 }
 

@@ -15,6 +15,7 @@ namespace {
 // auth/directory.cc, operations/settings.cc and cluster/registry.cc of kahuna/node
 constexpr std::string_view kDumpedUsersKey = "__kahuna:users",
                            kDumpedQuotasKey = "__kahuna:setting:quotas",
+                           kDumpedLimitsKey = "__kahuna:setting:user-limits",
                            kDumpedFoundingKey = "__kahuna:founding";
 // The work for a record beside its bytes, so that a page of small records takes no longer than others.
 constexpr size_t kDumpedRecordBytes = 64;
@@ -156,7 +157,7 @@ Result<DumpPage> dump_page(StateMachine& machine, const DumpRequest& request, Ti
   const auto take = [&](std::string_view position, const Head& head) {
     if (page.partition == PartitionId(0)) {
       if (const std::string key = key_of(position);
-          key != kDumpedUsersKey && key != kDumpedQuotasKey)
+          key != kDumpedUsersKey && key != kDumpedQuotasKey && key != kDumpedLimitsKey)
         return true;
     } else if (page.read_bytes >= request.bytes) {
       page.next = position;

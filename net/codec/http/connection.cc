@@ -32,6 +32,8 @@ Connection::Connection(Host& host, std::unique_ptr<Stream> stream, const Port& p
       last_input_(now()),
       began_(last_input_),
       moved_(last_input_) {
+  if (port.limits.list_connection && account())
+    listed_ = port.limits.list_connection(account(), stream_->peer(), [this] { abort(); });
   stream_->set_handler(this);
   stream_->allow_half_close([this] { on_input_end(); });
   protocol_ = port_.make_protocol(*this, first_, is_refused_);

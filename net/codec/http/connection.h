@@ -76,7 +76,8 @@ class Connection final : private StreamHandler, private Transport {
   bool flush_requested_ = false, reads_ = true;
   bool finishing_ = false, drops_input_ = false, lingers_ = false;
   bool input_ended_ = false;
-  bool is_flushing_ = false;  // end_turn() runs the protocol, and sends its output next
+  bool is_flushing_ = false;      // end_turn() runs the protocol, and sends its output next
+  std::shared_ptr<void> listed_;  // Limits::list_connection
   Timer timer_{*host_.clock};
   Lifetime lifetime_;
 };

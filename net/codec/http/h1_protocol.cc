@@ -12,6 +12,13 @@ namespace {
 // Read ahead of the request under way: pipelined requests, and a body that its site has paused.
 constexpr size_t kAheadBytesMax = size_t{64} << 10;
 
+// Kubernetes would kill a node whose health checks fail because its clients have leaked connections.
+bool is_health_check(const Head& head) {
+  const std::string_view first = std::string_view(head.path).substr(0, head.path.find('/', 1));
+  return (head.method == "GET" || head.method == "HEAD") &&
+         (first == "/livez" || first == "/readyz" || first == "/health");
+}
+
 }  // namespace
 
 H1Protocol::H1Protocol(Transport& transport, const ServerContext& context, bool is_refused)
@@ -58,7 +65,8 @@ bool H1Protocol::wants_input() const {
 
 bool H1Protocol::can_advance() const {
   if (ended_) return false;
-  if (is_body_due()) return !body_paused_;
+  // A site cannot resume a body through a response that has ended.
+  if (is_body_due()) return !body_paused_ || response_->has_ended();
   return !response_ && transport_.unsent_bytes() < Transport::kFullBytes;
 }
 
@@ -106,11 +114,12 @@ void H1Protocol::handle(H1Reader::Event event) {
 }
 
 void H1Protocol::open(H1Reader::Event event) {
-  if (is_refused_) return refuse(503, "this node has reached its connection limit");
+  if (is_refused_ && !is_health_check(event.head))
+    return refuse(503, "this node has reached its connection limit");
   request_ended_ = body_paused_ = is_sending_ = false;
   progress_bytes_ = 0;
   waits_since_ = half_closed_since_ = transport_.now();
-  response_ = std::make_shared<H1Response>(*this, event.head, event.keeps_alive);
+  response_ = std::make_shared<H1Response>(*this, event.head, event.keeps_alive && !is_refused_);
   const bool expects_continue = event.head.expects_continue();
   event.head.stream = &transport_.stream();
   event.head.charge = {response_, &response_->charge};

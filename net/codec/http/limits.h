@@ -3,8 +3,10 @@
 
 #include <cstddef>
 #include <functional>
+#include <memory>
 #include <optional>
 
+#include "runtime/host.h"
 #include "runtime/memory_budget.h"
 #include "runtime/shared_count.h"
 #include "runtime/time.h"
@@ -52,6 +54,10 @@ struct Limits {
 
   // Opens the account of a new connection in the node's memory budget. Empty: nothing is charged.
   std::function<CountedPtr<MemoryAccount>()> open_account;
+  // Lists a new connection for operators, until the result is destroyed. May be empty.
+  std::function<std::shared_ptr<void>(const CountedPtr<MemoryAccount>&, const Address& peer,
+                                      Callback<void()> close)>
+      list_connection;
   // Charged for a request while it runs, beside its bytes: the stack of its fiber.
   size_t running_bytes = kFiberBytes;
   // A whole request waits so long for room in the budget.

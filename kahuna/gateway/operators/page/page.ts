@@ -1,5 +1,6 @@
 // The dashboard. It polls its node for the status of all members, and for the tables of the open tab.
 import { addSample, drawCharts } from "./charts";
+import { showClients } from "./clients";
 import { element, fill, make } from "./dom";
 import { openNewKey } from "./key_editor";
 import { showTree } from "./key_tree";
@@ -16,6 +17,7 @@ const tabs: Record<string, { open?: () => Promise<void>; poll?: () => Promise<vo
   keys: { open: async () => (element("tree").hasChildNodes() ? undefined : showTree()) },
   coordination: { open: showSequencesAndLeases, poll: showLocks },
   usage: { open: showSizes, poll: showLoad },
+  clients: { poll: showClients },
 };
 let tab = "overview", backupProblem = "";
 

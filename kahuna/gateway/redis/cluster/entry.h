@@ -101,9 +101,13 @@ class Entry final : public node::Responder {
     constexpr size_t kEntryBytes = 320;
     return kEntryBytes + bytes + (sizeof(std::string_view) * args);
   }
+  // Null once the client is gone.
+  CountedPtr<MemoryAccount> client_account() const {
+    return sender_ ? sender_->account() : nullptr;
+  }
   // An empty charge on its connection's account, for the data that the command reads.
   std::shared_ptr<MemoryCharge> make_charge() const {
-    return std::make_shared<MemoryCharge>(sender_ ? sender_->account() : nullptr);
+    return std::make_shared<MemoryCharge>(client_account());
   }
   // The charge is abandoned once the client leaves, which ends its waits in queues (RE2).
   std::shared_ptr<MemoryCharge> until_leaving(std::shared_ptr<MemoryCharge> charge) {
@@ -127,6 +131,9 @@ class Entry final : public node::Responder {
     return is_charged ? sender_->account()->admit(bytes) : Result<>();
   }
   bool is_there() const override { return sender_ != nullptr; }
+  const MemoryAccount* account() const override {
+    return sender_ ? sender_->account().get() : nullptr;
+  }
   bool is_abandoned() const override { return !sender_ || sender_->is_overdue(); }
 
   node::Meter::Begun begun;          // for the node's operators

@@ -31,6 +31,7 @@ enum class Notice : uint8_t {
   kSwitch = 12,
   kCutOff = 13,
   kKeepOutcome = 15,
+  kKill = 16,
   kCount
 };
 // The notice's own values follow.

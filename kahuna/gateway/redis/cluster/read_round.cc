@@ -60,6 +60,7 @@ class ReadRound final : public node::Responder {
       cluster_.service.ask(request_of(i), CountedPtr<ReadRound>(this), i);
   }
 
+  const MemoryAccount* account() const override { return charge_->account().get(); }
   Result<> admit_answer(size_t bytes) const override {
     if (bytes_ >= kRoundBytesMax) return fail(ErrorCode::kOverloaded, "the round is full");
     if (bytes <= kSmallValueBytes || !charge_->account()) return {};

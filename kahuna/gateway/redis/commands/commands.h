@@ -121,7 +121,6 @@ Result<Reply> config(Args args, Scope& scope);
 Result<Reply> sentinel(Args args, Scope& scope);
 Reply role(Args args, Client& client);
 Reply wait(Args args, Client& client);
-Reply slowlog(Args args, Client& client);
 Reply latency(Args args, Client& client);
 Reply module(Args args, Client& client);
 

@@ -24,6 +24,7 @@
 #include "kahuna/gateway/redis/pubsub/publisher.h"
 #include "kahuna/gateway/redis/pubsub/subscriptions.h"
 #include "kahuna/gateway/redis/sentinel/monitor.h"
+#include "kahuna/node/api/client_connection.h"
 
 namespace kahuna::gateway::redis {
 
@@ -106,6 +107,13 @@ struct Client {
   Time since = {};
   const Command* last_command = nullptr;
   Subscriber* subscriber = nullptr;
+  node::ClientConnection* record = nullptr;  // null: a script
+
+  void set_name(std::string_view its_name) {
+    name = its_name;
+    if (record) record->name = its_name.substr(0, kListedNameBytesMax);
+  }
+  static constexpr size_t kListedNameBytesMax = 128;
 };
 // Its line of CLIENT LIST.
 std::string describe(const Client& client);

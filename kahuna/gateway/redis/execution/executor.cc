@@ -90,7 +90,8 @@ Result<Outcome> forward(Suspend s, ServerContext& context, const Unit& unit, con
   node::Request request{
       .command = {.kind = writes ? node::kRedisRunRequest : node::kRedisReadRequest,
                   .key = key,
-                  .value = pack(unit)}};
+                  .value = pack(unit)},
+      .limit = static_cast<uint32_t>(unit.jobs.size())};  // for admission
   if (request.command.key.empty() || request.command.value.size() > kSentBytesMax)
     return execute(s, context, unit);
   const auto& view = cluster.service.view();

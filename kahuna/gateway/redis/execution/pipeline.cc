@@ -6,6 +6,7 @@
 
 #include "kahuna/gateway/redis/cluster/request.h"
 #include "kahuna/gateway/redis/execution/pipeline_steps.h"
+#include "kahuna/node/admission/fiber_permit.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 
@@ -207,6 +208,10 @@ class Run {
   }
 
   void add(Batch commands, int64_t sum) {
+    // One request carries all commands, and each counts for the limit of the user.
+    if (commands.size() > 1)
+      node::FiberPermit(context_.cluster.service.admission())
+          .acquire(s_, {.requests = static_cast<uint32_t>(commands.size() - 1)});
     node::Request request;
     encode_addition(commands.front().entry->key(), sum, request.command);
     if (context_.event_setting.needs_events()) add_events(request.command, commands.size());

@@ -9,6 +9,7 @@ namespace kahuna::gateway::redis {
 // The charge has no account, so it refuses no response.
 void serve_client(Suspend s, Entry& entry) {
   s.set_charge(entry.until_leaving(std::make_shared<MemoryCharge>()));
+  s.charge()->set_client(entry.client_account());
 }
 
 Unit unit_of(std::span<const CountedPtr<Entry>> entries) {

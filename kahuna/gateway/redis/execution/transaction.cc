@@ -7,6 +7,7 @@
 #include "kahuna/gateway/redis/execution/context.h"
 #include "kahuna/gateway/redis/execution/receipt_notes.h"
 #include "kahuna/gateway/redis/execution/scope.h"
+#include "kahuna/node/admission/fiber_permit.h"
 #include "kahuna/node/client/router_sender.h"
 #include "runtime/memory_refusals.h"
 #include "runtime/probe.h"
@@ -26,6 +27,12 @@ constexpr size_t kLargeAttemptsMax = 3;
 
 Error too_slow() {
   return {ErrorCode::kOverloaded, "the transaction is too slow for a batch"};
+}
+
+size_t text_bytes_of(std::span<const Reply> replies) {
+  size_t bytes = 0;
+  for (const Reply& reply : replies) bytes += reply.text.size() + text_bytes_of(reply.items);
+  return bytes;
 }
 
 // One attempt at the units of a batch.
@@ -378,7 +385,12 @@ void Execution::replay(Suspend s, const txn::Committed& first) {
 }
 
 Result<Outcome> execute(Suspend s, ServerContext& context, const Unit& unit, bool may_move) {
-  return await<Result<Outcome>>(s, [&](auto done) {
+  const UnitSize size = unit_size(unit);
+  node::FiberPermit permit(context.cluster.service.admission());
+  // Other clients wait for the claim of a unit with a turn.
+  if (!unit.has_turn)
+    permit.acquire(s, node::demand_of_batch(unit.jobs.size(), size.args, size.bytes));
+  auto outcome = await<Result<Outcome>>(s, [&](auto done) {
     node::Runner& runner = context.cluster.service.runner();
     auto execution =
         std::make_shared<Execution>(context, unit, context.cluster.deadline(), std::move(done));
@@ -389,6 +401,8 @@ Result<Outcome> execute(Suspend s, ServerContext& context, const Unit& unit, boo
       return runner.enqueue(node::Runner::Type::kRedis, {}, std::move(execution));
     runner.run_alone({}, std::move(execution));
   });
+  if (outcome && outcome->replies) permit.set_response_bytes(text_bytes_of(*outcome->replies));
+  return outcome;
 }
 
 }  // namespace kahuna::gateway::redis

@@ -1,0 +1,408 @@
+#include "kahuna/node/admission/admission.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kahuna/node/api/user_limits.h"
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+namespace {
+
+constexpr Duration kGreedyTime = Duration::seconds(1);
+// A period lasts a few latencies, so only a request that waits for something else outlasts it.
+constexpr Duration kPeriodMin = Duration::millis(25), kPeriodMax = Duration::millis(500);
+constexpr int64_t kLatenciesPerPeriod = 4;
+// The first write may have waited for an election, or behind a flood.
+constexpr Duration kFirstLatencyMax = Duration::millis(5);
+constexpr Duration kPauseMax = Duration::millis(50);
+// A throttled user is checked so often, since an operator may raise its limit.
+constexpr Duration kThrottlePauseMax = Duration::millis(100);
+constexpr uint32_t kUrgentMax = 256;             // in flight for one connection
+constexpr size_t kPageBytes = size_t{1} << 20U;  // expected of a connection's first range
+constexpr uint32_t kLargeRangeMicros = 1'000;
+constexpr size_t kSlowStepsMax = 16, kRemoteFlowsMin = 1024;
+
+uint64_t micros(Duration work) {
+  return static_cast<uint64_t>(work.micros());
+}
+
+bool is_read(Demand::Type type) {
+  return type == Demand::Type::kPointRead || type == Demand::Type::kRangeRead;
+}
+
+// Pages gain nothing from batches, and those of one turn delay every step of other requests. So
+// they take more of the window.
+uint32_t room_for(Demand::Type type, uint32_t work_us) {
+  constexpr uint32_t kPageWeight = 8;
+  return type == Demand::Type::kRangeRead && work_us > kLargeRangeMicros ? kPageWeight * work_us
+                                                                         : work_us;
+}
+
+// Follows a rise at once, and a fall by halves.
+uint32_t learned(uint32_t expected_us, uint32_t seen_us) {
+  return seen_us >= expected_us ? seen_us : seen_us + ((expected_us - seen_us) / 2);
+}
+
+}  // namespace
+
+Admission::Admission(Host& host, const AdmissionOptions& options, Duration slow)
+    : host_(host),
+      options_(options),
+      slow_step_(slow > Duration() ? slow / 2 : Duration::nanos(INT64_MAX)) {}
+
+// --- one request ---
+
+Admission::Permit Admission::open(Flow& flow, Demand& demand) {
+  if (demand.type == Demand::Type::kPointRead) demand.work_us += flow.point_response_us;
+  if (demand.type == Demand::Type::kRangeRead)
+    demand.work_us += flow.range_response_us.value_or(work_of_response(demand.type, kPageBytes));
+  return add(flow, demand);
+}
+
+Admission::Permit Admission::open(const ClientTag& client, Demand demand) {
+  if (remote_flows_.size() >= remote_flows_max_) {
+    std::erase_if(remote_flows_, [](const auto& each) { return each.second->open == 0; });
+    remote_flows_max_ = (2 * remote_flows_.size()) + kRemoteFlowsMin;
+  }
+  CountedPtr<Flow>& flow = remote_flows_[client.connection];
+  if (!flow) flow = make_counted<Flow>();
+  flow->user_hash = client.user;
+  demand.work_us = client.work_us;
+  return add(*flow, demand);
+}
+
+Admission::Permit Admission::add(Flow& flow, const Demand& demand) {
+  ++flow.open;
+  const Permit permit = entries_.add({.flow = CountedPtr<Flow>(&flow),
+                                      .began = host_.clock->now(),
+                                      .work_us = std::max(demand.work_us, 1U),
+                                      .requests = demand.requests,
+                                      .bytes = static_cast<uint32_t>(demand.bytes),
+                                      .type = demand.type,
+                                      .is_step = demand.is_step,
+                                      .is_one_entry = demand.is_one_entry});
+  Entry& entry = *entries_.find(permit);
+  if (flow.user_state && flow.user_state->has_rate()) entry.limited_user = flow.user_state;
+  entry.key_bytes = static_cast<uint8_t>(demand.key.copy(entry.key.data(), entry.key.size()));
+  if (!is_read(demand.type)) entry.wait = Wait::kReplication;
+  return permit;
+}
+
+bool Admission::try_admit(Permit permit) {
+  Entry& entry = *entries_.find(permit);
+  Flow& flow = *entry.flow;
+  const Time now = entry.began;
+  if (now >= period_end_) advance_period(now);
+  const bool overtakes = entry.type == Demand::Type::kRenewal ||
+                         (entry.type == Demand::Type::kRelease && flow.acquires == 0);
+  entry.is_modest = now >= flow.greedy_until;
+  entry.is_urgent = overtakes && flow.urgent < kUrgentMax;
+  if (entry.is_urgent || is_stopped_) {
+    flow.urgent += entry.is_urgent ? 1 : 0;
+    admit(entry, State::kInWindow, now);
+    return true;
+  }
+  if (flow.is_scheduled || flow.in_flight.at(period_) + entry.work_us > micros(options_.allowance))
+    flow.greedy_until = now + kGreedyTime;
+  entry.is_modest = now >= flow.greedy_until;
+  if (flow.is_scheduled || !try_pay(entry, now)) return false;
+  if (FAULT_POINT(request_finds_no_room_in_admission)) return false;
+  if (entry.is_modest && reserve_.at(period_) + entry.work_us <= micros(options_.reserve) &&
+      (queue_.empty() ||
+       queue_.try_charge(flow.user_hash, entry.work_us, micros(options_.window)))) {
+    // Only the end of the request shows whether its client is modest, or begins a bulk load.
+    if (!queue_.empty()) shrunk_until_ = now + ModestClients::kMemory;
+    admit(entry, State::kInReserve, now);
+    return true;
+  }
+  if (!queue_.empty() || !has_room(now)) return false;
+  admit(entry, State::kInWindow, now);
+  return true;
+}
+
+void Admission::enqueue(Permit permit, Callback<void()> on_admitted, const OperationId& write) {
+  SOMETIMES(request_waits_for_admission);
+  Entry& entry = *entries_.find(permit);
+  Flow& flow = *entry.flow;
+  entry.state = State::kQueued;
+  ++figures_.queued;
+  if (entry.type == Demand::Type::kAcquire) ++flow.acquires;
+  const bool is_renewal = entry.type == Demand::Type::kRenewal;
+  entry.is_paid |= is_renewal;
+  const bool is_retry =
+      write.client != 0 && write.client == flow.writer && write.sequence <= flow.sequence;
+  if (write.client != 0 && !is_retry) {
+    flow.writer = write.client;
+    flow.sequence = write.sequence;
+  }
+  (entry.is_step || is_renewal || is_retry ? flow.steps : flow.queue)
+      .push_back({permit, std::move(on_admitted)});
+  if (flow.is_scheduled) return;
+  schedule(entry.flow);
+  dispatch_soon();
+}
+
+void Admission::admit_now(Permit permit) {
+  Entry* entry = entries_.find(permit);
+  if (!entry || entry->state != State::kQueued) return;
+  const Time now = host_.clock->now();
+  leave_queue(*entry, now);
+  admit(*entry, State::kInWindow, now);
+}
+
+void Admission::admit(Entry& entry, State state, Time now) {
+  entry.was_alone =
+      entry.is_one_entry && entry.work_us <= micros(options_.allowance) && is_nearly_idle();
+  entry.state = state;
+  entry.admitted = now;
+  entry.period = period_;
+  (state == State::kInReserve ? reserve_ : window_)
+      .add(period_, room_for(entry.type, entry.work_us));
+  Flow& flow = *entry.flow;
+  flow.in_flight.add(period_, entry.work_us);
+  flow.totals.requests += entry.requests;
+  flow.totals.bytes += entry.bytes;
+  flow.totals.work_us += entry.work_us;
+}
+
+void Admission::leave_queue(Entry& entry, Time now) {
+  --figures_.queued;
+  ++figures_.waits;
+  figures_.wait_nanos += static_cast<uint64_t>((now - entry.began).nanos());
+  Flow& flow = *entry.flow;
+  if (entry.type == Demand::Type::kAcquire) --flow.acquires;
+  // Its next request follows this one, however long this one has waited.
+  if (!entry.is_modest) flow.greedy_until = now + kGreedyTime;
+  if (entry.is_throttled) entry.limited_user->count_throttled();
+}
+
+void Admission::end_work(Entry& entry) {
+  if (entry.state != State::kInWindow && entry.state != State::kInReserve) return;
+  (entry.state == State::kInReserve ? reserve_ : window_)
+      .remove(entry.period, room_for(entry.type, entry.work_us));
+  entry.flow->in_flight.remove(entry.period, entry.work_us);
+  entry.state = State::kWaiting;
+  if (!queue_.empty()) dispatch_soon();
+}
+
+void Admission::note_wait(Permit permit, Wait wait) {
+  Entry* entry = entries_.find(permit);
+  if (!entry) return;
+  entry->wait = wait;
+  if (wait == Wait::kOtherClients) end_work(*entry);
+}
+
+void Admission::close(Permit permit, bool is_ok, size_t response_bytes) {
+  Entry* entry = entries_.find(permit);
+  if (!entry) return;
+  Flow& flow = *entry->flow;
+  const Time now = host_.clock->now();
+  if (entry->state == State::kQueued) {
+    leave_queue(*entry, now);
+    ++figures_.timeouts;
+  }
+  if (entry->state == State::kQueued || entry->state == State::kNew) entry->admitted = now;
+  const bool has_worked = entry->state == State::kInWindow || entry->state == State::kInReserve;
+  end_work(*entry);
+  if (is_ok && has_worked) observe(*entry, now);
+  if (is_ok && entry->type == Demand::Type::kPointRead)
+    flow.point_response_us =
+        learned(flow.point_response_us, work_of_response(entry->type, response_bytes));
+  if (is_ok && entry->type == Demand::Type::kRangeRead)
+    flow.range_response_us =
+        learned(flow.range_response_us.value_or(0), work_of_response(entry->type, response_bytes));
+  flow.totals.bytes += response_bytes;
+  if (entry->limited_user) entry->limited_user->spend(now, 0, response_bytes);
+  if (now - entry->began > slow_step_) note_slow_step(*entry, now);
+  flow.urgent -= entry->is_urgent ? 1 : 0;
+  --flow.open;
+  entries_.erase(permit);
+}
+
+bool Admission::is_throttled(Permit permit) {
+  const Entry* entry = entries_.find(permit);
+  return entry && entry->limited_user;
+}
+
+size_t Admission::open_requests(Permit permit) {
+  const Entry* entry = entries_.find(permit);
+  return entry ? entry->flow->open : 0;
+}
+
+void Admission::note_slow_step(const Entry& entry, Time now) {
+  Flow& flow = *entry.flow;
+  if (flow.id == 0) return;  // its own loop reports it
+  const bool has_queued = entry.admitted - entry.began > now - entry.admitted;
+  const Wait in_queue = entry.limited_user ? Wait::kUserLimit : Wait::kAdmission;
+  if (flow.slow_steps.size() >= kSlowStepsMax) flow.slow_steps.erase(flow.slow_steps.begin());
+  flow.slow_steps.push_back({.began = entry.began,
+                             .key = std::string(entry.key.data(), entry.key_bytes),
+                             .wait = has_queued ? in_queue : entry.wait});
+}
+
+// --- the window ---
+
+void Admission::advance_period(Time now) {
+  const Duration length =
+      std::clamp(std::max(latency_, idle_latency_) * kLatenciesPerPeriod, kPeriodMin, kPeriodMax);
+  period_ += now >= period_end_ + length ? 2 : 1;
+  period_end_ = now + length;
+  queue_.forget_idle_users();
+}
+
+uint64_t Admission::shared_window_us() const {
+  return micros(options_.window + idle_latency_);
+}
+
+bool Admission::has_room(Time now) {
+  const uint64_t in_flight = window_.at(period_);
+  if (in_flight < shared_window_us()) return now >= paused_until_;
+  modest_->note_bulk_load(now);
+  if (poll_members && modest_->take_poll(now))
+    host_.scheduler->post(alarm_.guard([this] { poll_members(); }));
+  return now >= shrunk_until_ && !modest_->is_active(now) &&
+         in_flight < micros(options_.solo_window + idle_latency_);
+}
+
+// A request that exceeds the window cannot be cut. A pause keeps the mean work in flight near the
+// window, so that modest clients do not always find such a request ahead of them.
+void Admission::pause_after(const Entry& entry, Time now) {
+  // The listings of all nodes meet at the same leaders, while a write waits at its own leader.
+  const uint64_t percent_max = is_read(entry.type) ? 300 : 100;
+  const uint64_t window = shared_window_us();
+  if (entry.work_us <= window || queue_.empty() || !modest_->is_active(now)) return;
+  SOMETIMES(admission_pauses_after_a_large_request);
+  const uint64_t percent = std::min((entry.work_us - window) * 100 / window, percent_max);
+  const Duration pause = (now - entry.admitted) * static_cast<int64_t>(percent) / 100;
+  paused_until_ = now + std::min(pause, kPauseMax);
+}
+
+bool Admission::is_nearly_idle() {
+  return window_.at(period_) + reserve_.at(period_) <= micros(options_.allowance) && queue_.empty();
+}
+
+void Admission::observe(const Entry& entry, Time now) {
+  // A later request of the connection may have exceeded its allowance.
+  if (entry.is_modest && entry.flow->greedy_until <= entry.began) {
+    modest_->note_here(now);
+  } else if (entry.is_modest) {
+    shrunk_until_ = {};
+  }
+  pause_after(entry, now);
+  if (entry.type == Demand::Type::kAcquire) return;
+  const Duration took = std::min(now - entry.admitted, kPeriodMax);
+  // A transaction may have waited for other clients.
+  if (entry.type != Demand::Type::kCompound) latency_ += (took - latency_) / 32;
+  if (!entry.is_one_entry) return;
+  // Load only adds to a latency. So any write lowers the estimate, and only a lone one raises it.
+  const Duration sample = std::min(took, options_.idle_latency_max);
+  if (idle_latency_ == Duration()) {
+    idle_latency_ = std::min(sample, kFirstLatencyMax);
+  } else if (sample < idle_latency_) {
+    idle_latency_ += (sample - idle_latency_) / 4;
+  } else if (entry.was_alone && is_nearly_idle() && !modest_->has_bulk_load(now)) {
+    idle_latency_ += (std::min(sample, idle_latency_ * 4) - idle_latency_) / 16;
+  }
+}
+
+// --- the backlog ---
+
+Admission::Entry* Admission::front_of(Flow& flow) {
+  for (; !flow.next_queue().empty(); flow.next_queue().pop_front())
+    if (Entry* entry = entries_.find(flow.next_queue().front().permit);
+        entry && entry->state == State::kQueued)
+      return entry;
+  return nullptr;
+}
+
+bool Admission::try_pay(Entry& entry, Time now) {
+  if (!entry.limited_user || entry.is_paid || is_stopped_) return true;
+  if (throttled_.contains(entry.flow->user_hash) || entry.limited_user->ready_at() > now)
+    return false;
+  entry.limited_user->spend(now, entry.requests, entry.bytes);
+  entry.is_paid = true;
+  return true;
+}
+
+void Admission::schedule(CountedPtr<Flow> flow) {
+  Entry* next = front_of(*flow);
+  flow->is_scheduled = next != nullptr;
+  if (!next) return;
+  if (try_pay(*next, host_.clock->now())) return queue_.push(std::move(flow), next->work_us);
+  SOMETIMES(user_is_throttled);
+  next->is_throttled = true;
+  const uint64_t user = flow->user_hash;
+  throttled_[user].push_back(std::move(flow));
+}
+
+Time Admission::resume_throttled(Time now) {
+  Time due = Time::max();
+  for (auto it = throttled_.begin(); it != throttled_.end();) {
+    LazyDeque<CountedPtr<Flow>>& flows = it->second;
+    for (; !flows.empty(); flows.pop_front()) {
+      Flow& flow = *flows.front();
+      Entry* next = front_of(flow);
+      flow.is_scheduled = next != nullptr;
+      if (!next) continue;
+      if (next->limited_user && !next->is_paid && !is_stopped_) {
+        if (const Time ready = next->limited_user->ready_at(); ready > now) {
+          due = std::min({due, ready, now + kThrottlePauseMax});
+          break;
+        }
+        next->limited_user->spend(now, next->requests, next->bytes);
+        next->is_throttled = true;
+      }
+      next->is_paid = true;
+      queue_.push(flows.front(), next->work_us);
+    }
+    it = flows.empty() ? throttled_.erase(it) : std::next(it);
+  }
+  return due;
+}
+
+void Admission::stop() {
+  is_stopped_ = true;
+  if (figures_.queued > 0) dispatch_soon();
+}
+
+// In a task of its own, because a replica closes permits in the middle of a step.
+void Admission::dispatch_soon() {
+  if (std::exchange(is_dispatch_due_, true)) return;
+  host_.scheduler->post(alarm_.guard([this] { dispatch(); }));
+}
+
+void Admission::dispatch() {
+  // A request that ends at once, such as a refused one, frees its place at once.
+  constexpr size_t kRequestsPerTaskMax = 4096;
+  const Time now = host_.clock->now();
+  if (now >= period_end_) advance_period(now);
+  is_dispatch_due_ = true;
+  Time due = Time::max();
+  for (size_t count = 0;; ++count) {
+    if (!throttled_.empty() && (count == 0 || queue_.empty())) due = resume_throttled(now);
+    if (queue_.empty() || (!has_room(now) && !is_stopped_)) break;
+    if (count == kRequestsPerTaskMax) {
+      due = now;
+      break;
+    }
+    CountedPtr<Flow> flow = queue_.pop();
+    Entry* next = front_of(*flow);
+    Callback<void()> on_admitted;
+    // The request for which the flow was scheduled may have left the queue.
+    if (next && try_pay(*next, now)) {
+      on_admitted = std::move(flow->next_queue().front().on_admitted);
+      flow->next_queue().pop_front();
+      leave_queue(*next, now);
+      admit(*next, State::kInWindow, now);
+    }
+    schedule(std::move(flow));
+    if (on_admitted) on_admitted();
+  }
+  is_dispatch_due_ = false;
+  if (!throttled_.empty() && due == Time::max()) due = now + Duration::millis(1);
+  if (!queue_.empty()) due = std::min(due, now < paused_until_ ? paused_until_ : period_end_);
+  if (due != Time::max()) alarm_.by(due);
+}
+
+}  // namespace kahuna::node

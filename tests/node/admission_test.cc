@@ -1,0 +1,303 @@
+#include "kahuna/node/admission/admission.h"
+
+#include <gtest/gtest.h>
+
+#include <deque>
+#include <map>
+#include <vector>
+
+#include "kahuna/node/admission/connections.h"
+#include "tests/node/manual_host.h"
+
+namespace kahuna::node {
+namespace {
+
+using Type = Demand::Type;
+
+constexpr Demand kSmallWrite{.type = Type::kWrite, .is_one_entry = true, .work_us = 10};
+constexpr Demand kLargeWrite{.type = Type::kWrite, .work_us = 2'000, .bytes = 500'000};
+constexpr AdmissionOptions kOptions{.window = Duration::micros(100),
+                                    .idle_latency_max = Duration::millis(50),
+                                    .solo_window = Duration::micros(400),
+                                    .allowance = Duration::micros(30),
+                                    .reserve = Duration::micros(60)};
+
+class AdmissionTest : public testing::Test {
+ protected:
+  struct Begun {
+    Flow* flow = nullptr;
+    Admission::Permit permit = 0;
+    Demand demand;
+  };
+
+  Flow& connect(const std::string& user = "") {
+    const auto account = make_counted<MemoryAccount>(budget_, MemoryAccount::Kind::kSignedIn);
+    listed_.push_back(connections_.open(account, "native", {"client", 1}, [this] { ++closed_; }));
+    signed_in_ = connections_.set_user(account.get(), user);
+    return *Flow::of(account.get());
+  }
+  // True: it has begun at once.
+  bool send(Flow& flow, Demand demand) {
+    const Admission::Permit permit = admission_.open(flow, demand);
+    const auto begin = [=, this, its = &flow] { running_.push_back({its, permit, demand}); };
+    if (admission_.try_admit(permit)) {
+      begin();
+      return true;
+    }
+    admission_.enqueue(permit, begin);
+    return false;
+  }
+  void send_many(Flow& flow, const Demand& demand, int count) {
+    for (int i = 0; i < count; ++i) send(flow, demand);
+  }
+  Begun end_first() {
+    const Begun ended = running_.front();
+    running_.pop_front();
+    admission_.close(ended.permit, /*is_ok=*/true, 0);
+    host_.settle();
+    return ended;
+  }
+  // Each request that ends is sent again. Returns the work of each user.
+  std::map<std::string, uint64_t> run_closed_loops(int requests) {
+    std::map<std::string, uint64_t> work;
+    for (int i = 0; i < requests; ++i) {
+      const Begun ended = end_first();
+      work[ended.flow->user] += ended.demand.work_us;
+      send(*ended.flow, ended.demand);
+      host_.settle();
+    }
+    return work;
+  }
+  // Ends each request as soon as it begins, for that time.
+  int count_for(Duration time) {
+    int count = 0;
+    for (int64_t ms = 0; ms < time.millis(); ++ms) {
+      for (; !running_.empty(); ++count) end_first();
+      host_.advance(Duration::millis(1));
+    }
+    return count;
+  }
+
+  node_test::ManualHost host_;
+  CountedPtr<MemoryBudget> budget_ = make_counted<MemoryBudget>(size_t{1} << 30U);
+  Connections connections_{host_.host()};
+  Admission admission_{host_.host(), kOptions, Duration::seconds(1)};
+  std::vector<std::shared_ptr<void>> listed_;
+  std::deque<Begun> running_;
+  Result<> signed_in_;
+  int closed_ = 0;
+};
+
+TEST_F(AdmissionTest, KeepsABacklogOutsideTheWindowAndInItsOrder) {
+  Flow& greedy = connect();
+  for (uint32_t i = 0; i < 100; ++i)
+    send(greedy, {.type = Type::kWrite, .work_us = 10, .bytes = i});
+  EXPECT_EQ(running_.size(), 3 + 40);  // its allowance, and the solo window
+  EXPECT_EQ(admission_.figures().queued, 57);
+  for (size_t i = 0; i < 100; ++i) EXPECT_EQ(end_first().demand.bytes, i);
+  EXPECT_EQ(admission_.open_permits(), 0);
+}
+
+TEST_F(AdmissionTest, AModestClientPassesTheBacklogAndShrinksTheWindow) {
+  Flow& greedy = connect();
+  send_many(greedy, kSmallWrite, 200);
+  run_closed_loops(100);
+  EXPECT_EQ(running_.size(), 40);
+  EXPECT_TRUE(send(connect(), kSmallWrite));
+  run_closed_loops(200);
+  EXPECT_EQ(running_.size(), 10 + 1);
+}
+
+TEST_F(AdmissionTest, ASlowRequestOfAGreedyClientDoesNotShrinkTheWindow) {
+  send(connect(), kLargeWrite);
+  host_.advance(Duration::seconds(2));
+  end_first();
+  EXPECT_FALSE(admission_.modest_clients().is_active(host_.now()));
+}
+
+TEST_F(AdmissionTest, ASmallRequestOvertakesTheLargeOnesOfOtherConnections) {
+  for (int i = 0; i < 8; ++i) send(connect(), kLargeWrite);
+  for (int i = 0; i < 6; ++i) EXPECT_TRUE(send(connect(), kSmallWrite));
+  Flow& late = connect();
+  EXPECT_FALSE(send(late, kSmallWrite));  // the reserve is full
+  end_first();
+  EXPECT_EQ(running_.at(6).flow, &late);
+}
+
+TEST_F(AdmissionTest, UsersGetEqualSharesWhateverTheirConnections) {
+  for (int i = 0; i < 2; ++i) send_many(connect("few"), kSmallWrite, 100);
+  for (int i = 0; i < 200; ++i) send(connect("many"), kSmallWrite);
+  const auto work = run_closed_loops(20'000);
+  EXPECT_NEAR(static_cast<double>(work.at("many")) / static_cast<double>(work.at("few")), 1, 0.05);
+}
+
+TEST_F(AdmissionTest, UsersShareWorkAndNotRequests) {
+  send_many(connect("small"), kSmallWrite, 100);
+  send_many(connect("large"), kLargeWrite, 100);
+  const auto work = run_closed_loops(20'000);
+  EXPECT_NEAR(static_cast<double>(work.at("large")) / static_cast<double>(work.at("small")), 1,
+              0.05);
+}
+
+TEST_F(AdmissionTest, ARenewalOvertakesItsConnectionAndAReleaseWaitsForALock) {
+  Flow& greedy = connect();
+  send_many(greedy, kLargeWrite, 10);
+  EXPECT_TRUE(send(greedy, {.type = Type::kRenewal, .work_us = 10}));
+  EXPECT_TRUE(send(greedy, {.type = Type::kRelease, .work_us = 10}));
+  EXPECT_FALSE(send(greedy, {.type = Type::kAcquire, .work_us = 10}));
+  EXPECT_FALSE(send(greedy, {.type = Type::kRelease, .work_us = 10}));
+  EXPECT_TRUE(send(greedy, {.type = Type::kRenewal, .work_us = 10}));
+}
+
+TEST_F(AdmissionTest, StepsAndRetriesGoAheadOfTheirConnectionsNewRequests) {
+  Flow& client = connect();
+  send(client, kLargeWrite);
+  std::vector<uint64_t> order;
+  for (const uint64_t sequence : {7, 8, 3, 9}) {
+    Demand demand{.type = Type::kWrite, .is_step = sequence == 9, .work_us = 10};
+    const Admission::Permit permit = admission_.open(client, demand);
+    ASSERT_FALSE(admission_.try_admit(permit));
+    admission_.enqueue(permit, [&order, sequence] { order.push_back(sequence); }, {1, sequence});
+  }
+  end_first();
+  EXPECT_EQ(order, (std::vector<uint64_t>{3, 9, 7, 8}));
+}
+
+TEST_F(AdmissionTest, ALargeRequestIsFollowedByAPauseBesideAModestClient) {
+  send_many(connect(), kLargeWrite, 3);
+  host_.advance(Duration::millis(10));
+  end_first();
+  EXPECT_EQ(running_.size(), 1);
+  admission_.modest_clients().note_elsewhere(host_.now());
+  host_.advance(Duration::millis(10));
+  end_first();
+  host_.advance(Duration::millis(9));
+  EXPECT_TRUE(running_.empty());
+  host_.advance(Duration::millis(2));
+  EXPECT_EQ(running_.size(), 1);
+}
+
+TEST_F(AdmissionTest, OnlyABulkLoadPollsTheOtherNodes) {
+  int polls = 0;
+  admission_.poll_members = [&polls] { ++polls; };
+  Flow& client = connect();
+  send_many(client, kSmallWrite, 10);
+  host_.settle();
+  EXPECT_EQ(polls, 0);
+  send_many(client, kSmallWrite, 100);
+  host_.settle();
+  EXPECT_EQ(polls, 1);
+}
+
+TEST_F(AdmissionTest, RequestsThatNeverEndBlockOthersOnlyBriefly) {
+  Flow& client = connect();
+  EXPECT_TRUE(send(client, kLargeWrite));
+  EXPECT_FALSE(send(client, kLargeWrite));
+  host_.advance(Duration::millis(51));
+  EXPECT_EQ(running_.size(), 2);
+}
+
+TEST_F(AdmissionTest, ARequestThatWaitsForOtherClientsLeavesTheWindow) {
+  Flow& client = connect();
+  send_many(client, kLargeWrite, 2);
+  admission_.note_wait(running_.front().permit, Wait::kOtherClients);
+  host_.settle();
+  EXPECT_EQ(running_.size(), 2);
+}
+
+TEST_F(AdmissionTest, AClosedRequestLeavesTheQueue) {
+  Flow& client = connect();
+  send(client, kLargeWrite);
+  Demand demand = kLargeWrite;
+  const Admission::Permit permit = admission_.open(client, demand);
+  ASSERT_FALSE(admission_.try_admit(permit));
+  admission_.enqueue(permit, [] { FAIL() << "a closed request has begun"; });
+  send(client, kSmallWrite);
+  admission_.close(permit, /*is_ok=*/false, 0);
+  end_first();
+  EXPECT_EQ(end_first().demand.work_us, kSmallWrite.work_us);
+  EXPECT_EQ(admission_.figures().timeouts, 1);
+}
+
+TEST_F(AdmissionTest, TheWindowGrowsWithTheLatencyOfAnIdleCluster) {
+  Flow& modest = connect();
+  for (int i = 0; i < 100; ++i) {
+    send(modest, kSmallWrite);
+    host_.advance(Duration::millis(4));
+    end_first();
+  }
+  send_many(connect(), kSmallWrite, 1'000);
+  EXPECT_NEAR(static_cast<double>(running_.size()), (100 + 4'000) / 10.0, 5);
+}
+
+TEST_F(AdmissionTest, TheLoadOfAnotherNodeDoesNotRaiseTheWindow) {
+  Flow& modest = connect();
+  for (int i = 0; i < 100; ++i) {
+    send(modest, kSmallWrite);
+    host_.advance(i == 0 ? Duration::micros(100) : Duration::millis(4));
+    end_first();
+    admission_.modest_clients().note_bulk_load(host_.now());
+  }
+  send_many(connect(), kSmallWrite, 1'000);
+  EXPECT_EQ(running_.size(), 3 + ((100 + 100) / 10));
+}
+
+TEST_F(AdmissionTest, LargeResponsesRaiseTheWorkOfTheNextReads) {
+  Flow& reader = connect();
+  send(reader, {.type = Type::kPointRead, .work_us = 3});
+  admission_.close(running_.front().permit, /*is_ok=*/true, 500'000);
+  running_.clear();
+  send_many(reader, {.type = Type::kPointRead, .work_us = 3}, 10);
+  EXPECT_EQ(running_.size(), 1);
+}
+
+TEST_F(AdmissionTest, ARateSlowsItsUserAloneAndEndsWithTheLimit) {
+  connections_.users().publish({{"slow", {.requests_per_second = 100}}});
+  Flow& flood = connect("slow");
+  send_many(flood, kSmallWrite, 1'000);
+  EXPECT_NEAR(count_for(Duration::seconds(2)), 25 + 200, 2);  // with its burst
+  EXPECT_TRUE(send(connect("other"), kSmallWrite));
+  EXPECT_TRUE(send(flood, {.type = Type::kRenewal, .work_us = 10}));
+
+  Flow& sibling = connect("slow");
+  send(sibling, kSmallWrite);
+  count_for(Duration::millis(25));
+  EXPECT_EQ(sibling.open, 0);
+  EXPECT_GT(connections_.users().figures().at(0).throttled_requests, 200);
+
+  connections_.users().publish({});
+  count_for(Duration::millis(101));
+  EXPECT_EQ(admission_.open_permits(), 0);
+}
+
+TEST_F(AdmissionTest, ALimitOfBytesSlowsLargeWrites) {
+  connections_.users().publish({{"slow", {.bytes_per_second = 1'000'000}}});
+  send_many(connect("slow"), kLargeWrite, 100);
+  EXPECT_NEAR(count_for(Duration::seconds(5)), 11, 1);
+}
+
+TEST_F(AdmissionTest, AStopAdmitsTheWholeBacklog) {
+  connections_.users().publish({{"slow", {.requests_per_second = 1}}});
+  send_many(connect("slow"), kLargeWrite, 10);
+  admission_.stop();
+  host_.settle();
+  EXPECT_EQ(running_.size(), 10);
+}
+
+TEST_F(AdmissionTest, AConnectionBeyondItsUsersLimitIsRefusedAndClosed) {
+  connections_.users().publish({{"ada", {.connections = 2}}});
+  connect("ada");
+  connect("ada");
+  EXPECT_TRUE(signed_in_);
+  connect("ada");
+  ASSERT_FALSE(signed_in_);
+  EXPECT_EQ(signed_in_.error().code, ErrorCode::kOverloaded);
+  host_.advance(Duration::seconds(2));
+  EXPECT_EQ(closed_, 1);
+  listed_.erase(listed_.begin());
+  connect("ada");
+  EXPECT_TRUE(signed_in_);
+}
+
+}  // namespace
+}  // namespace kahuna::node

@@ -1,0 +1,202 @@
+#!/usr/bin/env python3
+"""An operator finds a client, closes its connection, and limits its user.
+
+    clients.py KAHUNA
+"""
+
+import base64
+import contextlib
+import http.client
+import pathlib
+import re
+import sys
+import time
+import unittest
+from typing import Any
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import Process, until
+from harness.resp import Client, ErrorReply, Unanswered, encode
+from operations.servers import PROGRAM, WithNodes, fetch
+
+
+def address_of(client: Client) -> str:
+    host, port = client.socket.getsockname()
+    return f"{host}:{port}"
+
+
+def is_closed(client: Client) -> bool:
+    try:
+        client("PING")
+    except Unanswered:
+        return True
+    return False
+
+
+class WithRedis(WithNodes):
+    def redis(self, node: int = 0) -> Client:
+        return self.enterContext(Client(self.founders[node].ports["redis"]))
+
+
+class Connections(WithRedis):
+    def test_the_busiest_connection_is_first_and_any_can_be_closed(self) -> None:
+        self.start_cluster()
+        idle, other = self.redis(1), self.redis(2)
+        idle("CLIENT", "SETNAME", "billing")
+        with Process(PROGRAM, "bench", "--workload=put", "--rate=200", "--duration=5m", "--connections=1", "--keys=100",
+                     "--timeout=60", "--endpoints", self.founders[0].address()) as load:
+            first: Any = load.until("the load is first", lambda: next(
+                (each for each in self.json("clients")["clients"][:1] if each["requests_per_second"] > 0), None))
+        self.assertEqual(first["protocol"], "native")
+        self.assertGreater(first["work_ms_per_second"], 0)
+
+        listed = {each["address"]: each for each in self.json("clients", "--limit=1000")["clients"]}
+        self.assertEqual([listed[address_of(idle)][field] for field in ("name", "protocol", "node")], ["billing", "redis", "n2"])
+        self.assertRegex(self.done("clients", "--limit=1"), r"and \d+ more")
+        self.assertIn("billing", fetch(self.founders[0].ports["http"], "/dashboard/clients")[1])
+
+        self.assertEqual(self.done("clients", "close", address_of(idle)), "closed 1 connection\n")
+        until("it is closed", lambda: is_closed(idle))
+        self.assertFalse(is_closed(other))
+        self.refused(1, "no such connection", "clients", "close", "192.0.2.1")
+        self.refused(2, "usage", "clients", "close")
+        self.refused(2, "name an IP address", "clients", "close", "localhost")
+
+    def test_client_kill_takes_the_filters_of_redis(self) -> None:
+        self.start_single("--loops=2")
+        self.await_cluster()
+        admin, by_address, by_id, subscriber, spared = (self.redis() for _ in range(5))
+        self.assertEqual([each("PING") for each in (by_address, spared)], ["PONG"] * 2)
+        subscriber("SUBSCRIBE", "news")
+        self.assertEqual(admin("CLIENT", "KILL", address_of(by_address)), "OK")
+        self.assertEqual(admin("CLIENT", "KILL", "ID", by_id("CLIENT", "ID")), 1)
+        self.assertEqual(admin("CLIENT", "KILL", "TYPE", "pubsub"), 1)
+        until("they are closed", lambda: all(map(is_closed, (by_address, by_id, subscriber))))
+        self.assertEqual(admin("CLIENT", "KILL", "ADDR", address_of(admin)), 0)
+        for words, error in (("192.0.2.1:1",), "No such client"), (("TYPE", "odd"), "Unknown client type"), (("ID", "0"), "client-id"):
+            with self.assertRaisesRegex(ErrorReply, error):
+                admin("CLIENT", "KILL", *words)
+        self.assertFalse(is_closed(spared))
+        self.assertEqual(admin("CLIENT", "KILL", "TYPE", "normal", "SKIPME", "no"), 2)
+
+
+class Holds(WithNodes):
+    def test_a_hold_is_listed_until_its_release(self) -> None:
+        self.start_cluster()
+        version = self.done("hold", "migration", "--ttl=7d").strip()
+        hold, = self.json("holds")["holds"]
+        self.assertEqual((hold["name"], hold["version"]), ("migration", version))
+        self.assertGreater(hold["left_ms"], 6 * 86_400_000)
+        self.assertRegex(self.done("holds"), r"Z +\d+ ?d.* migration\n")
+        self.done("hold", "migration", "--release")
+        self.assertEqual(self.json("holds"), {"holds": []})
+
+
+class Users(WithRedis):
+    def setUp(self) -> None:
+        super().setUp()
+        password = self.place / "password"
+        password.write_text("a long secret")
+        self.root, self.ada = ((f"--user={name}", f"--password-file={password}") for name in ("root", "ada"))
+        self.flags = f"--root-password-file={password}", "--slow-request-ms=100", "--loops=2"
+        self.start_single(*self.flags)
+        until("root is known", lambda: self.kahuna("role", "list", *self.root).returncode == 0)
+        self.done("role", "add", "team", *self.root)
+        self.done("role", "grant", "team", "write", "", *self.root)
+        for user in "ada", "bob":
+            self.done("user", "add", user, f"--new-password-file={password}", *self.root)
+            self.done("user", "grant", user, "team", *self.root)
+
+    def signed_in(self, user: str) -> Client:
+        client = self.redis()
+        client("AUTH", user, "a long secret")
+        return client
+
+    def test_a_rate_slows_its_user_and_the_slow_log_names_the_cause(self) -> None:
+        self.done("limit", "set", "ada", "--requests=2", *self.root)
+        ada, bob, root = map(self.signed_in, ("ada", "bob", "root"))
+        ada("CLIENT", "SETNAME", "importer")
+        began = time.monotonic()
+        self.assertEqual([ada("SET", f"team/{i}", "a secret value") for i in range(6)], ["OK"] * 6)
+        self.assertGreater(time.monotonic() - began, 2)
+
+        slow = self.json("clients", "slow", "--limit=200", *self.root)["slow_requests"]
+        throttled = [each for each in slow if each["waited_for"] == "user-limit"]
+        self.assertTrue(throttled, slow)
+        for each in throttled:
+            self.assertEqual([each[field] for field in ("user", "name", "address", "operation")], ["ada", "importer", address_of(ada), "set"])
+            self.assertRegex(each["key"], r"^team/\d$")
+        self.assertRegex(self.founders[0].log(), r"event=slow-request .* user=ada key=team/\d")
+        self.assertNotIn("a secret value", self.founders[0].log() + str(root("SLOWLOG", "GET", -1)))
+
+        self.assertIn("importer", str(root("SLOWLOG", "GET", -1)))
+        self.assertIn("importer", str(ada("SLOWLOG", "GET", -1)))
+        self.assertNotIn("importer", str(bob("SLOWLOG", "GET", -1)))
+        for words in ("SLOWLOG", "RESET"), ("CLIENT", "KILL", "USER", "ada"):
+            with self.assertRaisesRegex(ErrorReply, "NOPERM"):
+                bob(*words)
+        root("SLOWLOG", "RESET")
+        self.assertNotIn("importer", str(root("SLOWLOG", "GET", -1)))
+
+    def test_every_kind_of_redis_command_counts_for_a_rate(self) -> None:
+        self.signed_in("root")("MSET", "a", "x" * 5000, "b", "x" * 5000)
+        ada = self.signed_in("ada")
+
+        def is_slowed(limit: str, *commands: tuple[str, ...]) -> bool:
+            """The commands are worth 1.5 s of the limit, and the next command pays for them."""
+            self.done("limit", "set", "ada", limit, *self.root)
+            began = time.monotonic()
+            ada.socket.sendall(b"".join(encode(*each) for each in commands))
+            for _ in commands:
+                ada.reply()
+            ada("GET", "absent")
+            took = time.monotonic() - began
+            self.done("limit", "remove", "ada", *self.root)
+            return took > 1
+
+        self.assertTrue(is_slowed("--requests=20", *[("INCR", "count")] * 30))
+        self.assertTrue(is_slowed("--bytes=6700", ("MGET", "a", "b")))
+        self.assertTrue(is_slowed("--bytes=3300", ("MULTI",), ("GET", "a"), ("EXEC",)))
+        self.assertTrue(is_slowed("--bytes=3300", ("PUBLISH", "news", "x" * 5000)))
+
+    def test_a_refusal_before_the_check_of_a_password_keeps_the_connection(self) -> None:
+        connection = self.enterContext(contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.founders[0].ports["http"], timeout=60)))
+        credentials = base64.b64encode(b"bob:a long secret").decode()
+        for _ in range(3):
+            # One write, so that the node has the whole request when it refuses it.
+            connection.send(b"POST /kahuna.v1.None/Put HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\n"
+                            b"Authorization: Basic %s\r\nContent-Length: 2\r\n\r\n{}" % credentials.encode())
+            response = http.client.HTTPResponse(connection.sock)
+            response.begin()
+            response.read()
+            self.assertEqual(response.status, 404)
+
+    def test_a_limit_of_connections_changes_at_run_time_and_outlasts_a_restart(self) -> None:
+        self.done("limit", "set", "ada", "--connections=2", "--bytes=1MiB", *self.root)
+        self.founders[0].restart(*self.flags)
+        until("the limit is stored", lambda: re.search(r"none +1.0 MiB +2 +ada", self.kahuna("limit", *self.root).stdout))
+        first, second = self.signed_in("ada"), self.signed_in("ada")
+        with self.assertRaisesRegex(ErrorReply, "limit of 2 connections"):
+            self.signed_in("ada")
+        refused = self.kahuna("put", "key", "value", "--timeout=3", *self.ada)
+        self.assertNotEqual(refused.returncode, 0)
+        self.signed_in("bob")
+
+        self.done("limit", "set", "ada", "--connections=0", *self.root)
+        self.done("put", "key", "value", *self.ada)
+        self.assertEqual(self.json("limit", *self.root)["limits"],
+                         [{"user": "ada", "requests_per_second": 0, "bytes_per_second": 1 << 20, "connections": 0}])
+        self.done("clients", "close", "--of-user=ada", *self.root)
+        until("its connections are closed", lambda: is_closed(first) and is_closed(second))
+        self.done("limit", "remove", "ada", *self.root)
+        self.refused(1, "has no limit", "limit", "remove", "ada", *self.root)
+
+    def test_only_an_admin_sees_clients_and_sets_limits(self) -> None:
+        for words in ("clients",), ("clients", "slow"), ("clients", "close", "127.0.0.1"), ("limit",), ("limit", "set", "ada", "--requests=0"):
+            self.assertEqual(self.kahuna(*words, *self.ada).returncode, 6, words)
+        self.refused(1, "no user 'eve'", "limit", "set", "eve", "--requests=1", *self.root)
+        self.refused(2, "root has no limits", "limit", "set", "root", "--requests=1", *self.root)
+
+
+if __name__ == "__main__":
+    unittest.main()
