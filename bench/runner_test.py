@@ -190,7 +190,7 @@ class Production(unittest.TestCase):
 
     def test_each_benchmark_takes_the_switch_or_gives_its_reason(self) -> None:
         self.assertLessEqual(set(production.REFUSED), set(BENCHMARKS))
-        positionals = {"cores": [PROGRAM] * 2, "releases": [PROGRAM] * 2, "simulator": [PROGRAM] * 2, "partitions": [PROGRAM, "split"]}
+        positionals = {name: [PROGRAM] * 2 for name in ("cores", "neighbours", "releases", "simulator")} | {"partitions": [PROGRAM, "split"]}
         for name in BENCHMARKS:
             arguments = [name, *positionals.get(name, [PROGRAM])]
             if name in production.REFUSED:
