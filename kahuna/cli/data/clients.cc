@@ -1,6 +1,7 @@
 // `kahuna clients`.
 #include <arpa/inet.h>
 
+#include "kahuna/cli/arguments/settings.h"
 #include "kahuna/cli/calls/times.h"
 #include "kahuna/cli/calls/verb.h"
 #include "kahuna/cli/data/operator_client.h"

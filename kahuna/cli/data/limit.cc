@@ -1,4 +1,5 @@
 // `kahuna limit`.
+#include "kahuna/cli/arguments/settings.h"
 #include "kahuna/cli/calls/verb.h"
 #include "kahuna/cli/data/operator_client.h"
 #include "kahuna/cli/data/verbs.h"

@@ -4,6 +4,7 @@
 
 #include "kahuna/gateway/etcd/methods.h"
 #include "kahuna/node/auth/gate.h"
+#include "schemas/protobuf_generated.h"
 
 namespace kahuna::gateway::etcd {
 namespace {

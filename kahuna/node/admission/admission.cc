@@ -72,7 +72,7 @@ Admission::Permit Admission::open(const ClientTag& client, Demand demand) {
   return add(*flow, demand);
 }
 
-Admission::Permit Admission::add(Flow& flow, const Demand& demand) {
+[[gnu::flatten]] Admission::Permit Admission::add(Flow& flow, const Demand& demand) {
   ++flow.open;
   const Permit permit = entries_.add({.flow = CountedPtr<Flow>(&flow),
                                       .began = host_.clock->now(),
@@ -89,7 +89,7 @@ Admission::Permit Admission::add(Flow& flow, const Demand& demand) {
   return permit;
 }
 
-bool Admission::try_admit(Permit permit) {
+[[gnu::flatten]] bool Admission::try_admit(Permit permit) {
   Entry& entry = *entries_.find(permit);
   Flow& flow = *entry.flow;
   const Time now = entry.began;
@@ -193,7 +193,7 @@ void Admission::note_wait(Permit permit, Wait wait) {
   if (wait == Wait::kOtherClients) end_work(*entry);
 }
 
-void Admission::close(Permit permit, bool is_ok, size_t response_bytes) {
+[[gnu::flatten]] void Admission::close(Permit permit, bool is_ok, size_t response_bytes) {
   Entry* entry = entries_.find(permit);
   if (!entry) return;
   Flow& flow = *entry->flow;
@@ -230,7 +230,7 @@ size_t Admission::open_requests(Permit permit) {
   return entry ? entry->flow->open : 0;
 }
 
-void Admission::note_slow_step(const Entry& entry, Time now) {
+[[gnu::noinline]] void Admission::note_slow_step(const Entry& entry, Time now) {
   Flow& flow = *entry.flow;
   if (flow.id == 0) return;  // its own loop reports it
   const bool has_queued = entry.admitted - entry.began > now - entry.admitted;
@@ -243,7 +243,7 @@ void Admission::note_slow_step(const Entry& entry, Time now) {
 
 // --- the window ---
 
-void Admission::advance_period(Time now) {
+[[gnu::noinline]] void Admission::advance_period(Time now) {
   const Duration length =
       std::clamp(std::max(latency_, idle_latency_) * kLatenciesPerPeriod, kPeriodMin, kPeriodMax);
   period_ += now >= period_end_ + length ? 2 : 1;
@@ -255,7 +255,7 @@ uint64_t Admission::shared_window_us() const {
   return micros(options_.window + idle_latency_);
 }
 
-bool Admission::has_room(Time now) {
+[[gnu::noinline]] bool Admission::has_room(Time now) {
   const uint64_t in_flight = window_.at(period_);
   if (in_flight < shared_window_us()) return now >= paused_until_;
   modest_->note_bulk_load(now);
@@ -367,7 +367,7 @@ void Admission::stop() {
 }
 
 // In a task of its own, because a replica closes permits in the middle of a step.
-void Admission::dispatch_soon() {
+[[gnu::noinline]] void Admission::dispatch_soon() {
   if (std::exchange(is_dispatch_due_, true)) return;
   host_.scheduler->post(alarm_.guard([this] { dispatch(); }));
 }
