@@ -85,6 +85,9 @@ export interface Request {
   at: bigint;
   age: bigint;
   again: boolean;
+  connection: number;
+  workUs: number;
+  user: bigint;
 }
 export const Request = new Table<Request>([
   ['id', 0, 'Q', 0n],
@@ -108,6 +111,9 @@ export const Request = new Table<Request>([
   ['at', 18, 'Q', 0n],
   ['age', 19, 'Q', 0n],
   ['again', 20, '?', false],
+  ['connection', 22, 'I', 0],
+  ['workUs', 23, 'I', 0],
+  ['user', 24, 'Q', 0n],
 ]);
 
 export interface Route {

@@ -118,6 +118,9 @@ class Request(Table):
     at: int = 0
     age: int = 0
     again: bool = False
+    connection: int = 0
+    work_us: int = 0
+    user: int = 0
     LAYOUT = (
         ("id", 0, "Q"),
         ("kind", 1, "B"),
@@ -140,6 +143,9 @@ class Request(Table):
         ("at", 18, "Q"),
         ("age", 19, "Q"),
         ("again", 20, "?"),
+        ("connection", 22, "I"),
+        ("work_us", 23, "I"),
+        ("user", 24, "Q"),
     )
 
 
