@@ -7,7 +7,7 @@
 #include "kahuna/client/users.h"
 #include "kahuna/console/names.h"
 #include "kahuna/console/output.h"
-#include "kahuna/node/api/user_limits.h"
+#include "kahuna/node/api/clients/user_limits.h"
 #include "kahuna/placement/survey.h"
 #include "kahuna/text/typed.h"
 

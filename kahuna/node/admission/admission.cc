@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/node/api/user_limits.h"
+#include "kahuna/node/api/clients/user_limits.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {

@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "kahuna/node/admission/flow.h"
-#include "kahuna/node/api/user_limits.h"
+#include "kahuna/node/api/clients/user_limits.h"
 #include "runtime/host.h"
 #include "runtime/timer.h"
 

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "kahuna/node/api/client_connection.h"
+#include "kahuna/node/api/clients/client_connection.h"
 #include "kahuna/node/api/waiting.h"
 #include "runtime/callback.h"
 #include "runtime/lazy_deque.h"

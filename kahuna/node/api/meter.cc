@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/node/api/client_connection.h"
+#include "kahuna/node/api/clients/client_connection.h"
 
 namespace kahuna::node {
 namespace {

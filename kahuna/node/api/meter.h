@@ -13,9 +13,9 @@
 #include <string_view>
 #include <utility>
 
+#include "kahuna/node/api/clients/slow_log.h"
 #include "kahuna/node/api/fine_latencies.h"
 #include "kahuna/node/api/latencies.h"
-#include "kahuna/node/api/slow_log.h"
 #include "runtime/error.h"
 #include "runtime/host.h"
 

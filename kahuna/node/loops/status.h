@@ -12,7 +12,7 @@
 #include "kahuna/node/api/backup_schedule.h"
 #include "kahuna/node/api/conditions.h"
 #include "kahuna/node/api/meter.h"
-#include "kahuna/node/api/user_limits.h"
+#include "kahuna/node/api/clients/user_limits.h"
 #include "kahuna/node/cluster/roster.h"
 #include "kahuna/node/replica/replica_status.h"
 #include "kahuna/node/replica/state/stages.h"

@@ -1,7 +1,7 @@
 // Publishes the limits of users to this node's loops, from its own replica of meta.
 #pragma once
 
-#include "kahuna/node/api/user_limits.h"
+#include "kahuna/node/api/clients/user_limits.h"
 #include "kahuna/node/operations/settings.h"
 
 namespace kahuna::node {

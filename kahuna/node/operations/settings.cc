@@ -1,9 +1,9 @@
 #include "kahuna/node/operations/settings.h"
 
 #include "kahuna/node/api/backup_schedule.h"
+#include "kahuna/node/api/clients/user_limits.h"
 #include "kahuna/node/api/gathering_node.h"
 #include "kahuna/node/api/quotas.h"
-#include "kahuna/node/api/user_limits.h"
 #include "kahuna/partition/state/usage.h"
 
 namespace kahuna::node {

@@ -28,7 +28,7 @@
 #include <vector>
 
 #include "kahuna/node/api/activity.h"
-#include "kahuna/node/api/client_connection.h"
+#include "kahuna/node/api/clients/client_connection.h"
 #include "kahuna/node/api/frontend_api.h"
 #include "kahuna/node/api/interfaces.h"
 #include "kahuna/node/api/meta.h"

@@ -8,11 +8,11 @@
 
 #include "kahuna/node/admission/modest_clients.h"
 #include "kahuna/node/api/agreed_clock.h"
+#include "kahuna/node/api/clients/user_limits.h"
 #include "kahuna/node/api/freshness.h"
 #include "kahuna/node/api/high_water.h"
 #include "kahuna/node/api/quotas.h"
 #include "kahuna/node/api/request.h"
-#include "kahuna/node/api/user_limits.h"
 #include "kahuna/node/loops/shard_batches.h"
 #include "kahuna/node/scripting/program_cache.h"
 #include "kahuna/node/transport/arrivals.h"

@@ -24,7 +24,7 @@
 #include "kahuna/gateway/redis/pubsub/publisher.h"
 #include "kahuna/gateway/redis/pubsub/subscriptions.h"
 #include "kahuna/gateway/redis/sentinel/monitor.h"
-#include "kahuna/node/api/client_connection.h"
+#include "kahuna/node/api/clients/client_connection.h"
 
 namespace kahuna::gateway::redis {
 

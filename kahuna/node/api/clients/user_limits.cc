@@ -1,4 +1,4 @@
-#include "kahuna/node/api/user_limits.h"
+#include "kahuna/node/api/clients/user_limits.h"
 
 #include <algorithm>
 #include <utility>

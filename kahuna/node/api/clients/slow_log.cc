@@ -1,4 +1,4 @@
-#include "kahuna/node/api/slow_log.h"
+#include "kahuna/node/api/clients/slow_log.h"
 
 #include <utility>
 

@@ -1,4 +1,4 @@
-#include "kahuna/node/api/client_connection.h"
+#include "kahuna/node/api/clients/client_connection.h"
 
 #include <array>
 #include <utility>
