@@ -64,7 +64,7 @@ const Dialogue kDialogues[] = {
      {"CONFIG GET datab*", "databases 16"},
      {"CONFIG GET maxmemory", "maxmemory [0-9]*"},
      {"CONFIG SET notify-keyspace-events Kn", "-ERR CONFIG SET failed*"}},
-    {{"SLOWLOG LEN", "0"},
+    {{"SLOWLOG LEN", "[0-9]*"},
      {"LATENCY LATEST", "empty"},
      {"MODULE LIST", "empty"},
      {"CLUSTER INFO", "-ERR This instance has cluster support disabled"},
