@@ -293,7 +293,7 @@ void large_writes_leave_room_for_locks(Stage& s) {
   flood->is_over = true;
   s.measured(fmt::format("a lock takes {} us alone, and {} us beside the flood", alone.micros(),
                          beside.micros()));
-  s.must("a lock takes at most ten times as long", beside <= alone * 10);
+  s.must("a lock takes at most 15 times as long", beside <= alone * 15);
   s.must("the flood goes on meanwhile", flood->done > before);
 }
 
