@@ -26,12 +26,12 @@ bool is_unwanted(const Request& request, const Responder& responder) {
 
 }  // namespace
 
-void Service::ask(Request&& request, CountedPtr<Responder> asker, uint64_t id) {
+void Service::ask(Request&& request, CountedPtr<Responder> responder, uint64_t id) {
   Meter::Begun begun;
-  if (asker->is_counted()) begun = meter_.begin(operation_of(request.kind()));
+  if (responder->is_counted()) begun = meter_.begin(operation_of(request.kind()));
   request.crossings = 0;
-  Flow* flow = Flow::of(asker->account());
-  Origin origin{std::move(asker), id, begun};
+  Flow* flow = Flow::of(responder->account());
+  Origin origin{std::move(responder), id, begun};
   if (!flow) {
     // A step of an admitted request may be a copy of that request.
     if (!request.forwarded || request.own) request.client = {};
