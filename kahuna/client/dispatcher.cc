@@ -422,7 +422,8 @@ void Dispatcher::transmit(Operation& operation, Session& session) {
   // Another process may write what this one only reads, so such reads may take anybody's turn.
   const uint64_t client = last_sequence_ > 0 ? client_id_ : 0;
   const ByteView request = encode_request(builder_, operation, request_id(operation), client,
-                                          watermark_, heard_, left, options_.ephemeral);
+                                          watermark_, heard_, left, options_.ephemeral,
+                                          options_.inspects);
   if (Result<> sent = session.send(request); !sent) {
     SOMETIMES(client_send_refused);
     operation.last_error = sent.error();

@@ -9,7 +9,7 @@ using Bytes = flatbuffers::Vector<uint8_t>;
 namespace {
 
 constexpr uint64_t kTtlMsMax = uint64_t{1} << 42;  // beyond 100 years
-constexpr uint8_t kIfExists = 1, kIfAbsent = 2, kIfValue = 4, kIfRevision = 8;
+constexpr uint8_t kIfExists = 1, kIfAbsent = 2, kIfValue = 4, kIfRevision = 8, kInspects = 32;
 
 flatbuffers::Offset<Bytes> put_bytes(flatbuffers::FlatBufferBuilder& builder,
                                      std::string_view text) {
@@ -87,7 +87,7 @@ static wire::RequestKind ephemeral_kind(const Operation& operation) {
 
 ByteView encode_request(flatbuffers::FlatBufferBuilder& builder, const Operation& operation,
                         uint64_t id, uint64_t client, Watermark watermark, Timestamp heard,
-                        Duration time_left, bool ephemeral) {
+                        Duration time_left, bool ephemeral, bool inspects) {
   builder.Clear();
   const auto key = put_bytes(builder, operation.key);
   const auto value = put_bytes(builder, operation.value);
@@ -117,6 +117,7 @@ ByteView encode_request(flatbuffers::FlatBufferBuilder& builder, const Operation
     }
   } else {
     request.add_sequence(client);  // for its turns
+    if (inspects) request.add_flags(kInspects);
   }
   request.add_limit(operation.limit);
   request.add_cursor(cursor);

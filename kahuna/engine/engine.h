@@ -8,7 +8,7 @@
 //   E3 the applied marks in the store always equal those of the last surviving write of each group;
 //   E4 rows are ordered bytewise by key;
 //   E5 a record row may be dropped when keep() allows it: by compaction, or when a newer one comes;
-//      nothing else is ever removed without a remove();
+//      keep_less() may replace its value; nothing else is ever removed without a remove();
 //   E6 first(), get(), scan() and view() may be called on every loop of the node at once, whatever
 //      is under way, and so may its Writer; all else belongs to the loop that opened the engine.
 //   E7 what is put into a range that was removed is not older than what was there: of a record row
@@ -22,6 +22,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -70,6 +71,18 @@ inline constexpr size_t kVersionSuffixBytes = 8 + 8 + 4;
 struct Retention {
   Timestamp horizon = kTimelineBegins;
   uint32_t revisions = 1;
+};
+
+// A shorter Retention for some record rows. A row that only this one would drop stays, and loses its
+// value. So a read of that version fails, whatever its replica knows of the rules. Any thread may call it.
+class ShorterRetention {
+ public:
+  virtual ~ShorterRetention() = default;
+  // For a row that has a newer one. None: it has the usual Retention.
+  virtual std::optional<Retention> of(std::string_view row, std::string_view value) const = 0;
+  // Sets the row's replacement. False: the row stays as it is.
+  virtual bool drop_value(std::string_view row, std::string_view value,
+                          std::string& replacement) const = 0;
 };
 
 struct AppliedMark {
@@ -263,6 +276,9 @@ class Engine {
   // From now on; all revisions are kept before the first call. The horizon never goes back.
   virtual void keep(Retention retention) = 0;
   virtual Retention kept() const = 0;
+  // Replaces the last one; null: there is none. It frees `garbage_bytes` more than the last one did.
+  virtual void keep_less(const std::shared_ptr<const ShorterRetention>& /*shorter*/,
+                         uint64_t /*garbage_bytes*/) {}
 
   // Applied marks as of now (all groups ever marked).
   virtual const std::map<PartitionId, raft::LogPosition>& applied() const = 0;

@@ -26,6 +26,8 @@ class GarbageLedger {
     for (int generation = 0; generation < 2 && older_.version <= horizon; ++generation)
       ripe_bytes_ += std::exchange(older_, std::exchange(newer_, {})).bytes;
   }
+  // For values that a ShorterRetention frees.
+  void add_ripe(uint64_t bytes) { ripe_bytes_ += bytes; }
   void reclaimed(uint64_t bytes) { ripe_bytes_ -= std::min(ripe_bytes_, bytes); }
 
   uint64_t ripe_bytes() const { return ripe_bytes_; }

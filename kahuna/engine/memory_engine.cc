@@ -91,6 +91,12 @@ class MemoryEngine final : public Engine {
     std::lock_guard lock(mutex_);
     rows_.keep(retention);
   }
+  void keep_less(const std::shared_ptr<const ShorterRetention>& shorter,
+                 uint64_t /*garbage_bytes*/) override {
+    constexpr size_t kRowsAtOnce = 16'384;  // the loop serves no request meanwhile
+    std::lock_guard lock(mutex_);
+    if (shorter) rows_.keep_less(*shorter, kRowsAtOnce);
+  }
   Retention kept() const override {
     std::lock_guard lock(mutex_);
     return rows_.kept();

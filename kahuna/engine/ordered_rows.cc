@@ -17,6 +17,51 @@ Timestamp record_version(std::string_view row) {
   return Timestamp(~std::byteswap(inverted));
 }
 
+bool Superseded::is_gone_at(Timestamp horizon) {
+  if (gone_since_ == kLatest || gone_since_ > horizon) return false;
+  if (!std::exchange(is_gone_checked_, true) && !is_newest_(first_)) gone_since_ = kLatest;
+  return gone_since_ != kLatest;
+}
+
+bool Superseded::may_drop_older(std::string_view row, std::string_view value, Timestamp next) {
+  constexpr char kGapFlags = 9;  // a tombstone with a type marks a gap, and is no revision
+  const bool is_gap = value.size() > 1 && value[1] == kGapFlags;
+  const uint32_t newer = is_gap ? newer_ : newer_++;
+  const bool is_hidden = next_ == next || next <= kept_.horizon;
+  if (is_hidden && (is_gone_at(kept_.horizon) || newer >= kept_.revisions)) return true;
+  if (is_gap) return next <= kept_.horizon;
+  const std::optional<Retention> less = shorter_ ? shorter_->of(row, value) : std::nullopt;
+  if (!less || (!is_hidden && next > less->horizon)) return false;
+  if (newer < less->revisions && !is_gone_at(less->horizon)) return false;
+  has_replacement_ = !is_hidden && shorter_->drop_value(row, value, replacement_);
+  is_shortened_ = is_hidden || has_replacement_;
+  return is_hidden;
+}
+
+void OrderedRows::keep_less(const ShorterRetention& shorter, size_t rows) {
+  Superseded superseded(kept_, {}, &shorter);
+  const std::string first = std::max(shortened_to_, std::string(1, char(RowKind::kRecord)));
+  shortened_to_.clear();
+  std::string position;
+  for (auto at = sorted_.lower_bound(first); at != sorted_.end();) {
+    const std::string_view its = record_position(at->first);
+    if (its.empty()) return;
+    if (its != position && rows == 0) return void(shortened_to_ = its);
+    position = its;
+    rows -= std::min<size_t>(rows, 1);
+    if (superseded.may_drop(at->first, at->second)) {
+      bytes_ -= at->first.size() + at->second.size();
+      at = sorted_.erase(at);
+      continue;
+    }
+    if (const std::string* replacement = superseded.replacement()) {
+      bytes_ += replacement->size() - at->second.size();
+      std::string(*replacement).swap(at->second);
+    }
+    ++at;
+  }
+}
+
 void OrderedRows::put(std::string_view row, std::string_view value) {
   const auto at = sorted_.lower_bound(row);
   if (at != sorted_.end() && at->first == row) {

@@ -21,36 +21,43 @@ Timestamp record_version(std::string_view row);
 class Superseded {
  public:
   using IsNewest = std::function<bool(std::string_view row)>;  // empty: it is shown all rows
-  explicit Superseded(Retention kept, IsNewest is_newest = {})
-      : kept_(kept), is_newest_(std::move(is_newest)) {}
+  // `shorter` may be null, and outlives this.
+  explicit Superseded(Retention kept, IsNewest is_newest = {},
+                      const ShorterRetention* shorter = nullptr)
+      : kept_(kept), is_newest_(std::move(is_newest)), shorter_(shorter) {}
   bool may_drop(std::string_view row, std::string_view value) {
+    has_replacement_ = is_shortened_ = false;
     const std::string_view position = record_position(row);
     if (position.empty()) return false;
     const Timestamp version = record_version(row);
     const Timestamp next = std::exchange(next_, version);
-    if (position != position_) {
-      assign_all(position_, position);
-      newer_ = 1;
-      gone_ = value.size() > 1 && (value[1] & 1) != 0 && version <= kept_.horizon;
-      if (gone_ && is_newest_) first_.assign(row);
-      return false;
-    }
-    if (gone_ && newer_ == 1 && is_newest_) gone_ = is_newest_(first_);
-    const bool is_old = newer_ >= kept_.revisions || gone_;
-    constexpr char kGapFlags = 9;  // a tombstone with a type marks a gap, and is no revision
-    if (value.size() < 2 || value[1] != kGapFlags) ++newer_;
-    return is_old && (version == next || next <= kept_.horizon);
+    if (position == position_) return may_drop_older(row, value, next);
+    assign_all(position_, position);
+    newer_ = 1;
+    gone_since_ = value.size() > 1 && (value[1] & 1) != 0 ? version : kLatest;
+    is_gone_checked_ = !is_newest_;
+    if (gone_since_ != kLatest && is_newest_) first_.assign(row);
+    return false;
   }
-  // Whether the key of the last row has been gone since the horizon.
-  bool is_gone() const { return gone_; }
+  // These three concern the last row. Null: it keeps its value.
+  const std::string* replacement() const { return has_replacement_ ? &replacement_ : nullptr; }
+  // Whether its key has been gone since the horizon.
+  bool is_gone() const { return gone_since_ != kLatest && gone_since_ <= kept_.horizon; }
+  bool is_shortened() const { return is_shortened_; }
 
  private:
+  // `next` is the version of the row before.
+  bool may_drop_older(std::string_view row, std::string_view value, Timestamp next);
+  bool is_gone_at(Timestamp horizon);
+
   const Retention kept_;
   const IsNewest is_newest_;
-  std::string position_, first_;
-  Timestamp next_;      // the version of the row before
-  uint32_t newer_ = 0;  // rows shown of this position
-  bool gone_ = false;   // the first of them says so
+  const ShorterRetention* const shorter_;
+  std::string position_, first_, replacement_;
+  Timestamp next_;                 // the version of the row before
+  uint32_t newer_ = 0;             // rows shown of this position
+  Timestamp gone_since_ = kLatest;  // by the first of them; kLatest: the key exists
+  bool is_gone_checked_ = false, has_replacement_ = false, is_shortened_ = false;
 };
 
 class OrderedRows {
@@ -68,6 +75,8 @@ class OrderedRows {
   void visit_rows(const Engine::Scan& scan, const RowVisitor& visit) const;
   void keep(Retention retention) { kept_ = retention; }
   Retention kept() const { return kept_; }
+  // Applies `shorter` to the next so many rows. After the last row it begins again.
+  void keep_less(const ShorterRetention& shorter, size_t rows);
   size_t bytes() const { return bytes_; }  // rows and values
 
  private:
@@ -75,6 +84,7 @@ class OrderedRows {
 
   std::map<std::string, std::string, std::less<>> sorted_;
   size_t bytes_ = 0;
+  std::string shortened_to_;  // the row at which keep_less() goes on
   Retention kept_{.revisions = UINT32_MAX};
 };
 

@@ -339,7 +339,7 @@ void RocksDatabase::pace() {
   CHECK(db_->GetIntProperty(Properties::kEstimatePendingCompactionBytes, &bytes));
   CHECK(db_->GetProperty(Properties::kNumFilesAtLevelPrefix + "0", &tables));
   const bool is_behind = memtables_waiting() >= kBehindMemtables || bytes >= kBehindBytes ||
-                         std::stoi(tables) >= kBehindTables;
+                         std::stoi(tables) >= kBehindTables || is_mostly_garbage_;
   limiter_->SetBytesPerSecond(is_behind ? kHurriedBytesPerSecondAndJob * options_.jobs
                                         : kCalmBytesPerSecond);
 }

@@ -71,6 +71,8 @@ class RocksDatabase : public std::enable_shared_from_this<RocksDatabase> {
   void cancel_jobs();
   // Sets the rate of flushes and compactions by their backlog.
   void pace();
+  // Much of the store is garbage, so it grows faster than calm compactions free it.
+  void set_mostly_garbage(bool is_so) { is_mostly_garbage_ = is_so; }
   // From now on event loops get a core before the calling thread, which keeps its share of the time.
   void yield_to_loops() const;
 
@@ -86,6 +88,10 @@ class RocksDatabase : public std::enable_shared_from_this<RocksDatabase> {
   void keep(Retention retention) {
     needed_->horizon = retention.horizon.value();
     needed_->revisions = retention.revisions;
+  }
+  void keep_less(std::shared_ptr<const ShorterRetention> shorter) {
+    const std::scoped_lock lock(needed_->mutex);
+    needed_->shorter = std::move(shorter);
   }
   Retention kept() const { return needed_->kept(); }
 
@@ -115,6 +121,7 @@ class RocksDatabase : public std::enable_shared_from_this<RocksDatabase> {
   std::unique_ptr<rocksdb::DB> db_;
   PointIterators point_iterators_;
   std::atomic<bool> is_open_{false};  // jobs may use db_
+  std::atomic<bool> is_mostly_garbage_{false};
 
   std::mutex mutex_;  // the listener is called on RocksDB's threads
   std::condition_variable listened_;

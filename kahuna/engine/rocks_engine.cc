@@ -138,6 +138,14 @@ class RocksEngine final : public Engine {
     database_->keep(retention);
     consider_sweep();
   }
+  void keep_less(const std::shared_ptr<const ShorterRetention>& shorter,
+                 uint64_t garbage_bytes) override {
+    database_->keep_less(shorter);
+    garbage_.add_ripe(garbage_bytes);
+    database_->set_mostly_garbage(shorter && garbage_.ripe_bytes() > stored_bytes() / 8 &&
+                                  garbage_bytes > stored_bytes() / 256);
+    consider_sweep();
+  }
   Retention kept() const override { return database_->kept(); }
   std::unique_ptr<View> view(std::vector<RowRange> ranges) override;
   const Marks& applied() const override {

@@ -21,23 +21,30 @@ namespace {
 class SupersededFilter final : public rocksdb::CompactionFilter {
  public:
   explicit SupersededFilter(RowsNeeded& needed)
-      : needed_(needed), kept_(needed.kept()), superseded_(kept_, needed.is_newest) {}
+      : needed_(needed),
+        kept_(needed.kept()),
+        shorter_(needed.kept_less()),
+        superseded_(kept_, needed.is_newest, shorter_.get()) {}
   Decision FilterV2(int, const rocksdb::Slice& row, ValueType type, const rocksdb::Slice& value,
-                    std::string*, std::string*) const override {
+                    std::string* new_value, std::string*) const override {
     if (type != ValueType::kValue || row.empty()) return Decision::kKeep;
     if (uint64_t version = 0; row[0] == char(RowKind::kDeadNames) && value.size() == sizeof version) {
       std::memcpy(&version, value.data(), sizeof version);
       return Timestamp(version) <= kept_.horizon ? Decision::kRemove : Decision::kKeep;
     }
     const bool drops = superseded_.may_drop(row.ToStringView(), value.ToStringView());
-    if (drops && superseded_.is_gone()) needed_.reclaimed_bytes += row.size() + value.size();
-    return drops ? Decision::kRemove : Decision::kKeep;
+    if ((drops && superseded_.is_gone()) || superseded_.is_shortened())
+      needed_.reclaimed_bytes += row.size() + value.size();
+    if (!superseded_.replacement()) return drops ? Decision::kRemove : Decision::kKeep;
+    *new_value = *superseded_.replacement();
+    return Decision::kChangeValue;
   }
   const char* Name() const override { return "kahuna-superseded"; }
 
  private:
   RowsNeeded& needed_;
   const Retention kept_;
+  const std::shared_ptr<const ShorterRetention> shorter_;
   mutable Superseded superseded_;  // one filter serves one job, on one thread
 };
 

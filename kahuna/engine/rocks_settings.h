@@ -6,6 +6,7 @@
 
 #include <atomic>
 #include <memory>
+#include <mutex>
 
 #include "kahuna/engine/rocks_engine.h"
 #include "runtime/error.h"
@@ -46,7 +47,14 @@ struct RowsNeeded {
   // Superseded::IsNewest; set before the database opens.
   std::function<bool(std::string_view row)> is_newest;
 
+  std::mutex mutex;  // of `shorter`
+  std::shared_ptr<const ShorterRetention> shorter;
+
   Retention kept() const { return {Timestamp(horizon.load()), revisions.load()}; }
+  std::shared_ptr<const ShorterRetention> kept_less() {
+    const std::scoped_lock lock(mutex);
+    return shorter;
+  }
 };
 
 // `env` null: production. Everything that decides what bytes are written is the same in both modes.

@@ -12,6 +12,8 @@ namespace {
 
 // A step of a sweep holds up the partition's other entries.
 constexpr size_t kSweptRecords = 512, kSweptBytes = 2 << 20;
+// A record of unwritten changes ends with the one that passes this.
+constexpr size_t kUnwrittenBytes = 256 << 10;
 
 // Of the key's change before this one.
 int64_t replaced_bytes(const Mark& mark) {
@@ -59,15 +61,69 @@ void Editor::commit(const std::vector<Pair>& changes) {
   if (changes.empty()) return;
   Place place = first_place_of(++root_.status.revision);
   size_t sharers = 0;  // of `place`
+  const bool is_large = changes.size() > 2 * records_.step_changes();
+  std::vector<Place> places;
   for (size_t i = 0; i < changes.size(); ++i) {
     const bool is_last = i + 1 == changes.size();
-    write_change(changes[i], place, is_last || MUTANT(keyspace_one_event_per_revision));
+    if (is_large)
+      places.push_back(place);
+    else
+      write_change(changes[i], place, is_last || MUTANT(keyspace_one_event_per_revision));
     if (!is_last && is_shared(place) && ++sharers < kSharersMax &&
         changes[i].key < changes[i + 1].key)
       continue;
     ++place;
     sharers = 0;
   }
+  if (!is_large) return;
+  SOMETIMES(keyspace_writes_a_revision_in_steps);
+  for (size_t next = 0; next < changes.size();) defer_changes(changes, places, next);
+  root_.is_writing = 1;
+  records_.put(name(Shelf::kWriting), number_part(0), after_ms(0));
+}
+
+void Editor::defer_changes(const std::vector<Pair>& changes, const std::vector<Place>& places,
+                           size_t& next) {
+  const size_t first = next;
+  std::string step;
+  for (; next < changes.size() && next - first < records_.step_changes() &&
+         step.size() < kUnwrittenBytes;
+       ++next) {
+    const Pair& pair = changes[next];
+    const Unwritten head{places[next],
+                         pair.created,
+                         pair.version,
+                         pair.lease,
+                         uint32_t(pair.value.size()),
+                         uint16_t(pair.key.size()),
+                         next + 1 == changes.size()};
+    step.append(stored_bytes(head)).append(pair.key).append(pair.value);
+  }
+  records_.put(name(Shelf::kUnwritten, number_part(first)), step);
+}
+
+// `cursor` is the number of the step's first change.
+size_t Editor::write_deferred(std::string_view cursor) {
+  const std::string record = name(Shelf::kUnwritten, cursor);
+  const auto step = records_.get(record);
+  if (!step) return records_.report_damage(), 0;
+  size_t count = 0;
+  for (std::string_view rest = step->bytes; !rest.empty(); ++count) {
+    const auto head = stored_as<Unwritten>(rest, records_);
+    const size_t bytes = sizeof head + head.key_bytes + head.value_bytes;
+    if (rest.size() < bytes) return records_.report_damage(), 0;
+    write_change({std::string(rest.substr(sizeof head, head.key_bytes)),
+                  std::string(rest.substr(sizeof head + head.key_bytes, head.value_bytes)),
+                  head.created, revision_at(head.place), head.version, head.lease},
+                 head.place, head.is_last != 0);
+    root_.is_writing = head.is_last == 0;
+    rest.remove_prefix(bytes);
+  }
+  records_.remove(record);
+  root_.is_writing
+      ? records_.put(name(Shelf::kWriting), number_part(number_in(cursor) + count), after_ms(0))
+      : records_.remove(name(Shelf::kWriting));
+  return count;
 }
 
 void Editor::write_change(const Pair& pair, Place place, bool is_last) {
@@ -268,8 +324,10 @@ void Editor::on_deadline(std::string_view record, size_t& work) {
   const auto stored = records_.get(record);
   if (!stored || record.size() < kShelfBytes) return records_.report_damage();
   const auto shelf = Shelf(record[kShelfBytes - 1]);
-  if (work >= kChangesMax / 4)
+  if (work >= kChangesMax / 4 || (root_.is_writing && shelf != Shelf::kWriting))
     records_.put(record, stored->bytes, after_ms(0));
+  else if (shelf == Shelf::kWriting)
+    work += write_deferred(stored->bytes);
   else if (shelf == Shelf::kSweep)
     work += exists() ? sweep_history() : sweep_everything(stored->bytes);
   else if (!exists())

@@ -35,6 +35,10 @@ class Editor : public View {
 
  private:
   void write_change(const Pair& pair, Place place, bool is_last);
+  // Stores the changes from `next` on in a record, and moves `next` past them.
+  void defer_changes(const std::vector<Pair>& changes, const std::vector<Place>& places,
+                     size_t& next);
+  size_t write_deferred(std::string_view cursor);
   void tick(Ticks ticks);
   std::vector<std::pair<Mark, std::string>> take_changes(Place& next, int64_t end);
   size_t sweep_history();

@@ -31,6 +31,8 @@ enum class Shelf : char {
   kDeleted = 'd',
   kKey = 'k',
   kLease = 'l',
+  kUnwritten = 'm',
+  kWriting = 'n',
   kPiece = 'p',
   kUpload = 'q',
   kReleased = 'r',
@@ -43,7 +45,8 @@ struct Root {
   Status status;
   uint64_t log_term = 0;  // of the last writer
   Place swept = 0;        // the first change that no sweep has looked at
-  uint64_t is_destroyed = 0;
+  uint32_t is_destroyed = 0;
+  uint32_t is_writing = 0;  // some changes of the revision are still unwritten (M5 of machine.h)
 };
 
 // A restore skipped the revisions above `from` and below `to`. The revision `to` has the keys of
@@ -70,6 +73,15 @@ struct Mark {
   Pair pair(std::string key) const {
     return {std::move(key), {}, created, revision_at(place), version, lease};
   }
+};
+
+// A change that a later entry writes. Its key and value follow it.
+struct Unwritten {
+  Place place = 0;
+  int64_t created = 0, version = 0, lease = 0;  // as in Pair
+  uint32_t value_bytes = 0;
+  uint16_t key_bytes = 0;
+  uint16_t is_last = 0;  // of its revision
 };
 
 struct LeaseRecord {

@@ -79,6 +79,12 @@ void prefetch_step(View& view, const Step& step) {
     for (const Step& inner : *steps) prefetch_step(view, inner);
 }
 
+// Renewals and health checks go on while a revision is written.
+bool needs_keys(const Request& request) {
+  using enum Request::What;
+  return request.what != kRenew && request.what != kStatus && request.what != kShowLease;
+}
+
 // Holds a root and nothing else.
 struct OnlyRoot final : MutableRecords {
   explicit OnlyRoot(std::string_view root) : bytes(root) {}
@@ -106,9 +112,16 @@ std::optional<std::string> restored_root(std::string_view root, int64_t floor, i
   return records.bytes;
 }
 
-Reply read(Records& records, const Request& request) {
+bool must_wait(Records& records, const Request& request) {
+  if (!needs_keys(request)) return false;
+  const auto root = records.get("");
+  return root && stored_as<Root>(root->bytes, records).is_writing;
+}
+
+std::optional<Reply> read(Records& records, const Request& request) {
   View view(records);
-  if (!view.exists()) return {Refusal::kNoKeyspace};
+  if (!view.exists()) return Reply{Refusal::kNoKeyspace};
+  if (view.root().is_writing && needs_keys(request)) return std::nullopt;
   Reply reply{.status = view.root().status};
   switch (request.what) {
     case Request::What::kStep: Evaluation(view, reply.status.revision).run(request, reply); break;

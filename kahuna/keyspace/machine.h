@@ -3,7 +3,9 @@
 //   M1 a command that changes keys takes the next revision, and any other command takes none;
 //   M2 every revision from the compact one on can be read, and its events too;
 //   M3 a key's lease exists, or is deleting its keys;
-//   M4 a repeated command changes nothing, and gets the reply of its first execution.
+//   M4 a repeated command changes nothing, and gets the reply of its first execution;
+//   M5 a large revision is decided by one entry, and written by later ones, so that none holds its
+//      loop for long. Meanwhile no request reads or changes keys.
 #pragma once
 
 #include "kahuna/keyspace/messages.h"
@@ -18,8 +20,12 @@ struct Receipt {
   uint64_t refusal = 0;
 };
 
+// M5: the command must come again later.
+bool must_wait(Records& records, const Request& request);
+
 // `request` has passed check(), here and below, and is of the function's kind.
-Reply read(Records& records, const Request& request);
+// None: the request must wait.
+std::optional<Reply> read(Records& records, const Request& request);
 
 // The log entry of a command.
 struct LogEntry {

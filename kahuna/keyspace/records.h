@@ -39,6 +39,8 @@ class MutableRecords : public Records {
   // For a record that is written once and has no deadline. These two need not read the disk.
   virtual void add_once(std::string_view name, std::string_view bytes) = 0;
   virtual void remove_once(std::string_view name) = 0;
+  // An entry writes up to twice so many changes. A larger revision takes steps of this size.
+  virtual size_t step_changes() const { return SIZE_MAX / 2; }
 };
 
 }  // namespace kahuna::keyspace

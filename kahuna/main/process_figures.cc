@@ -44,6 +44,12 @@ node::ProcessFigures measure_process() {
   return process;
 }
 
+size_t measure_resident_bytes() {
+  size_t all_pages = 0, resident_pages = 0;
+  std::ifstream("/proc/self/statm") >> all_pages >> resident_pages;
+  return resident_pages * static_cast<size_t>(sysconf(_SC_PAGESIZE));
+}
+
 Duration measure_thread_time() {
   return Duration::micros(static_cast<int64_t>(seconds_of(CLOCK_THREAD_CPUTIME_ID) * 1e6));
 }

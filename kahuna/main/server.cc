@@ -154,6 +154,9 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   result.request_memory_bytes =
       options.request_memory_bytes > 0 ? options.request_memory_bytes : memory.requests;
   result.cache_bytes = memory.keys;
+  result.memory_percent = [limit = options.memory_bytes] {
+    return measure_resident_bytes() * 100 / limit;
+  };
   result.limits.heads_max = SIZE_MAX;
   result.ephemeral_bytes = memory.ephemeral;
   result.event_bytes = memory.events;
@@ -177,7 +180,7 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   if (options.redis)
     result.fronts.push_back(protection.around_redis(gateway::redis::open_redis(
         *options.redis, limits, {options.redis_master_name, redis_address(options, advertised)},
-        options.redis_leader_timeout)));
+        options.redis_leader_timeout, memory.redis_cache)));
   if (options.etcd.listen)
     result.fronts.push_back(
         protection.around_etcd(etcd_front(options, limits, protection, log)));

@@ -67,6 +67,11 @@ void DiskMonitor::describe(NodeStatus& status) const {
   status.disk_total_bytes = space_.total_bytes;
 }
 
+std::optional<uint64_t> DiskMonitor::scarce_room() const {
+  const auto spare = static_cast<uint64_t>(std::max<int64_t>(room_.spare_bytes, 0));
+  return spare < space_.total_bytes / 4 ? std::optional(spare) : std::nullopt;
+}
+
 void DiskMonitor::measure() {
   Volume* volume = host_.disk->volume();
   if (!volume || !engine_ || std::exchange(is_measuring_, true)) return;

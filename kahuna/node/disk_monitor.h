@@ -33,6 +33,8 @@ class DiskMonitor {
   void on_refusal(const std::string& why);
   void on_stall(const DiskStalled& event);
   void describe(NodeStatus& status) const;
+  // The bytes until the disk is full. None: they are over a quarter of it, or unknown.
+  std::optional<uint64_t> scarce_room() const;
 
  private:
   struct Room {

@@ -184,6 +184,9 @@ std::unique_ptr<Node> Node::start(Host& host, Options options, Callback<void(Err
         std::make_shared<FairShares>(host.loops->count(), options.ephemeral_bytes);
   const size_t loops = host.loops ? host.loops->count() : 1;
   options.limits.read_times = std::make_shared<partition::ReadTimes>(options.cache_bytes / 32 * loops);
+  options.limits.retention = std::make_shared<partition::SharedRetention>(
+      partition::RetentionRule{.retention_ms = static_cast<uint64_t>(options.retention.millis()),
+                               .revisions = options.limits.revisions});
   auto node =
       std::make_unique<NodeImpl>(host, fitted(std::move(options)), std::move(on_fatal), observer);
   node->start();

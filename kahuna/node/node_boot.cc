@@ -119,8 +119,10 @@ Result<> NodeImpl::start_groups(Suspend s) {
   }
   reconciler_.open(founding, identity_->node());
   horizon_.open(*engine_);
+  prefix_horizons_.open(*engine_);
   gate_.directory.update();
   operations_.on_meta();
+  prefix_horizons_.update(shared_.quotas->get());
   if (!options_.security.tls) gate_.directory.trust_own_log();
   service_.open(map_.map(), identity_->node(), founding.cluster);
   RETURN_IF_ERROR(peers_.open(s));

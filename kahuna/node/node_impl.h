@@ -6,6 +6,7 @@
 #include "kahuna/node/balancer/placing.h"
 #include "kahuna/node/balancer/reconciler.h"
 #include "kahuna/node/clock/horizon.h"
+#include "kahuna/node/clock/prefix_horizons.h"
 #include "kahuna/node/clock/oracle.h"
 #include "kahuna/node/cluster/partition_map.h"
 #include "kahuna/node/disk_monitor.h"
@@ -199,13 +200,16 @@ class NodeImpl final : public Node,
   Peers peers_;
   Oracle oracle_;
   Horizon horizon_;
+  PrefixHorizons prefix_horizons_{*host_.clock, meta_, *options_.limits.retention,
+                                  [this] { return shared_.high_water.version(); },
+                                  [this](Time until) { request_timestamp(until); }};
   Reconciler reconciler_;
   Watches watches_;
   Scrubber scrubber_;
   const std::unique_ptr<Placing> placing_ = Placing::create(
       {host_, options_, identity_, meta_, map_, shards_, service_, serving_.router, peers_});
   Operations operations_{host_, options_, meta_, service_, serving_.router, *shared_.quotas,
-                         *shared_.users};
+                         *shared_.users, [this] { return disk_.scarce_room(); }};
   MetaMirror mirror_{*host_.clock, service_, map_, gate_.directory, [this] { on_map(); }};
   DiskMonitor disk_{host_, options_, [this](DiskHealth health) { on_disk_health(health); }};
   std::unique_ptr<Listener> listener_;

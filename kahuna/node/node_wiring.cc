@@ -52,6 +52,7 @@ void NodeImpl::subscribe() {
     placing_->on_meta();
     gate_.directory.update();
     operations_.on_meta();
+    prefix_horizons_.update(shared_.quotas->get());
   });
   events_.subscribe<ShapeChanged>([this](const auto&) { placing_->on_shape(); });
   events_.subscribe<StorageFailed>([this](const auto& event) {

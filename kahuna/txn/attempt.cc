@@ -167,6 +167,10 @@ void Attempt::adopt(const ReadSet& reads) {
   state_->claims.adopt(reads);
 }
 
+void Attempt::mark_as_draining() {
+  state_->drains = true;
+}
+
 void Attempt::expect(std::string_view name, Revision revision) {
   state_->reads.expect(partition::position_of(name), revision);
   // A lock's name may not anchor a commit. Any other key may.

@@ -189,6 +189,9 @@ class Attempt {
   // it for each time, the oldest last, and then took_lock().
   void adopt(const ReadSet& reads);
 
+  // Its writes only shorten collections, or move their elements. So a full disk takes its commit.
+  void mark_as_draining();
+
   // The commit succeeds only if the key or lock `name` still has that revision.
   void expect(std::string_view name, Revision revision);
   // The commit succeeds only while the lock has a holder with that token. After a failed commit,

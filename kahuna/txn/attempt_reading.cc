@@ -48,6 +48,10 @@ void Attempt::State::ask(Request request, Callback<void(Result<Reply>)> done) {
     if (takes_time) pending.first->assign_age(at);
     pending.second.finish(at);
     if (reply && !at) return done(strange());
+    // The next attempt has a later snapshot.
+    if (!reply && reply.error().reason == Reason::kVersionsNotKept &&
+        pending.first->options.restarts)
+      return done(pending.first->conflict_at({}));
     done(std::move(reply));
   });
 }

@@ -80,6 +80,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     Timestamp as_of;
   };
   std::vector<Included> included;  // attempts over ephemeral keys
+  bool drains = false;
 
   Timestamp age() const { return age_; }
   // It has seen that it cannot be committed.

@@ -447,4 +447,27 @@ LockTable::Ended LockTable::resolve(Time now) {
   return ended;
 }
 
+std::vector<LockTable::Holder> LockTable::holders() const {
+  std::vector<Holder> all;
+  for (const auto& [owner, names] : owned_) {
+    Holder holder{owner};
+    for (const Name& name : names) {
+      const Queue& queue = name.second.empty() ? keys_.at(name.first) : ranges_.at(name);
+      for (const Held& held : queue.held) {
+        const LockKind kind = held.terms.kind;
+        if (held.terms.owner != owner || kind == LockKind::kTurn || kind == LockKind::kWrite)
+          continue;
+        ++holder.locks;
+        holder.waiters += queue.waiting.size();
+        if (held.since >= holder.since) continue;
+        holder.kind = kind;
+        holder.since = held.since;
+        holder.position = name.first;
+      }
+    }
+    if (holder.locks > 0) all.push_back(std::move(holder));
+  }
+  return all;
+}
+
 }  // namespace kahuna::txn

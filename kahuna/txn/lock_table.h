@@ -62,6 +62,16 @@ class LockTable {
   // The owner's locks, and the kind of each.
   std::vector<std::pair<LockRange, LockKind>> locks_of(const LockOwner& owner) const;
 
+  // For operators. Turns and the locks of proposed writes end by themselves, and are left out.
+  struct Holder {
+    LockOwner owner;
+    LockKind kind = LockKind::kExplicit;  // of its oldest lock, as are the next two
+    Time since = Time::max();
+    std::string position = {};
+    size_t locks = 0, waiters = 0;
+  };
+  std::vector<Holder> holders() const;
+
   Decision check(const LockRequest& request, Time now) const;
   // Grants it if check() does. A write takes over its transaction's automatic locks, and ends the explicit ones.
   Decision lock(const LockRequest& request, Time now);

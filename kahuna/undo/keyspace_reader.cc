@@ -37,6 +37,11 @@ Result<> KeyspaceReader::index(const Record& record, std::string_view prefix) {
   };
   if (position == root_) {
     ASSIGN_OR_RETURN(const auto root, leading_struct<keyspace::Root>(record.value));
+    if (root.is_writing != 0)
+      return fail(
+          ErrorCode::kInvalid,
+          "the keyspace was in the middle of a large deletion or transaction then; choose a "
+          "moment some seconds earlier or later, or another backup");
     if (root.is_destroyed == 0) status_ = root.status;
   } else if (position.starts_with(start_of(Shelf::kKey))) {
     ASSIGN_OR_RETURN(const auto mark, leading_struct<keyspace::Mark>(record.value));

@@ -166,6 +166,8 @@ ClusterOptions draw_cluster(Spec& spec) {
   o.save_bytes = spec.pick("save-bytes", {{16 << 20, 80}, {1, 8}, {5000, 12}});
   o.requests_max = spec.pick("requests-max", {{65'536, 92}, {16, 4}, {60, 4}});
   o.has_small_window = spec.flag("small-window", 12, 100);
+  o.keyspace_step = spec.pick("keyspace-step", {{2048, 75}, {1, 15}, {3, 10}});
+  o.reply_bytes = spec.pick("reply-bytes", {{0, 1}});
   o.request_timeout = millis("request-timeout-ms", {{10'000, 90}, {500, 10}});
   o.client_stall_max = millis("client-stall-ms", {{30'000, 90}, {500, 10}});
   return o;
@@ -262,6 +264,9 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
         options.flush_bytes, workload.rate * workload.value_bytes_max / kFlushesPerSecond);
   }
   options.flush_bytes = std::min<size_t>(options.flush_bytes, options.raft.log_bytes_max / 8);
+  // Only a flush releases the log, so a small log must outlast one.
+  if (options.raft.log_bytes_max < raft::Options().log_bytes_max)
+    options.flush_takes = std::min(options.flush_takes, Duration::millis(200));
   options.log_keep_bytes = std::min<size_t>(options.log_keep_bytes, options.raft.log_bytes_max / 8);
   // Small batches keep up with the clients.
   constexpr uint64_t kEntryBytes = 200;  // beside the value
@@ -381,6 +386,8 @@ node::Options Cluster::node_options(size_t node) {
   o.limits.reply_kept_ms = options_.reply_kept_ms;
   o.limits.heads_max = options_.heads_max;
   o.limits.index_step = options_.index_step;
+  o.limits.keyspace_step = options_.keyspace_step;
+  o.reply_bytes = options_.reply_bytes;
   if (upgrades.is_older(node)) o.limits.level_max = options_.older_level;
   o.holds_level = options_.holds_level && !upgrades.is_older(node);
   o.journal.pending_bytes_max = options_.journal_pending_bytes;

@@ -58,6 +58,8 @@ struct ClusterOptions {
   size_t operation_records_max = partition::kOperationRecordsMax;
   uint64_t reply_kept_ms = partition::kReplyKeptMs;
   size_t index_step = 1024;      // partition::Limits
+  size_t keyspace_step = 2048;   // likewise
+  size_t reply_bytes = 0;        // node::ReplicaOptions
   size_t heads_max = 64 * 1024;  // recently used positions that an event loop has in memory
   size_t journal_pending_bytes = size_t{64} << 20, recovery_bytes = size_t{64} << 20;
   size_t loop_frame_bytes = size_t{32} << 20;  // peers' messages from loop to loop

@@ -24,6 +24,7 @@ std::span<const Family* const> families() {
     each.push_back(etcd::family());
     each.push_back(redis::family());
     each.push_back(usage_family());
+    each.push_back(greedy_family());
     each.push_back(records::family());
     each.push_back(contention::family());
     return each;

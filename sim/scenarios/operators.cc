@@ -11,6 +11,10 @@
 #include "kahuna/node/api/backup_schedule.h"
 #include "kahuna/node/api/quotas.h"
 #include "kahuna/text/reader.h"
+#include "kahuna/txn/timeline.h"
+#include "runtime/reason.h"
+#include "schemas/body.h"
+#include "schemas/keys_generated.h"
 #include "schemas/kinds_generated.h"
 #include "sim/scenarios/own_clients.h"
 #include "sim/scenarios/scenario.h"
@@ -60,6 +64,29 @@ class Operator {
     const auto found =
         call<std::optional<client::Value>>([&](auto done) { client_->get(key, {}, done); });
     return found && found->has_value();
+  }
+  Timestamp now() {
+    const auto reply = ask({.kind = static_cast<uint8_t>(wire::RequestKind::Timestamp),
+                            .limit = txn::kClosedTimestamp});
+    return reply ? reply->version : Timestamp();
+  }
+  // A time of 0 releases it.
+  void hold(Timestamp at, Duration time) {
+    const std::string body = make_body([&](auto& builder) {
+      return keys::CreateHold(builder, at.value(), static_cast<uint64_t>(time.millis()));
+    });
+    const auto kind = static_cast<uint8_t>(wire::RequestKind::Hold);
+    s_.must("the hold is stored",
+            ask({.kind = kind, .writes = true, .key = "hold", .body = body}).has_value());
+  }
+  Result<std::optional<client::Found>> read(const std::string& key, Timestamp at) {
+    return call<std::optional<client::Found>>(
+        [&](auto done) { client::read(*client_, key, {.at = at}, done); });
+  }
+  size_t names(const std::string& prefix, Timestamp at) {
+    const auto listing =
+        call<client::Listing>([&](auto done) { client::list(*client_, prefix, {.at = at}, done); });
+    return listing ? listing->items.size() : 0;
   }
   ErrorCode remove(const std::string& key) {
     return code_of(call<client::WriteReply>([&](auto done) { client_->remove(key, {}, done); }));
@@ -140,6 +167,38 @@ void a_cache_keeps_its_used_keys(Stage& s) {
   s.start(leader);
 }
 
+void a_cache_keeps_only_held_history(Stage& s) {
+  Operator user(s);
+  const node::Quota cache{
+      .name = "cache/", .bytes_max = 10'000, .policy = partition::EvictionPolicy::kAllKeysLru};
+  user.set(node::kQuotasWithPoliciesSetting, encode(node::Quotas{{cache}}));
+  const std::array<std::string, 3> keys{"cache/replaced", "cache/deleted", "other/replaced"};
+  for (const std::string& key : keys) s.must("a put succeeds", user.put(key) == ErrorCode::kOk);
+  const Timestamp then = user.now();
+  user.hold(then, 3600_s);
+  for (const std::string& key : keys) s.must("a put succeeds", user.put(key) == ErrorCode::kOk);
+  s.must("a deletion succeeds", user.remove(keys[1]) == ErrorCode::kOk);
+  const auto has_value = [&](const std::string& key) {
+    const auto found = user.read(key, then);
+    return found && found->has_value();
+  };
+  s.run(20_s);
+  s.must("the hold keeps all values", std::ranges::all_of(keys, has_value));
+
+  user.hold(then, {});
+  s.run(20_s);
+  for (const bool splits : {false, true}) {
+    if (splits) s.split("cache/e");
+    for (const std::string& key : {keys[0], keys[1]}) {
+      const auto found = user.read(key, then);
+      s.must("the cache refuses its earlier values",
+             !found && found.error().reason == Reason::kVersionsNotKept);
+    }
+    s.must("a listing still shows its keys", user.names("cache/", then) == 2);
+    s.must("another prefix keeps its history", has_value(keys[2]));
+  }
+}
+
 void one_node_at_a_time_takes_backups(Stage& s) {
   Operator user(s);
   const ScheduledBackups& backups = s.scheduled_backups();
@@ -208,6 +267,9 @@ constexpr std::array kOperatorScenarios{
              "a cache keeps its size and its recently read key through a split and a crash",
              "repartitions=on,rate=10,operation-records-max=65536", "",
              a_cache_keeps_its_used_keys},
+    Scenario{"cache-history", "", "a cache drops its earlier values, unless a hold needs them",
+             "repartitions=on,rate=10,engine=memory,flush-interval=1s,retention=100s,revisions=16",
+             "", a_cache_keeps_only_held_history},
     Scenario{"backup-takeover", "O-2",
              "another node takes the scheduled backup of one that crashes or is cut off", "rate=5",
              "", one_node_at_a_time_takes_backups},
@@ -293,7 +355,7 @@ void large_writes_leave_room_for_locks(Stage& s) {
   flood->is_over = true;
   s.measured(fmt::format("a lock takes {} us alone, and {} us beside the flood", alone.micros(),
                          beside.micros()));
-  s.must("a lock takes at most 15 times as long", beside <= alone * 15);
+  s.must("a lock takes at most 10 times as long", beside <= alone * 10);
   s.must("the flood goes on meanwhile", flood->done > before);
 }
 
@@ -332,6 +394,25 @@ void a_flooding_client_keeps_its_lock(Stage& s) {
   s.must("few writes end unknown", flood->unknown * 10 <= flood->done);
 }
 
+void replies_stay_within_their_share(Stage& s) {
+  const size_t leader = s.settle();
+  OwnClients clients(s, {leader, leader});
+  const auto flood = std::make_shared<Flood>(
+      Flood{.callers = 32, .value_bytes = 8, .timeout = Duration::seconds(10)});
+  begin_flood(clients, flood);
+  s.run(Duration::seconds(25));
+  const uint64_t before = flood->done;
+  s.run(Duration::seconds(18));
+  // The share holds 16,000 replies, and each stays for 16 to 18 s.
+  const uint64_t recent = flood->done - before;
+  const Duration beside = time_of_locks(s, clients);
+  flood->is_over = true;
+  s.measured(fmt::format("{} writes in 18 s; a lock takes {} us", recent, beside.micros()));
+  s.must("the flood is slowed to the share", recent <= 16'000);
+  s.must("old replies make room for it", recent >= 6'000);
+  s.must("none of its writes fails", flood->refused + flood->unknown == 0);
+}
+
 // The old disk is the bottleneck, and no lowered limit refuses the flood.
 constexpr std::string_view kSharedCluster =
     "nodes=3,groups=1,rate=0,loops=1,loops-vary=off,engine=memory,small-window=off,"
@@ -345,7 +426,13 @@ constexpr std::array kSharingScenarios{
     Scenario{"share-large-writes", "", "a lock stays quick beside a flood of large values",
              kSharedCluster, "", large_writes_leave_room_for_locks},
     Scenario{"share-own-flood", "", "renewals overtake the backlog of their own connection",
-             kSharedCluster, "", a_flooding_client_keeps_its_lock}};
+             kSharedCluster, "", a_flooding_client_keeps_its_lock},
+    Scenario{"share-replies", "", "a flood of small writes is slowed to the memory for replies",
+             "nodes=3,groups=1,rate=0,loops=1,loops-vary=off,engine=memory,small-window=off,"
+             "sessions-spare=0,requests-max=65536,disk.kind=fast,disk.tail_per_million=0,"
+             "journal-pending-bytes=67108864,log-bytes-max=1073741824,operation-records-max=65536,"
+             "request-timeout-ms=10000,reply-bytes=1152000",
+             "", replies_stay_within_their_share}};
 
 }  // namespace
 

@@ -10,6 +10,7 @@ const Family* usage_family();
 const Family* counters_family();
 const Family* ephemerals_family();
 const Family* expiry_family();
+const Family* greedy_family();
 const Family* leases_family();
 const Family* listings_family();
 const Family* locks_family();

@@ -2,6 +2,7 @@
 // that it uses. Each report must lie between the least and the most that the writes allow. Now and
 // then they also set or remove a schedule of backups, so that the scheduler meets the faults.
 // Further keys lie in caches. A read may miss only a key that its cache was allowed to evict.
+// Others have a short retention. A read of an earlier version finds its value, or is refused.
 
 #include <fmt/core.h>
 
@@ -15,6 +16,7 @@
 #include "kahuna/node/api/quotas.h"
 #include "kahuna/text/reader.h"
 #include "kahuna/text/writer.h"
+#include "runtime/reason.h"
 #include "schemas/kinds_generated.h"
 #include "sim/workloads/anomaly.h"
 #include "sim/workloads/native_families.h"
@@ -29,6 +31,10 @@ constexpr uint64_t kUsedKeys = 6, kUsedValueBytesMax = 100;
 constexpr ValueId kLeavesIntents = 1, kIgnoresIntents = 1;
 // Of a write to a cache, and of a read whose reply has the bytes of the value.
 constexpr ValueId kMayBeEvicted = 2, kReadsBytes = 2;
+// Of a read at the version of a write, whose bytes are its argument. A refusal has these bytes.
+constexpr ValueId kReadsPast = 3;
+constexpr int64_t kNotKept = -1;
+constexpr std::string_view kBriefPrefix = "brief-";
 
 struct CachedKeys {
   std::string_view prefix;
@@ -44,7 +50,7 @@ constexpr uint64_t kUsageLeases = uint64_t{7} << 60;
 constexpr Duration kUsageLeaseTtl = Duration::seconds(int64_t{50} * 365 * 86'400);
 
 // The first is that of kUsedPrefix.
-node::Quotas draw_quotas(RandomStream& draws) {
+node::Quotas draw_quotas(RandomStream& draws, bool has_retention) {
   using enum partition::EvictionPolicy;
   if (draws.chance(1, 5)) return {};
   node::Quotas quotas;
@@ -55,6 +61,9 @@ node::Quotas draw_quotas(RandomStream& draws) {
          .policy = policy});
   };
   add(kUsedPrefix, kNone, true);
+  if (has_retention)
+    quotas.all.push_back(
+        {.name = std::string(kBriefPrefix), .retention_ms = node::kRetentionMsMin, .revisions = 1});
   if (draws.chance(1, 4)) return quotas;
   add("cache-all-", kAllKeysLru, true);
   add("cache-all-kept-", kNone, false);
@@ -79,13 +88,15 @@ class UsageGenerator final : public Generator {
     RandomStream& draws = issuer_.draws();
     const std::string key = used_key(draws.below(kUsedKeys));
     const uint64_t kind = issuer_.state().workload.may_lack(kEvictionLevel) ? 0 : draws.below(36);
+    if (kind >= 30 && has_retention()) return use_brief_key(arrival);
     if (kind >= 20) return use_cache(arrival);
     if (kind < 5) return put(key, arrival, draws.between(1, kUsedValueBytesMax));
     if (kind < 8) return transact(arrival);
     if (kind < 11) return remove(key, arrival);
     if (kind < 18) return measure(arrival, draws.chance(1, 2));
     if (kind < 19)
-      return set(arrival, node::kQuotasWithPoliciesSetting, encode(draw_quotas(draws)));
+      return set(arrival, node::kQuotasWithPoliciesSetting,
+                 encode(draw_quotas(draws, has_retention())));
     set(arrival, node::kBackupScheduleSetting,
         encode(node::BackupSchedule{
             .target = draws.chance(1, 3) ? "" : "/b", .every_seconds = 2, .kept = 1}));
@@ -94,6 +105,45 @@ class UsageGenerator final : public Generator {
   void stop() override { is_stopped_ = true; }
 
  private:
+  bool has_retention() const {
+    const Workload& workload = issuer_.state().workload;
+    return !workload.may_lack(partition::kPrefixRetentionLevel) &&
+           workload.limits.retention.millis() >= int64_t{node::kRetentionMsMin};
+  }
+
+  void use_brief_key(uint64_t arrival) {
+    RandomStream& draws = issuer_.draws();
+    if (!written_.empty() && draws.chance(1, 2))
+      return read_past(written_[draws.below(written_.size())], arrival);
+    const std::string key = fmt::format("{}{}", kBriefPrefix, draws.below(2));
+    const auto bytes = static_cast<int64_t>(draws.between(1, kUsedValueBytesMax));
+    const auto note = [this, key, bytes](const client::WriteReply& reply) {
+      written_.push_back({key, reply.version, bytes});
+      return unstamped_reply_of(reply);
+    };
+    client::put(issuer_.client(), key, std::string(bytes, 'b'), {},
+                record(issuer_.begin(operation(key, arrival, Function::kWrite)), note));
+  }
+
+  struct Written {
+    std::string key;
+    Timestamp version;
+    int64_t bytes = 0;
+  };
+  void read_past(const Written& written, uint64_t arrival) {
+    if (partition::is_unusable_version(written.version)) return;
+    Operation read = operation(written.key, arrival, Function::kRead);
+    read.value = kReadsPast;
+    read.argument = written.bytes;
+    client::read(issuer_.client(), written.key, {.at = written.version},
+                 [this, number = issuer_.begin(read)](Result<std::optional<client::Found>> found) {
+                   if (!found && found.error().reason != Reason::kVersionsNotKept)
+                     return issuer_.fail(number, found.error());
+                   const int64_t bytes = found && *found ? std::ssize((*found)->value.value) : 0;
+                   issuer_.end(number, {.done = true, .value = found ? bytes : kNotKept});
+                 });
+  }
+
   void use_cache(uint64_t arrival) {
     RandomStream& draws = issuer_.draws();
     const CachedKeys& keys = kCachedKeys[draws.below(kCachedKeys.size())];
@@ -196,6 +246,7 @@ class UsageGenerator final : public Generator {
                [](const client::Reply& reply) { return done_reply_of(reply.done); }));
   }
 
+  std::vector<Written> written_;
   bool is_stopped_ = false;
   uint64_t lease_ = 0;  // 0: none is granted yet
 };
@@ -226,6 +277,11 @@ Judgement check_usage(const History& history, const Family* family) {
   for (const Operation* op : all) {
     if (op->function == Function::kDelete && op->error == ErrorCode::kTooLarge)
       return failed("a quota refuses a deletion", op);
+    if (op->function == Function::kRead && op->value == kReadsPast && op->is_ok() &&
+        op->reply.value != op->argument && op->reply.value != kNotKept)
+      return failed(
+          fmt::format("an earlier version has {} bytes, not {}", op->reply.value, op->argument),
+          op);
     if (op->function <= Function::kDelete && op->completion != Completion::kFail)
       writes[op->key].push_back(op);
   }

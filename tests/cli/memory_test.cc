@@ -102,7 +102,8 @@ TEST(MemoryShares, LeaveEachLoopRoomForTheEventsOfTheLargestWrite) {
 
 TEST(MemoryShares, AreOfTheNodeAndNotOfEachLoop) {
   EXPECT_EQ(default_memory_mib(6 * kGibibyte, 3), 1024U);
-  EXPECT_EQ(default_memory_mib(kGibibyte / 4), kMemoryMibMin);
+  EXPECT_EQ(default_memory_mib(kGibibyte / 4), 192U) << "a small container keeps a quarter";
+  EXPECT_EQ(default_memory_mib(kGibibyte * 3 / 8), 256U);
   for (const size_t bytes : {kMemoryMibMin << 20, kGibibyte, 100 * kGibibyte})
     for (const size_t loops : {size_t{1}, std::min<size_t>(64, bytes >> 26)}) {
       const MemoryShares s = share_memory(bytes, loops);

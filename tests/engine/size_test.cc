@@ -162,6 +162,32 @@ TEST_P(LargeStore, DeletedValuesGoOnceTheHorizonHasPassedEvenOverARestart) {
   EXPECT_FALSE(engine().awaits_horizon());
 }
 
+TEST_P(LargeStore, AShorterRetentionFreesValuesAndLeavesTheirRows) {
+  struct AllButTheFirstKey final : ShorterRetention {
+    std::optional<Retention> of(std::string_view its, std::string_view) const override {
+      return its.starts_with(position(0)) ? std::nullopt
+                                          : std::optional(Retention{Timestamp(7), 1});
+    }
+    bool drop_value(std::string_view, std::string_view, std::string& marker) const override {
+      return marker = "\2\11m", true;
+    }
+  };
+  for (const uint8_t version : {2, 4, 6}) write(version);
+  const uint64_t before = engine().stored_bytes();
+  engine().keep_less(std::make_shared<AllButTheFirstKey>(), before);
+  for (int i = 0; i < 100'000 && engine().usage().garbage_bytes > 0; ++i)
+    machine_.loop().advance(Duration::seconds(1));
+  EXPECT_LT(engine().stored_bytes(), before / 2);
+  EXPECT_EQ(versions_of(2).value(), 3U);
+  const auto bytes_of = [this](int key, uint8_t version) {
+    std::string value;
+    return engine().get(row(key, version), value).value() ? value.size() : 0;
+  };
+  EXPECT_EQ(bytes_of(2, 4), 3U);
+  EXPECT_EQ(bytes_of(2, 6), kValueBytes);
+  EXPECT_EQ(bytes_of(0, 2), kValueBytes);
+}
+
 using SimulatedLargeStore = LargeStore;
 INSTANTIATE_TEST_SUITE_P(Rocks, SimulatedLargeStore, ::testing::Values(Kind::kRocksSimulated));
 

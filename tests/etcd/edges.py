@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """edges.py KAHUNA [-k NAME]: clients that are slow or leave, nodes that stop, and settings that change under clients."""
 import http.client
-import itertools
 import json
 import pathlib
 import socket
@@ -37,15 +36,6 @@ class Edges(Case):
         folder = {"key": "dir/", "range_end": "dir0"}
         found = self.k("kv/txn", success=[{"request_range": {**folder, "limit": 1}}])["responses"][0]["response_range"]
         self.assertEqual((found["count"], found["more"], found["kvs"][0]["key"]), (len(names), True, names[0]))
-
-        def deletions(watch):
-            """On a busy machine the deletion outlasts the election timeout, which ends a watch."""
-            reply = next(watch)
-            if "error" in reply:
-                self.assertEqual(reply["error"]["message"], "etcdserver: leader changed")
-                return None
-            return events(itertools.chain([reply], watch), len(names))
-
         with self.k.watch(**folder) as watch:
             revision = self.k.revision() + 1
             try:
@@ -54,9 +44,7 @@ class Edges(Case):
                 self.assertTrue([pair["key"] for pair in deleted["prev_kvs"]] == names)
             except Refused as refused:  # a busy machine needs longer than etcd's timeout, and deletes all the same
                 self.assertEqual(refused.args, (14, "etcdserver: request timed out"))
-            found = deletions(watch) or until("a new watch shows the deletion", lambda: deletions(
-                self.enterContext(self.k.watch(**folder, start_revision=revision))))
-        seen = [(event["kv"]["key"], event["kv"]["mod_revision"]) for event in found]
+            seen = [(event["kv"]["key"], event["kv"]["mod_revision"]) for event in events(watch, len(names))]
         self.assertTrue(seen == [(name, revision) for name in names])
         self.assertEqual(self.k.pairs(), [])
 

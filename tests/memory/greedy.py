@@ -28,8 +28,6 @@ BUDGET = 64 * MIB
 THREADS, ROUNDS, KEYS = 24, 8, 24
 CONNECTIONS_MAX = 8  # of a thread
 OVERHEAD = BUDGET + THREADS * CONNECTIONS_MAX * (256 << 10)
-# /readyz waits a fixed time for the second event loop, which a loaded machine can delay for longer.
-LATE_LOOP = b"an event loop has not answered"
 
 
 class Client:
@@ -242,9 +240,7 @@ def misbehave(client: Client, behaviours: list[Callable[[Client], None]]) -> Non
 def behave(node: SingleNode, small_get: list[bytes], number: int) -> None:
     """Small requests on every port, each of which must succeed."""
     value = b"value-%d" % number
-    assert node.ask("GET", "/livez")[0] == 200
-    readiness = until("each loop reports in time", lambda: LATE_LOOP not in (got := node.ask("GET", "/readyz"))[1] and got)
-    assert readiness[0] == 200, readiness
+    assert node.ask("GET", "/livez")[0] == node.ask("GET", "/readyz")[0] == 200
     assert node.ask("PUT", "/v1/keys/small", value)[0] == 200
     assert node.ask("GET", "/v1/keys/small") == (200, value)
     answer = node.ask("POST", "/v3/kv/put", {"key": b64(b"small"), "value": b64(value)}, node.etcd)

@@ -7,6 +7,7 @@
 import base64
 import contextlib
 import http.client
+import json
 import pathlib
 import re
 import sys
@@ -78,6 +79,29 @@ class Connections(WithRedis):
                 admin("CLIENT", "KILL", *words)
         self.assertFalse(is_closed(spared))
         self.assertEqual(admin("CLIENT", "KILL", "TYPE", "normal", "SKIPME", "no"), 2)
+
+
+class Transactions(WithNodes):
+    def test_a_session_and_its_locks_are_listed_and_ended(self) -> None:
+        self.start_cluster()
+
+        def post(route: str, **body: object) -> Any:
+            return json.loads(fetch(self.founders[1].ports["http"], f"/v1/kv/{route}", body | {"coordinatorKey": "c", "durability": 1})[1])
+
+        self.assertIn("no session", self.done("clients", "transactions"))
+        session = post("start-tx-session", timeout=200_000)["transactionId"]
+        post("try-set", key="stock/1", value="MQ==", transactionId=session, operationIdHigh=1, operationIdLow=1)
+        post("try-acquire-exclusive-lock", key="stock/1", expiresMs=200_000, transactionId=session, operationIdHigh=1, operationIdLow=2)
+        rows = {each["kind"]: each for each in self.json("clients", "transactions")["transactions"]}
+        self.assertEqual((rows["session"]["node"], rows["session-locks"]["name"]), ("n2", "stock/1"))
+        self.assertEqual(rows["session"]["id"], rows["session-locks"]["id"])
+
+        self.done("clients", "end", rows["session"]["id"])
+        self.assertEqual(self.json("clients", "transactions")["transactions"], [])
+        self.done("put", "stock/1", "other")
+        self.assertEqual(post("commit-tx-session", transactionId=session)["type"], 102)
+        self.refused(1, "no such transaction", "clients", "end", rows["session"]["id"])
+        self.refused(2, "name an ID", "clients", "end", "7")
 
 
 class Holds(WithNodes):

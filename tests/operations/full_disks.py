@@ -15,7 +15,7 @@ from typing import Any
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import Node, run, until
-from harness.resp import Client
+from harness.resp import Client, ErrorReply
 from operations.servers import WithNodes, fetch
 
 
@@ -60,6 +60,7 @@ class FullDisks(WithNodes):
         redis("SELECT", 1)
         redis("MSET", "a", 1, "b", 2, "c", 3)
         redis("RPUSH", "list", *range(5000))
+        redis("RPUSH", "short", *range(3))
         lease = self.etcd("lease/grant", TTL=600)["ID"]
         self.etcd("kv/put", key="YQ==", lease=lease)
         self.etcd("kv/put", key="Yg==")
@@ -72,7 +73,10 @@ class FullDisks(WithNodes):
         self.assertEqual(len(self.done("list", "junk/").splitlines()), 40)
         self.assertIn("ready", self.done("export", "ready"))
         self.done("backup", str(self.place / "saved"))
-        self.assertEqual(redis("DEL", "a", "list"), 2)
+        self.assertEqual([redis("LPOP", "list"), redis("RPOP", "short")], [b"0", b"2"])
+        self.assertEqual(redis("LMOVE", "list", "short", "LEFT", "RIGHT"), b"1")
+        self.assertRaisesRegex(ErrorReply, "is full", redis, "RPUSH", "short", 1)
+        self.assertEqual(redis("DEL", "a", "list", "short"), 3)
         self.assertEqual(redis("PEXPIRE", "b", 1), 1)
         until("the key expires", lambda: redis("DBSIZE") == 1)
         redis("FLUSHDB")

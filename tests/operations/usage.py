@@ -109,7 +109,8 @@ class Reports(WithClients):
     def test_du_is_exact_and_leases_are_listed(self) -> None:
         self.start_cluster()
         self.done("delete", "ready")
-        self.assertEqual(self.json("du"), {"keys": 0, "bytes": 0, "rows": []})
+        self.assertEqual(self.json("du"), {"keys": 0, "bytes": 0, "history_bytes": 1, "rows": [
+            {"kind": "keys", "keys": 0, "bytes": 0, "history_bytes": 1}]})
         # A partition needs several pages for these.
         keys = {f"a/{i % 2}/{i}": "v" * (i % 5) for i in range(20_000)} | {"a/1/more": "1", "b:1": "22", "b:é": "", "loose": "1", "/c/d": "4"}
         self.write(keys | {"a/gone": "1"})
@@ -131,7 +132,7 @@ class Reports(WithClients):
         self.assertEqual(self.sizes("a/1/7"), {"(keys)": size("a/1/7")})
         self.assertEqual(self.sizes("--db=2"), {"s:": (2, 11), "(keys)": (1, 1)})
         self.assertEqual(self.sizes("--keyspace=team"), {"/e/": (2, 14), "/f/": (1, 4)})
-        self.assertRegex(self.done("du", "b:"), r"BYTES +KEYS +NAME\n.*\n9 B +2 +total\n")
+        self.assertRegex(self.done("du", "b:"), r"BYTES +KEYS +HISTORY +NAME\n.*\n9 B +2 +0 B +total\n")
         self.assertFalse([row for row in self.json("du", "--db=0")["rows"] if row["kind"] not in ("prefix", "keys")])
         self.refused(1, "nobody", "du", "--keyspace=nobody")
 
@@ -152,6 +153,8 @@ class Reports(WithClients):
             "quota set --db 1": "set SIZE SCOPE", "quota set 1MB": "SCOPE is", "quota raise": "list",
             "quota set 0 --db 1": "not a size", "quota set 1XB --db 1": "not a size", "quota set nan --db 1": "not a size",
             "quota set 1 --prefix __kahuna:a": "__kahuna:", "quota set 1 --db 1 --keyspace a": "SCOPE is",
+            "quota set --db 1 --retention 10ms": "1s or more", "quota set --db 1 --revisions 0": "1 or more",
+            "quota set --keyspace a --retention 5s": "--history", "quota list --revisions 2": "SCOPE is",
             "du __kahuna:": "reserved", "lease list 1": "list",
         }.items():
             with self.subTest(line):
@@ -199,8 +202,9 @@ class Quotas(WithClients):
         self.assertRegex(self.done("quota", "list"), r"full +team/\n")
         self.done("delete", "team/0")
         self.await_all_nodes("team/new", 0)
-        self.assertEqual(self.json("quota", "list")["quotas"],
-                         [{"name": "team/", "quota_bytes": 3000, "bytes": 2020, "keys": 3, "full": False}])
+        quota, = self.json("quota", "list")["quotas"]
+        self.assertEqual(quota | {"history_bytes": 0},
+                         {"name": "team/", "quota_bytes": 3000, "bytes": 2020, "keys": 3, "history_bytes": 0, "full": False})
         self.assertRegex(self.done("quota", "set", "1KiB", "--prefix=team/"), "full")
         self.await_all_nodes("team/new", 2)
         self.done("quota", "remove", "--prefix=team/")

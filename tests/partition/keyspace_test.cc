@@ -426,6 +426,39 @@ TEST_F(LargeKeyspace, KeepsTheOrderAndTheHistoryOfALargeRevisionUntilItsCompacti
   EXPECT_LT(ask({kStatus}).status.bytes, 400);
 }
 
+TEST_F(LargeKeyspace, WritesALargeDeletionInStepsAndShowsNoPartOfIt) {
+  level = partition::kSteppedRevisionsLevel;
+  ask({.what = kGrant, .leases = {5}, .seconds = 60});
+  const Reply done = run(txn({erase({name(0), name(kKeys)}), put("z", "z")}));
+  EXPECT_EQ(done.status.revision, filled + 1);
+  EXPECT_EQ(done.step.replies.at(0).count, kKeys);
+  EXPECT_LT(replica.machine().changed().size(), 100U);
+  replica.write();
+  replica.reopen();
+
+  const std::string read = encode(Request{.step = range({"z"})});
+  const auto refused = partition::read(
+      replica.machine(), {.kind = partition::kKeyspaceRead, .key = key, .body = read});
+  EXPECT_TRUE(!refused && refused.error().code == ErrorCode::kOverloaded);
+  EXPECT_EQ(stage({.kind = partition::kKeyspaceWrite,
+                   .operation = {7, ++sequence},
+                   .key = key,
+                   .body = encode(Request{.step = put("y")})})
+                .outcome,
+            partition::Outcome::kBusy);
+  EXPECT_EQ(ask({.what = kRenew, .leases = {5}}).leases.at(0).granted_seconds, 60);
+
+  pass(1);
+  EXPECT_EQ(ask({kStatus}).status.keys, 1);
+  EXPECT_EQ(run(range(kEveryKey)).step.pairs.at(0), (Pair{"z", "z", filled + 1, filled + 1, 1}));
+  EXPECT_EQ(std::ssize(ask({kEvents, {}, filled + 1}).events), kKeys + 1);
+  EXPECT_EQ(run(range(kEveryKey, {.revision = filled, .count_only = true})).step.count, kKeys);
+  ask({.what = kCompact, .revision = run(put("last")).status.revision});
+  ask({.what = kRevoke, .leases = {5}});
+  pass(1);
+  EXPECT_EQ(records(), 5u);  // the root, and two keys with a change each
+}
+
 // Each scan walks the unsaved records, and a watch scans once for 256 events.
 TEST_F(LargeKeyspace, CountsALargeDeletionAsManyUnsavedEntries) {
   level = kLargeStepLevel;

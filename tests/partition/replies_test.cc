@@ -41,6 +41,23 @@ TEST(StoredReplies, Stay15SecondsAt25000WritesASecond) {
   EXPECT_EQ(apply_at(replica, set_command("k", "v", 1), 0).outcome, Outcome::kTooOld);
 }
 
+TEST(StoredReplies, AnEntryFreesTheOldOnesAndNoRecentOne) {
+  TestReplica replica;
+  for (uint64_t n = 1; n <= 1100; ++n)
+    apply_at(replica, set_command("k", "v", n), n <= 1000 ? 1 : 10'000);
+  EXPECT_FALSE(replica.machine().has_old_replies(LogTime(15'000)));
+  EXPECT_TRUE(replica.machine().has_old_replies(LogTime(20'000)));
+  apply_at(replica, {.kind = kExpire, .body = freeing_old_replies()}, 20'000);
+  EXPECT_EQ(replica.machine().operation_records(), 100U);
+  EXPECT_FALSE(replica.machine().has_old_replies(LogTime(20'000)));
+  EXPECT_EQ(apply_at(replica, set_command("k", "v", 1000), 20'000).outcome, Outcome::kTooOld);
+  EXPECT_TRUE(apply_at(replica, set_command("k", "v", 1001), 20'000).replayed);
+  replica.write();
+  const Hash128 digest = replica.digest();
+  replica.reopen();
+  EXPECT_EQ(replica.digest(), digest);
+}
+
 TEST(StoredReplies, RecentOnesHaveALimit) {
   TestReplica replica(whole_space(), {.operation_records_max = 2, .recent_records_max = 5});
   for (uint64_t n = 1; n <= 6; ++n) apply_at(replica, set_command("k", "v", n), 1);

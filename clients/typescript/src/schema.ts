@@ -598,6 +598,7 @@ export interface Write {
   lease: bigint;
   place: bigint;
   attached: bigint;
+  drains: boolean;
 }
 export const Write = new Table<Write>([
   ['key', 0, 'bytes', EMPTY],
@@ -614,6 +615,7 @@ export const Write = new Table<Write>([
   ['lease', 11, 'Q', 0n],
   ['place', 12, 'Q', 0n],
   ['attached', 13, 'Q', 0n],
+  ['drains', 14, '?', false],
 ]);
 
 export interface Condition {

@@ -61,28 +61,51 @@ std::string slow_requests_text(const Json& report) {
   return table(rows);
 }
 
+std::string transactions_text(const Json& report) {
+  if (report["transactions"].items.empty())
+    return "no session is open, and no transaction holds a lock\n";
+  std::vector<std::vector<std::string>> rows{
+      {"ID", "KIND", "AGE", "LOCKS", "WAITERS", "NODE", "USER", "FIRST KEY"}};
+  for (const Json& each : report["transactions"].items) {
+    const bool has_locks = whole_number(each["locks"]) > 0;
+    rows.push_back({cell(each["id"].text), cell(each["kind"].text), duration_cell(each["age_ms"]),
+                    has_locks ? each["locks"].text : "-", has_locks ? each["waiters"].text : "-",
+                    cell(each["node"].text), cell(each["user"].text),
+                    has_locks ? name_in_report(each) : "-"});
+  }
+  const uint64_t hidden = whole_number(report["total"]) - (rows.size() - 1);
+  return table(rows) +
+         (hidden > 0 ? fmt::format("and {} younger ones; see --limit\n", hidden) : "");
+}
+
 class ClientsVerb final : public Verb {
  public:
   void declare(Syntax& syntax) override {
-    syntax.verb("clients", "list connections by their cost, show slow requests, close connections",
+    syntax.verb("clients", "list and end connections and transactions, and show slow requests",
                 Scope::kCluster);
-    syntax.optional("action", action_, "list | slow | close ADDRESS; default: list");
-    syntax.optional("address", address_, "close: IP:PORT, or IP for all its connections",
+    syntax.optional("action", action_,
+                    "list | slow | close ADDRESS | transactions | end ID; default: list");
+    syntax.optional("target", address_,
+                    "close: IP:PORT, or IP for all its connections; end: the ID of a transaction",
                     Takes::kText);
     syntax.option("--of-user", user_, "close: all connections of this user");
     syntax.option("--limit", limit_, "rows at most").range = {.min = 1, .max = kRowsMax};
   }
   Result<> check() override {
-    RETURN_IF_ERROR(one_of("the argument after 'clients'", action_, {"list", "slow", "close"}));
+    RETURN_IF_ERROR(one_of("the argument after 'clients'", action_,
+                           {"list", "slow", "close", "transactions", "end"}));
     const int targets = (address_.empty() ? 0 : 1) + (user_.empty() ? 0 : 1);
-    if (targets == (action_ == "close" ? 1 : 0)) return check_address();
+    if (action_ == "end" && user_.empty() && targets == 1) return check_id();
+    if (action_ != "end" && targets == (action_ == "close" ? 1 : 0)) return check_address();
     return fail(ErrorCode::kInvalid,
-                "usage: kahuna clients list | slow | close ADDRESS | close --of-user NAME");
+                "usage: kahuna clients list | slow | close ADDRESS | close --of-user NAME | "
+                "transactions | end ID");
   }
 
   int run(World& world, const ConnectOptions& connect) override {
     std::string command = action_;
     if (action_ == "close") command = user_.empty() ? "close " + address_ : "close-user " + user_;
+    if (action_ == "end") command = "end " + address_;
     const auto report =
         OperatorClient(world, connect).clients(command, static_cast<uint32_t>(limit_));
     if (!report) return failed(report.error(), connect);
@@ -94,13 +117,21 @@ class ClientsVerb final : public Verb {
           "kahuna: {} of the members did not answer, so their clients are missing; see 'kahuna "
           "status'\n",
           silent));
-    if (action_ != "close") return kSuccess;
+    if (action_ != "close" && action_ != "end") return kSuccess;
     if (silent > 0) return kUnknown;
     return whole_number(json["total"]) == 0 ? kNegative : kSuccess;
   }
 
  private:
   static constexpr uint64_t kRowsMax = 10'000;
+
+  Result<> check_id() const {
+    constexpr size_t kIdDigits = 16;
+    if (address_.size() == kIdDigits &&
+        address_.find_first_not_of("0123456789abcdef") == std::string::npos)
+      return {};
+    return fail(ErrorCode::kInvalid, "name an ID as 'kahuna clients transactions' prints it");
+  }
 
   // A node knows its clients by numeric addresses alone.
   Result<> check_address() const {
@@ -115,7 +146,11 @@ class ClientsVerb final : public Verb {
   std::string text_of(const Json& report) const {
     if (action_ == "list") return connections_text(report);
     if (action_ == "slow") return slow_requests_text(report);
+    if (action_ == "transactions") return transactions_text(report);
     const uint64_t closed = whole_number(report["total"]);
+    if (action_ == "end")
+      return closed > 0 ? "ended " + address_ + "\n"
+                        : "no such transaction; see 'kahuna clients transactions'\n";
     if (closed == 0 && whole_number(report["silent_nodes"]) == 0)
       return "no such connection; see 'kahuna clients'\n";
     return fmt::format("closed {} connection{}\n", closed, closed == 1 ? "" : "s");

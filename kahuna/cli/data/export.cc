@@ -6,6 +6,7 @@
 #include "kahuna/cli/data/direct.h"
 #include "kahuna/cli/data/etcd_import.h"
 #include "kahuna/cli/data/etcd_snapshot.h"
+#include "kahuna/cli/data/import_caches.h"
 #include "kahuna/cli/data/keyspace_files.h"
 #include "kahuna/cli/data/mapped_file.h"
 #include "kahuna/cli/data/rdb_import.h"
@@ -50,7 +51,11 @@ class Export final : public Verb {
           export_keyspace(client, keyspace_, prefix_, revision_, format_ == "csv");
       return done ? kSuccess : failed_with_files(incomplete(done.error()), connect);
     }
-    const Result<> done = print_all(world, *make_client(world, connect));
+    catch_up(world);
+    client::Options options = client_options(connect);
+    options.inspects = true;
+    options.entity = world.host().random("export").next();  // a shell has a client already
+    const Result<> done = print_all(world, *client::Client::create(world.host(), options));
     if (!done) return failed(incomplete(done.error()), connect);
     if (prefix_.empty()) {
       KeyspaceClient client(world, connect);
@@ -123,6 +128,7 @@ class Import final : public Verb {
         "text of up to 1 GiB, or an RDB file or snapshot of any size; - reads standard input",
         Takes::kPathOrStream);
     syntax.option("--nx", if_absent_, "leave keys that have a value as they are");
+    syntax.option("--evict", evicts_, "import more into a cache than its quota holds");
     syntax.option("--dry-run", is_dry_, "write nothing, and print the entries as JSON Lines");
     syntax.option("--persist-fields", persists_fields_,
                   "RDB: import hashes whose fields expire; those fields then stay");
@@ -139,7 +145,7 @@ class Import final : public Verb {
     ImportFile file;
     Result<> opened = file.open(path_);
     if (file.is_rdb() && keyspace_.empty())
-      return import_rdb(world, connect, file, {if_absent_, is_dry_, persists_fields_});
+      return import_rdb(world, connect, file, {if_absent_, is_dry_, persists_fields_, evicts_});
     if (file.is_rdb()) opened = fail(ErrorCode::kInvalid, "a keyspace holds no keys of Redis");
     Result<std::string> bytes = opened ? file.read_all(kImportBytesMax) : fail(opened.error());
     if (bytes && is_etcd_snapshot(*bytes))
@@ -192,10 +198,24 @@ class Import final : public Verb {
     return read_entries(text, !keyspace_.empty());
   }
 
+  static Result<> check_caches(World& world, const ConnectOptions& connect,
+                               std::span<const KeyEntry> entries) {
+    ImportedCaches caches(world, connect);
+    for (const KeyEntry& entry : caches.empty() ? entries.first(0) : entries) {
+      uint64_t bytes = entry.value.size();
+      for (const collections::Item& item : entry.elements)
+        bytes += item.name.size() + item.value.size();
+      caches.add(entry.key, bytes);
+    }
+    return caches.check();
+  }
+
   Result<size_t> write(World& world, const ConnectOptions& connect,
                        std::span<const KeyEntry> entries) const {
-    if (keyspace_.empty())
+    if (keyspace_.empty()) {
+      if (!evicts_) RETURN_IF_ERROR(check_caches(world, connect, entries));
       return write_entries(world, *make_client(world, connect), entries, if_absent_);
+    }
     ASSIGN_OR_RETURN(const uint64_t quota, keyspace_quota(world, connect, keyspace_));
     KeyspaceClient client(world, connect);
     return import_keyspace(client, keyspace_, revision_, entries, if_absent_, quota);
@@ -203,7 +223,7 @@ class Import final : public Verb {
 
   std::string path_, keyspace_;
   int64_t revision_ = 0;  // at which the file was exported
-  bool if_absent_ = false, is_dry_ = false, persists_fields_ = false;
+  bool if_absent_ = false, is_dry_ = false, persists_fields_ = false, evicts_ = false;
 };
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/cli/data/direct.h"
+#include "kahuna/cli/data/import_caches.h"
 #include "kahuna/cli/data/redis_entries.h"
 #include "kahuna/console/output.h"
 #include "kahuna/importer/rdb_keys.h"
@@ -61,11 +62,27 @@ class RdbImport {
     });
   }
 
+  Result<> check_caches() {
+    ImportedCaches caches(world_, connect_);
+    if (caches.empty()) return {};
+    importer::PageStore pages(kCurrentSemanticLevel, 0, &scratch_);
+    const auto count = [&](const importer::StoredKey& key) {
+      caches.add(key.name, collections::bytes_of(key.value));
+      return Result<>();
+    };
+    RETURN_IF_ERROR(importer::read_rdb_keys(
+        file_.source(), {*world_.host().clock, pages, count,
+                         [](const rdb::Record&, std::string_view) {}, options_.persists_fields}));
+    catch_up(world_);
+    return caches.check();
+  }
+
   Result<> write_keys(uint64_t total) {
     const auto client = make_client(world_, connect_);
     ASSIGN_OR_RETURN(const SemanticLevel level, cluster_level(world_, *client));
     if (level < kDatabasesLevel)
       return fail(ErrorCode::kVersion, "nothing was imported: upgrade all members first");
+    if (!options_.evicts) RETURN_IF_ERROR(check_caches());
     importer::PageStore pages(level, client->draw(), &scratch_);
     importer::KeyWriter writer(*client, {.if_absent = options_.if_absent, .from_redis = true});
     const Result<> done = in_fiber(world_, [&](Suspend s) -> Result<> {

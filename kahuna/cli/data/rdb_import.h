@@ -7,7 +7,7 @@
 namespace kahuna::cli {
 
 struct RdbImportOptions {
-  bool if_absent = false, is_dry = false, persists_fields = false;
+  bool if_absent = false, is_dry = false, persists_fields = false, evicts = false;
 };
 
 // Returns the exit status, which is kNegative if a key is left out.

@@ -96,7 +96,7 @@ class Top final : public Verb {
 class DiskUsage final : public Verb {
  public:
   void declare(Syntax& syntax) override {
-    syntax.verb("du", "show keys and bytes by prefix, Redis database and keyspace",
+    syntax.verb("du", "show keys, bytes and history by prefix, Redis database and keyspace",
                 Scope::kCluster);
     syntax.optional("prefix", prefix_,
                     "group the keys below this prefix, up to their next / or :", Takes::kBytes);
@@ -121,18 +121,24 @@ class DiskUsage final : public Verb {
     if (!rows && rows.error().code == ErrorCode::kNotFound)
       return report_error(rows.error(), connect.json), kNegative;
     if (!rows) return failed(rows.error(), connect);
-    std::ranges::stable_sort(*rows, std::greater(), &Row::bytes);
+    std::ranges::stable_sort(*rows, std::greater(),
+                             [](const Row& row) { return row.bytes + row.history_bytes; });
     Row total{"total", "total"};
     Row rest{"other_prefixes", "(the rest)"};
-    Table lines{{"BYTES", "KEYS", "NAME"}};
+    Table lines{{"BYTES", "KEYS", "HISTORY", "NAME"}};
     std::vector<std::string> json;
     const auto print = [&](const Row& row) {
-      lines.push_back({placement::bytes_text(row.bytes), std::to_string(row.keys), row.shown});
+      lines.push_back({placement::bytes_text(row.bytes), std::to_string(row.keys),
+                       row.kind == "keyspace" || !keyspace_.empty()
+                           ? "-"
+                           : placement::bytes_text(row.history_bytes),
+                       row.shown});
       if (row.kind != "total")
         json.push_back(Object(row.name)
                            .text("kind", row.kind)
                            .number("keys", row.keys)
                            .number("bytes", row.bytes)
+                           .number("history_bytes", row.history_bytes)
                            .take());
     };
     for (const Row& row : *rows) {
@@ -140,12 +146,13 @@ class DiskUsage final : public Verb {
       row.kind != rest.kind && (limit_ == 0 || std::ssize(json) < limit_) ? print(row)
                                                                           : rest.add(row);
     }
-    if (rest.keys + rest.bytes > 0) print(rest);
+    if (rest.keys + rest.bytes + rest.history_bytes > 0) print(rest);
     print(total);
     if (connect.json)
       print_json(Object()
                      .number("keys", total.keys)
                      .number("bytes", total.bytes)
+                     .number("history_bytes", total.history_bytes)
                      .list("rows", std::move(json)));
     else
       console::write(table(lines));
@@ -156,13 +163,14 @@ class DiskUsage final : public Verb {
   struct Row {
     std::string kind, shown;
     Object name = {};
-    uint64_t keys = 0, bytes = 0;
+    uint64_t keys = 0, bytes = 0, history_bytes = 0;
 
     void add(const Row& other) {
       const bool are_keys =
           other.kind != "locks" && other.kind != "sequences" && other.kind != "leases";
       keys += are_keys ? other.keys : 0;
       bytes += other.bytes;
+      history_bytes += other.history_bytes;
     }
   };
 
@@ -188,6 +196,7 @@ class DiskUsage final : public Verb {
           kind, text::from_base64(each["name_base64"].text).value_or("") + each["name"].text));
       row.keys = whole_number(each["keys"]);
       row.bytes = whole_number(each["bytes"]);
+      row.history_bytes = whole_number(each["history_bytes"]);
     }
     return rows;
   }

@@ -31,18 +31,23 @@ uint64_t machine_memory_bytes(const std::string& root) {
   return bytes;
 }
 
-// The other half serves as the system's page cache.
+// The other half serves as the system's page cache. A small machine keeps a quarter.
 uint64_t default_memory_mib(uint64_t machine_bytes, size_t nodes) {
-  return std::clamp(machine_bytes / 2 / nodes / kMebibyte, kMemoryMibMin, kMemoryMibMax);
+  constexpr uint64_t kSmallNodeMib = 256;
+  const uint64_t mib = machine_bytes / nodes / kMebibyte;
+  return std::clamp(std::max(mib / 2, std::min(mib / 4 * 3, kSmallNodeMib)), kMemoryMibMin,
+                    kMemoryMibMax);
 }
 
 // The shares add up to about four fifths. The rest is for the program, connections and the allocator.
 MemoryShares share_memory(size_t bytes, size_t loops) {
   const auto capped = [](size_t share, size_t mib) { return std::min(share, mib * kMebibyte); };
   const size_t of_loop = bytes / loops;
-  return {.requests = std::max(capped(bytes / 8, 512), bytes / 32),
-          .block_cache = bytes / 8,
+  return {.requests = std::max({capped(bytes / 8, 512), bytes / 32, 32 * kMebibyte}),
+          // The program and its buffers take a large part of a small node.
+          .block_cache = std::min(bytes / 8, (bytes - (128 * kMebibyte)) / 6),
           .write_buffer = capped(bytes / 32, 64),
+          .redis_cache = capped(bytes / 64, 16),
           .keys = of_loop / 4,
           .ephemeral = of_loop / 10,
           // A watch ends if the events of one write do not fit.

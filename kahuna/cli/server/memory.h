@@ -7,7 +7,7 @@
 
 namespace kahuna::cli {
 
-inline constexpr uint64_t kMemoryMibMin = 256, kMemoryMibMax = uint64_t{16} << 20;
+inline constexpr uint64_t kMemoryMibMin = 192, kMemoryMibMax = uint64_t{16} << 20;
 
 // The machine's memory, or the lowest limit of the process's control groups. Tests name another `root`.
 uint64_t machine_memory_bytes(const std::string& root = "");
@@ -17,6 +17,7 @@ uint64_t default_memory_mib(uint64_t machine_bytes, size_t nodes = 1);
 struct MemoryShares {
   // Of the node.
   size_t requests = 0, block_cache = 0, write_buffer = 0;
+  size_t redis_cache = 0;  // each of three
   // Of each event loop.
   size_t keys = 0, ephemeral = 0, events = 0, unsaved = 0, unflushed_log = 0, kept_log = 0;
 };

@@ -44,6 +44,9 @@ class Session {
   void give_up(Suspend s, Type type);
   // Ends it if its time is over and no request of it is under way.
   void expire();
+  // Its time is over from now on.
+  void cut_short() { until = earned_until_ = until_max_ = Time(); }
+  uint64_t number() const { return number_; }
   const std::string& user() const { return options_.user; }
 
   // For the session and all that it keeps, until it ends.
@@ -121,7 +124,7 @@ class Session {
   const Begin options_;
   const uint64_t number_;  // of its locks
   const Time locks_until_;
-  const Time until_max_;
+  Time until_max_;
   Time earned_until_;  // `until` never passes it
   const std::shared_ptr<MemoryCharge> charge_;
   size_t durable_bytes_ = 0;          // of the keys and values in writes_

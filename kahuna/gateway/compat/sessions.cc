@@ -6,6 +6,7 @@
 
 #include "kahuna/gateway/compat/session.h"
 #include "kahuna/gateway/compat/session_id.h"
+#include "kahuna/node/admission/connections.h"
 #include "kahuna/node/loops/status.h"
 #include "runtime/hash.h"
 #include "runtime/probe.h"
@@ -55,7 +56,9 @@ class Sessions::Turn {
 };
 
 Sessions::Sessions(Cluster& cluster)
-    : cluster_(cluster), sweep_(*cluster.host.clock, [this] { expire_all(); }) {}
+    : cluster_(cluster),
+      sweep_(*cluster.host.clock, [this] { expire_all(); }),
+      listed_(cluster.service.connections().transactions().add(open_sessions())) {}
 Sessions::~Sessions() = default;
 
 // --- the table ---
@@ -93,6 +96,24 @@ void Sessions::expire_all() {
              *session);
   }
   if (sessions_.size() > ended_.size()) sweep_.within(kSweep);
+}
+
+node::OpenTransactions::Source Sessions::open_sessions() {
+  const auto list = [this](std::vector<node::OpenTransaction>& all) {
+    for (const auto& [id, session] : sessions_)
+      if (!session->end)
+        all.push_back({.id = session->number(),
+                       .kind = "session",
+                       .age = Duration::millis(cluster_.wall_ms() - std::get<0>(id)),
+                       .user = session->user()});
+  };
+  // The leaders of its locks get the same command. A request that is under way may still finish.
+  const auto end = [this](uint64_t number) {
+    for (const auto& [id, session] : sessions_)
+      if (session->number() == number) session->cut_short();
+    expire_all();
+  };
+  return {list, end};
 }
 
 void Sessions::forget_old() {

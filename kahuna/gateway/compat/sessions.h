@@ -18,6 +18,7 @@
 
 #include "kahuna/gateway/compat/failed_sessions.h"
 #include "kahuna/gateway/compat/parts.h"
+#include "kahuna/node/api/clients/open_transactions.h"
 #include "kahuna/txn/limits.h"
 #include "runtime/timer.h"
 
@@ -76,6 +77,7 @@ class Sessions {
   void note_end(const Moment& id, Session& session);
   void expire_all();
   void forget_old();
+  node::OpenTransactions::Source open_sessions();
 
   Cluster& cluster_;
   FailedSessions failed_sessions_;
@@ -85,6 +87,7 @@ class Sessions {
   Alarm sweep_;  // armed while a session has not ended
   Moment last_;  // session's id
   int32_t own_number_ = 0;
+  const std::shared_ptr<void> listed_;
 };
 
 }  // namespace kahuna::gateway::compat

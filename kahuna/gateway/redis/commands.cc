@@ -52,6 +52,10 @@ Command reads_at(std::string_view name, RunAt run, const Clock& clock) {
   command.writes = false;
   return command;
 }
+Command inspecting(Command command) {
+  command.inspects = true;
+  return command;
+}
 Command local(std::string_view name, int arity, Reply (*run_locally)(Args args, Client& client)) {
   return {.name = name, .arity = arity, .run_locally = run_locally};
 }
@@ -103,9 +107,9 @@ std::vector<Command> key_commands(const Clock& clock) {
   return {
       reads("get", 2, kFirst, get, &kFastGet),
       reads("mget", -2, kAll, mget),
-      peeking(reads("exists", -2, kAll, exists)),
+      inspecting(peeking(reads("exists", -2, kAll, exists))),
       peeking(reads("touch", -2, kAll, exists)),
-      reads("type", 2, kFirst, type),
+      inspecting(reads("type", 2, kFirst, type)),
       reads("strlen", 2, kFirst, strlen),
       reads("digest", 2, kFirst, digest),
       blind(writes_at("set", -3, set, clock, &kFastSet)),
@@ -141,18 +145,18 @@ std::vector<Command> key_commands(const Clock& clock) {
       at_leader(writes("move", 3, kFirst, move)),
       at_leader(reads("dump", 2, kFirst, dump)),
       at_leader(writes_at("restore", -4, restore, clock)),
-      reads("object", -2, kSecond, object),
-      reads("memory", -2, kSecond, memory),
+      inspecting(reads("object", -2, kSecond, object)),
+      inspecting(reads("memory", -2, kSecond, memory)),
 
       peeking(writes_at("expire", -3, expire, clock, &kFastExpire)),
       peeking(writes_at("pexpire", -3, expire, clock, &kFastExpire)),
       peeking(writes_at("expireat", -3, expire, clock)),
       peeking(writes_at("pexpireat", -3, expire, clock)),
       peeking(writes("persist", 2, kFirst, persist)),
-      peeking(reads("ttl", 2, kFirst, ttl)),
-      peeking(reads("pttl", 2, kFirst, ttl)),
-      peeking(reads_at("expiretime", expiretime, clock)),
-      peeking(reads_at("pexpiretime", expiretime, clock)),
+      inspecting(peeking(reads("ttl", 2, kFirst, ttl))),
+      inspecting(peeking(reads("pttl", 2, kFirst, ttl))),
+      inspecting(peeking(reads_at("expiretime", expiretime, clock))),
+      inspecting(peeking(reads_at("pexpiretime", expiretime, clock))),
 
       writes("incr", 2, kFirst, incr, &kFastIncr),
       writes("decr", 2, kFirst, incr, &kFastIncr),

@@ -369,7 +369,7 @@ void Connection::end_round(Outcomes outcomes) {
 }
 
 void Connection::send_request(const CountedPtr<Entry>& entry) {
-  node::Request request{.hides_versions = true};
+  node::Request request{.hides_versions = true, .inspects = entry->inspects};
   if (!make_request(entry->job(), context_.cluster.service.view().level(), request.command))
     return run_transaction(context_, entry);
   if (entry->command->writes) {
@@ -385,7 +385,7 @@ void Connection::send_request(const CountedPtr<Entry>& entry) {
 // A request that was refused for the moment waits there for another leader, with the same id.
 void Connection::retry(Entry& entry, Timestamp age) {
   entry.is_retried = true;
-  node::Request request{.age = age, .hides_versions = true};
+  node::Request request{.age = age, .hides_versions = true, .inspects = entry.inspects};
   CHECK(make_request(entry.job(), context_.cluster.service.view().level(), request.command));
   if (MUTANT(redis_retries_with_new_id)) entry.operation = context_.cluster.next_operation();
   request.command.operation = entry.operation;

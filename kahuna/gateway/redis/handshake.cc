@@ -140,9 +140,15 @@ Reply client(Args args, Client& client) {
     (is_of_name ? client.library : client.library_version) = printable(args[3]);
     return Reply::ok();
   }
-  // Kahuna evicts neither clients nor keys.
-  if ((verb == "no-evict" || verb == "no-touch") && rest == 1)
-    return is_keyword(args[2], "on") || is_keyword(args[2], "off") ? Reply::ok() : syntax_error();
+  // Kahuna evicts no clients.
+  if ((verb == "no-evict" || verb == "no-touch") && rest == 1) {
+    const bool is_on = is_keyword(args[2], "on");
+    if (!is_on && !is_keyword(args[2], "off")) return syntax_error();
+    // Older members could not read such a client's forwarded commands.
+    const SemanticLevel level = client.context.cluster.service.view().level();
+    if (verb == "no-touch") client.is_no_touch = is_on && level >= partition::kPrefixRetentionLevel;
+    return Reply::ok();
+  }
   return other_subcommand(
       args, {"GETNAME", "ID", "INFO", "KILL filter value [...]", "LIST", "NO-EVICT ON|OFF",
              "NO-TOUCH ON|OFF", "SETINFO option value", "SETNAME name"});

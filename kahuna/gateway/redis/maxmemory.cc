@@ -99,7 +99,8 @@ Result<> MaxmemoryChange::apply(Scope& scope) const {
     quota.is_full = quota.is_behind = false;
     const auto place = std::ranges::find(quotas.all, before);
     (place == quotas.all.end() ? quotas.all.emplace_back() : *place) = quota;
-    if (quota.bytes_max == 0 && !quota.evicts()) std::erase(quotas.all, quota);
+    if (quota.bytes_max == 0 && !quota.evicts() && !quota.retention_ms && !quota.revisions)
+      std::erase(quotas.all, quota);
     ASSIGN_OR_RETURN(const node::Response written,
                      call_setting(scope, {.key = setting,
                                           .body = node::encode(quotas),

@@ -99,6 +99,7 @@ void Connection::exec(const CountedPtr<Entry>& entry) {
   for (const CountedPtr<Entry>& each : queued->entries) {
     std::optional<Reply>& reply = queued->replies.emplace_back();
     each->database = client_.database;  // a SELECT may be among them
+    each->inspects = client_.inspects(*each->command);
     if (const Result<> exists = check_database(*each); !exists)
       return entry->reply(reply_of(exists.error()));
     if (each->command->run_locally) reply = each->command->run_locally(each->args(), client_);
@@ -156,6 +157,7 @@ void Connection::reset() {
   caller_.reset();
   client_.set_name("");
   client_.version = Version::kResp2;
+  client_.is_no_touch = false;
   client_.database = 0;
   context_.subscriptions.remove_all(client_.id, *this);
 }

@@ -112,6 +112,7 @@ bool Connection::signs_in(const CountedPtr<Entry>& entry) {
 
 void Connection::authorize(Entry& entry) const {
   entry.database = client_.database;
+  entry.inspects = entry.command && client_.inspects(*entry.command);
   if (!caller_ || !entry.command) return;
   const Result<> permission = check_permission(*caller_, *entry.command, entry.args());
   if (permission && entry.command->run_in_scope && context_.cluster.service.gate().has_users())

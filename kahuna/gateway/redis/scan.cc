@@ -39,7 +39,8 @@ Result<> keep_type(Scope& scope, std::vector<std::string>& keys, std::string_vie
     std::vector<node::Request> requests;
     for (const std::string& key : some) {
       if (!scope.txn) {
-        requests.push_back({.command = {.kind = partition::CommandKind::kGet, .key = key}});
+        requests.push_back(
+            {.command = {.kind = partition::CommandKind::kGet, .key = key}, .inspects = true});
         continue;
       }
       ASSIGN_OR_RETURN(const Database::Seen seen, scope.txn->lookup(key));

@@ -69,8 +69,8 @@ void ServerContext::close_clients() {
 }
 
 node::OpenFrontend open_redis(Address listen, http::Limits limits, SentinelOptions sentinel,
-                              Duration leader_timeout) {
-  const auto port = std::make_shared<PortState>();
+                              Duration leader_timeout, size_t cache_bytes) {
+  const auto port = std::make_shared<PortState>(cache_bytes);
   port->leader_timeout = leader_timeout;
   if (sentinel.advertise.host.empty()) sentinel.advertise.host = listen.host;
   port->sentinel.options = std::move(sentinel);

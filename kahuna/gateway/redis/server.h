@@ -11,9 +11,10 @@ namespace kahuna::gateway::redis {
 
 // For node::Options::fronts. Of the limits, those of a request's body count for a command. Idle
 // connections are closed only when others need the room. A command waits for a leader for
-// `leader_timeout`.
+// `leader_timeout`. Scripts, cursors and long replies take up to `cache_bytes` each.
 node::OpenFrontend open_redis(Address listen, http::Limits limits = {},
                               SentinelOptions sentinel = {},
-                              Duration leader_timeout = kRequestTimeout);
+                              Duration leader_timeout = kRequestTimeout,
+                              size_t cache_bytes = kCacheBytesMax);
 
 }  // namespace kahuna::gateway::redis

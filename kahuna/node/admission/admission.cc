@@ -16,6 +16,8 @@ constexpr int64_t kLatenciesPerPeriod = 4;
 // The first write may have waited for an election, or behind a flood.
 constexpr Duration kFirstLatencyMax = Duration::millis(5);
 constexpr Duration kPauseMax = Duration::millis(50);
+// Spaced writes go in batches of this time.
+constexpr Duration kWriteBurst = Duration::millis(10);
 // A throttled user is checked so often, since an operator may raise its limit.
 constexpr Duration kThrottlePauseMax = Duration::millis(100);
 constexpr uint32_t kUrgentMax = 256;             // in flight for one connection
@@ -32,9 +34,10 @@ bool is_read(Demand::Type type) {
 }
 
 // Pages gain nothing from batches, and those of one turn delay every step of other requests. So
-// they take more of the window.
-uint32_t room_for(Demand::Type type, uint32_t work_us) {
-  constexpr uint32_t kPageWeight = 8;
+// they take more of the window. So do commits, whose work at other partitions nobody admits.
+uint32_t room_for(Demand::Type type, bool is_step, uint32_t work_us) {
+  constexpr uint32_t kPageWeight = 8, kCommitWeight = 2;
+  if (type == Demand::Type::kCompound && is_step) return kCommitWeight * work_us;
   return type == Demand::Type::kRangeRead && work_us > kLargeRangeMicros ? kPageWeight * work_us
                                                                          : work_us;
 }
@@ -116,7 +119,9 @@ Admission::Permit Admission::open(const ClientTag& client, Demand demand) {
     admit(entry, State::kInReserve, now);
     return true;
   }
-  if (!queue_.empty() || !has_room(now)) return false;
+  if (!queue_.empty() || !has_room(now) || must_space(entry, now) ||
+      (!spaced_.empty() && !is_read(entry.type)))
+    return false;
   admit(entry, State::kInWindow, now);
   return true;
 }
@@ -158,7 +163,9 @@ void Admission::admit(Entry& entry, State state, Time now) {
   entry.admitted = now;
   entry.period = period_;
   (state == State::kInReserve ? reserve_ : window_)
-      .add(period_, room_for(entry.type, entry.work_us));
+      .add(period_, room_for(entry.type, entry.is_step, entry.work_us));
+  if (write_interval_ > Duration() && !is_read(entry.type))
+    next_write_ = std::clamp(next_write_, now - kWriteBurst, now + kPauseMax) + write_interval_;
   Flow& flow = *entry.flow;
   flow.in_flight.add(period_, entry.work_us);
   flow.totals.requests += entry.requests;
@@ -180,10 +187,10 @@ void Admission::leave_queue(Entry& entry, Time now) {
 void Admission::end_work(Entry& entry) {
   if (entry.state != State::kInWindow && entry.state != State::kInReserve) return;
   (entry.state == State::kInReserve ? reserve_ : window_)
-      .remove(entry.period, room_for(entry.type, entry.work_us));
+      .remove(entry.period, room_for(entry.type, entry.is_step, entry.work_us));
   entry.flow->in_flight.remove(entry.period, entry.work_us);
   entry.state = State::kWaiting;
-  if (!queue_.empty()) dispatch_soon();
+  if (!queue_.empty() || !spaced_.empty()) dispatch_soon();
 }
 
 void Admission::note_wait(Permit permit, Wait wait) {
@@ -252,7 +259,7 @@ size_t Admission::open_requests(Permit permit) {
 }
 
 uint64_t Admission::shared_window_us() const {
-  return micros(options_.window + idle_latency_);
+  return micros(options_.window + (idle_latency_ * 3 / 4));
 }
 
 [[gnu::noinline]] bool Admission::has_room(Time now) {
@@ -269,7 +276,7 @@ uint64_t Admission::shared_window_us() const {
 // window, so that modest clients do not always find such a request ahead of them.
 void Admission::pause_after(const Entry& entry, Time now) {
   // The listings of all nodes meet at the same leaders, while a write waits at its own leader.
-  const uint64_t percent_max = is_read(entry.type) ? 300 : 100;
+  const uint64_t percent_max = is_read(entry.type) ? 700 : 100;
   const uint64_t window = shared_window_us();
   if (entry.work_us <= window || queue_.empty() || !modest_->is_active(now)) return;
   SOMETIMES(admission_pauses_after_a_large_request);
@@ -361,6 +368,25 @@ Time Admission::resume_throttled(Time now) {
   return due;
 }
 
+void Admission::space_writes(Duration interval) {
+  write_interval_ = interval;
+  if (interval == Duration()) next_write_ = {};
+  if (!spaced_.empty()) dispatch_soon();
+}
+
+bool Admission::must_space(const Entry& entry, Time now) const {
+  return now < next_write_ && !is_read(entry.type) && !is_stopped_;
+}
+
+CountedPtr<Flow> Admission::next_flow(Time now) {
+  const bool resumes = !spaced_.empty() && (now >= next_write_ || is_stopped_);
+  if ((!resumes && queue_.empty()) || (!has_room(now) && !is_stopped_)) return nullptr;
+  if (!resumes) return queue_.pop();
+  CountedPtr<Flow> flow = std::move(spaced_.front());
+  spaced_.pop_front();
+  return flow;
+}
+
 void Admission::stop() {
   is_stopped_ = true;
   if (figures_.queued > 0) dispatch_soon();
@@ -381,13 +407,17 @@ void Admission::dispatch() {
   Time due = Time::max();
   for (size_t count = 0;; ++count) {
     if (!throttled_.empty() && (count == 0 || queue_.empty())) due = resume_throttled(now);
-    if (queue_.empty() || (!has_room(now) && !is_stopped_)) break;
     if (count == kRequestsPerTaskMax) {
       due = now;
       break;
     }
-    CountedPtr<Flow> flow = queue_.pop();
+    CountedPtr<Flow> flow = next_flow(now);
+    if (!flow) break;
     Entry* next = front_of(*flow);
+    if (next && must_space(*next, now)) {
+      spaced_.push_back(std::move(flow));
+      continue;
+    }
     Callback<void()> on_admitted;
     // The request for which the flow was scheduled may have left the queue.
     if (next && try_pay(*next, now)) {
@@ -401,7 +431,9 @@ void Admission::dispatch() {
   }
   is_dispatch_due_ = false;
   if (!throttled_.empty() && due == Time::max()) due = now + Duration::millis(1);
-  if (!queue_.empty()) due = std::min(due, now < paused_until_ ? paused_until_ : period_end_);
+  if (!queue_.empty() || !spaced_.empty())
+    due = std::min(due, now < paused_until_ ? paused_until_ : period_end_);
+  if (!spaced_.empty() && now < next_write_) due = std::min(due, next_write_ + kWriteBurst / 2);
   if (due != Time::max()) alarm_.by(due);
 }
 

@@ -54,6 +54,8 @@ class Admission {
   // Sets the stage for the report of a slow request. Waiting for other clients ends its work.
   void note_wait(Permit permit, Wait wait);
   void close(Permit permit, bool is_ok, size_t response_bytes);
+  // From now on writes take so long each, on average, and greedy connections wait for that. 0: no limit.
+  void space_writes(Duration interval);
   // Admits all requests from now on, for a node that stops.
   void stop();
 
@@ -105,6 +107,9 @@ class Admission {
   void schedule(CountedPtr<Flow> flow);
   // Returns the time at which the next throttled flow may go on.
   Time resume_throttled(Time now);
+  bool must_space(const Entry& entry, Time now) const;
+  // Null: none may go on now.
+  CountedPtr<Flow> next_flow(Time now);
   void dispatch_soon();
   void dispatch();
 
@@ -124,6 +129,9 @@ class Admission {
   Duration idle_latency_;  // smoothed, of writes on a nearly idle loop; 0: unknown
   Time shrunk_until_;      // a modest request has arrived behind a backlog
   Time paused_until_;      // the window admits nothing before
+  Duration write_interval_;
+  Time next_write_;                     // by that interval
+  LazyDeque<CountedPtr<Flow>> spaced_;  // they have had their turn, and wait for that time
   std::shared_ptr<ModestClients> modest_ = std::make_shared<ModestClients>();
 
   bool is_dispatch_due_ = false, is_stopped_ = false;

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "kahuna/node/admission/flow.h"
+#include "kahuna/node/api/clients/open_transactions.h"
 #include "kahuna/node/api/clients/user_limits.h"
 #include "runtime/host.h"
 #include "runtime/timer.h"
@@ -43,6 +44,7 @@ class Connections {
 
   std::map<uint64_t, Open>& all() { return open_; }  // by id
   UserStates& users() { return *users_; }
+  OpenTransactions& transactions() { return transactions_; }
 
  private:
   Result<> change_user(Flow& flow, const std::string& user);
@@ -51,6 +53,7 @@ class Connections {
   Host& host_;
   std::shared_ptr<UserStates> users_ = std::make_shared<UserStates>();
   std::map<uint64_t, Open> open_;
+  OpenTransactions transactions_;
   uint64_t opened_ = 0;
   Lifetime lifetime_;
 };

@@ -7,6 +7,9 @@
 
 namespace kahuna::node {
 
+// On the wire, the pressure of replica/memory_policy.h lies above a DiskHealth::rank().
+inline constexpr unsigned kMemoryPressureShift = 4;
+
 struct DiskHealth {
   bool is_full = false;     // the node lives on its reserve, or has used it up
   bool is_stalled = false;  // its replicas cannot log, apply or read

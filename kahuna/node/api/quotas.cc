@@ -44,6 +44,14 @@ std::string Quota::describe() const {
   return "the prefix " + access::shown(prefix) + (database == 0 ? "" : " in " + place);
 }
 
+partition::RetentionRule Quota::retention_rule() const {
+  const bool is_brief = evicts() && has_defaults_of_a_cache;
+  return {.prefix = name,
+          .retention_ms = retention_ms.value_or(is_brief ? kCacheRetentionMs : 0),
+          .revisions = static_cast<uint32_t>(revisions.value_or(is_brief ? 1 : 0)),
+          .spares_other_clients = evicts() && name.empty()};
+}
+
 Result<> Quotas::admit(std::string_view key) const {
   for (const Quota& quota : all)
     if (quota.is_full && !quota.is_of_keyspace && partition::lies_below(key, quota.name))
@@ -59,7 +67,9 @@ Result<> Quotas::throttle(std::string_view key) const {
   for (const Quota& quota : all)
     if (quota.is_behind && partition::lies_below(key, quota.name))
       return fail(ErrorCode::kOverloaded, Reason::kQuota,
-                  quota.describe() + " grows faster than its keys are evicted; try again");
+                  quota.describe() +
+                      " grows faster than its keys are evicted, or than its history leaves a "
+                      "nearly full disk; try again, and see 'kahuna quota list'");
   return {};
 }
 
@@ -90,17 +100,17 @@ bool Quotas::has_full_prefix() const {
 std::string encode(const Quotas& quotas) {
   std::vector<std::string> all;
   all.reserve(quotas.all.size());
-  for (const Quota& quota : quotas.all)
-    all.push_back(text::Object()
-                      .truth("keyspace", quota.is_of_keyspace)
-                      .bytes("name", quota.name)
-                      .number("bytes", quota.bytes_max)
-                      .truth("full", quota.is_full)
-                      .text("policy", policy_name(quota.policy))
-                      .truth("behind", quota.is_behind)
-                      .number("used", quota.used_bytes)
-                      .number("evicted", quota.evicted_keys)
-                      .take());
+  for (const Quota& quota : quotas.all) {
+    text::Object out;
+    out.truth("keyspace", quota.is_of_keyspace).bytes("name", quota.name);
+    out.number("bytes", quota.bytes_max).truth("full", quota.is_full);
+    out.text("policy", policy_name(quota.policy)).truth("behind", quota.is_behind);
+    out.number("used", quota.used_bytes).number("evicted", quota.evicted_keys);
+    if (quota.retention_ms) out.number("retention_ms", *quota.retention_ms);
+    if (quota.revisions) out.number("revisions", *quota.revisions);
+    if (quota.has_defaults_of_a_cache) out.truth("brief", true);
+    all.push_back(out.take());
+  }
   return text::Object().list("quotas", std::move(all)).take();
 }
 
@@ -114,8 +124,14 @@ Result<Quotas> decode_quotas(std::string_view text) {
     quotas.all.push_back({is_of_keyspace, each.bytes("name").value_or(""), each.natural("bytes"),
                           *policy, each.truth("full"), each.truth("behind"), each.natural("used"),
                           each.natural("evicted")});
-    if (is_of_keyspace && quotas.all.back().evicts())
+    Quota& quota = quotas.all.back();
+    if (each.has("retention_ms")) quota.retention_ms = each.natural("retention_ms");
+    if (each.has("revisions")) quota.revisions = each.natural("revisions");
+    quota.has_defaults_of_a_cache = each.truth("brief");
+    if (is_of_keyspace && quota.evicts())
       return fail(ErrorCode::kInvalid, "a keyspace cannot evict");
+    if (is_of_keyspace && (quota.retention_ms || quota.revisions))
+      return fail(ErrorCode::kInvalid, "a keyspace has its own history; see 'kahuna keyspace'");
   }
   if (!in.wrong().empty()) return fail(ErrorCode::kInvalid, in.wrong());
   return quotas;

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "kahuna/partition/format/eviction.h"
+#include "kahuna/partition/format/retention_rules.h"
 #include "runtime/error.h"
 
 namespace kahuna::node {
@@ -23,6 +24,8 @@ std::string_view policy_name(partition::EvictionPolicy policy);
 std::optional<partition::EvictionPolicy> policy_named(std::string_view name);
 std::string policy_names();
 
+inline constexpr uint64_t kCacheRetentionMs = 3'000, kRetentionMsMin = 1'000;
+
 struct Quota {
   // A prefix includes that of its database.
   bool is_of_keyspace = false;
@@ -33,7 +36,12 @@ struct Quota {
   bool is_full = false;
   bool is_behind = false;                     // writes wait for eviction
   uint64_t used_bytes = 0, evicted_keys = 0;  // of a prefix; about a second old
+  // Of a prefix. None: the operator has not set it. 0: that of the nodes.
+  std::optional<uint64_t> retention_ms = {}, revisions = {};
+  // The leader of meta sets it, unless the cache is older than kPrefixRetentionLevel.
+  bool has_defaults_of_a_cache = false;
 
+  partition::RetentionRule retention_rule() const;
   bool evicts() const { return policy != partition::EvictionPolicy::kNone; }
   uint64_t limit() const { return bytes_max == 0 ? UINT64_MAX : bytes_max; }
   // "the prefix 'a/' in database 3".

@@ -33,8 +33,16 @@ std::optional<Refused> read_refused(std::string_view body) {
   return Refused{std::string(body.substr(sizeof length, length)), std::move(*decoded)};
 }
 
+static Result<ReadAnswer> inspect(partition::StateMachine& state, const partition::Query& query) {
+  state.set_inspecting(true);
+  Result<ReadAnswer> answer = partition::read(state, query);
+  state.set_inspecting(false);
+  return answer;
+}
+
 Result<ReadAnswer> read_applied(partition::StateMachine& state, const ReadRequest& request) {
-  return partition::read(state, request.query);
+  return request.query.inspects ? inspect(state, request.query)
+                                : partition::read(state, request.query);
 }
 
 }  // namespace kahuna::node

@@ -68,6 +68,11 @@ struct PartitionAbsorbed {
 };
 struct ShapeChanged {};  // a leader here is new, or has applied another range or other members
 
+// The least time between two writes of this loop's greedy clients; 0: none (replica/memory_policy.h).
+struct WritesSlowed {
+  Duration interval;
+};
+
 // The node must stop.
 struct StorageFailed {
   Error reason;
@@ -93,7 +98,7 @@ using ReplicaEvent =
     std::variant<LeaderChanged, MetaServing, MetaApplied, MapRecordWritten, LeaseExpired,
                  LockExpired, AbandonedTransaction, CollectionWritten, RangeChanged, SplitSaved,
                  PartitionFrozen, PartitionAbsorbed, ShapeChanged, StorageFailed, DiskFull,
-                 DiskStalled, DamageNotice, SlowDiskNotice>;
+                 DiskStalled, DamageNotice, SlowDiskNotice, WritesSlowed>;
 
 class ReplicaEvents {
  public:

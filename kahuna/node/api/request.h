@@ -90,6 +90,7 @@ struct Request {
   bool regroups = false;        // Router: kWrongPartition ends it, and its sender regroups the work
   bool is_local = false;        // a read of this node's replica, however old its state is
   bool hides_versions = false;  // a read whose versions no client can use in a condition
+  bool inspects = false;        // a read that leaves the order of eviction alone
   bool reads_range = false;     // a keyspace's read that may return a whole page
 
   // Set on its way.

@@ -60,6 +60,7 @@ void ReadGroups::send_group(PartitionId partition, std::vector<Read> reads) {
     return txn::CreateReadKeys(builder, builder.CreateVector(keys));
   });
   request.at = reads.front().request.at;
+  request.inspects = reads.front().request.inspects;
   request.partition = partition;
   request.own = request.regroups = request.hides_versions = true;
   const Time deadline = reads.front().deadline;

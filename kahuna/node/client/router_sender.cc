@@ -63,6 +63,7 @@ void RouterSender::ask(txn::Request request, Callback<void(Result<txn::Reply>)> 
   if (writes && is_no_wait_) sent.age = kNoWait;
   sent.ephemeral = ephemeral_;
   sent.hides_versions = true;
+  sent.inspects = inspects;
   sent.own =
       !takes_numbers;  // a request of its own would not find the numbers that its leader holds
   auto on_response = [done = std::move(done)](Response&& response) mutable {

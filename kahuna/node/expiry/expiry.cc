@@ -116,7 +116,7 @@ void Expiry::update_useful_keys() {
 }
 
 partition::Command Expiry::name(LogTime now, Timestamp horizon, size_t keys_max,
-                                const IsHeld& is_held) {
+                                const IsHeld& is_held, const partition::RetentionRules* rules) {
   update_useful_keys();
   has_named_ = true;
   std::vector<std::string> positions;
@@ -145,7 +145,7 @@ partition::Command Expiry::name(LogTime now, Timestamp horizon, size_t keys_max,
     began_ = now;
     begin();
   }
-  return {.kind = partition::kExpire, .body = partition::expiry_of(positions, horizon)};
+  return {.kind = partition::kExpire, .body = partition::expiry_of(positions, horizon, rules)};
 }
 
 }  // namespace kahuna::node

@@ -81,7 +81,8 @@ class Expiry {
   // Returns the command that expires the due positions, and drops them from the cache. The urgent ones
   // do not count towards `keys_max` and named_keys().
   partition::Command name(LogTime now, Timestamp horizon, size_t keys_max = kNamedMax,
-                          const IsHeld& is_held = {});
+                          const IsHeld& is_held = {},
+                          const partition::RetentionRules* rules = nullptr);
   size_t named_keys() const { return named_keys_; }  // by the last call
   void named(Index entry) { named_.push_back(entry); }
   void applied(Index entry) {

@@ -190,8 +190,10 @@ void Shard::take(ToShard batch) {
 void Shard::receive(NodeId peer, const wire::PeerBatch& batch) {
   if (!has_begun_) return;
   if (!view_of(batch.packed()).empty() || batch.messages() || batch.heartbeats() ||
-      batch.heartbeat_replies())
+      batch.heartbeat_replies()) {
     groups_->disk_policy().note_peer(peer, DiskHealth::of_rank(batch.disk()));
+    groups_->memory_policy().note_peer(batch.disk() >> kMemoryPressureShift);
+  }
   auto is_ours = [&](uint64_t group) { return is_here(PartitionId(group)); };
   for (PackedReader packed(as_bytes(view_of(batch.packed()))); packed.next();)
     if (is_ours(packed.group().value())) groups_->receive(packed.message(peer, self_));
@@ -235,6 +237,7 @@ void Shard::publish(ReplicaEvent event) {
   const bool stays = std::holds_alternative<LeaseExpired>(event) ||
                      std::holds_alternative<LockExpired>(event) ||
                      std::holds_alternative<CollectionWritten>(event) ||
+                     std::holds_alternative<WritesSlowed>(event) ||
                      std::holds_alternative<AbandonedTransaction>(event);
   if (stays || (loop_ != 0 && std::holds_alternative<LeaderChanged>(event)))
     links_.events->publish(event);
@@ -280,7 +283,8 @@ void Shard::messages_sent() {
 }
 
 void Shard::ship(Outbox& outbox) {
-  outbox.messages.disk_rank = groups_->disk_policy().health().rank();
+  outbox.messages.disk_rank = groups_->disk_policy().health().rank() |
+                              (groups_->memory_policy().pressure() << kMemoryPressureShift);
   high_water_.observe(groups_->proposer().high_water());
   const ByteView frame = outbox.messages.finish(self_, outbox.peer, high_water_.marks());
   if (shared_journal_ && link_choice_.uses_main_loop(host_.clock->now(), frame.size())) {

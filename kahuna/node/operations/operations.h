@@ -12,9 +12,10 @@ class Operations {
  public:
   // All outlive it.
   Operations(Host& host, const OperationsOptions& options, Meta& meta, Service& service,
-             Router& router, SharedQuotas& quotas, UserStates& users)
+             Router& router, SharedQuotas& quotas, UserStates& users,
+             QuotaMonitor::ScarceRoom scarce_room)
       : settings_(host, meta, service, router),
-        monitor_(host, meta, service, router, settings_, quotas),
+        monitor_(host, meta, service, router, settings_, quotas, std::move(scarce_room)),
         limits_(settings_, users),
         backups_(host, options, service, settings_),
         history_(host, service, options.history_interval),

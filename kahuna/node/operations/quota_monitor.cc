@@ -33,6 +33,23 @@ void set_used_bytes(Quotas& quotas, const std::vector<partition::UsagePage>& pag
   }
 }
 
+// QTA5. The pages have counted all keys.
+void mark_large_histories(Quotas& quotas, const std::vector<partition::UsagePage>& pages,
+                          uint64_t room_bytes) {
+  constexpr uint64_t kShortRetentionMs = 60'000, kHistoryBytesMin = uint64_t{4} << 20;
+  size_t row = 0;
+  for (Quota& quota : quotas.all) {
+    if (quota.is_of_keyspace) continue;
+    uint64_t bytes = 0;
+    for (const partition::UsagePage& page : pages) bytes += page.rows[row].history_bytes;
+    ++row;
+    const uint64_t retention_ms = quota.retention_rule().retention_ms;
+    if (retention_ms > 0 && retention_ms <= kShortRetentionMs && !quota.is_full &&
+        bytes > std::max(room_bytes / 2, kHistoryBytesMin))
+      quota.is_behind = true;
+  }
+}
+
 bool has_ample_room(const Quota& quota) {
   return quota.is_of_keyspace || quota.used_bytes + kAmpleRoomBytes < quota.limit();
 }
@@ -104,7 +121,10 @@ Duration QuotaMonitor::measure(Suspend s) {
   for (Quota& quota : after.all) quota.is_behind = false;
   if (answers.is_complete) set_used_bytes(after, answers.pages);
   EvictionPlanner::Plan plan = planner_.plan(after, answers.pages, answers.is_complete);
-  const bool is_relaxed = answers.is_complete && std::ranges::all_of(after.all, has_ample_room);
+  const std::optional<uint64_t> room = scarce_room_();
+  if (room && answers.is_complete) mark_large_histories(after, answers.pages, *room);
+  const bool is_relaxed =
+      answers.is_complete && !room && std::ranges::all_of(after.all, has_ample_room);
   evict(s, after, plan, answers);
   record(s, revision, *before, std::move(after));
 

@@ -5,7 +5,9 @@
 //        that were admitted before a node has learnt that may pass the quota;
 //   QTA2 a prefix keeps its mark while it cannot be measured;
 //   QTA3 a cluster without quotas sends no request;
-//   QTA4 a keyspace enforces its own quota, so its mark is only shown.
+//   QTA4 a keyspace enforces its own quota, so its mark is only shown;
+//   QTA5 a prefix with a short retention is behind while its history takes half of the scarce room on
+//        this node's disk. So its writers wait for compactions, and do not fill the disk for all.
 #pragma once
 
 #include "kahuna/node/api/quotas.h"
@@ -18,15 +20,19 @@ namespace kahuna::node {
 
 class QuotaMonitor {
  public:
+  // As DiskMonitor::scarce_room().
+  using ScarceRoom = std::function<std::optional<uint64_t>()>;
+
   // All outlive it.
   QuotaMonitor(Host& host, Meta& meta, Service& service, Router& router, Settings& settings,
-               SharedQuotas& shared)
+               SharedQuotas& shared, ScarceRoom scarce_room)
       : clock_(*host.clock),
         meta_(meta),
         service_(service),
         router_(router),
         settings_(settings),
         shared_(shared),
+        scarce_room_(std::move(scarce_room)),
         fibers_(*host.clock, *host.scheduler),
         keyspace_fibers_(*host.clock, *host.scheduler) {}
 
@@ -50,6 +56,7 @@ class QuotaMonitor {
   Router& router_;
   Settings& settings_;
   SharedQuotas& shared_;
+  const ScarceRoom scarce_room_;
   Revision published_;
   PrefixPoll poll_{clock_, service_.view(), router_};
   EvictionPlanner planner_;

@@ -12,6 +12,7 @@
 #include "kahuna/placement/survey.h"
 #include "kahuna/text/reader.h"
 #include "kahuna/text/writer.h"
+#include "kahuna/txn/timeline.h"
 #include "runtime/sync.h"
 
 namespace kahuna::node {
@@ -28,7 +29,8 @@ bool is_outdated(Suspend s, Router& router, const Quotas& known, Time deadline) 
   const Response stored = router.call(
       s, {.command = {.kind = kSettingRequest, .key = std::string(kQuotasSetting)}}, deadline);
   const auto limit = [](const Quota& quota) {
-    return std::tie(quota.is_of_keyspace, quota.name, quota.bytes_max, quota.policy);
+    return std::tie(quota.is_of_keyspace, quota.name, quota.bytes_max, quota.policy,
+                    quota.retention_ms, quota.revisions);
   };
   return stored.ok() && !std::ranges::equal(decode_quotas(stored.body).value_or(known).all,
                                             known.all, {}, limit, limit);
@@ -62,24 +64,33 @@ Result<std::string> sizes(Suspend s, const UsageWalk& walk, const text::Reader& 
   const auto stored = [&](std::string_view field) {
     return partition::database_key(database, parameters.bytes(field).value_or(""));
   };
-  ASSIGN_OR_RETURN(const auto rows,
-                   walk.rows(s, {.prefixes = {stored("prefix")}, .after = stored("after")}));
+  const uint64_t now_ms =
+      std::max<uint64_t>(txn::millis_of(walk.service.view().marks().version),
+                         walk.service.agreed_clock().wall().nanos() / 1'000'000);
+  ASSIGN_OR_RETURN(const auto rows, walk.rows(s, {.prefixes = {stored("prefix")},
+                                                  .after = stored("after"),
+                                                  .caches = {.now_ms = now_ms}}));
   std::vector<std::string> list;
   uint64_t keys = 0;
   uint64_t bytes = 0;
+  uint64_t history_bytes = 0;
   for (const UsageRow& row : rows) {
     text::Object out = named(row.name);
     out.text("kind", kKinds.at(static_cast<size_t>(row.kind) % kKinds.size()));
-    list.push_back(out.number("keys", row.keys).number("bytes", row.bytes).take());
+    out.number("keys", row.keys).number("bytes", row.bytes);
+    if (row.kind != UsageRow::Kind::kKey) out.number("history_bytes", row.history_bytes);
+    list.push_back(out.take());
     const bool has_keys =
         row.kind < UsageRow::Kind::kLocks || row.kind == UsageRow::Kind::kOtherPrefixes;
     if (row.kind == UsageRow::Kind::kKey) continue;
     keys += has_keys ? row.keys : 0;
     bytes += row.bytes;
+    history_bytes += row.history_bytes;
   }
   return text::Object()
       .number("keys", keys)
       .number("bytes", bytes)
+      .number("history_bytes", history_bytes)
       .list("rows", std::move(list))
       .take();
 }
@@ -133,6 +144,18 @@ Result<std::string> holds(Suspend s, const UsageWalk& walk) {
   return std::move(listed.body);
 }
 
+// Unlike the report of quotas, it waits for no partition.
+std::string caches(const Quotas& quotas) {
+  std::vector<std::string> list;
+  for (const Quota& quota : quotas.all)
+    if (quota.evicts() && quota.bytes_max > 0)
+      list.push_back(named(quota.name)
+                         .number("quota_bytes", quota.bytes_max)
+                         .number("bytes", quota.used_bytes)
+                         .take());
+  return text::Object().list("caches", std::move(list)).take();
+}
+
 }  // namespace
 
 Reports::Reports(Host& host, Service& service, Router& router, const BackupScheduler& backups,
@@ -176,6 +199,7 @@ Result<std::string> Reports::make(Suspend s, const Request& request) {
   if (name == "du") return sizes(s, walk, parameters);
   if (name == "leases") return leases(s, walk, parameters);
   if (name == "quotas") return quotas(s, walk);
+  if (name == "caches") return caches(*service_.view().quotas().get());
   if (name == "partitions") return partitions(s, walk);
   if (name == "holds") return holds(s, walk);
   if (name == "history") return history_.json();
@@ -272,10 +296,13 @@ Result<std::string> Reports::quotas(Suspend s, const UsageWalk& walk) {
     out.number("quota_bytes", quota.bytes_max)
         .number("bytes", used.bytes)
         .number("keys", used.keys);
+    if (!quota.is_of_keyspace) out.number("history_bytes", used.history_bytes);
+    const partition::RetentionRule rule = quota.retention_rule();
+    if (rule.retention_ms > 0) out.number("retention_ms", rule.retention_ms);
+    if (rule.revisions > 0) out.number("revisions", rule.revisions);
     if (quota.evicts())
-      out.text("policy", policy_name(quota.policy))
-          .number("evicted_keys", quota.evicted_keys)
-          .truth("behind", quota.is_behind);
+      out.text("policy", policy_name(quota.policy)).number("evicted_keys", quota.evicted_keys);
+    if (quota.evicts() || quota.is_behind) out.truth("behind", quota.is_behind);
     list.push_back(
         out.truth("full", quota.is_of_keyspace ? used.bytes >= quota.bytes_max : quota.is_full)
             .take());

@@ -45,6 +45,43 @@ std::string with_stored_policies(std::string_view written, std::string_view stor
   return encode(quotas);
 }
 
+Result<> validate_history(const Quota& quota, const Quota& old,
+                          const partition::RetentionRule& usual) {
+  const uint64_t retention_ms = quota.retention_ms.value_or(0);
+  if (quota.retention_ms != old.retention_ms && retention_ms != 0 &&
+      (retention_ms < kRetentionMsMin || retention_ms > usual.retention_ms))
+    return fail(ErrorCode::kInvalid, "a prefix has a retention of 1 to " +
+                                         std::to_string(usual.retention_ms / 1000) +
+                                         " seconds; for more, raise the servers' --retention-s");
+  if (quota.revisions != old.revisions && quota.revisions > usual.revisions)
+    return fail(ErrorCode::kInvalid, "a prefix keeps up to " + std::to_string(usual.revisions) +
+                                         " revisions; for more, raise the servers' --revisions");
+  return {};
+}
+
+// Older programs drop the fields of history, so a missing one keeps its value. `written` is valid.
+Result<std::string> with_stored_history(std::string_view written, std::string_view stored,
+                                        SemanticLevel level,
+                                        const partition::RetentionRule& usual) {
+  Quotas quotas = decode_quotas(written).value();
+  const Quotas before = decode_quotas(stored).value_or(Quotas());
+  const bool has_level = level >= partition::kPrefixRetentionLevel;
+  for (Quota& quota : quotas.all) {
+    if (quota.is_of_keyspace) continue;
+    const Quota* found = before.of_prefix(quota.name);
+    const Quota old = found ? *found : Quota();
+    if (!has_level && (quota.retention_ms || quota.revisions))
+      return fail(ErrorCode::kVersion,
+                  "the retention of a prefix needs this version on all members");
+    if (!quota.retention_ms) quota.retention_ms = old.retention_ms;
+    if (!quota.revisions) quota.revisions = old.revisions;
+    RETURN_IF_ERROR(validate_history(quota, old, usual));
+    quota.has_defaults_of_a_cache =
+        quota.evicts() && (old.evicts() ? old.has_defaults_of_a_cache : has_level);
+  }
+  return encode(quotas);
+}
+
 }  // namespace
 
 Settings::Settings(Host& host, Meta& meta, Service& service, Router& router)
@@ -80,6 +117,13 @@ void Settings::serve(Call&& call) {
   if (!setting) return call.done({.error = {ErrorCode::kUnavailable, "meta cannot be read now"}});
   if (command.key == kQuotasSetting && !command.body.empty())
     command.body = with_stored_policies(command.body, setting->value);
+  if (setting_key(command.key) == setting_key(kQuotasSetting) && !command.body.empty()) {
+    Result<std::string> whole =
+        with_stored_history(command.body, setting->value, service_.view().level(),
+                            service_.options().limits.retention->get()->usual());
+    if (!whole) return call.done({.error = std::move(whole.error())});
+    command.body = *std::move(whole);
+  }
   if (!command.body.empty())
     return service_.write_meta(
         call, partition::Command{.key = setting_key(command.key),

@@ -43,8 +43,8 @@ class RowSums {
     Rows& rows = rows_[row.kind];
     const auto [sum, is_new] = rows.try_emplace(row.name, row);
     if (!is_new)
-      for (const auto field :
-           {&UsageRow::keys, &UsageRow::bytes, &UsageRow::granted_ms, &UsageRow::left_ms})
+      for (const auto field : {&UsageRow::keys, &UsageRow::bytes, &UsageRow::granted_ms,
+                               &UsageRow::left_ms, &UsageRow::history_bytes})
         sum->second.*field += row.*field;
     const size_t most =
         row.kind == UsageRow::Kind::kKey ? partition::kUsageKeysMax : UsageWalk::kRowsMax;
@@ -69,12 +69,15 @@ class RowSums {
     if (prefixes.size() <= UsageWalk::kRowsMax) return;
     std::vector<Rows::iterator> by_size;
     for (auto each = prefixes.begin(); each != prefixes.end(); ++each) by_size.push_back(each);
-    std::ranges::stable_sort(by_size, std::greater(), [](auto each) { return each->second.bytes; });
+    std::ranges::stable_sort(by_size, std::greater(), [](auto each) {
+      return each->second.bytes + each->second.history_bytes;
+    });
     UsageRow& others = rows_[UsageRow::Kind::kOtherPrefixes][""];
     others.kind = UsageRow::Kind::kOtherPrefixes;
     for (const auto each : std::span(by_size).subspan(UsageWalk::kRowsMax)) {
       others.keys += each->second.keys;
       others.bytes += each->second.bytes;
+      others.history_bytes += each->second.history_bytes;
       prefixes.erase(each);
     }
   }
@@ -125,6 +128,7 @@ Result<std::vector<UsageRow>> UsageWalk::try_prefixes(Suspend s, const UsageQuer
       for (size_t row = 0; is_complete && row < sums.size(); ++row) {
         sums[row].keys += page.rows[row].keys;
         sums[row].bytes += page.rows[row].bytes;
+        sums[row].history_bytes += page.rows[row].history_bytes;
       }
     }
   }

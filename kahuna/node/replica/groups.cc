@@ -43,6 +43,7 @@ Groups::Groups(Host& host, Hooks& hooks, journal::Journal& journal, engine::Engi
       proposer_(host_, groups_, hooks_, disk_, pace_, *this),
       reads_(host_, groups_, hooks_, engine_, options_, disk_, pace_,
              std::bind_front(&Proposer::prepare_snapshot, &proposer_)),
+      memory_(host_, groups_, options_, *heads_, saver_, proposer_),
       ephemeral_(host_, groups_, options_, ephemeral_memory_, proposer_),
       maintenance_(host_, groups_, hooks_, engine_, options_, disk_reads_, pace_, proposer_,
                    saver_),
@@ -57,7 +58,7 @@ Groups::Groups(Host& host, Hooks& hooks, journal::Journal& journal, engine::Engi
 
 void Groups::start() {
   is_started_ = true;
-  size_cache();
+  memory_.review();
   damage_.report_garbled_write();
   for (auto& group : groups_) {
     if (!group->replica.tail().empty()) damage_.report_damage(*group);

@@ -40,6 +40,7 @@
 #include "kahuna/node/replica/leader_transfer.h"
 #include "kahuna/node/replica/log_writer.h"
 #include "kahuna/node/replica/maintenance.h"
+#include "kahuna/node/replica/memory_policy.h"
 #include "kahuna/node/replica/proposer.h"
 #include "kahuna/node/replica/read_index.h"
 #include "kahuna/node/replica/reconfigurer.h"
@@ -70,6 +71,7 @@ class Groups final : SnapshotStreams::Hooks,
   ReadIndex& reads() { return reads_; }
   EphemeralStores& ephemeral() { return ephemeral_; }
   DiskPolicy& disk_policy() { return disk_policy_; }
+  MemoryPolicy& memory_policy() { return memory_; }
   DiskReads& disk_reads() { return disk_reads_; }
   EventLog& events() { return events_; }
   Maintenance& maintenance() { return maintenance_; }
@@ -121,7 +123,6 @@ class Groups final : SnapshotStreams::Hooks,
   void step_down(Group& group);
   void publish_applied(const Group& group, const raft::Entry& entry);
   void apply_stalled();
-  void size_cache();
   void on_append_refused();
   // Retries refused appends, engine writes and applies.
   void retry_soon();
@@ -136,7 +137,10 @@ class Groups final : SnapshotStreams::Hooks,
   bool has_room() const override { return !saver_.too_much_unsaved(); }
   void on_applied(Group& group, const raft::Entry& entry, const partition::Reply& reply,
                   const Applier::Before& before) override;
-  void on_unsaved(Group& group) override { saver_.on_applied(group); }
+  void on_unsaved(Group& group) override {
+    saver_.on_applied(group);
+    memory_.review_soon();
+  }
   void on_range_in_use() override;
   void on_keys_fetched() override { apply_stalled(); }
 
@@ -194,6 +198,7 @@ class Groups final : SnapshotStreams::Hooks,
   StateSaver saver_;
   Proposer proposer_;
   ReadIndex reads_;
+  MemoryPolicy memory_;
   EphemeralStores ephemeral_;
   Maintenance maintenance_;
   LeaderTransfer transfers_;

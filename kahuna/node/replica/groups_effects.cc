@@ -10,6 +10,7 @@ namespace kahuna::node {
 // --- proposals ---
 
 Result<> Groups::admit(Group& group, const partition::Command& command) {
+  RETURN_IF_ERROR(memory_.admit(group, command));
   return disk_policy_.admit(group, command, saver_.too_much_unsaved());
 }
 
@@ -104,16 +105,8 @@ void Groups::flush(Callback<void()> done) {
 void Groups::on_flushed() {
   if (groups_.stopped()) return;
   log_.release_flushed(disk_policy_.health().is_full);
-  size_cache();
+  memory_.review_soon();
   lifecycle_.finish_installs();
-}
-
-// The cache of keys gets the memory that the exactly-once records and the intents leave.
-void Groups::size_cache() {
-  size_t taken = 0;
-  for (const auto& group : groups_) taken += group->state.operation_bytes();
-  const size_t bytes = options_.cache_bytes;
-  heads_->set_bytes_max(bytes - std::min(taken, bytes / 8 * 7));
 }
 
 void Groups::on_append_refused() {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/partition/format/retention_rules.h"
 #include "kahuna/partition/format/rows.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "runtime/check.h"
@@ -181,8 +182,10 @@ void Maintenance::propose_expiry(Group& group, size_t keys_max) {
     return;
   }
   Expiry& expiry = own(group).expiry;
-  partition::Command command =
-      expiry.name(groups_.log_time(group), engine_.kept().horizon, keys_max, held_keys(group));
+  const auto& retention = options_.limits.retention;
+  const auto rules = retention ? retention->get_if_any() : nullptr;
+  partition::Command command = expiry.name(groups_.log_time(group), engine_.kept().horizon,
+                                           keys_max, held_keys(group), rules.get());
   pace_.on_step(expiry.named_keys(), host_.clock->now(), disk_reads_.fetches());
   if (auto accepted = proposer_.propose_now(group, command, groups_.next_own_token()); accepted) {
     own(group).expiry.named(*accepted);

@@ -1,6 +1,8 @@
 // The options of the replicas of one event loop.
 #pragma once
 
+#include <functional>
+
 #include "kahuna/journal/journal.h"
 #include "kahuna/node/replica/disk/slow_disk.h"
 #include "kahuna/node/transport/options.h"
@@ -12,9 +14,12 @@ class FairShares;  // ephemeral/fair_shares.h
 struct ReplicaOptions : SnapshotOptions {
   journal::Options journal;
   // The next three are those of each event loop. Ephemeral keys may also use what other loops leave free.
-  size_t event_bytes = size_t{64} << 20;         // of key events, kept for watches
-  size_t ephemeral_bytes = size_t{256} << 20;    // of ephemeral keys and locks
-  size_t cache_bytes = size_t{256} << 20;        // of recently used keys, and exactly-once records
+  size_t event_bytes = size_t{64} << 20;       // of key events, kept for watches
+  size_t ephemeral_bytes = size_t{256} << 20;  // of ephemeral keys and locks
+  size_t cache_bytes = size_t{256} << 20;      // of recently used keys, and exactly-once records
+  size_t reply_bytes = 0;                      // of those records; 0: 7/8 of cache_bytes
+  // The resident memory of the process, in percent of its limit. Any loop calls it. May be empty.
+  std::function<size_t()> memory_percent;
   std::shared_ptr<FairShares> ephemeral_shares;  // set by the node, if it has several loops
   // Applied state is saved to the engine in the background when so many entries, or bytes, are unsaved. At
   // unsaved_factor times as many, applying waits for the engine. Higher values merge more writes of one key.

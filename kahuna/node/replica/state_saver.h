@@ -82,6 +82,7 @@ class StateSaver {
   // `done` runs when the flush has ended, also with an error.
   void flush(Callback<void()> done);
   void set_short_of_room(bool is_short);
+  bool awaits_flush() const { return flushing_ || flush_wanted_; }
   bool is_flushing() const { return flushing_; }
   void retry_full_disk() {
     if (!flushing_) batch_ ? flush_engine() : start_flush();

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "kahuna/partition/state/keyspaces.h"
 #include "kahuna/partition/state/kinds.h"
 #include "runtime/reason_texts.h"
 
@@ -84,6 +85,7 @@ Response response_of(partition::Reply&& reply) {
       return response;
     case partition::Outcome::kWaits: response.answer = Answer::kWaits; break;
     case partition::Outcome::kBlocked: break;  // Service::on_refused
+    case partition::Outcome::kBusy: response.error = partition::keyspace_is_busy(); break;
     case partition::Outcome::kOutOfRange:
       response.error = {ErrorCode::kWrongPartition, "the partition no longer owns this key"};
       break;

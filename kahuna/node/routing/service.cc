@@ -440,7 +440,8 @@ void Service::serve(Request& request, PartitionId id, Origin&& origin) {
                                .at = request.at,
                                .body = std::move(command.body),
                                .age = request.age,
-                               .shows_versions = !request.hides_versions}};
+                               .shows_versions = !request.hides_versions,
+                               .inspects = request.inspects}};
     read.ephemeral = request.ephemeral;
     read.is_local = request.is_local;
     // A snapshot that this node has chosen may be younger than the confirmation.

@@ -1,10 +1,13 @@
 #include "kahuna/node/services/clients_report.h"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 
 #include "kahuna/node/admission/connections.h"
 #include "kahuna/node/admission/modest_poll.h"
+#include "kahuna/partition/format/hidden_keys.h"
+#include "kahuna/text/encoding.h"
 #include "kahuna/text/reader.h"
 #include "kahuna/text/writer.h"
 
@@ -114,6 +117,24 @@ void add_slow_requests(ReportRows& rows, Service& service) {
   }
 }
 
+// With an id it lists only that transaction, and ends it.
+void add_transactions(ReportRows& rows, Service& service, std::string_view id) {
+  const OpenTransactions& transactions = service.connections().transactions();
+  for (const OpenTransaction& open : transactions.list()) {
+    const uint64_t bytes = std::byteswap(open.id);
+    const std::string its_id = text::to_hex({reinterpret_cast<const char*>(&bytes), sizeof bytes});
+    if (!id.empty() && its_id != id) continue;
+    const auto [database, key] = partition::split_database(open.key);
+    text::Object out;
+    out.text("id", its_id).text("kind", open.kind).number("age_ms", open.age.millis());
+    out.number("locks", open.locks).number("waiters", open.waiters).text_or_bytes("name", key);
+    if (database != 0) out.number("database", database);
+    out.text("node", service.options().name).text("user", open.user);
+    rows.add(static_cast<uint64_t>(std::max<int64_t>(open.age.micros(), 0)), out.take());
+    if (!id.empty()) transactions.end(open.id);
+  }
+}
+
 bool has_address(const Flow& flow, std::string_view wanted) {
   const Result<Address> address = parse_address(flow.address);
   return flow.address == wanted || (address && address->host == wanted);
@@ -146,15 +167,18 @@ class ClientsCollection : public std::enable_shared_from_this<ClientsCollection>
     verb_ = command.substr(0, space);
     const std::string object = command.substr(std::min(space + 1, command.size()));
     const bool closes = (verb_ == "close" || verb_ == "close-user") && !object.empty();
-    if (!closes && command != "list" && command != "slow")
+    const bool is_of_transactions =
+        command == "transactions" || (verb_ == "end" && !object.empty());
+    if (!closes && !is_of_transactions && command != "list" && command != "slow")
       return call_.done({.error = {ErrorCode::kInvalid, "this server has no such command"}});
     if (scope().empty()) ask_members();
     // All loops share the slow log.
     if (scope() != kThisLoop && command != "slow") ask_loops();
     if (command == "list") return sample(lifetime);
-    closes ? close_connections(rows_, service_, verb_ == "close-user", object,
-                               call_.responder->account())
-           : add_slow_requests(rows_, service_);
+    if (closes)
+      close_connections(rows_, service_, verb_ == "close-user", object, call_.responder->account());
+    if (is_of_transactions) add_transactions(rows_, service_, object);
+    if (command == "slow") add_slow_requests(rows_, service_);
     count_down();
   }
 
@@ -204,6 +228,8 @@ class ClientsCollection : public std::enable_shared_from_this<ClientsCollection>
     if (--left_ > 0) return;
     const char* field = verb_ == "list" ? "clients" : "closed";
     if (verb_ == "slow") field = "slow_requests";
+    if (verb_ == "transactions") field = "transactions";
+    if (verb_ == "end") field = "ended";
     call_.done({.answer = Answer::kDone,
                 .body = scope().empty() ? rows_.encode_report(field) : rows_.encode_part()});
   }

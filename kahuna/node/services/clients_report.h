@@ -1,8 +1,9 @@
 // Answers kClientsRequest for the whole cluster: lists the connections of clients by their work,
-// lists the slow requests, and closes connections. docs/sharing.md describes the reports.
+// lists slow requests and open transactions, and ends connections and transactions.
+// docs/sharing.md describes the reports.
 //
-// The request's key is the command: "list", "slow", "close ADDRESS", "close HOST" or
-// "close-user NAME". Its limit is the number of rows. The response's body is JSON.
+// The request's key is the command: "list", "slow", "close ADDRESS", "close HOST",
+// "close-user NAME", "transactions" or "end ID". Its limit is the number of rows. The response's body is JSON.
 #pragma once
 
 #include "kahuna/node/routing/service.h"

@@ -41,6 +41,8 @@ Serving::Serving(World its_world)
   service.links().quotas = world.shared.quotas;
   serve_activity(world.host, service, lock_queues_);
   serve_clients(world.host, service);
+  open_transactions_ =
+      service.connections().transactions().add(transactions_.locks().open_transactions());
   service.admission().share(world.shared.modest_clients);
   service.admission().poll_members = [this] { poll_modest_clients(*world.host.clock, service); };
   service.connections().share(world.shared.users);
@@ -85,6 +87,8 @@ void Serving::subscribe() {
   events.subscribe<CollectionWritten>([this](const auto& event) {
     if (const auto& notify = service.frontends().on_collection) notify(event.key);
   });
+  events.subscribe<WritesSlowed>(
+      [this](const auto& event) { service.admission().space_writes(event.interval); });
   events.subscribe<LeaseExpired>([this](const auto& event) { leases_.finish(event.lease); });
   events.subscribe<LockExpired>([this](const auto& event) {
     lock_queues_.freed(LockQueues::id_of(event.lock, event.ephemeral));

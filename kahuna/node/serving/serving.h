@@ -88,6 +88,7 @@ class Serving {
   Blocks blocks_;
   TxnService transactions_;
   Scripts scripts_;
+  std::shared_ptr<void> open_transactions_;  // lists those of transactions_
   std::vector<Opened> frontends_;
   size_t open_frontends_ = 0;          // that still have clients, during a stop
   Callback<void()> frontends_closed_;  // runs when there are none

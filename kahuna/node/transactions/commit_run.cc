@@ -27,7 +27,8 @@ flatbuffers::Offset<txn::Write> put_dated_write(flatbuffers::FlatBufferBuilder& 
   const auto events = bytes_in(builder, view_of(write.events()));
   return txn::CreateWrite(builder, key, value, write.deletes(), write.ttl_ms(), at.value(),
                           write.revision(), write.keeps(), write.flushable(), write.identity(),
-                          write.follows(), events, write.lease(), write.place(), write.attached());
+                          write.follows(), events, write.lease(), write.place(), write.attached(),
+                          write.drains());
 }
 
 flatbuffers::Offset<txn::Extent> put_extent(flatbuffers::FlatBufferBuilder& builder,

@@ -4,9 +4,11 @@
 
 #include "kahuna/access/users.h"
 #include "kahuna/node/transactions/write_locks.h"
+#include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/check.h"
 #include "runtime/deadline.h"
+#include "runtime/hash.h"
 #include "runtime/probe.h"
 #include "runtime/reason.h"
 #include "schemas/body.h"
@@ -115,6 +117,33 @@ void TxnLocks::update(PartitionId partition, const auto& change) {
   change(its);
   resolve(its);
   notify();
+}
+
+OpenTransactions::Source TxnLocks::open_transactions() {
+  // The node that holds a session knows it by the same number.
+  static constexpr auto id_of = [](const txn::LockTable::Holder& holder) {
+    const auto [client, session] = holder.owner;
+    return holder.kind == LockKind::kFirm ? session
+                                          : hash64(std::as_bytes(std::span(&session, 1)), client);
+  };
+  const auto list = [this](std::vector<OpenTransaction>& all) {
+    for (const auto& [partition, table] : tables_)
+      for (const txn::LockTable::Holder& holder : table.holders())
+        all.push_back({id_of(holder),
+                       holder.kind == LockKind::kFirm   ? "session-locks"
+                       : txn::is_automatic(holder.kind) ? "automatic-locks"
+                                                        : "locks",
+                       now() - holder.since, holder.locks, holder.waiters,
+                       partition::first_key_at(holder.position)});
+  };
+  const auto end = [this](uint64_t id) {
+    std::vector<std::pair<PartitionId, txn::LockOwner>> found;
+    for (const auto& [partition, table] : tables_)
+      for (const txn::LockTable::Holder& holder : table.holders())
+        if (id_of(holder) == id) found.emplace_back(partition, holder.owner);
+    for (const auto& [partition, owner] : found) release(partition, owner);
+  };
+  return {list, end};
 }
 
 void TxnLocks::release(PartitionId partition, const txn::LockOwner& owner, bool is_unused) {

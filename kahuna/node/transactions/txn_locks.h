@@ -12,6 +12,7 @@
 #include <map>
 
 #include "kahuna/node/api/activity.h"
+#include "kahuna/node/api/clients/open_transactions.h"
 #include "kahuna/node/api/request.h"
 #include "kahuna/node/transactions/contended_keys.h"
 #include "kahuna/node/transactions/speculation.h"
@@ -76,6 +77,9 @@ class TxnLocks {
   void serve(Request&& request, Callback<void(Response&&)> done);
   // Ends the locks and waits at positions that have another leader or another partition now.
   void leader_changed();
+
+  // The holders of locks, once for each partition. It must not outlive this object.
+  OpenTransactions::Source open_transactions();
 
   // Null: the partition has no locks and no waiters.
   const txn::LockTable* table(PartitionId partition) const;

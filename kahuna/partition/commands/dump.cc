@@ -62,6 +62,10 @@ Result<> add_history(DumpPage& page, const DumpRequest& request,
       if (head.revision.value() < 0 ||
           (head.version <= request.since && head.version != record.version))
         break;
+      if (is_marker(head.fields, head.value)) {
+        page.has_history = false;
+        break;
+      }
       rows.add(position, head);
       below = head.version;
       if (MUTANT(backup_history_has_the_newest_only)) break;
@@ -89,7 +93,8 @@ std::string encode_dump_page(const DumpPage& page) {
 std::string encode_dump_request(const DumpRequest& request) {
   return make_body([&](auto& builder) {
     return dump::CreateRequest(builder, bytes_in(builder, request.from), request.below.value(),
-                               request.since.value(), request.history, request.bytes);
+                               request.since.value(), request.history, request.bytes,
+                               request.shows_markers);
   });
 }
 
@@ -98,9 +103,12 @@ std::optional<DumpRequest> decode_dump_request(std::string_view body) {
   if (!table) return std::nullopt;
   const dump::Request& request = **table;
   if (view_of(request.from()).size() > 8 * kKeyBytesMax) return std::nullopt;
-  return DumpRequest{text_of(request.from()), Timestamp(request.below()),
-                     Timestamp(request.since()), request.history(),
-                     std::clamp(request.bytes(), 1u, kDumpBytesMax)};
+  return DumpRequest{text_of(request.from()),
+                     Timestamp(request.below()),
+                     Timestamp(request.since()),
+                     request.history(),
+                     std::clamp(request.bytes(), 1u, kDumpBytesMax),
+                     request.shows_markers()};
 }
 
 bool is_record_of_users(std::string_view position) {
@@ -170,16 +178,20 @@ Result<DumpPage> dump_page(StateMachine& machine, const DumpRequest& request, Ti
     if (is_wanted && head.revision.value() >= 0) rows.add(position, head);
     return true;
   };
-  RETURN_IF_ERROR(visit_records(state.engine, state.heads,
-                                {.range = dumped_range(state.descriptor, request), .at = at},
-                                take));
+  RETURN_IF_ERROR(
+      visit_records(state.engine, state.heads,
+                    {.range = dumped_range(state.descriptor, request),
+                     .at = at,
+                     .markers = request.shows_markers ? Markers::kAsStored : Markers::kRefused},
+                    take));
   page.rows = rows.bytes();
   if (!request.history || page.is_whole) return page;
+  page.has_history = true;
   RETURN_IF_ERROR(add_history(page, request, [&](const std::string& position, Timestamp then) {
     return state.head_or_gap_at(position, then);
   }));
   // After the rows, since another loop may have dropped versions meanwhile.
-  page.has_history = std::max(state.horizon, state.engine.kept().horizon) <= request.since;
+  page.has_history &= std::max(state.horizon, state.engine.kept().horizon) <= request.since;
   return page;
 }
 

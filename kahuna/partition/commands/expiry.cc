@@ -42,21 +42,35 @@ Result<Reply> apply_extend(const CommandView& command, Change& change) {
 
 namespace {
 
-std::string expire_body(const std::vector<std::string>& positions, Timestamp horizon, bool drops) {
+enum class Brief : uint8_t { kNo, kYes, kIfOfRedis };
+
+Brief brevity_of(const std::string& position, const RetentionRules* rules) {
+  const RetentionRule* rule = rules ? rules->find(position) : nullptr;
+  if (!rule || rule->retention_ms == rules->usual().retention_ms) return Brief::kNo;
+  return rule->spares_other_clients ? Brief::kIfOfRedis : Brief::kYes;
+}
+
+std::string expire_body(const std::vector<std::string>& positions, Timestamp horizon, bool drops,
+                        const RetentionRules* rules = nullptr) {
   return make_body([&](auto& builder) {
     std::vector<flatbuffers::Offset<keys::Position>> all;
     for (const std::string& position : positions)
-      all.push_back(keys::CreatePosition(
-          builder, builder.CreateVector(reinterpret_cast<const uint8_t*>(position.data()),
-                                        position.size())));
+      all.push_back(keys::CreatePosition(builder, present_bytes_in(builder, position),
+                                         static_cast<uint8_t>(brevity_of(position, rules))));
     return keys::CreateExpire(builder, builder.CreateVector(all), horizon.value(), drops);
   });
 }
 
 }  // namespace
 
-std::string expiry_of(const std::vector<std::string>& positions, Timestamp horizon) {
-  return expire_body(positions, horizon, false);
+std::string expiry_of(const std::vector<std::string>& positions, Timestamp horizon,
+                      const RetentionRules* rules) {
+  return expire_body(positions, horizon, false, rules);
+}
+std::string freeing_old_replies() {
+  return make_body([](auto& builder) {
+    return keys::CreateExpire(builder, 0, 0, /*drops=*/false, /*frees_replies=*/true);
+  });
 }
 std::string dropping(const std::vector<std::string>& positions) {
   return expire_body(positions, kLatest, true);
@@ -76,6 +90,7 @@ void prefetch_expire(const CommandView& command, StateMachine& state) {
 
 Result<Reply> apply_expire(const CommandView& command, Change& change) {
   const auto body = Body<keys::Expire>::read(command.body);
+  if ((*body)->frees_replies() && change.level() >= kKeptRepliesLevel) change.free_old_replies();
   if (!(*body)->positions()) return Reply();
   size_t keyspace_work = 0, page_work = 0;
   for (const keys::Position* each : *(*body)->positions()) {
@@ -124,7 +139,12 @@ Result<Reply> apply_expire(const CommandView& command, Change& change) {
       change.change_fields(position, *found, {.deadline = LogTime(deadline.value() + 3001)});
       continue;
     }
-    change.remove(position, *found, /*expired=*/true);
+    const Brief brief{change.level() >= kPrefixRetentionLevel ? each->is_brief() : uint8_t{0}};
+    if (brief == Brief::kYes ||
+        (brief == Brief::kIfOfRedis && is_of_redis(found->fields, found->value)))
+      change.evict(position, *found);
+    else
+      change.remove(position, *found, /*expired=*/true);
   }
   return Reply();
 }

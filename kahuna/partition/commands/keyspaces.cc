@@ -100,6 +100,10 @@ class ChangingRecords final : public PlacedRecords<keyspace::MutableRecords> {
   void remove_once(std::string_view name) override {
     if (outcome()) bury(position(name), Revision(0), {});
   }
+  size_t step_changes() const override {
+    return change_.level() >= kSteppedRevisionsLevel ? change_.limits().keyspace_step
+                                                     : MutableRecords::step_changes();
+  }
 
  private:
   // Null after an error.
@@ -125,6 +129,11 @@ keyspace::Refusal refusal_of(const std::optional<keyspace::Request>& request, Co
 
 }  // namespace
 
+Error keyspace_is_busy() {
+  return {ErrorCode::kOverloaded,
+          "the keyspace still writes a large deletion or transaction; try again in a moment"};
+}
+
 Result<> validate_keyspace(const CommandView& command) {
   const std::string_view name = command.key.substr(keyspace::kNamePrefix.size());
   if (name.size() <= keyspace::kNameBytesMax && !name.contains('/') && !name.contains('\0'))
@@ -142,6 +151,10 @@ Result<Reply> apply_keyspace(const CommandView& command, Change& change) {
   if (request->what == keyspace::Request::What::kCreate && change.is_restored())
     request->revision = std::max(request->revision, revision_floor_at(change.version()));
   ChangingRecords records(change, change.position());
+  if (keyspace::must_wait(records, *request)) {
+    SOMETIMES(keyspace_write_waits_for_a_revision);
+    return Reply{.outcome = Outcome::kBusy};
+  }
   const OperationId& id = command.operation;
   const bool is_once =
       request->what != keyspace::Request::What::kRenew && !MUTANT(keyspace_executes_repeats);
@@ -178,9 +191,11 @@ Result<Answer> read_keyspace(StateMachine& state, const Query& query) {
   const auto request = keyspace::decode_request(query.body);
   keyspace::Reply reply{refusal_of(request, query.kind)};
   AppliedRecords records(state, query.key, query.now);
-  if (reply.refusal == keyspace::Refusal::kNone) reply = keyspace::read(records, *request);
+  const std::optional<keyspace::Reply> found =
+      reply.refusal == keyspace::Refusal::kNone ? keyspace::read(records, *request) : reply;
   RETURN_IF_ERROR(Result<>(records.outcome()));
-  return Answer{.body = keyspace::encode(reply)};
+  if (!found) return fail(keyspace_is_busy());
+  return Answer{.body = keyspace::encode(*found)};
 }
 
 Result<> expire_in_keyspace(Change& change, std::string_view position, size_t& work) {

@@ -8,6 +8,7 @@
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/lease.h"
 #include "kahuna/partition/indexes/caches.h"
+#include "kahuna/partition/state/kept_history.h"
 #include "kahuna/partition/state/keyspaces.h"
 #include "kahuna/partition/state/state.h"
 #include "runtime/probe.h"
@@ -19,6 +20,7 @@ namespace kahuna::partition {
 namespace {
 
 constexpr size_t kUsageRecords = 8192, kUsageReadBytes = size_t{4} << 20;
+constexpr size_t kRecordsOfASeek = 8;
 constexpr size_t kUsageNameBytes = size_t{256} << 10;
 
 auto offer_in(flatbuffers::FlatBufferBuilder& builder, const Offer& offer) {
@@ -45,7 +47,7 @@ std::string encode_usage_page(const UsagePage& page) {
     for (const UsageRow& row : page.rows)
       rows.push_back(usage::CreateRow(builder, static_cast<uint8_t>(row.kind),
                                       bytes_in(builder, row.name), row.keys, row.bytes,
-                                      row.granted_ms, row.left_ms));
+                                      row.granted_ms, row.left_ms, row.history_bytes));
     const auto list = builder.CreateVector(rows);
     const auto from = bytes_in(builder, page.from);
     const auto next = bytes_in(builder, page.next);
@@ -86,9 +88,25 @@ class UsageRows {
     if (row->kind == Kind::kLooseKeys && name > query_.after) add_key(name, owner.empty(), bytes);
   }
 
+  // The row of a key or page that may have earlier values. Null: the query does not count them.
+  UsageRow* row_for_history(std::string_view position, const Head& head) {
+    const bool is_of_key = head.fields.type == 0 || head.fields.type == kFlushableType;
+    if (query_.lists_leases() || !is_of_key || (head.alive && head.revision.value() == 0))
+      return nullptr;
+    const std::string whole = key_of(position);
+    const std::string_view owner = owner_of_page(whole);
+    const std::string_view name = owner.empty() ? whole : owner;
+    const bool is_counted =
+        lies_below(name, prefix_) || (prefix_.empty() && split_database(name).database != 0);
+    return !name.empty() && is_counted ? row_of(name, head) : nullptr;
+  }
+
   std::vector<UsageRow> take() {
     std::vector<UsageRow> all;
-    for (auto& [id, row] : rows_) all.push_back(std::move(row));
+    // Tombstones without history leave empty groups.
+    for (auto& [id, row] : rows_)
+      if (row.keys + row.bytes + row.history_bytes > 0 || row.kind > Kind::kDatabase)
+        all.push_back(std::move(row));
     for (auto& [name, row] : keys_) all.push_back(std::move(row));
     return all;
   }
@@ -161,11 +179,12 @@ class UsageRows {
 };
 
 Result<UsagePage> walk_usage(engine::Engine& engine, const HeadCache& heads, std::string end,
-                             const UsageQuery& query, LogTime now) {
+                             const UsageQuery& query, LogTime now, const KeptHistory& history) {
   if (!query.to.empty() && (end.empty() || query.to < end)) end = query.to;
   UsagePage page{.from = query.from, .next = end};
   UsageRows rows(query, now);
   WalkBudget budget{FAULT_POINT(usage_page_is_short) ? 3 : kUsageRecords, kUsageReadBytes};
+  std::vector<std::pair<std::string, UsageRow*>> rewritten;
   const auto take = [&](std::string_view position, const Head& head) {
     // The root of a keyspace has its sizes.
     const bool is_skipped = head.fields.type == kKeyspaceType && !is_keyspace_root(position);
@@ -174,10 +193,19 @@ Result<UsagePage> walk_usage(engine::Engine& engine, const HeadCache& heads, std
       return false;
     }
     if (head.alive) rows.add(position, head);
+    if (UsageRow* row = rows.row_for_history(position, head)) {
+      rewritten.emplace_back(position, row);
+      budget.records -= std::min(budget.records, kRecordsOfASeek);
+      budget.bytes -= std::min<size_t>(budget.bytes, history.estimate_at(position, head));
+    }
     return true;
   };
   const RecordScan scan{.range = {query.from, end}, .skips_pages = query.lists_leases()};
   RETURN_IF_ERROR(visit_records(engine, heads, scan, take));
+  for (const auto& [position, row] : rewritten) {
+    ASSIGN_OR_RETURN(const uint64_t bytes, history.bytes_at(position));
+    row->history_bytes += bytes;
+  }
   page.rows = rows.take();
   return page;
 }
@@ -192,8 +220,9 @@ Result<UsagePage> measure_prefixes(PrefixSizes& sizes, const Caches::Partition& 
                                  query.prefixes, query.caches));
   if (is_complete)
     for (const PrefixSizes::Size& size : sizes.counted())
-      page.rows.push_back(
-          {.keys = static_cast<uint64_t>(size.keys), .bytes = static_cast<uint64_t>(size.bytes)});
+      page.rows.push_back({.keys = static_cast<uint64_t>(size.keys),
+                           .bytes = static_cast<uint64_t>(size.bytes),
+                           .history_bytes = sizes.history_bytes(page.rows.size(), partition.now)});
   if (!sizes.caches() || query.caches.now_ms == 0) return page;
   ASSIGN_OR_RETURN(page.offers, sizes.caches()->offer(partition, query.caches));
   for (size_t i = 0; i < page.offers.size(); ++i)
@@ -276,7 +305,7 @@ Result<UsagePage> decode_usage_page(std::string_view body) {
   UsagePage page{text_of((*table)->from()), text_of((*table)->next())};
   for (const usage::Row* row : all((*table)->rows()))
     page.rows.push_back({UsageRow::Kind{row->kind()}, text_of(row->name()), row->keys(),
-                         row->bytes(), row->granted_ms(), row->left_ms()});
+                         row->bytes(), row->granted_ms(), row->left_ms(), row->history_bytes()});
   for (const usage::Offer* offer : all((*table)->offers())) page.offers.push_back(offer_of(*offer));
   for (const usage::Read* read : all((*table)->reads()))
     page.reads.push_back({read->hash(), read->at_ms()});
@@ -298,7 +327,9 @@ Result<Answer> read_usage(StateMachine& machine, const Query& query) {
                                       now};
     ASSIGN_OR_RETURN(page, measure_prefixes(state.prefix_sizes, partition, *usage));
   } else {
-    ASSIGN_OR_RETURN(page, walk_usage(state.engine, state.heads, descriptor.end, *usage, now));
+    const KeptHistory history(state.engine, state.heads, state.limits, usage->caches.now_ms);
+    ASSIGN_OR_RETURN(page,
+                     walk_usage(state.engine, state.heads, descriptor.end, *usage, now, history));
     if (auto blocked = block_on_intent(state.transactions, {page.from, page.next}, query))
       return Answer{.blocked_read = std::move(blocked)};
   }

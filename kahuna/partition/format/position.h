@@ -26,6 +26,12 @@ inline constexpr std::string_view kNamedPrefix = "__kahuna:~";
 inline constexpr std::string_view kLockPrefix = "__kahuna:~lock:";
 inline constexpr std::string_view kSequencePrefix = "__kahuna:~seq:";
 
+// Whether a quota on the prefix concerns that key. The empty prefix does not concern reserved names.
+inline bool lies_below(std::string_view name, std::string_view prefix) {
+  return name.starts_with(prefix) &&
+         (!name.starts_with(kReservedPrefix) || prefix.starts_with(kReservedPrefix));
+}
+
 // Pages of collections (hidden_keys.h) have so many digits between their prefix and their key.
 inline constexpr size_t kPageDigits = 24, kTreeDigits = 16;
 // The key in the name of a page; empty: it is no page.

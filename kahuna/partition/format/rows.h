@@ -6,7 +6,7 @@
 //                 bytes. Flags: 0 a tombstone; 1 deadline u64; 2 lease u64; 3 type u8; 4 version u64 and
 //                 revision i64 of the write that created the key, where that was another one.
 //                 Format 1 has the flag 0 alone, and a stamp for its version. From level 12 on, an older
-//                 row may be a gap (versions.h)
+//                 row may be a gap (versions.h) or a marker (retention_rules.h)
 //   intent     11 · position -> txn::Intent (schemas/txn.fbs): what a transaction will have written there
 //   transaction 12 · position of its anchor · client 8 · sequence 8 -> txn::Record
 //   mortal     13 · partition id 8 · deadline 8 · position -> nothing: what has a deadline, in order

@@ -71,6 +71,8 @@ constexpr size_t command_bytes_max(size_t value_bytes_max) {
 inline constexpr size_t kOperationRecordsMax = 65'536;
 // A record is recent for so much log time after its proposal: 15 seconds, and one for its commit.
 inline constexpr uint64_t kReplyKeptMs = 16'000;
+// While a replica is short of memory, only so many older ones stay.
+inline constexpr size_t kOldRepliesKept = 16;
 
 enum class Outcome : uint8_t {
   kDone = 1,      // set or deleted; `revision` is the new one
@@ -88,6 +90,8 @@ enum class Outcome : uint8_t {
   // An intent of a transaction is in the way, or its own is: not done, and not remembered. `body` says
   // whose (txn::Intent).
   kBlocked = 9,
+  // A keyspace still writes a large revision: not done, and not remembered.
+  kBusy = 10,
 };
 
 struct Reply {

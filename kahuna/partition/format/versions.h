@@ -19,6 +19,7 @@
 
 namespace kahuna::partition {
 
+inline constexpr unsigned kVersionBitsBelowMs = 16;  // kahuna/txn/timeline.h
 inline constexpr uint64_t kVersionBlock = 128;
 inline constexpr uint64_t kLastUniqueOffset = 121, kUnusableOffset = 124, kSharedOffset = 125;
 

@@ -10,7 +10,6 @@
 namespace kahuna::partition {
 namespace {
 
-constexpr int kVersionBitsBelowMs = 16;  // kahuna/txn/timeline.h
 // The other replicas learn of one read of a key in each such period.
 constexpr uint64_t kSharedReadMs = 1000;
 constexpr size_t kSharedReadsMax = 8192;
@@ -47,9 +46,7 @@ bool Caches::Cache::covers(std::string_view position) const {
 
 bool Caches::Cache::may_take(std::string_view position, const Head& head) const {
   if (!is_evictable(position, head)) return false;
-  if (bound.empty() && head.fields.type != kFlushableType &&
-      !head.value.starts_with(kCollectionBegin))
-    return false;  // CCH2
+  if (bound.empty() && !is_of_redis(head.fields, head.value)) return false;  // CCH2
   return std::ranges::all_of(nested, [&](const Cache* each) {
     if (each->policy == EvictionPolicy::kAllKeysLru || !each->covers(position)) return true;
     if (each->policy == EvictionPolicy::kNone) return MUTANT(eviction_ignores_a_nested_quota);

@@ -21,7 +21,7 @@ constexpr size_t kDeadRunMax = 16;
 class Overlay {
  public:
   Overlay(const HeadCache& heads, const RecordScan& scan, const RecordVisitor& visit)
-      : visit_(visit), descending_(scan.descending) {
+      : visit_(visit), descending_(scan.descending), markers_(scan.markers) {
     const PositionRange& range = scan.range;
     heads.for_each_pinned(scan.at, [&](std::string_view position, const Head& head) {
       if (position >= range.start && (range.end.empty() || position < range.end))
@@ -39,8 +39,8 @@ class Overlay {
   void finish() {
     while (!heads_.empty() && take()) continue;
   }
-  // The version of a gap that has ended the visit, or 0.
-  Timestamp gap() const { return gap_; }
+  // An error: a gap has ended the visit.
+  Result<> take_outcome() { return std::move(outcome_); }
 
  private:
   using Heads = std::map<std::string_view, const Head*>;
@@ -51,8 +51,12 @@ class Overlay {
     return pass(position, *head);
   }
   bool pass(std::string_view position, const Head& head) {
-    if (is_history_gap(head.fields)) gap_ = head.version;
-    return !gap_ && visit_(position, head);
+    if (!is_history_gap(head.fields)) return visit_(position, head);
+    const bool is_marked = is_marker(head.fields, head.value);
+    if (is_marked && markers_ != Markers::kRefused)
+      return visit_(position, markers_ == Markers::kAsStored ? head : without_value(head));
+    outcome_ = refuse_gap(position, head.version, is_marked);
+    return false;
   }
   bool show_before(std::string_view position) {
     while (!heads_.empty()) {
@@ -66,7 +70,8 @@ class Overlay {
   Heads heads_;
   const RecordVisitor& visit_;
   const bool descending_;
-  Timestamp gap_;
+  const Markers markers_;
+  Result<> outcome_;
 };
 
 // Positions of keys that begin with `prefix` (which ends in '/') and hash like its bucket.
@@ -115,6 +120,7 @@ class PageBuilder {
     if (!MUTANT(deletions_are_certain)) page_.drawn = std::max(page_.drawn, drawn);
     dead_run_ = 0;
   }
+  bool only_counts() const { return request_.only == ScanRequest::Only::kCount; }
   bool is_full() const { return !page_.cursor.empty(); }
   size_t dead_run() const { return dead_run_; }
   void look_further() { looked_at_ = 0; }
@@ -152,6 +158,7 @@ Result<> visit_without_pages(engine::Engine& engine, const HeadCache& heads, Rec
 Result<> fill_page(engine::Engine& engine, const HeadCache& heads, Derived& derived,
                    RecordScan scan, PageBuilder& page) {
   scan.skips_pages = true;
+  if (page.only_counts()) scan.markers = Markers::kWithoutValue;
   const bool may_skip = derived.has_all_names() && !scan.descending;
   const std::string space(space_start(scan.range.start));
   for (std::string last; scan.range.start < scan.range.end; last.clear()) {
@@ -216,6 +223,10 @@ Head head_of(const RecordRow& record) {
           .value = record.value};
 }
 
+Head without_value(const Head& marker) {
+  return {.alive = true, .revision = marker.revision, .version = marker.version};
+}
+
 Record record_of(const Head& head) {
   return {.value = std::string(head.value),
           .revision = head.revision,
@@ -234,8 +245,7 @@ Result<> visit_records(engine::Engine& engine, const HeadCache& heads, const Rec
                      return overlay.show(at, head);
                    }));
   if (is_whole) overlay.finish();
-  if (overlay.gap()) return refuse_history_gap(overlay.gap());
-  return {};
+  return overlay.take_outcome();
 }
 
 Result<> visit_live_records(engine::Engine& engine, const HeadCache& heads, Gaps& gaps,

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "kahuna/partition/format/position.h"
+#include "kahuna/partition/format/retention_rules.h"
 #include "kahuna/partition/format/rows.h"
 #include "kahuna/partition/format/types.h"
 #include "kahuna/partition/indexes/derived.h"
@@ -13,12 +14,21 @@
 
 namespace kahuna::partition {
 
+// What a reader gets for a marker (format/retention_rules.h).
+enum class Markers : uint8_t {
+  kRefused,
+  kWithoutValue,  // a live record with its revision and version, and nothing else
+  kAsStored
+};
+Head without_value(const Head& marker);
+
 // Which records are visited: of each position the newest at or below `at`.
 struct RecordScan {
   PositionRange range;  // end empty: up to the last
   Timestamp at = kLatest;
   bool descending = false;
   bool skips_pages = false;  // of collections (hidden_keys.h), with one seek for each key
+  Markers markers = Markers::kRefused;
 };
 // False stops the scan. `head.value` is valid during the call.
 using RecordVisitor = std::function<bool(std::string_view position, const Head& head)>;

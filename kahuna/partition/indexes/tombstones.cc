@@ -80,8 +80,9 @@ Result<> TombstoneSkipper::visit_since(PositionRange range, Timestamp at,
       if (run == run_max) range.start.assign(position).back() = '\2';
       return run < run_max;
     };
-    RETURN_IF_ERROR(
-        visit_records(engine, heads, {.range = range, .at = at, .skips_pages = true}, take));
+    RETURN_IF_ERROR(visit_records(
+        engine, heads,
+        {.range = range, .at = at, .skips_pages = true, .markers = Markers::kWithoutValue}, take));
     if (run < run_max) return {};
     SOMETIMES(validation_skips_tombstones);
     ASSIGN_OR_RETURN(range.start, end_of_run(range));

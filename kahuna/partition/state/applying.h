@@ -113,6 +113,11 @@ class StateMachine::Applying final : public Change {
                          counts_tombstones());
   }
   Timestamp purged() const override { return state_.purged; }
+  void free_old_replies() override {
+    constexpr size_t kFreedAtOnce = 16'384;
+    state_.free_replies(kFreedAtOnce, kOldRepliesKept);
+  }
+  const Limits& limits() const override { return state_.limits; }
   void reschedule_expiry(std::string_view at, const Head& found) override {
     if (!found.fields.deadline) return;
     state_.add_change(at, found, found).before = {};
@@ -186,6 +191,12 @@ class StateMachine::Applying final : public Change {
   bool counts_tombstones() const {
     return state_.level < kLiveRowsLevel && !state_.limits.forgotten_names;
   }
+  void note_garbage(std::string_view at, const Head& replaced) const {
+    const auto rules = state_.limits.retention->get_if_any();
+    if (const RetentionRule* rule =
+            rules ? rules->find(at, replaced.fields, replaced.value) : nullptr)
+      rules->add_garbage(*rule, replaced.value.size());
+  }
   // `found` is where `head` goes.
   Revision write(std::string_view at, const Head& found, Head&& head) {
     const Revision revision = head.revision;
@@ -200,7 +211,8 @@ class StateMachine::Applying final : public Change {
       if (const auto tree = tree_of(found.value); tree && tree != tree_of(head.value))
         dropped_.emplace_back(at, *tree);
     state_.derived.on_write(at, found, head, log_time());
-    state_.prefix_sizes.on_write(at, found, head);
+    state_.prefix_sizes.on_write(at, found, head, log_time());
+    if (found.alive && state_.limits.retention) note_garbage(at, found);
     if (found.alive && !head.alive) {
       const auto writes = uint64_t(found.revision.value() - found.created.revision.value()) + 1;
       const uint64_t rows = std::min<uint64_t>(writes, state_.limits.revisions);

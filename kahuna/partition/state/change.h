@@ -87,6 +87,9 @@ class Change {
   virtual StateMachine::Seen seen(std::string_view position, const Head& head) const = 0;
   // An upper bound of the versions of purged tombstones.
   virtual Timestamp purged() const = 0;
+  // Frees a part of the stored replies that are not recent, down to kOldRepliesKept.
+  virtual void free_old_replies() = 0;
+  virtual const Limits& limits() const = 0;
   // Schedules the key's expiry again, since expiry may have skipped it while it had an intent.
   virtual void reschedule_expiry(std::string_view position, const Head& found) = 0;
 

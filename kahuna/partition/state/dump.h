@@ -21,6 +21,7 @@ struct DumpRequest {
   Timestamp since = {};            // 0: whole pages
   bool history = false;            // every version after `since`, and not just the newest
   uint32_t bytes = kDumpBytesMax;  // the page ends with the record that passes this
+  bool shows_markers = false;      // (format/retention_rules.h); otherwise one fails the page
 };
 std::string encode_dump_request(const DumpRequest& request);
 std::optional<DumpRequest> decode_dump_request(std::string_view body);

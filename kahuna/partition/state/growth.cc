@@ -16,7 +16,8 @@ namespace {
 template <class Table>
 bool writes_a_value(const Table& table) {
   for (const txn::Write* write : all(table.writes()))
-    if (!write->deletes() && Keeps{write->keeps()} != Keeps::kValue) return true;
+    if (!write->deletes() && Keeps{write->keeps()} != Keeps::kValue && !write->drains())
+      return true;
   return false;
 }
 

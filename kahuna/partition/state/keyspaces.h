@@ -8,7 +8,11 @@
 
 namespace kahuna::partition {
 
-inline constexpr uint8_t kKeyspaceType = 4;  // of a record (record.h)
+inline constexpr uint8_t kKeyspaceType = 4;                 // of a record (record.h)
+inline constexpr SemanticLevel kSteppedRevisionsLevel{12};  // M5 of keyspace/machine.h
+
+// For Outcome::kBusy, and for reads meanwhile.
+Error keyspace_is_busy();
 inline constexpr CommandKind kKeyspaceWrite{keyspace::kWriteKind},
     kKeyspaceRead{keyspace::kReadKind}, kKeyspaceAwait{keyspace::kAwaitKind};
 

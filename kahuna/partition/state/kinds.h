@@ -27,6 +27,7 @@
 namespace kahuna::partition {
 
 class Change;
+class RetentionRules;
 
 using wire::RequestKind;
 constexpr CommandKind kind_of(RequestKind number) {
@@ -74,6 +75,7 @@ struct Query {
   uint32_t waiting = 0;             // kLockShow: requests that wait for it
   Timestamp age;                    // of the transaction that reads; 0: there is none
   bool shows_versions = false;      // to a client (node/ordering/shown_versions.h)
+  bool inspects = false;            // it leaves the order of eviction alone
   Timestamp last_intent = kLatest;  // the newest intent that its first wait was for
   Timestamp open_version;           // a shared version that later writes may still get; 0: none
 
@@ -182,8 +184,11 @@ inline constexpr CommandKind
     kTxnReadKeys = kind_of(RequestKind::TxnReadKeys);
 
 // The body of an expiry. The records at these positions are removed; a tombstone is removed if its key was
-// deleted at that horizon. Without positions the command changes nothing.
-std::string expiry_of(const std::vector<std::string>& positions, Timestamp horizon = {});
+// deleted at that horizon. Without positions the command changes nothing. `rules` may be null.
+std::string expiry_of(const std::vector<std::string>& positions, Timestamp horizon = {},
+                      const RetentionRules* rules = nullptr);
+// The body of an expiry that frees old stored replies.
+std::string freeing_old_replies();
 
 // Checks the key of a request of that kind. kInvalid and kTooLarge describe a bad key.
 Result<> validate_key(const Kind& kind, std::string_view key);

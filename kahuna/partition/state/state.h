@@ -66,7 +66,7 @@ struct StateMachine::State {
   bool ephemeral_whole = false;  // all its parts are here
   std::vector<std::string> ephemeral_parts, ephemeral_taken;
   Derived derived;
-  PrefixSizes prefix_sizes{limits.read_times};
+  PrefixSizes prefix_sizes{limits.read_times, limits.retention};
   Gaps gaps;
   Transactions transactions;
   Timestamp purged;  // as in the header
@@ -100,7 +100,8 @@ struct StateMachine::State {
   Result<> load(const OperationTable* inherited);
   Result<const Head*> head(std::string_view position, bool is_prefetch = false);
   // Its value is valid until the next call. `caches`: the head stays in memory.
-  Result<Head> head_at(const std::string& position, Timestamp at, bool caches = true);
+  Result<Head> head_at(const std::string& position, Timestamp at,
+                       Markers markers = Markers::kRefused, bool caches = true);
   // As head_at(), which fails where this returns a gap (indexes/history_thinning.h).
   Result<Head> head_or_gap_at(const std::string& position, Timestamp at, bool caches = true);
   // The engine's newest record at or below `at`. Its value lies in `value`.
@@ -148,7 +149,9 @@ struct StateMachine::State {
     return level >= kKeptRepliesLevel && limits.reply_kept_ms > 0;
   }
   // Frees up to so many records, and as many long replies.
-  void free_replies(size_t count);
+  void free_replies(size_t count) { free_replies(count, limits.operation_records_max); }
+  // So many records of any age stay.
+  void free_replies(size_t count, size_t kept);
   void collect_operations(engine::WriteBatch& batch);
 
   // Splits and merges (state_split_merge.cc).

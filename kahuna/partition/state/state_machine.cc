@@ -488,8 +488,7 @@ size_t StateMachine::operation_records() const {
   return state_->operations.size();
 }
 size_t StateMachine::operation_bytes() const {
-  return state_->operations.bytes() + state_->long_replies.memory_bytes() +
-         state_->transactions.bytes();
+  return reply_bytes() + state_->transactions.bytes();
 }
 
 }  // namespace kahuna::partition

@@ -62,6 +62,7 @@ class ForgottenNames;
 class HeadPool;
 class OperationTable;
 class ReadTimes;
+class SharedRetention;
 
 struct Limits {
   // Must be the same on every replica of a partition: it decides when the floor rises.
@@ -74,6 +75,9 @@ struct Limits {
   size_t heads_max = 64 * 1024;  // recently used positions in memory; changes no answer
   std::shared_ptr<HeadPool> head_pool = {};  // shared with others, in place of heads_max
   std::shared_ptr<ReadTimes> read_times = {};  // the node's; null: it offers no keys for eviction
+  std::shared_ptr<SharedRetention> retention = {};  // the node's; null: no prefix has its own
+  // A keyspace writes a large revision in steps of so many changes. The same on every replica.
+  size_t keyspace_step = 2048;
   // The scale of the derived indexes, such as the records in a chunk of counts; changes no answer.
   size_t index_step = 1024;
   uint32_t revisions = 16;       // of each key, that outlast their retention; this replica's own
@@ -244,6 +248,11 @@ class StateMachine {
   // An expiry after that time frees many stored replies; 0: too few are left. Only entries free
   // them, so an idle leader has to propose one.
   LogTime replies_due() const;
+  // Whether the entry of freeing_old_replies() would free some at that time.
+  bool has_old_replies(LogTime now) const;
+  size_t reply_bytes() const;  // in memory
+  // While true, reads leave the order of eviction alone.
+  void set_inspecting(bool is_inspecting);
   bool is_too_old(const OperationId& id) const { return id.birth < floor(); }
   // Of what lies there, the newest that there was at `at`; it may be gone by then, and never written
   // has revision -1 and no version.

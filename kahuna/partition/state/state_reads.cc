@@ -44,9 +44,17 @@ Result<Head> StateMachine::State::stored_head(std::string_view position, Timesta
   return head_of(*record);
 }
 
-Result<Head> StateMachine::State::head_at(const std::string& position, Timestamp at, bool caches) {
+Result<Head> StateMachine::State::head_at(const std::string& position, Timestamp at,
+                                          Markers markers, bool caches) {
   Result<Head> found = head_or_gap_at(position, at, caches);
-  if (found && is_history_gap(found->fields)) found = refuse_history_gap(found->version);
+  if (!found || !is_history_gap(found->fields)) return found;
+  const bool is_marked = is_marker(found->fields, found->value);
+  if (is_marked) SOMETIMES(read_meets_a_dropped_value);
+  if (is_marked && markers == Markers::kWithoutValue) {
+    found = without_value(*found);
+  } else {
+    found = refuse_gap(position, found->version, is_marked);
+  }
   return found;
 }
 
@@ -61,7 +69,9 @@ Result<> StateMachine::State::visit_counted(const PositionRange& range, Timestam
                                             Timestamp at, bool counts_all,
                                             const RecordVisitor& visit) {
   if (counts_all || MUTANT(deleted_keys_count))
-    return visit_records(engine, heads, {.range = range, .at = at, .skips_pages = true}, visit);
+    return visit_records(
+        engine, heads,
+        {.range = range, .at = at, .skips_pages = true, .markers = Markers::kWithoutValue}, visit);
   const TombstoneSkipper skipper{engine, heads, derived, std::min(since, at)};
   return skipper.visit_since(range, at, visit);
 }
@@ -140,8 +150,12 @@ Result<std::optional<std::string_view>> StateMachine::page(std::string_view name
   return head->value;
 }
 
+void StateMachine::set_inspecting(bool is_inspecting) {
+  state_->prefix_sizes.set_inspecting(is_inspecting);
+}
+
 Result<StateMachine::Seen> StateMachine::seen(const std::string& position, Timestamp at) {
-  ASSIGN_OR_RETURN(const Head head, state_->head_at(position, at));
+  ASSIGN_OR_RETURN(const Head head, state_->head_at(position, at, Markers::kWithoutValue));
   return state_->seen(position, head);
 }
 
@@ -262,7 +276,8 @@ Result<ListPage> StateMachine::list(const ListRequest& request) {
         !request.deadlines && !state_->heads.contains(key.position))
       return Seen{key.revision, has_details ? *key.since : Timestamp(), true};
     // A long listing would evict the heads of all hot keys.
-    ASSIGN_OR_RETURN(const Head head, state_->head_at(key.position, request.at, /*caches=*/false));
+    ASSIGN_OR_RETURN(const Head head, state_->head_at(key.position, request.at,
+                                                      Markers::kWithoutValue, /*caches=*/false));
     if (request.deadlines && head.alive && has_time_to_live(head.fields))
       request.deadlines->push_back({head.fields.deadline, key.position});
     return Seen{head.revision, head.version, head.alive};

@@ -79,10 +79,10 @@ void StateMachine::State::remember_note(const OperationId& id, Watermark stamp, 
   remember(id, stamp, reply);
 }
 
-void StateMachine::State::free_replies(size_t count) {
+void StateMachine::State::free_replies(size_t count, size_t kept) {
   ages.advance(log_time);
   if (!long_replies.empty()) long_replies.expire(log_time, count);
-  for (; count > 0 && operations.size() > limits.operation_records_max; --count) {
+  for (; count > 0 && operations.size() > kept; --count) {
     const Watermark oldest = operations.oldest_stamp();
     if (ages.is_recent(oldest) && operations.size() <= limits.recent_records_max) break;
     SOMETIMES(partition_floor_rises);
@@ -114,6 +114,21 @@ void StateMachine::State::free_replies(size_t count) {
 std::optional<Reply> StateMachine::executed(const OperationId& id, std::string_view anchor) const {
   const bool may_be_long = !anchor.empty() && !state_->long_replies.empty();
   return state_->executed(id, may_be_long ? position_of(anchor) : std::string());
+}
+
+bool StateMachine::has_old_replies(LogTime now) const {
+  const State& state = *state_;
+  // Fewer are not worth an entry.
+  if (is_frozen() || state.level < kKeptRepliesLevel ||
+      state.operations.size() <= 3 * kOldRepliesKept)
+    return false;
+  ReplyAges ages = state.ages;
+  ages.advance(now);
+  return !ages.is_recent(state.operations[2 * kOldRepliesKept].stamp);
+}
+
+size_t StateMachine::reply_bytes() const {
+  return state_->operations.bytes() + state_->long_replies.memory_bytes();
 }
 
 LogTime StateMachine::replies_due() const {

@@ -239,7 +239,10 @@ void StateMachine::State::absorb_records(std::string_view rows, LogTime their_ti
     head.value = head.holder.text();
     const Head* before = heads.find(position);
     Head last_record = std::exchange(before_gap, {}).value_or(before ? *before : Head());
-    if (is_history_gap(head.fields))
+    if (is_marker(head.fields, head.value)) {
+      before_gap = without_value(head);
+      derived.on_write(position, last_record, *before_gap, log_time);
+    } else if (is_history_gap(head.fields))
       before_gap = std::move(last_record);
     else
       derived.on_write(position, last_record, head, log_time);

@@ -57,6 +57,7 @@ struct UsageRow {
   std::string name = {};
   uint64_t keys = 0, bytes = 0;
   uint64_t granted_ms = 0, left_ms = 0;  // of a lease
+  uint64_t history_bytes = 0;            // of the earlier values that are kept
 };
 
 struct UsagePage {

@@ -665,6 +665,7 @@ class Write(Table):
     lease: int = 0
     place: int = 0
     attached: int = 0
+    drains: bool = False
     LAYOUT = (
         ("key", 0, "bytes"),
         ("value", 1, "bytes"),
@@ -680,6 +681,7 @@ class Write(Table):
         ("lease", 11, "Q"),
         ("place", 12, "Q"),
         ("attached", 13, "Q"),
+        ("drains", 14, "?"),
     )
 
 

@@ -27,6 +27,7 @@ interface Quota extends Size {
 interface Size extends Named {
   keys: number;
   bytes: number;
+  history_bytes?: number;
 }
 export interface Backups {
   schedule: { target: string; every_seconds: number; keep: number; keep_seconds: number; full_every: number; encrypted: boolean };
@@ -103,14 +104,14 @@ export async function showSizes(): Promise<void> {
   await Promise.all([
     fill("sizes", async () => {
       const rows = (await report<{ rows: Size[] }>("du")).rows.filter((each) => each.kind !== "key").sort((a, b) => b.bytes - a.bytes);
-      return withRest(figures(["Name", "Keys", "Size"], rows.slice(0, 20).map((each) => [
+      return withRest(figures(["Name", "Keys", "Size", "History"], rows.slice(0, 20).map((each) => [
         each.kind === "prefix" ? shown(nameOf(each)) : `(${`${labels[each.kind ?? ""] ?? each.kind} ${each.name ?? ""}`.trim()})`,
-        whole(each.keys), bytes(each.bytes)]), "There is no key."), rows.length > 20, "kahuna du --limit 0");
+        whole(each.keys), bytes(each.bytes), bytes(each.history_bytes ?? 0)]), "There is no key."), rows.length > 20, "kahuna du --limit 0");
     }),
-    fill("quotas", async () => figures(["Name", "State", "Policy", "Used", "Quota", "Evicted"],
+    fill("quotas", async () => figures(["Name", "State", "Policy", "Used", "Quota", "Evicted", "History"],
       (await report<{ quotas: Quota[] }>("quotas")).quotas.map((each) =>
         [described(each), quotaState(each), each.policy ?? "noeviction", bytes(each.bytes),
-          each.quota_bytes ? bytes(each.quota_bytes) : "none", String(each.evicted_keys ?? "")]),
+          each.quota_bytes ? bytes(each.quota_bytes) : "none", String(each.evicted_keys ?? ""), bytes(each.history_bytes ?? 0)]),
       'There is no quota; "kahuna quota set" adds one.', 3)),
   ]);
 }

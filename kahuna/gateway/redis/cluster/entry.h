@@ -80,7 +80,7 @@ class Entry final : public node::Responder {
   void end_connection() {
     if (sender_) sender_->end_at(*this);
   }
-  Job job() const { return {command, args(), database}; }
+  Job job() const { return {command, args(), database, false, inspects}; }
   // Its first argument, with the prefix of its database.
   std::string key() const { return partition::database_key(database, args_[1]); }
 
@@ -147,6 +147,7 @@ class Entry final : public node::Responder {
   bool is_dropped = false;  // the node had no room for its arguments
   // From the moment when it is authorized:
   int database = 0;
+  bool inspects = false;                         // as in Job
   bool has_turn = false;                         // its connection's WATCH holds a claim
   std::shared_ptr<const access::Grants> grants;  // of a command with a scope (unit.h)
   std::function<void()> on_leaving;              // of a blocked command

@@ -94,7 +94,7 @@ class ReadRound final : public node::Responder {
   node::Request request_of(size_t i) const {
     static const std::string kNewest =
         make_body([](auto& builder) { return keys::CreateRead(builder); });
-    node::Request request{.hides_versions = true};
+    node::Request request{.hides_versions = true, .inspects = reads_[i].entry->inspects};
     request.command.kind = kReadWithRevision;
     request.command.key = reads_[i].entry->key();
     request.command.body = kNewest;

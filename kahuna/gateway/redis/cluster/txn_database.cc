@@ -310,6 +310,33 @@ Result<> TxnDatabase::admit_by_quotas() {
   return added > removed ? refusal : Result<>();
 }
 
+// As admit_by_quotas(), for all units together.
+bool TxnDatabase::only_drains() const {
+  const auto is_collection = [](const std::string& value) {
+    return value.starts_with(partition::kCollectionBegin);
+  };
+  // Counting elements takes time, and most commits show sooner that they add some.
+  bool may_shrink = false;
+  for (const auto& [key, slot] : slots_) {
+    if (slot.value && (!slot.found || !is_collection(*slot.value))) return false;
+    if (!slot.found || (!slot.value && !slot.removes)) continue;
+    const std::string& old = slot.found->seen.value;
+    may_shrink |= is_collection(old) && (!slot.value || slot.value->size() <= old.size() ||
+                                         slot.value->starts_with(partition::kTreeBegin));
+  }
+  uint64_t added = 0, removed = 0;
+  for (const auto& [key, slot] : slots_) {
+    if (!may_shrink || !slot.found || (!slot.value && !slot.removes)) continue;
+    const std::string& old = slot.found->seen.value;
+    if (slot.value && collections::only_drains(old, *slot.value)) continue;
+    const uint64_t before = collections::size_of(old);
+    const uint64_t after = slot.value ? collections::size_of(*slot.value) : 0;
+    if (slot.value && (after == 0 || after == before)) return false;
+    (after > before ? added : removed) += std::max(after, before) - std::min(after, before);
+  }
+  return may_shrink && added <= removed;
+}
+
 void TxnDatabase::write_value(std::string_view key, const Slot& slot) {
   const bool sets_ttl = slot.sets_expiry || MUTANT(redis_update_drops_the_expiry);
   const bool leaves_lease =
@@ -324,6 +351,7 @@ Result<> TxnDatabase::finish(size_t other_bytes) {
   CHECK(!is_void());           // REC1
   RETURN_IF_ERROR(spend({}));  // a command may have turned such an error into its reply
   CHECK(unadmitted_.empty());
+  if (only_drains()) attempt_.mark_as_draining();
   size_t keys = 0, pages = 0, bytes = 0;
   txn::CommitSize commit;  // as the attempt will count it
   for (auto& [key, slot] : slots_) {

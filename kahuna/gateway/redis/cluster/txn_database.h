@@ -168,6 +168,7 @@ class TxnDatabase final : public Database {
   Result<> take_for_reply(size_t bytes);
   std::shared_ptr<const node::Quotas> full_quotas() const;
   void note_for_quotas(std::string_view key, const Slot& slot);
+  bool only_drains() const;
   Result<> check_size(size_t keys, size_t bytes, size_t entry_bytes, bool needs_pieces);
   Result<> note_found(std::string_view key, txn::Attempt::Seen&& seen, bool keeps_value);
   Slot& slot_of(std::string_view key);

@@ -8,6 +8,12 @@
 #include "kahuna/txn/limits.h"
 
 namespace kahuna::gateway::redis {
+namespace {
+
+// Added to the database of a packed job, from level 12 on.
+constexpr uint64_t kNoTouch = 256;
+
+}  // namespace
 
 std::string first_key(const Unit& unit) {
   std::string first;
@@ -22,6 +28,10 @@ std::string first_key(const Unit& unit) {
 
 bool writes(const Unit& unit) {
   return std::ranges::any_of(unit.jobs, [](const Job& job) { return job.command->writes; });
+}
+
+bool inspects(const Unit& unit) {
+  return std::ranges::all_of(unit.jobs, &Job::inspects);
 }
 
 std::vector<std::string> written_keys(const Unit& unit) {
@@ -52,7 +62,9 @@ std::string pack(const Unit& unit) {
   out.number(args);
   for (const Job& job : unit.jobs)
     for (const std::string_view arg : job.args) out.text(arg);
-  for (const Job& job : unit.jobs) out.number(job.args.size()).number(job.database);
+  for (const Job& job : unit.jobs)
+    out.number(job.args.size())
+        .number(job.database + (job.inspects && !job.command->inspects ? kNoTouch : 0));
   out.number(unit.watched.size());
   for (const auto& [key, state] : unit.watched) {
     out.text(key).number(state.exists ? 1 : 0);
@@ -72,12 +84,16 @@ bool unpack(std::string_view bytes, const Commands& commands, Unit& unit,
   for (std::string_view& arg : args) arg = in.text();
   for (Args rest = args; !rest.empty();) {
     const uint64_t size = in.number();
-    const uint64_t database = in.number();
+    const uint64_t flagged = in.number();
+    const uint64_t database = flagged & ~kNoTouch;
     if (size == 0 || size > rest.size() || database >= partition::kDatabases) return false;
     const Command* command = commands.find(rest.first(size));
     if (!command || !command->takes(size) || (!command->run && !command->run_in_scope))
       return false;
-    unit.jobs.push_back({command, rest.first(size), static_cast<int>(database)});
+    unit.jobs.push_back({.command = command,
+                         .args = rest.first(size),
+                         .database = static_cast<int>(database),
+                         .inspects = command->inspects || flagged != database});
     rest = rest.subspan(size);
   }
   unit.watched.resize(in.count());

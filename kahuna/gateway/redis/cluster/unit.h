@@ -21,6 +21,7 @@ struct Job {
   Args args;
   int database = 0;
   bool continues = false;  // in a divisible unit: the next job belongs to the same EXEC
+  bool inspects = false;   // by its command, or by CLIENT NO-TOUCH
 };
 
 // Differs after each change of a key. A deleted key differs from one that never existed.
@@ -78,6 +79,7 @@ struct Outcome {
 // The first key that it names, with the prefix of its database; empty: there is none.
 std::string first_key(const Unit& unit);
 bool writes(const Unit& unit);
+bool inspects(const Unit& unit);
 // The keys of its commands that may write, with their prefixes, up to those of one log entry.
 std::vector<std::string> written_keys(const Unit& unit);
 

@@ -89,6 +89,7 @@ struct Command {
   int timeout_at = 0;
   bool may_be_blind = false;     // some of its forms write their keys without reading them
   bool ignores_values = false;   // it reads its keys with Database::peek()
+  bool inspects = false;         // its reads leave the order of eviction alone
   bool is_for_scripts = true;    // a script may call it
   bool serves_at_start = false;  // with `run_in_scope`: it does not wait until the node serves
   bool sets_state = false;       // of its connection; later commands depend on it

@@ -35,10 +35,16 @@ inline constexpr std::string_view kRedisVersion = "8.4.0";
 
 // The state that the loops of a node share.
 struct PortState {
-  TextCache<uint64_t> cursors{kCursorsMax, kCursorBytesMax};  // their keys (scan.cc)
-  TextCache<std::string> scripts{kScriptsMax, kScriptBytesMax};
+  // A small cache has fewer cursors too, since each takes more memory than its key.
+  explicit PortState(size_t cache_bytes)
+      : cursors(kCursorsMax * cache_bytes / kCacheBytesMax, cache_bytes),
+        scripts(kScriptsMax, cache_bytes),
+        outcomes(kOutcomesMax, cache_bytes) {}
+
+  TextCache<uint64_t> cursors;  // their keys (scan.cc)
+  TextCache<std::string> scripts;
   TextCache<uint64_t> parts{SIZE_MAX, SIZE_MAX};  // large outcomes; the executor charges for them
-  TextCache<uint64_t> outcomes{kOutcomesMax, kOutcomeBytesMax};  // receipt_notes.h
+  TextCache<uint64_t> outcomes;                   // receipt_notes.h
   Notices::Loops loops = 0, subscribed_loops = 0;
   std::atomic<size_t> clients = 0, blocked = 0;
   std::atomic<uint64_t> last_client = 0, refused_clients = 0;
@@ -102,6 +108,7 @@ struct Client {
   std::string name = {};
   Version version = Version::kResp2;
   int database = 0;
+  bool is_no_touch = false;  // CLIENT NO-TOUCH
   // For CLIENT LIST.
   std::string address = {}, library = {}, library_version = {};
   Time since = {};
@@ -109,6 +116,9 @@ struct Client {
   Subscriber* subscriber = nullptr;
   node::ClientConnection* record = nullptr;  // null: a script
 
+  bool inspects(const Command& command) const {
+    return command.inspects || (is_no_touch && command.name != "touch");
+  }
   void set_name(std::string_view its_name) {
     name = its_name;
     if (record) record->name = its_name.substr(0, kListedNameBytesMax);

@@ -196,7 +196,7 @@ class Run {
 
   void send_request(Batch one) {
     Entry& entry = *one.front().entry;
-    node::Request request{.hides_versions = true};
+    node::Request request{.hides_versions = true, .inspects = entry.inspects};
     if (!make_request(entry.job(), context_.cluster.service.view().level(), request.command))
       return execute_step(one);
     if (context_.event_setting.needs_events()) add_events(request.command);

@@ -58,6 +58,8 @@ class SharedRun {
                                    .checks_at_commit = !reads_snapshot,
                                    .flushable = true}));
     open_ = batch_.units<Execution>();
+    batch_.sender().inspects =
+        std::ranges::all_of(open_, [](const Execution* each) { return inspects(each->unit); });
     MemoryCharge& charge = *batch_.sender().charge;
     TxnDatabase db(s_, cluster_, batch_.sender(), *attempt, charge, new_progress());
     Result<End> end = try_once(*attempt, db);

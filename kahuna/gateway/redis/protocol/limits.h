@@ -65,11 +65,13 @@ inline constexpr size_t kLcsCellsMax = size_t{1} << 24;
 inline constexpr uint32_t kPageMax = 1'000;
 inline constexpr size_t kListedBytesMax = size_t{16} << 20;
 // Cursors of scans that a node remembers, and their bytes. The oldest are forgotten first.
-inline constexpr size_t kCursorsMax = 100'000, kCursorBytesMax = size_t{16} << 20;
+inline constexpr size_t kCursorsMax = 100'000;
 // Texts of scripts in a node's memory.
-inline constexpr size_t kScriptsMax = 10'000, kScriptBytesMax = size_t{16} << 20;
+inline constexpr size_t kScriptsMax = 10'000;
 // Long replies of writes that a node keeps for commands that are sent again.
-inline constexpr size_t kOutcomesMax = 20'000, kOutcomeBytesMax = size_t{16} << 20;
+inline constexpr size_t kOutcomesMax = 20'000;
+// Of those three caches, each. A node with little memory has less.
+inline constexpr size_t kCacheBytesMax = size_t{16} << 20;
 // Channels and patterns of one connection, and the messages that it has not read.
 inline constexpr size_t kSubscriptionsMax = 100'000, kUnreadMessagesBytesMax = size_t{32} << 20;
 
