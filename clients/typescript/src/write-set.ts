@@ -55,6 +55,7 @@ export class WriteSet extends Map<string, Write> {
       lease: 0n,
       place: 0n,
       attached: 0n,
+      drains: false,
       ...fields,
     });
   }
