@@ -7,8 +7,7 @@ namespace {
 
 Error no_history_at(std::string_view position) {
   Error error = partition::refuse_gap(position, {}, /*is_marker=*/true).error();
-  error.text.replace(error.text.rfind(';'), std::string::npos,
-                     "; name a prefix without such keys, or a backup with --from");
+  error.text += ". For an undo, name a prefix without such keys, or a backup with --from";
   return error;
 }
 

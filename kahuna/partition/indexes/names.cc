@@ -187,8 +187,8 @@ void Names::saved() {
       gaps_.cut(slotted(recent_[i].position));
   saving_ = 0;
   // Only a few old changes stay, since a node may have thousands of partitions.
-  constexpr size_t kOldPart = 32;
-  while (recent_.size() > unsaved_ + std::max<size_t>(kept_min_ / kOldPart, 1) &&
+  constexpr size_t kOldChangesMax = 32;
+  while (recent_.size() > unsaved_ + std::min(kept_min_, kOldChangesMax) &&
          (recent_.front().time.value() + kKeptMs < recent_.back().time.value() ||
           recent_.size() > unsaved_ + (kKeptFactor * kept_min_))) {
     if (!MUTANT(dropped_changes_raise_no_floor)) floor_ = std::max(floor_, recent_.front().version);
