@@ -11,7 +11,6 @@
 #include "kahuna/node/api/backup_schedule.h"
 #include "kahuna/node/api/quotas.h"
 #include "kahuna/text/reader.h"
-#include "kahuna/txn/timeline.h"
 #include "runtime/reason.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -66,9 +65,8 @@ class Operator {
     return found && found->has_value();
   }
   Timestamp now() {
-    const auto reply = ask({.kind = static_cast<uint8_t>(wire::RequestKind::Timestamp),
-                            .limit = txn::kClosedTimestamp});
-    return reply ? reply->version : Timestamp();
+    return call<Timestamp>([&](auto done) { client::now(*client_, {}, done); })
+        .value_or(Timestamp());
   }
   // A time of 0 releases it.
   void hold(Timestamp at, Duration time) {

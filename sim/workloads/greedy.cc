@@ -14,6 +14,8 @@ namespace kahuna::sim {
 namespace {
 
 constexpr uint64_t kBurstsMax = 6, kBurstWritesMin = 30, kBurstWritesMax = 200, kBurstKeys = 8;
+// The last write of a burst waits for all others.
+constexpr Duration kBurstTimeout = Duration::seconds(10);
 constexpr ValueId kReadsBack = 1;  // Operation::value of a read that follows a successful write
 
 class GreedyGenerator final : public Generator {
@@ -41,13 +43,14 @@ class GreedyGenerator final : public Generator {
   void put(const std::string& key, uint64_t arrival) {
     const OperationNumber number = issuer_.begin(operation(key, arrival, Function::kWrite));
     client::Client& client = client_ ? *client_ : issuer_.client();
-    client.set(key, "g", {}, [this, number, key, arrival](Result<client::WriteReply> reply) {
-      --open_;
-      if (!reply) return issuer_.fail(number, reply.error());
-      issuer_.end(number, {.done = true});
-      has_success_ = true;
-      if (key.starts_with("greedy/last") && !is_stopped_) read_back(key, arrival);
-    });
+    client.set(key, "g", {.timeout = kBurstTimeout},
+               [this, number, key, arrival](Result<client::WriteReply> reply) {
+                 --open_;
+                 if (!reply) return issuer_.fail(number, reply.error());
+                 issuer_.end(number, {.done = true});
+                 has_success_ = true;
+                 if (key.starts_with("greedy/last") && !is_stopped_) read_back(key, arrival);
+               });
   }
 
   void read_back(const std::string& key, uint64_t arrival) {

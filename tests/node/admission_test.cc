@@ -227,7 +227,7 @@ TEST_F(AdmissionTest, TheWindowGrowsWithTheLatencyOfAnIdleCluster) {
     end_first();
   }
   send_many(connect(), kSmallWrite, 1'000);
-  EXPECT_NEAR(static_cast<double>(running_.size()), (100 + 4'000) / 10.0, 5);
+  EXPECT_NEAR(static_cast<double>(running_.size()), (100 + (4'000 * 3 / 4.0)) / 10, 5);
 }
 
 TEST_F(AdmissionTest, TheLoadOfAnotherNodeDoesNotRaiseTheWindow) {
@@ -239,7 +239,7 @@ TEST_F(AdmissionTest, TheLoadOfAnotherNodeDoesNotRaiseTheWindow) {
     admission_.modest_clients().note_bulk_load(host_.now());
   }
   send_many(connect(), kSmallWrite, 1'000);
-  EXPECT_EQ(running_.size(), 3 + ((100 + 100) / 10));
+  EXPECT_EQ(running_.size(), 3 + ((100 + (100 * 3 / 4) + 9) / 10));
 }
 
 TEST_F(AdmissionTest, LargeResponsesRaiseTheWorkOfTheNextReads) {

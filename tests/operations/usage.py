@@ -127,8 +127,10 @@ class Reports(WithClients):
         self.assertEqual(whole.pop("(keyspace)team")[0], 3)
         whole.pop("(keyspace)default", None)
         self.assertEqual(whole, {"a/": size("a/"), "b:": size("b:"), "/c/": size("/c/"), "(keys)": size("loose"), "(database)2": (3, 12)})
-        self.assertEqual(self.sizes("a/"), {"a/0/": size("a/0/"), "a/1/": size("a/1/")})
-        self.assertEqual(self.sizes("a/", "--limit=1"), {"a/1/": size("a/1/"), "(other_prefixes)": size("a/0/")})
+        deleted = {"(keys)": (0, 0)}  # this row has only the history of a/gone
+        self.assertEqual(self.sizes("a/"), {"a/0/": size("a/0/"), "a/1/": size("a/1/")} | deleted)
+        self.assertEqual(self.sizes("a/", "--limit=1"), {"a/1/": size("a/1/"), "(other_prefixes)": size("a/0/")} | deleted)
+        self.assertGreater(self.json("du", "a/gone")["history_bytes"], 0)
         self.assertEqual(self.sizes("a/1/7"), {"(keys)": size("a/1/7")})
         self.assertEqual(self.sizes("--db=2"), {"s:": (2, 11), "(keys)": (1, 1)})
         self.assertEqual(self.sizes("--keyspace=team"), {"/e/": (2, 14), "/f/": (1, 4)})

@@ -456,7 +456,7 @@ TEST_F(LargeKeyspace, WritesALargeDeletionInStepsAndShowsNoPartOfIt) {
   ask({.what = kCompact, .revision = run(put("last")).status.revision});
   ask({.what = kRevoke, .leases = {5}});
   pass(1);
-  EXPECT_EQ(records(), 5u);  // the root, and two keys with a change each
+  EXPECT_EQ(records(), 6u);  // the root, the compacted place, and two keys with a change each
 }
 
 // Each scan walks the unsaved records, and a watch scans once for 256 events.
