@@ -129,7 +129,7 @@ class Reports(WithClients):
         self.assertEqual(whole, {"a/": size("a/"), "b:": size("b:"), "/c/": size("/c/"), "(keys)": size("loose"), "(database)2": (3, 12)})
         deleted = {"(keys)": (0, 0)}  # this row has only the history of a/gone
         self.assertEqual(self.sizes("a/"), {"a/0/": size("a/0/"), "a/1/": size("a/1/")} | deleted)
-        self.assertEqual(self.sizes("a/", "--limit=1"), {"a/1/": size("a/1/"), "(other_prefixes)": size("a/0/")} | deleted)
+        self.assertEqual(self.sizes("a/", "--limit=1"), {"a/1/": size("a/1/"), "(other_prefixes)": size("a/0/")})
         self.assertGreater(self.json("du", "a/gone")["history_bytes"], 0)
         self.assertEqual(self.sizes("a/1/7"), {"(keys)": size("a/1/7")})
         self.assertEqual(self.sizes("--db=2"), {"s:": (2, 11), "(keys)": (1, 1)})

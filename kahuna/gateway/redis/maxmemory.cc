@@ -4,6 +4,7 @@
 #include <array>
 #include <charconv>
 
+#include "kahuna/gateway/redis/execution/scope.h"
 #include "kahuna/gateway/redis/protocol/text.h"
 
 namespace kahuna::gateway::redis {

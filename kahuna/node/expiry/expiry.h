@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "kahuna/partition/format/retention_rules.h"
 #include "kahuna/partition/state/state_machine.h"
 #include "runtime/probe.h"
 
