@@ -39,7 +39,7 @@ Result<bool> remove_shared_names(engine::Engine& engine, const Descriptor& descr
 
 class Names {
  public:
-  // Both outlive it. Of the saved changes, it keeps `kept_min` and those of the last moments.
+  // Both outlive it. It keeps the recent saved changes, and up to `kept_min` old ones (names.cc).
   Names(engine::Engine& engine, const Descriptor& descriptor, size_t kept_min)
       : engine_(engine), descriptor_(descriptor), kept_min_(kept_min) {}
 

@@ -14,7 +14,7 @@
 
 namespace kahuna::partition {
 
-// What a reader gets for a marker (format/retention_rules.h).
+// The result of a scan that meets a marker (format/retention_rules.h).
 enum class Markers : uint8_t {
   kRefused,
   kWithoutValue,  // a live record with its revision and version, and nothing else
