@@ -69,6 +69,35 @@ TEST_F(HttpMemory, AWholeRequestWaitsForRoomUntilItsTimeout) {
   EXPECT_EQ(budget->used(), 0u);
 }
 
+TEST_F(HttpMemory, ARefusalArrivesBeforeTheClientsOwnTimeout) {
+  const MemoryCharge all = exhaust();
+  for (const std::string header : {"grpc-timeout: 2S", "connect-timeout-ms: 2000"}) {
+    Caller caller(world.host, world.address);
+    std::string request = post(5'000);
+    caller.send(request.insert(request.find("host"), header + "\r\n"));
+    world.host.settle();
+    world.host.advance(Duration::millis(1'700));
+    EXPECT_EQ(caller.received, "");
+    world.host.advance(Duration::millis(200));
+    EXPECT_TRUE(caller.received.starts_with("HTTP/1.1 503")) << caller.received;
+  }
+}
+
+TEST_F(HttpMemory, TheWaitingRequestsOfAConnectionDoNotBlockEachOther) {
+  constexpr size_t kRequests = 20;
+  MemoryCharge others(open_account());
+  others.set(budget->capacity() / 16 * 15);
+  Http2Client client(world);
+  for (size_t i = 0; i < kRequests; ++i) client.ask("POST", "/late");
+  client.settle();
+  for (size_t served = 0; served < kRequests; ++served) {
+    ASSERT_EQ(world.state.late.size(), served + 1);
+    world.state.late.back()->respond(200, {}, "");
+    client.settle();
+    world.host.advance(Duration::millis(10));
+  }
+}
+
 TEST_F(HttpMemory, UploadsThatAreOpenedFirstAndFilledLaterStayWithinIt) {
   Http2Client client(world);
   std::vector<int32_t> ids(100);

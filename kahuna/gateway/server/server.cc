@@ -8,6 +8,7 @@
 #include "kahuna/node/admission/connections.h"
 #include "kahuna/node/api/frontend_api.h"
 #include "kahuna/node/auth/gate.h"
+#include "net/codec/grpc/frames.h"
 #include "net/codec/grpc/responder.h"
 #include "net/codec/http/connection.h"
 #include "net/codec/http/h1_protocol.h"
@@ -31,15 +32,23 @@ void refuse_for_memory(Response& response, bool is_grpc, const Error& error) {
   grpc::refuse(response, code, error.text);
 }
 
+std::optional<Duration> timeout_of(const Head& head) {
+  const std::string_view of_grpc = head["grpc-timeout"];
+  return of_grpc.empty() ? grpc::parse_connect_timeout(head["connect-timeout-ms"])
+                         : grpc::parse_timeout(of_grpc);
+}
+
 ProtocolFactory http_factory(Clock& clock, std::unique_ptr<Site> site) {
   return [&clock, site = std::shared_ptr<Site>(std::move(site))](const Limits& its) {
-    return [site, context = ServerContext{*site, its, clock, refuse_for_memory}](
+    return [site, context = ServerContext{*site, its, clock, refuse_for_memory, timeout_of}](
                Transport& transport, std::string_view first,
                bool is_refused) -> std::unique_ptr<Protocol> {
       if (first.size() < kHttp2.size() && kHttp2.starts_with(first)) return nullptr;
-      if (first.starts_with(kHttp2))
-        return std::make_unique<H2Protocol>(transport, context, is_refused);
-      return std::make_unique<H1Protocol>(transport, context, is_refused);
+      if (!first.starts_with(kHttp2))
+        return std::make_unique<H1Protocol>(transport, context, is_refused);
+      ServerContext own = context;
+      if (transport.account()) own.waiting_account = context.limits.open_account();
+      return std::make_unique<H2Protocol>(transport, own, is_refused);
     };
   };
 }

@@ -268,14 +268,6 @@ class ConnectReceiver final : public http::Exchange {
   Receiver receiver_;
 };
 
-std::optional<Duration> parse_connect_timeout(std::string_view text) {
-  constexpr size_t kDigitsMax = 10;
-  uint64_t millis = 0;
-  const auto [end, error] = std::from_chars(text.begin(), text.end(), millis);
-  if (error != std::errc() || end != text.end() || text.size() > kDigitsMax) return std::nullopt;
-  return Duration::millis(int64_t(millis));
-}
-
 // An absent header is 0.
 std::optional<uint64_t> parse_number(std::string_view text) {
   uint64_t number = 0;
@@ -341,7 +333,7 @@ class ApiSite final : public http::Site {
     const std::string_view type = head["content-type"].substr(0, head["content-type"].find(';'));
     Arrival arrival{.is_json = type == "application/json",
                     .is_gzip = head["content-encoding"] == "gzip"};
-    const auto timeout = parse_connect_timeout(head["connect-timeout-ms"]);
+    const auto timeout = grpc::parse_connect_timeout(head["connect-timeout-ms"]);
     if (const Outcome read =
             read_head(head, "content-encoding", "connect-timeout-ms", timeout, arrival);
         !read)

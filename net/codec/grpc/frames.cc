@@ -134,6 +134,14 @@ std::optional<Duration> parse_timeout(std::string_view text) {
   }
 }
 
+std::optional<Duration> parse_connect_timeout(std::string_view text) {
+  constexpr size_t kDigitsMax = 10;
+  uint64_t millis = 0;
+  const auto [end, error] = std::from_chars(text.begin(), text.end(), millis);
+  if (error != std::errc() || end != text.end() || text.size() > kDigitsMax) return std::nullopt;
+  return Duration::millis(int64_t(millis));
+}
+
 std::string percent_encoded(std::string_view text) {
   // Clients drop trailers of more than 8 KiB, and the status with them.
   constexpr size_t kEncodedBytesMax = 4096;

@@ -58,6 +58,8 @@ std::optional<std::string> take_message(std::string& body);
 
 // "5S": 5 seconds. Nothing: the text is malformed.
 std::optional<Duration> parse_timeout(std::string_view text);
+// Likewise for the header connect-timeout-ms of the Connect protocol.
+std::optional<Duration> parse_connect_timeout(std::string_view text);
 
 // For grpc-message.
 std::string percent_encoded(std::string_view text);

@@ -1,7 +1,9 @@
 #include "net/codec/http/charged_exchange.h"
 
+#include <algorithm>
 #include <utility>
 
+#include "runtime/deadline.h"
 #include "runtime/probe.h"
 #include "runtime/timer.h"
 
@@ -31,8 +33,11 @@ class ChargedExchange final : public Exchange {
         response_(std::move(response)),
         running_(head.charge),
         input_(running_->account()),
+        waiting_(context.waiting_account),
         head_bytes_(memory_of(head)),
         is_grpc_(head["content-type"].starts_with("application/grpc")) {
+    if (const auto timeout = context.timeout_of(head))
+      answers_by_ = Deadline(context.clock.now(), *timeout).end_of_wait();
     if (grow(head_bytes_)) site_exchange_ = context.site.open(std::move(head), response_);
   }
 
@@ -42,7 +47,7 @@ class ChargedExchange final : public Exchange {
     recount();
   }
   void on_end() override {
-    runs_by_ = context_.clock.now() + context_.limits.memory_timeout;
+    runs_by_ = std::min(context_.clock.now() + context_.limits.memory_timeout, answers_by_);
     if (site_exchange_) run();
   }
   void on_taken() override {
@@ -69,8 +74,10 @@ class ChargedExchange final : public Exchange {
 
   void run() {
     const size_t more = context_.limits.running_bytes + kRequestCopies * kept_bytes().value_or(0);
-    const Result<> taken = input_.admit(more);
+    const Result<> taken = input_.admit(more + waiting_.bytes());
     if (taken) {
+      input_.add(waiting_.bytes());
+      waiting_.set(0);
       running_->add(more);
       // A stream of gRPC may keep messages after its first reply.
       if (!is_grpc_) {
@@ -81,8 +88,19 @@ class ChargedExchange final : public Exchange {
     }
     if (taken.error().code != ErrorCode::kOverloaded || context_.clock.now() >= runs_by_)
       return refuse(taken.error());
+    if (const Result<> moved = move_to_waiting_account(); !moved) return refuse(moved.error());
     SOMETIMES(http_request_waits_for_memory);
-    timer_.start_after(kRoomInterval, [this] { run(); });
+    timer_.start_after(std::min(kRoomInterval, runs_by_ - context_.clock.now()), [this] { run(); });
+  }
+
+  Result<> move_to_waiting_account() {
+    const size_t bytes = input_.bytes();
+    if (!waiting_.account() || bytes == 0 || bytes > kSmallRequestBytes ||
+        !input_.account()->is_signed_in())
+      return {};
+    waiting_.account()->sign_in();
+    input_.set(0);
+    return waiting_.hold(bytes);
   }
 
   void refuse(const Error& error) {
@@ -90,16 +108,18 @@ class ChargedExchange final : public Exchange {
     context_.refuse(*response_, is_grpc_, error);
     site_exchange_.reset();
     input_.set(0);
+    waiting_.set(0);
   }
 
   const ServerContext context_;
   const std::shared_ptr<Response> response_;
   const std::shared_ptr<MemoryCharge> running_;  // Head::charge
-  MemoryCharge input_;
+  MemoryCharge input_, waiting_;
   const size_t head_bytes_;
   const bool is_grpc_;
   std::unique_ptr<Exchange> site_exchange_;  // null: the request was refused
   Time runs_by_;                             // 0: the request is not whole yet
+  Time answers_by_ = Time::max();            // by the client's timeout
   Timer timer_{context_.clock};
 };
 

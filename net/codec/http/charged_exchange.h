@@ -2,10 +2,13 @@
 //
 //   CE1 the head and each part of the body are charged before the site sees them. A request that
 //       does not fit is refused at once, because half-read requests could block each other;
-//   CE2 a complete request waits for memory to run in, for Limits::memory_timeout at most;
+//   CE2 a complete request waits for memory to run in, for Limits::memory_timeout at most. Its
+//       refusal arrives before the client's own timeout ends;
 //   CE3 the site never sees the end of a refused request, so the client may send it again;
 //   CE4 a request that runs keeps its place: it may add a little for its items, and a response that
-//       fits in its charge is never refused.
+//       fits in its charge is never refused;
+//   CE5 small requests wait on a second account of their connection. So they do not use up its
+//       guaranteed bytes, and one of them can always run.
 #pragma once
 
 #include <memory>

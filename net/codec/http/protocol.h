@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string_view>
 
 #include "net/codec/http/exchange.h"
@@ -83,6 +84,10 @@ struct ServerContext {
   Clock& clock;
   // Responds to a request that the memory budget has no room for.
   void (*refuse)(Response& response, bool is_grpc, const Error& error);
+  // The timeout that the client has stated for its request, if any.
+  std::optional<Duration> (*timeout_of)(const Head& head);
+  // Of one connection, for CE5 of charged_exchange.h. May be null.
+  CountedPtr<MemoryAccount> waiting_account = {};
 };
 
 }  // namespace kahuna::gateway::http
