@@ -5,6 +5,7 @@
 
 #include "runtime/check.h"
 #include "runtime/hash.h"
+#include "runtime/pacer.h"
 
 namespace kahuna::engine {
 
@@ -68,15 +69,21 @@ std::string begin_image(ImageName image, const Marks& marks) {
   return bytes;
 }
 
-void seal_image(std::string& bytes) {
-  CHECK_GE(bytes.size(), sizeof(Header));
+void seal_image(Suspend suspend, std::string& beginning, const ImageParts::List& rest) {
+  CHECK_GE(beginning.size(), sizeof(Header));
   Header header;
-  std::memcpy(&header, bytes.data(), sizeof header);
-  std::string_view body = std::string_view(bytes).substr(sizeof header);
+  std::memcpy(&header, beginning.data(), sizeof header);
+  std::string_view body = std::string_view(beginning).substr(sizeof header);
   header.body_bytes = body.size();
   header.body_checksum = crc32c(as_bytes(body));
+  Pacer pacer(suspend);
+  for (const auto& part : rest) {
+    pacer.spend(WorkBudget::kSlice);
+    header.body_bytes += part->size();
+    header.body_checksum = crc32c(as_bytes(*part), header.body_checksum);
+  }
   header.header_checksum = checksum_of(header);
-  std::memcpy(bytes.data(), &header, sizeof header);
+  std::memcpy(beginning.data(), &header, sizeof header);
 }
 
 Result<Image> read_image(Suspend suspend, Disk& disk, const std::string& dir, ImageName name) {

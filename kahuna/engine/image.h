@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "kahuna/engine/engine.h"
+#include "kahuna/engine/image_parts.h"
 #include "runtime/fiber.h"
 #include "runtime/host.h"
 
@@ -28,9 +29,11 @@ struct ImageName {
 std::string name_of(ImageName image);  // "00000000000000000007.delta"
 std::optional<ImageName> parse_image_name(std::string_view name);
 
-// A header and marks, to be followed by operations; seal_image() fills in what depends on them.
+// A header and marks, to be followed by operations.
 std::string begin_image(ImageName image, const Marks& marks);
-void seal_image(std::string& bytes);
+// Fills in the size and the checksums of the header in `beginning`. The operations are there, and
+// then in `rest`. Suspends, if they are large.
+void seal_image(Suspend suspend, std::string& beginning, const ImageParts::List& rest);
 
 struct Image {
   Marks marks;

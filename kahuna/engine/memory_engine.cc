@@ -9,6 +9,7 @@
 #include "kahuna/engine/image.h"
 #include "kahuna/engine/ordered_rows.h"
 #include "runtime/check.h"
+#include "runtime/pacer.h"
 #include "runtime/probe.h"
 
 namespace kahuna::engine {
@@ -21,9 +22,20 @@ constexpr std::string_view kAllRowsEnd = "\xff";  // above every RowKind
 
 // What the flushing fiber shares with the engine: it may outlive the engine, or be cancelled.
 struct FlushJob {
-  std::string bytes;  // here, so that the buffer outlives a cancelled fiber's write
+  // Here, so that the buffers outlive a cancelled fiber's write.
+  std::string beginning;
+  ImageParts::List rest;
+  size_t bytes = 0;  // written
   std::unique_ptr<File> file;
   ImageName name;
+};
+
+// The next full image (M4). `rows` has each position as it was at some time during the copy.
+// Replaying `later`, all operations since the copy began, brings each up to date.
+struct StateCopy {
+  ImageParts rows, later;
+  std::string next_row;
+  bool is_whole = false;
 };
 
 // A copy: this engine is a twin for tests, and for states that fit memory twice.
@@ -116,7 +128,10 @@ class MemoryEngine final : public Engine {
   Result<> store(const WriteBatch& batch);
   void replay(std::string_view operations);
   WriteBatch restate_removed_records(const WriteBatch& batch) const;
-  std::string make_image(ImageName name);
+  void note(std::string_view operations);
+  void begin_copy();
+  void copy_slice();
+  std::shared_ptr<FlushJob> make_job();
   void post(Callback<void()> task);
   Result<> write_image(Suspend suspend, FlushJob& job);
   Result<> remove_older(Suspend suspend, uint64_t than);
@@ -134,7 +149,8 @@ class MemoryEngine final : public Engine {
   mutable std::atomic<bool> is_shown_ = false;
   std::shared_ptr<MemoryWriter> writer_;
 
-  std::string pending_;         // operations since the last image's cut, as in WriteBatch
+  std::optional<StateCopy> copy_;  // until its image is durable
+  ImageParts pending_;          // operations since the last image's cut, as in WriteBatch
   bool marks_pending_ = false;  // a mark changed since then
   std::atomic<size_t> unflushed_bytes_ = 0;
   size_t delta_bytes_ = 0;   // of the deltas above the last full image
@@ -253,12 +269,15 @@ Result<> MemoryEngine::store(const WriteBatch& batch) {
   std::lock_guard lock(mutex_);
   if (broken_) return fail(*broken_);
   replay(batch.bytes());
-  if (disk_) pending_.append(batch.bytes()).append(restate_removed_records(batch).bytes());
+  if (disk_) {
+    note(batch.bytes());
+    note(restate_removed_records(batch).bytes());
+  }
   for (const WriteBatch::LatePut& put : batch.late_puts()) {
     WriteBatch late;
     late.put(put.row, put.value());
     replay(late.bytes());
-    if (disk_) pending_.append(late.bytes());
+    if (disk_) note(late.bytes());
   }
   unflushed_bytes_ += batch.size_bytes();
   for (const auto& [group, mark] : batch.marks()) {
@@ -301,20 +320,59 @@ Result<> MemoryEngine::visit_rows(const Scan& scan, const RowVisitor& visit) {
   return {};
 }
 
-std::string MemoryEngine::make_image(ImageName name) {
-  std::string bytes = begin_image(name, applied_);
-  if (name.full) {
-    WriteBatch all;
-    rows_.scan("", kAllRowsEnd, [&](std::string_view row, std::string_view value) {
-      all.put(row, value);
-      return true;
-    });
-    bytes.append(all.bytes());
-  } else {
-    bytes.append(pending_);
+void MemoryEngine::note(std::string_view operations) {
+  pending_.append(operations);
+  if (copy_) copy_->later.append(operations);
+}
+
+// A slice ends between two positions, because M1 drops the rows of a position together.
+void MemoryEngine::copy_slice() {
+  const size_t bytes_max = FAULT_POINT(memory_engine_copies_a_small_slice) ? 1 : ImageParts::kPartBytes;
+  WriteBatch slice;
+  std::string position;
+  copy_->is_whole = true;
+  rows_.scan(std::string(copy_->next_row), kAllRowsEnd, [&](std::string_view row, std::string_view value) {
+    const std::string_view its = record_position(row);
+    if (slice.bytes().size() >= bytes_max && (its.empty() || its != position)) {
+      copy_->next_row = its.empty() ? row : its;
+      return copy_->is_whole = false;
+    }
+    position = its;
+    slice.put(row, value);
+    return true;
+  });
+  copy_->rows.append(slice.bytes());
+}
+
+void MemoryEngine::begin_copy() {
+  copy_.emplace();
+  copy_slice();
+  if (copy_->is_whole) return;
+  SOMETIMES(memory_engine_copies_in_slices);
+  fibers_->spawn("engine copy", [this, alive = std::weak_ptr<bool>(alive_)](Suspend suspend) {
+    for (Pacer pacer(suspend);;) {
+      pacer.spend(WorkBudget::kSlice);
+      if (alive.expired()) return;
+      const std::lock_guard lock(mutex_);
+      copy_slice();
+      if (copy_->is_whole) return;
+    }
+  });
+}
+
+std::shared_ptr<FlushJob> MemoryEngine::make_job() {
+  if (!copy_ && (!has_full_ || delta_bytes_ > std::max(kDeltaBytesMin, rows_.bytes()))) begin_copy();
+  auto job = std::make_shared<FlushJob>();
+  job->name = {last_image_ + 1, copy_ && copy_->is_whole};
+  job->rest = job->name.full ? copy_->rows.cut() : pending_.cut();
+  if (job->name.full) std::ranges::copy(copy_->later.cut(), std::back_inserter(job->rest));
+  job->beginning = begin_image(job->name, applied_);
+  // A small image takes one write.
+  if (!job->rest.empty()) {
+    job->beginning += *job->rest.front();
+    job->rest.erase(job->rest.begin());
   }
-  seal_image(bytes);
-  return bytes;
+  return job;
 }
 
 void MemoryEngine::flush(Callback<void(Result<>)> done) {
@@ -325,24 +383,20 @@ void MemoryEngine::flush(Callback<void(Result<>)> done) {
   if (broken_) return later(fail(*broken_));
   if (done_) return later(fail(ErrorCode::kOverloaded, "a flush is already under way"));
   unflushed_bytes_ = 0;
-  if (pending_.empty() && !marks_pending_) return later({});
+  if (pending_.bytes() == 0 && !marks_pending_) return later({});
   cut_ = applied_;
   marks_pending_ = false;
   done_ = std::move(done);
   if (!disk_) {
-    pending_.clear();
     post([this] { finish({}); });
     return;
   }
-  bool full = !has_full_ || delta_bytes_ > std::max(kDeltaBytesMin, rows_.bytes());
-  job_ = std::make_shared<FlushJob>();
-  job_->name = {last_image_ + 1, full};
-  job_->bytes = make_image(job_->name);
+  job_ = make_job();
   // Kept until the image is durable: after kNoSpace the next flush has to cover it again.
-  const size_t cut_bytes = pending_.size();
+  const size_t cut_parts = pending_.cut().size();
   lock.unlock();
   fibers_->spawn("engine flush", [this, alive = std::weak_ptr<bool>(alive_), job = job_,
-                                  cut_bytes, pace = pace_](Suspend suspend) {
+                                  cut_parts, pace = pace_](Suspend suspend) {
     auto take_time = [&] {
       if (pace) suspend.sleep_until(suspend.fibers().clock().now() + pace());
       return !alive.expired();
@@ -350,7 +404,7 @@ void MemoryEngine::flush(Callback<void(Result<>)> done) {
     if (!take_time()) return;
     Result<> result = write_image(suspend, *job);
     if (!take_time()) return;
-    if (const std::lock_guard erasing(mutex_); result) pending_.erase(0, cut_bytes);
+    if (const std::lock_guard erasing(mutex_); result) pending_.drop_first(cut_parts);
     finish(std::move(result));
   });
 }
@@ -370,7 +424,13 @@ Result<> MemoryEngine::write_image(Suspend suspend, FlushJob& job) {
   }
   if (!opened) return fail(std::move(opened.error()));
   job.file = std::move(*opened);
-  RETURN_IF_ERROR(write_whole(suspend, *job.file, 0, as_bytes(job.bytes)));
+  seal_image(suspend, job.beginning, job.rest);
+  RETURN_IF_ERROR(write_whole(suspend, *job.file, 0, as_bytes(job.beginning)));
+  job.bytes = job.beginning.size();
+  for (const auto& part : job.rest) {
+    RETURN_IF_ERROR(write_whole(suspend, *job.file, job.bytes, as_bytes(*part)));
+    job.bytes += part->size();
+  }
   RETURN_IF_ERROR(sync(suspend, *job.file));
   job.file.reset();
   RETURN_IF_ERROR(rename(suspend, disk, temporary, final_path));
@@ -416,12 +476,13 @@ void MemoryEngine::finish(Result<> result) {
     flushed_ = MUTANT(flush_covers_what_came_meanwhile) ? applied_ : cut_;
     if (job_) {
       last_image_ = job_->name.number;
-      delta_bytes_ = job_->name.full ? 0 : delta_bytes_ + job_->bytes.size();
+      delta_bytes_ = job_->name.full ? 0 : delta_bytes_ + job_->bytes;
       has_full_ = has_full_ || job_->name.full;
+      if (job_->name.full) copy_.reset();
     }
   } else if (result.error().code == ErrorCode::kNoSpace) {
     marks_pending_ = true;
-    unflushed_bytes_ = std::max(unflushed_bytes_.load(), pending_.size());
+    unflushed_bytes_ = std::max(unflushed_bytes_.load(), pending_.bytes());
   } else {
     broken_ = result.error();
   }

@@ -8,7 +8,9 @@
 //
 //   M1 superseded record rows (RowKind::kRecord) are dropped at once;
 //   M2 a flush takes its cut when it is called; writes meanwhile belong to the next one;
-//   M3 after a flush failed with anything but kNoSpace, every further flush fails the same way.
+//   M3 after a flush failed with anything but kNoSpace, every further flush fails the same way;
+//   M4 a large state is copied in slices, between other work. The first flush after the last slice
+//      writes the full image, and flushes until then write deltas.
 //
 // Belongs to one loop.
 #pragma once

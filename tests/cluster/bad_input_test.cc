@@ -331,14 +331,7 @@ class FullDisk : public ::testing::Test {
   std::string log() const { return place_.path() + "/log"; }
   Ran verb(std::vector<std::string> words, const std::string& input = "") const {
     words.insert(words.end(), {"--endpoints", to_string(address_), "--timeout", "3"});
-    // The engine in memory builds its image on the loop, so a busy machine may answer late.
-    const int retries = std::ranges::count(words_, "memory") > 0 ? 20 : 0;
-    for (int attempt = 0;; ++attempt) {
-      Ran ran = run_kahuna(words, input);
-      const bool is_late = ran.err.contains("did not answer") ||
-                           (ran.status == 3 && ran.err.contains("no answer within"));
-      if (attempt == retries || !is_late) return ran;
-    }
+    return run_kahuna(words, input);
   }
   Ran put(const std::string& key, const std::string& value) const {
     return verb({"put", key, "-"}, value);
@@ -400,7 +393,7 @@ class FullDisk : public ::testing::Test {
       last = fill();
       rooms = said("disk-has-room");
       refused = put("another", "1");
-      await([&] { return !(status = verb({"status"})).out.contains("unreachable"); });
+      status = verb({"status"});
       fulls = said("disk-full");
       if (refused.status == 3 && said("disk-has-room") == rooms) break;
     }

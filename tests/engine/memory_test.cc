@@ -67,6 +67,29 @@ TEST_F(MemoryEngineFiles, AreReplacedOnceDeltasOutgrowTheState) {
             std::string(50'000, char('a' + 39 % 26)));
 }
 
+TEST_F(MemoryEngineFiles, OfALargeStateAreCopiedInSlicesAndKeepLaterWrites) {
+  const auto row = [](int number) { return "\x30" + std::to_string(10 + number); };
+  for (int number = 0; number < 20; ++number) write(row(number), std::string(400'000, 'a'));
+  std::optional<Result<>> flushed;
+  machine_.engine().flush([&](Result<> result) { flushed = std::move(result); });
+  // The first slice is copied, and the last one is not.
+  for (const int number : {0, 19}) write(row(number), "later");
+  WriteBatch batch;
+  batch.remove(row(1));
+  batch.remove(row(18));
+  ASSERT_TRUE(machine_.engine().write(batch).has_value());
+  machine_.settle(flushed);
+  ASSERT_TRUE(flushed->has_value());
+  EXPECT_EQ(files(), std::vector<std::string>{"engine/00000000000000000001.delta"});
+  ASSERT_TRUE(machine_.flush().has_value());
+  EXPECT_EQ(files(), std::vector<std::string>{"engine/00000000000000000002.full"});
+  machine_.crash();
+  machine_.open();
+  for (const int number : {0, 19}) EXPECT_EQ(read(row(number)), "later");
+  for (const int number : {1, 18}) EXPECT_EQ(read(row(number)), "(none)");
+  for (int number = 2; number < 18; ++number) EXPECT_TRUE(read(row(number)) == std::string(400'000, 'a'));
+}
+
 TEST_F(MemoryEngineFiles, DoNotBringBackTheOlderRowsOfARemovedRecord) {
   const auto row = [](char order) {
     return char(RowKind::kRecord) + std::string("key") +
