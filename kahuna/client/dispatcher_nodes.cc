@@ -149,8 +149,14 @@ bool Dispatcher::move_away(Operation& operation) {
 
 size_t Dispatcher::pick_for_target(Operation& operation) {
   Session& target = *sessions_[operation.target];
-  const bool is_slow = target.state() != Session::State::kIdle && !target.ready() &&
-                       host_.clock->now() - target.opened_at() >= kConnectAlone;
+  const Time now = host_.clock->now();
+  // A node that has accepted the connection gets half of the time, since a relay would hide its
+  // refusal of the credentials.
+  const Duration waited = now - target.opened_at();
+  const bool is_slow = (target.state() == Session::State::kConnecting ||
+                        (target.state() == Session::State::kGreeting &&
+                         (target.connect_error() || waited >= operation.deadline - now))) &&
+                       waited >= kConnectAlone;
   const bool has_failed = operation.last_error && target.connect_error();
   operation.value.clear();
   if (!may_relay(operation) || !(is_slow || has_failed)) return operation.target;

@@ -30,7 +30,7 @@ class Certificates(Secured):
         self.assertIn("unknown ca", self.kahuna("false", "status").stdout)
         until("the refusal is audited", lambda: re.search("action=bad-tls .*certificate is not accepted", read("audit")))
         self.assertIn("certificate is not accepted", self.kahuna("root", "status", KAHUNA_TLS_CA="foreign.pem").stdout)
-        until("the advice names TLS", lambda: "but TLS fails" in self.kahuna("false", "get", "a", timeout_s=3).stderr)
+        self.assertIn("but TLS fails", self.kahuna("false", "get", "a", timeout_s=3).stderr)
         by_name = self.native[0].replace("127.0.0.1", "localhost")
         self.assertIn("hostname mismatch", self.kahuna("root", "status", KAHUNA_ENDPOINTS=by_name).stdout)
 
@@ -67,18 +67,18 @@ class Certificates(Secured):
         self.cluster.nodes[2].start().await_log("event=serving")
         self.assertEqual([self.open(user, "GET", "/v1/keys/app/k", node=2).status for user in ("ada", None)], [404, 401])
         as_root = "--user=root", "--password-file=password"
-        # Another node relays the status if the connection to n2 is slow.
-        status = until("n2 refuses", lambda: (done := self.kahuna(None, "status", *as_root)).returncode == 6 and done)
+        status = self.kahuna(None, "status", *as_root)
+        self.assertEqual(status.returncode, 6)
         self.assertRegex(status.stdout, r"n0 +\S+ +serving")
         self.assertRegex(status.stdout, r"n2 +\S+ +refusing .*start it with --root-password-file")
-        until("doctor advises", lambda: "other nodes accept" in self.kahuna(None, "doctor", "cluster", *as_root).stdout)
+        self.assertIn("other nodes accept these credentials", self.kahuna(None, "doctor", "cluster", *as_root).stdout)
 
     def test_doctor_names_a_certificate_with_a_wrong_address(self):
         for host, is_wrong in ("127.0.0.9", True), ("127.0.0.1", False):
             issue("n1", "/OU=kahuna-node/CN=n1", hosts=f"IP:{host}")
             until("the node has it", lambda: ssl.get_server_certificate(tuple(self.native[1].split(":"))) == read("n1.pem"))
-            until("doctor agrees", lambda is_wrong=is_wrong: is_wrong == bool(re.search(
-                "n1: .*IP address mismatch", self.kahuna("root", "doctor", "cluster", KAHUNA_ENDPOINTS=self.native[0]).stdout)))
+            report = self.kahuna("root", "doctor", "cluster", KAHUNA_ENDPOINTS=self.native[0]).stdout
+            self.assertEqual(bool(re.search("n1: .*IP address mismatch", report)), is_wrong, report)
 
     def test_a_certificate_near_its_end_shows_in_the_log_doctor_and_metrics(self):
         issue("ending-ca", "/CN=ending-ca", None, days=5)

@@ -97,7 +97,6 @@ void examine_relayed(World& world, ConnectOptions connect, const RollCall::Node&
                      Findings& findings) {
   if (!connect.security.tls || node.status["relayed_by"].text.empty()) return;
   connect.endpoints = {node.address};
-  connect.timeout = std::min(connect.timeout, Duration::seconds(1));
   const auto direct = ask<std::string>(world, *make_client(world, connect),
                                        [&](auto& c, auto done) { c.status(node.address, done); });
   if (!direct && direct.error().reason == Reason::kTls)
