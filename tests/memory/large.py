@@ -10,7 +10,6 @@ import pathlib
 import sys
 import time
 import unittest
-from collections.abc import Callable
 from typing import Any
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
@@ -21,7 +20,6 @@ from harness.resp import Client, ErrorReply, Refused, encode
 
 KEYS, VALUE = 140, bytes(1_000_000)
 SET, ABORTED, INVALID_INPUT = 0, 102, 100
-MEMORY_WAIT_S = 7  # at least, by docs/limits.md
 
 
 class Large(unittest.TestCase):
@@ -39,26 +37,18 @@ class Large(unittest.TestCase):
     def http2(self, port: int) -> Http2:
         return Http2(self.enterContext(connect(port)), self.node.token)
 
-    def check_reads(self, count: int, send: Callable[[Http2, int], None]) -> None:
-        """On a slow machine a read outlasts its wait for memory. Only then it may be refused, and is sent again."""
-        while count:
-            http2, began = self.http2(self.node.http), time.monotonic()
-            send(http2, count)
-            http2.read_all()
-            answered = sum(size // len(VALUE) for size in http2.received.values())
-            self.assertIn(answered, range(1, count + 1) if time.monotonic() - began >= MEMORY_WAIT_S else [count])
-            count -= answered
-
     def test_large_reads_on_one_stream_are_all_answered(self) -> None:
-        self.check_reads(400, lambda http2, count: http2.send(
-            http2.open(BATCH), b"".join(message(batch_get(i + 1, b"big/000")) for i in range(count))))
+        http2 = self.http2(self.node.http)
+        http2.send(http2.open(BATCH), b"".join(message(batch_get(i + 1, b"big/000")) for i in range(400)))
+        http2.read_all()
+        self.assertEqual(http2.received[1] // len(VALUE), 400)
 
     def test_large_reads_on_many_streams_are_all_answered(self) -> None:
-        def send(http2: Http2, count: int) -> None:
-            for _ in range(count):
-                http2.send(http2.open("/KeyValuer/TryGetKeyValue"), message(grpc_get(b"big/000")))
-
-        self.check_reads(200, send)
+        http2 = self.http2(self.node.http)
+        for _ in range(200):
+            http2.send(http2.open("/KeyValuer/TryGetKeyValue"), message(grpc_get(b"big/000")))
+        http2.read_all()
+        self.assertGreater(min(http2.received.values()), len(VALUE))
 
     def test_large_writes_on_many_streams_are_all_stored(self) -> None:
         http2 = self.http2(self.node.etcd)

@@ -17,7 +17,9 @@ class Cluster : public Requests {
   static constexpr Duration kRequestTimeout = Duration::seconds(15);
 
   Cluster(Host& its_host, Fibers& its_fibers, node::FrontendApi& its_service)
-      : Requests(its_host, its_fibers, its_service, "original", kRequestTimeout) {}
+      : Requests(its_host, its_fibers, its_service, "original", kRequestTimeout) {
+    router.wait_behind_own_reads(kRequestTimeout);
+  }
 
   // The snapshot with all writes up to that moment; kLatest for none. A future moment means now.
   Result<Timestamp> snapshot_at(Suspend s, const Moment& at);

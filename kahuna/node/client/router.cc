@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kahuna/node/api/clients/client_connection.h"
 #include "kahuna/node/client/late_refusal.h"
 #include "kahuna/node/client/unknown_outcome.h"
 #include "runtime/probe.h"
@@ -14,6 +15,10 @@ namespace {
 // The age of any other read would abort younger transactions.
 bool takes_a_place(const Request& request) {
   return request.command.operation.client != 0 || request.kind() == kRedisReadRequest;
+}
+
+ClientConnection* connection_of(const std::shared_ptr<MemoryCharge>& charge) {
+  return charge ? ClientConnection::of(charge->client()) : nullptr;
 }
 
 }  // namespace
@@ -114,6 +119,11 @@ void Router::attempt(uint64_t number) {
 void Router::move_deadline(Pending& pending, const Response& response) const {
   const Time now = host_.clock->now();
   if (pending.in_doubt) pending.deadline = std::max(pending.deadline, pending.outcome_until);
+  if (const ClientConnection* connection = connection_of(pending.charge);
+      connection && read_renewal_ > Duration() && response.error.code == ErrorCode::kOverloaded &&
+      !service_.handlers().writes(pending.request.kind()) && !pending.charge->is_abandoned() &&
+      connection->last_large_response != Time())
+    pending.deadline = std::max(pending.deadline, connection->last_large_response + read_renewal_);
   const bool has_queued = is_queue_timeout(response.error);
   if (has_queued && takes_a_place(pending.request) && !pending.request.age)
     pending.request.age = response.age;
@@ -184,7 +194,13 @@ void Router::on_response(uint64_t number, Response&& response) {
     if (pending.in_doubt && MUTANT(router_drops_a_request)) return;
     if (pending.in_doubt) response.error = as_unknown_outcome(std::move(response.error));
   }
-  if (pending.charge) pending.charge->add(memory_of(response));
+  if (pending.charge) {
+    const size_t bytes = memory_of(response);
+    pending.charge->add(bytes);
+    if (bytes > MemoryBudget::kGuaranteedBytes)
+      if (ClientConnection* connection = connection_of(pending.charge))
+        connection->last_large_response = host_.clock->now();
+  }
   auto ended = pending_.extract(number);
   ended.mapped().done(std::move(response));
 }

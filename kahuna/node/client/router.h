@@ -6,7 +6,8 @@
 //        is kUnknown. A request that regroups is exempt: repeating it must be harmless;
 //   RTR3 a listing, a scan or a keyspace's read whose charge is abandoned fails with kTimeout, and is not sent. So every
 //        loop over pages ends within one page after its client has gone. Other requests are sent all the same;
-//   RTR4 a write that has timed out in a queue is sent again with its age, and so keeps its place.
+//   RTR4 a write that has timed out in a queue is sent again with its age, and so keeps its place;
+//   RTR5 after wait_behind_own_reads(), a refused read does not time out while its connection gets large responses.
 //
 // Lives on the loop of its FrontendApi.
 #pragma once
@@ -54,6 +55,9 @@ class Router {
   // For clients without a timeout. From now on a queue timeout moves the request's deadline to
   // `timeout` from then, unless its charge is abandoned.
   void wait_in_queues(Duration timeout) { renewal_ = timeout; }
+  // For clients that send many reads at once: the `timeout` of a read begins again with each large
+  // response to its connection.
+  void wait_behind_own_reads(Duration timeout) { read_renewal_ = timeout; }
 
   // `done` runs once, unless the node ends. The response is added to `charge`, and a read waits
   // until that has room.
@@ -97,7 +101,7 @@ class Router {
   FrontendApi& service_;
   const Submit submit_;
   RandomStream random_;
-  Duration renewal_;  // 0: deadlines are fixed
+  Duration renewal_, read_renewal_;  // 0: deadlines are fixed
   std::map<uint64_t, Pending> pending_;
   uint64_t next_ = 1;
   Lifetime lifetime_;

@@ -45,6 +45,7 @@ struct ClientConnection : Counted {
   uint64_t user_hash = 0;                 // 0: anonymous
   std::shared_ptr<UserState> user_state;  // null: anonymous
   Totals totals;
+  Time last_large_response;  // RTR5 of ../../client/router.h
   std::vector<SlowStep> slow_steps;
 };
 
