@@ -215,6 +215,24 @@ class Users(WithRedis):
         self.done("limit", "remove", "ada", *self.root)
         self.refused(1, "has no limit", "limit", "remove", "ada", *self.root)
 
+    def test_a_new_user_does_not_get_the_limit_of_a_deleted_one(self) -> None:
+        for user in "ada", "bob":
+            self.done("limit", "set", user, "--requests=5", *self.root)
+        self.done("user", "delete", "ada", *self.root)
+        self.assertEqual([each["user"] for each in self.json("limit", *self.root)["limits"]], ["bob"])
+
+    def test_metrics_name_limited_users_only_to_an_admin(self) -> None:
+        def connections_shown_to(user: str) -> list[str]:
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.founders[0].ports["http"], timeout=60)) as connection:
+                credentials = base64.b64encode(f"{user}:a long secret".encode()).decode()
+                connection.request("GET", "/metrics", headers={"Authorization": f"Basic {credentials}"})
+                return re.findall(r"^kahuna_user_connections.*", connection.getresponse().read().decode(), re.MULTILINE)
+
+        self.done("limit", "set", "ada", "--connections=5", *self.root)
+        self.signed_in("ada")
+        until("root sees the user", lambda: connections_shown_to("root") == ['kahuna_user_connections{user="ada"} 1'])
+        self.assertEqual(connections_shown_to("bob"), ["kahuna_user_connections 1"])
+
     def test_only_an_admin_sees_clients_and_sets_limits(self) -> None:
         for words in ("clients",), ("clients", "slow"), ("clients", "close", "127.0.0.1"), ("limit",), ("limit", "set", "ada", "--requests=0"):
             self.assertEqual(self.kahuna(*words, *self.ada).returncode, 6, words)

@@ -2,6 +2,9 @@
 #pragma once
 
 #include <memory>
+#include <string>
+
+#include "runtime/error.h"
 
 namespace kahuna::cli {
 
@@ -25,5 +28,7 @@ std::shared_ptr<Verb> limit_verb();
 std::shared_ptr<Verb> holds_verb();
 // `kahuna lease list`. Returns the exit status.
 int list_leases(World& world, const ConnectOptions& connect);
+// For `kahuna user delete`. The user may have no limit.
+Result<> remove_limit(World& world, const ConnectOptions& connect, const std::string& user);
 
 }  // namespace kahuna::cli

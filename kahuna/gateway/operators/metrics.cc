@@ -68,23 +68,6 @@ void add_admission(Exposition& out, const node::NodeStatus& status) {
   out.sample(total(&AdmissionFigures::timeouts));
 }
 
-void add_limited_users(Exposition& out, const node::NodeStatus& status) {
-  using Figures = node::UserState::Figures;
-  const auto add = [&](std::string_view name, Kind kind, std::string_view help,
-                       uint64_t Figures::* figure) {
-    out.family(name, kind, help);
-    for (const Figures& each : status.limited_users)
-      out.sample(each.*figure, {{"user", each.user}});
-  };
-  add("kahuna_user_connections", Kind::kGauge, "Connections of a user that has a limit.",
-      &Figures::connections);
-  add("kahuna_user_refused_connections_total", Kind::kCounter,
-      "Refusals of a connection, because its user had reached its limit.",
-      &Figures::refused_connections);
-  add("kahuna_user_throttled_requests_total", Kind::kCounter,
-      "Requests that have waited for the rate limit of their user.", &Figures::throttled_requests);
-}
-
 void add_certificates(Exposition& out, const node::NodeStatus& status) {
   out.family("kahuna_certificate_expiry_timestamp_seconds", Kind::kGauge,
              "When the certificate of a port expires (own), or the first of its issuers (issuer).");
@@ -226,6 +209,27 @@ void add_memory(Exposition& out, const node::NodeStatus& status, const MemoryBud
 
 }  // namespace
 
+void add_limited_users(Exposition& out, const node::NodeStatus& status, bool shows_names) {
+  using Figures = node::UserState::Figures;
+  const auto add = [&](std::string_view name, Kind kind, std::string_view help,
+                       uint64_t Figures::* figure) {
+    out.family(name, kind, help);
+    uint64_t sum = 0;
+    for (const Figures& each : status.limited_users) {
+      if (shows_names) out.sample(each.*figure, {{"user", each.user}});
+      sum += each.*figure;
+    }
+    if (!shows_names) out.sample(sum);
+  };
+  add("kahuna_user_connections", Kind::kGauge, "Connections of a user that has a limit.",
+      &Figures::connections);
+  add("kahuna_user_refused_connections_total", Kind::kCounter,
+      "Refusals of a connection, because its user had reached its limit.",
+      &Figures::refused_connections);
+  add("kahuna_user_throttled_requests_total", Kind::kCounter,
+      "Requests that have waited for the rate limit of their user.", &Figures::throttled_requests);
+}
+
 std::string metrics_of(const node::NodeStatus& status, const MemoryBudget& budget) {
   Exposition out;
   out.family("kahuna_node_info", Kind::kGauge, "This node; always 1.");
@@ -266,7 +270,6 @@ std::string metrics_of(const node::NodeStatus& status, const MemoryBudget& budge
   add_writes(out, status);
   add_contention(out, status);
   add_admission(out, status);
-  add_limited_users(out, status);
   add_requests(out, status);
   return out.text();
 }

@@ -11,6 +11,10 @@ class Meter;
 
 namespace kahuna::gateway::operators {
 
+class Exposition;
+
 std::string metrics_of(const node::NodeStatus& status, const MemoryBudget& budget);
+// Without `shows_names`, each metric has the sum of all users.
+void add_limited_users(Exposition& out, const node::NodeStatus& status, bool shows_names);
 
 }  // namespace kahuna::gateway::operators

@@ -74,9 +74,11 @@ class Operators final : public http::Site {
     if (serve_report(service_, head, response)) return;
     if (head.path.starts_with("/dashboard/"))
       return respond(response, 404, kText, "there is nothing here\n");
+    const bool is_admin = !head.admission || head.admission->caller->has(access::Right::kAdmin, "");
     service_.collect_status(
-        [&service = service_, more = more_, response](const node::NodeStatus& status) {
+        [&service = service_, more = more_, response, is_admin](const node::NodeStatus& status) {
           Exposition out;
+          add_limited_users(out, status, is_admin);
           add_backups(out, status);
           add_quotas(out, *service.view().quotas().get());
           if (const auto& measure = service.frontend_options().measure_process)
