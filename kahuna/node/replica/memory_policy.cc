@@ -69,10 +69,12 @@ void MemoryPolicy::review() {
                   log > options_.log_keep_total_bytes + options_.flush_bytes;
   const bool pauses =
       is_log_large_ && log > options_.log_keep_total_bytes + (2 * options_.flush_bytes);
-  const Duration interval =
+  Duration interval =
       std::max(write_interval(highest, led, all), pauses ? kPausedWriteInterval : Duration());
+  if (FAULT_POINT(memory_seems_to_demand_slower_writes))
+    interval = std::max(interval, Duration::millis(2));
   if (std::exchange(write_interval_, interval) != interval) groups_.publish(WritesSlowed{interval});
-  if (highest >= kFreeingPressure || is_log_large_) review_soon();
+  if (highest >= kFreeingPressure || is_log_large_ || interval > Duration()) review_soon();
 }
 
 void MemoryPolicy::size_cache(size_t taken_bytes, size_t percent) {
