@@ -8,7 +8,7 @@ from functools import partial
 
 from .. import options, servers
 from ..bench import Bench
-from ..loads import Generator, kahuna_bench, report_of
+from ..loads import Generator, etcd_load, kahuna_bench, report_of
 from ..results import note, print_rows
 from ..rounds import alternate, quotient
 from ..servers import Kahuna
@@ -21,7 +21,8 @@ LOADS: dict[str, tuple[str, tuple[object, ...], dict[str, int]]] = {
     "transactions": ("txn-spread", ("--pipeline", 64), {}),
 }
 RAMP_S = 1.5  # the load builds its backlog
-PROTOCOLS = "native", "redis", "http", "v1"
+PROTOCOLS = "native", "redis", "http", "v1", "etcd"
+ETCD_CONNECTIONS = {"puts": 1024, "large": 32}  # each has one request in flight
 
 
 def declare(parser: ArgumentParser) -> None:
@@ -32,22 +33,32 @@ def declare(parser: ArgumentParser) -> None:
     add("--greedy-protocol", choices=PROTOCOLS, default="native", help="of the loads puts and large (%(default)s)")
     add("--modest-protocol", choices=PROTOCOLS, default="native", help="(%(default)s)")
     options.add_keys(parser)
+    options.add_etcd(parser)
     options.add_rounds(parser, 3)
     options.add_servers(parser)
 
 
 def greedy_load(bench: Bench, system: Kahuna, name: str) -> Generator:
     workload, flags, data = LOADS[name]
+    if bench.options.greedy_protocol == "etcd" and workload == "put":
+        size = ("--value-size", data["value_size"]) if data else ()
+        return etcd_load(bench.options, system, "put", "--connections", ETCD_CONNECTIONS[name], *size, keys=data.get("keys", 0))
     return kahuna_bench(bench.options, system, workload, *flags, prefix="large-" if data else "bench-",
                         protocol=bench.options.greedy_protocol if workload == "put" else "native",
                         keys=data.get("keys", 0), value_size=data.get("value_size", 0))
 
 
+def modest_load(bench: Bench, system: Kahuna) -> Generator:
+    given = bench.options
+    if given.modest_protocol == "etcd":
+        return etcd_load(given, system, "put", "--connections", 1)
+    return kahuna_bench(given, system, "lock" if given.modest_protocol == "native" else "put", "--connections", 1,
+                        protocol=given.modest_protocol, prefix="modest-")
+
+
 def turn(bench: Bench, system: Kahuna, name: str) -> dict[str, float]:
     """Runs each client alone, and then both together."""
-    given, greedy = bench.options, greedy_load(bench, system, name)
-    modest = kahuna_bench(given, system, "lock" if given.modest_protocol == "native" else "put", "--connections", 1,
-                          protocol=given.modest_protocol, prefix="modest-")
+    given, greedy, modest = bench.options, greedy_load(bench, system, name), modest_load(bench, system)
     ramp = min(RAMP_S, given.seconds)
     bench.settle(system, given.seconds)
     calm = modest.drive(given.seconds, 0)
@@ -67,7 +78,7 @@ def turn(bench: Bench, system: Kahuna, name: str) -> dict[str, float]:
 def measure(bench: Bench) -> None:
     given = bench.options
     servers.choose_client(bench, given.new, given.old)
-    protocols = sorted({"redis" if each == "redis" else "http" for each in {given.greedy_protocol, given.modest_protocol} - {"native"}})
+    protocols = sorted({"http" if each == "v1" else each for each in {given.greedy_protocol, given.modest_protocol} - {"native"}})
     systems = [Kahuna(bench, name, program=getattr(given, name), protocols=protocols) for name in ("old", "new")]
     for system in systems:
         system.place_leaders()
