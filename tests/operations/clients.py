@@ -162,6 +162,13 @@ class Users(WithRedis):
         root("SLOWLOG", "RESET")
         self.assertNotIn("importer", str(root("SLOWLOG", "GET", -1)))
 
+    def test_the_slow_log_does_not_blame_the_disks_for_a_script(self) -> None:
+        script = self.place / "script"
+        script.write_text("sleep 200 return 1")
+        self.done("run", str(script), *self.root)
+        slow = self.json("clients", "slow", "--limit=200", *self.root)["slow_requests"]
+        self.assertEqual([each["waited_for"] for each in slow if each["operation"] == "script"], ["script"])
+
     def test_every_kind_of_redis_command_counts_for_a_rate(self) -> None:
         self.signed_in("root")("MSET", "a", "x" * 5000, "b", "x" * 5000)
         ada = self.signed_in("ada")
@@ -196,7 +203,7 @@ class Users(WithRedis):
             self.assertEqual(response.status, 404)
 
     def test_a_limit_of_connections_changes_at_run_time_and_outlasts_a_restart(self) -> None:
-        self.done("limit", "set", "ada", "--connections=2", "--bytes=1MiB", *self.root)
+        self.done("limit", "set", "ada", "--connections=2", "--bytes=1MiB/s", *self.root)
         self.founders[0].restart(*self.flags)
         until("the limit is stored", lambda: re.search(r"none +1.0 MiB +2 +ada", self.kahuna("limit", *self.root).stdout))
         first, second = self.signed_in("ada"), self.signed_in("ada")

@@ -46,6 +46,8 @@ class LimitVerb final : public Verb {
                   "--bytes SIZE or --connections N");
     if (user_ == access::kRoot)
       return fail(ErrorCode::kInvalid, "root has no limits, so that it can always change them");
+    if (bytes_text_.size() > 2 && bytes_text_.ends_with("/s"))
+      bytes_text_.resize(bytes_text_.size() - 2);
     if (bytes_text_ == "0") bytes_ = 0;
     if (bytes_text_.empty() || bytes_) return {};
     ASSIGN_OR_RETURN(bytes_, text::read_size(bytes_text_));

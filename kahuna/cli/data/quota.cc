@@ -42,12 +42,16 @@ class QuotaVerb final : public Verb {
   Result<> check() override {
     RETURN_IF_ERROR(one_of("the argument after 'quota'", what_, {"list", "set", "remove"}));
     const int scopes = (prefix_.empty() && database_.empty() ? 0 : 1) + (keyspace_.empty() ? 0 : 1);
+    if (what_ == "set" && !policy_.empty() && size_text_.empty() && !sets_history())
+      return fail(ErrorCode::kInvalid,
+                  "a cache needs a size: kahuna quota set SIZE SCOPE --evict POLICY");
     if (scopes != (what_ == "list" ? 0 : 1) ||
         (size_text_.empty() && !sets_history()) == (what_ == "set"))
-      return fail(ErrorCode::kInvalid,
-                  "usage: kahuna quota list | set SIZE SCOPE | remove SCOPE, where SCOPE is "
-                  "--prefix P, --db N, "
-                  "both, or --keyspace NAME");
+      return fail(
+          ErrorCode::kInvalid,
+          "usage: kahuna quota list | set SIZE SCOPE | remove SCOPE, where SCOPE is "
+          "--prefix P, --db N, "
+          "both, or --keyspace NAME. With --retention or --revisions, SIZE may be left out");
     if (prefix_.starts_with(partition::kReservedPrefix) || prefix_.size() > kQuotaPrefixBytesMax)
       return fail(ErrorCode::kInvalid,
                   "--prefix has at most 1024 bytes, and does not begin with __kahuna:");
@@ -147,10 +151,11 @@ class QuotaVerb final : public Verb {
         return fail(ErrorCode::kInvalid, "--retention is 1s or more, or 'default'");
     }
     if (!revisions_.empty() && !quota_.revisions) {
-      ASSIGN_OR_RETURN(quota_.revisions, read_bounded("--revisions", revisions_, INT32_MAX));
+      quota_.revisions = read_bounded("--revisions", revisions_, INT32_MAX).value_or(0);
       if (quota_.revisions == 0)
         return fail(ErrorCode::kInvalid,
-                    "--revisions counts the present value, so it is 1 or more, or 'default'");
+                    "--revisions counts the present value, so it is 1 or more, up to the servers' "
+                    "--revisions, or 'default'");
     }
     return {};
   }

@@ -74,6 +74,10 @@ void Meter::report_slow(const Operation& operation, Ending how, Time began, Subj
                       .key = subject.key.substr(0, SlowRequest::kKeyBytesMax)};
   if (ClientConnection* client = ClientConnection::of(subject.account))
     add_client(request, *client, began);
+  // Admission does not see the statements of a script, which may write nothing.
+  if (request.waited_for == name_of(Wait::kReplication) &&
+      (request.operation.contains("script") || request.operation.starts_with("eval")))
+    request.waited_for = "script";
   shorten(request.key);
   slow_log_->add(request);
   if (!report_slow_) return;
