@@ -92,7 +92,7 @@ TEST_F(HttpMemory, TheWaitingRequestsOfAConnectionDoNotBlockEachOther) {
   client.settle();
   for (size_t served = 0; served < kRequests; ++served) {
     ASSERT_EQ(world.state.late.size(), served + 1);
-    world.state.late.back()->respond(200, {}, "");
+    world.state.late.back()->respond(200, {}, "done");
     client.settle();
     world.host.advance(Duration::millis(10));
   }

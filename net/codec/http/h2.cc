@@ -62,6 +62,7 @@ H2Protocol::H2Protocol(Transport& transport, const ServerContext& context, bool 
     : transport_(transport),
       context_(context),
       memory_(transport.account()),
+      stream_memory_(context.waiting_account),
       last_input_(transport.now()),
       requests_checked_(last_input_),
       resets_left_(context.limits.resets_max),
@@ -143,6 +144,11 @@ void H2Protocol::abort() {
 
 // --- requests ---
 
+bool H2Protocol::hold_stream() {
+  if (stream_memory_.account() && is_signed_in()) stream_memory_.account()->sign_in();
+  return stream_memory_.hold(stream_memory_.bytes() + kStreamBytes).has_value();
+}
+
 void H2Protocol::open(H2Stream& stream) {
   Head head = std::move(stream.head);
   // Our last GOAWAY does not name it, so the client may send it again elsewhere.
@@ -219,7 +225,8 @@ void H2Protocol::on_stream_end(int32_t id) {
   H2Stream& stream = *it->second;
   if (stream.response) stream.response->cut();
   end_running(stream);
-  memory_.set(memory_.bytes() - kStreamBytes - Outbox::memory_for(stream.body.size()));
+  stream_memory_.set(stream_memory_.bytes() - kStreamBytes);
+  memory_.set(memory_.bytes() - Outbox::memory_for(stream.body.size()));
   // By the client, or by nghttp2 because the client broke a rule: it may do so on purpose.
   const bool is_reset = !stream.has_ended;
   streams_.erase(it);
@@ -316,8 +323,7 @@ Time H2Protocol::deadline() const {
     return closing_ == Closing::kNo ? std::min(at, last_input_ + limits.idle_max) : at;
   at = std::min(
       at, pinged_ == Time() ? last_input_ + limits.ping_interval : pinged_ + limits.ping_timeout);
-  if (memory_.bytes() > streams_.size() * kStreamBytes)
-    at = std::min(at, responses_checked_ + kUnreadInterval);
+  if (memory_.bytes() > 0) at = std::min(at, responses_checked_ + kUnreadInterval);
   return std::min(at, requests_checked_ + limits.body_timeout);
 }
 

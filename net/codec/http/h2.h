@@ -44,6 +44,7 @@ class H2Protocol final : public Protocol {
 
   // Adds to memory_. False: the budget has no room.
   bool hold(size_t more) { return memory_.hold(memory_.bytes() + more).has_value(); }
+  bool hold_stream();
   // Ends the stream without the rest of its response. `code` is an error code of HTTP/2.
   void reset(H2Stream& stream, uint32_t code);
   void open(H2Stream& stream);
@@ -80,7 +81,8 @@ class H2Protocol final : public Protocol {
   std::map<int32_t, std::unique_ptr<H2Stream>> streams_;
   std::vector<int32_t> touched_;
   std::vector<int32_t> taken_;  // open responses that have nothing left to send
-  MemoryCharge memory_;         // for the streams, and for responses that nghttp2 has not taken
+  MemoryCharge memory_;         // for responses that nghttp2 has not taken
+  MemoryCharge stream_memory_;  // on the second account (CE5 of charged_exchange.h)
   size_t running_bytes_ = 0;    // of large requests that are whole and have no response yet
   size_t withheld_bytes_ = 0;   // of the connection's window, until their responses or a sign-in
   int32_t window_ = 0;

@@ -62,7 +62,7 @@ int H2Callbacks::on_begin_headers(nghttp2_session* session, const nghttp2_frame*
   if (!opens_request(*frame)) return 0;
   H2Protocol& protocol = protocol_of(user);
   const int32_t id = frame->hd.stream_id;
-  if (!protocol.hold(H2Protocol::kStreamBytes)) {
+  if (!protocol.hold_stream()) {
     nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, id, NGHTTP2_REFUSED_STREAM);
     return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
   }
