@@ -37,8 +37,10 @@ class StreamMove : public HostTest {
         tls::as_client(peer(), std::move(client.stream), *authority_.context({"ada"}), "there"));
   }
   // Moves the server's stream after its first bytes, while both directions are full.
-  void expect_whole_transfers() {
+  void expect_whole_transfers(bool uses_tls) {
     Outgoing up(3 << 20), down(20 << 20);
+    // Only now, because making the texts can outlast the handshake's timeout under a sanitizer.
+    if (uses_tls) secure();
     server.on_bytes = [&] { server.pause(); };
     up.send_by(client);
     ASSERT_TRUE(run_until([&] { return server.paused; }));
@@ -70,12 +72,11 @@ class StreamMove : public HostTest {
 };
 
 TEST_P(StreamMove, LosesNoByteInEitherDirection) {
-  expect_whole_transfers();
+  expect_whole_transfers(/*uses_tls=*/false);
 }
 
 TEST_P(StreamMove, KeepsItsTlsSession) {
-  secure();
-  expect_whole_transfers();
+  expect_whole_transfers(/*uses_tls=*/true);
   ASSERT_TRUE(moved_.stream);
   EXPECT_EQ(moved_.stream->certified().name, "ada");
 }
