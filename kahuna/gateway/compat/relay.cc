@@ -168,6 +168,10 @@ std::optional<typename Call::Reply> Relay::send_call(Suspend s, int32_t number, 
   const node::Response response = std::is_same_v<Call, CommitCall>
                                       ? send_and_follow(s, number, out.bytes)
                                       : send(s, number, std::move(out.bytes), timeout);
+  // A full loop has not run the step, and the session goes on.
+  if constexpr (!std::is_same_v<typename Call::Reply, End>)
+    if (response.error.code == ErrorCode::kOverloaded)
+      return failed<typename Call::Reply>(Type::kRetry);
   typename Call::Reply reply;
   Unpacker in(response.value);
   in(reply);
