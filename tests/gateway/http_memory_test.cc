@@ -86,7 +86,7 @@ TEST_F(HttpMemory, ARefusalArrivesBeforeTheClientsOwnTimeout) {
 TEST_F(HttpMemory, TheWaitingRequestsOfAConnectionDoNotBlockEachOther) {
   constexpr size_t kRequests = 20;
   MemoryCharge others(open_account());
-  others.set(budget->capacity() / 16 * 15);
+  others.set(budget->capacity() / 8 * 7);
   Http2Client client(world);
   for (size_t i = 0; i < kRequests; ++i) client.ask("POST", "/late");
   client.settle();

@@ -36,7 +36,10 @@ class Router::Attempt final : public Responder {
     router_.on_response(number, std::move(response));
   }
   Result<> admit_answer(size_t bytes) const override {
-    return charge_ ? charge_->admit(bytes) : Result<>();
+    // A small request that runs may double its charge. Otherwise such requests block each other.
+    const bool is_small = charge_ && bytes <= charge_->bytes() &&
+                          charge_->bytes() + bytes <= MemoryBudget::kGuaranteedBytes;
+    return charge_ && !is_small ? charge_->admit(bytes) : Result<>();
   }
   bool is_abandoned() const override { return charge_ && charge_->is_abandoned(); }
   const MemoryAccount* account() const override { return charge_ ? charge_->client() : nullptr; }
