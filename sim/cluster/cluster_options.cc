@@ -270,7 +270,9 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
   options.log_keep_bytes = std::min<size_t>(options.log_keep_bytes, options.raft.log_bytes_max / 8);
   // Small batches keep up with the clients.
   constexpr uint64_t kEntryBytes = 200;  // beside the value
-  const uint64_t largest = workload.rate * (workload.value_bytes_max + kEntryBytes);  // a second
+  constexpr uint64_t kEntries = 5;       // of a commit in two partitions
+  const uint64_t largest =
+      workload.rate * (workload.value_bytes_max + kEntries * kEntryBytes);  // a second
   options.journal_batch_bytes = std::max<size_t>(options.journal_batch_bytes,
                                                  2 * largest * slow_sync.nanos() / 1'000'000'000);
   const uint64_t needed = 4 * (options.value_bytes_max + 16 * 1024);

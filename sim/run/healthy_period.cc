@@ -13,7 +13,8 @@ namespace {
 
 LoweredLimits lowered_limits(const ClusterOptions& cluster, const Workload& workload) {
   const ClusterOptions real;
-  return {.stored_replies = workload.limits.drops_operation_records,
+  return {.stored_replies =
+              workload.limits.drops_operation_records || cluster.reply_kept_ms < real.reply_kept_ms,
           .stored_replies_max = static_cast<int64_t>(cluster.operation_records_max),
           .admission_window = cluster.has_small_window,
           .requests_of_a_loop = cluster.requests_max < real.requests_max,

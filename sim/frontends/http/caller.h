@@ -93,6 +93,10 @@ class Caller {
   Fibers& fibers() { return fibers_; }
   Time now() const { return fibers_.clock().now(); }
 
+  // Of the last response of kahuna.v1.
+  int64_t watermark = 0;
+  Time watermark_at;
+
  private:
   void send_in_batch(const Call& call, const Fields& request);
   void log(const Call& call) const;

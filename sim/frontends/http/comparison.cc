@@ -138,7 +138,8 @@ Message Comparison::v1(std::string_view method, const Fields& request, bool may_
 
 Message Comparison::write_v1(std::string_view method, Fields request) {
   if (chance(2)) return v1(method, request);
-  const auto watermark = arrival.caller.issuer().client().watermark().value();
+  const int64_t watermark = v1("Cluster/Status", {})["watermark"].number;
+  if (!going()) return {};
   request.emplace_back("request_id", fmt::format("{}:{}", watermark, arrival.random.next()));
   Message reply = v1(method, request);
   if (reply["error"].text.empty() && chance(3))

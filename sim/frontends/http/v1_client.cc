@@ -96,20 +96,30 @@ Result<Message> call_v1(Arrival& arrival, const Method& method, const Fields& re
   Caller::send(call);
   RETURN_IF_ERROR(caller.await_end(arrival.s, call));
   Result<Message> reply = read_v1_reply(caller, method, exchange);
-  // A client without a response yet has the watermark 0, which a valid request id lacks.
-  const auto id = std::ranges::find(request, "request_id", &Message::name);
-  const bool is_too_old = !reply && id != request.end() && id->text.starts_with("0:") &&
-                          (exchange.grpc_message + exchange.body).contains("too old");
-  if (!reply && !is_result(method, reply.error()) && !is_too_old)
+  if (reply && (*reply)["watermark"].number >= caller.watermark) {
+    caller.watermark = (*reply)["watermark"].number;
+    caller.watermark_at = caller.now();
+  }
+  if (!reply && !is_result(method, reply.error()))
     caller.note_failure(exchange, reply.error().code, call.began);
   return reply;
 }
 
+// For a request id (docs/api.md). None: the request for a status has failed.
+static std::optional<int64_t> recent_watermark(Arrival& arrival) {
+  static constexpr Method kStatus = v1_method("/kahuna.v1.Cluster/Status");
+  constexpr Duration kRecent = Duration::seconds(5);
+  const Caller& caller = arrival.caller;
+  if (caller.watermark == 0 || caller.now() - caller.watermark_at > kRecent)
+    if (!call_v1(arrival, kStatus, {})) return std::nullopt;
+  return caller.watermark;
+}
+
 Result<Message> write_v1(Arrival& arrival, const Method& method, Fields request) {
   if (arrival.random.chance(1, 5)) return call_v1(arrival, method, request);
-  request.emplace_back("request_id",
-                       fmt::format("{}:{}", arrival.caller.issuer().client().watermark().value(),
-                                   arrival.fresh_value()));
+  const std::optional<int64_t> watermark = recent_watermark(arrival);
+  if (!watermark) return fail(ErrorCode::kUnavailable, "the request was not sent");
+  request.emplace_back("request_id", fmt::format("{}:{}", *watermark, arrival.fresh_value()));
   Result<Message> reply = call_v1(arrival, method, request);
   for (int left = 2; left > 0 && !reply && reply.error().code == ErrorCode::kUnknown; --left) {
     arrival.route = arrival.caller.draw_route(arrival.random);
