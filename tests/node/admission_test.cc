@@ -30,9 +30,9 @@ class AdmissionTest : public testing::Test {
     Demand demand;
   };
 
-  Flow& connect(const std::string& user = "") {
+  Flow& connect(const std::string& user = "", const std::string& host = "client") {
     const auto account = make_counted<MemoryAccount>(budget_, MemoryAccount::Kind::kSignedIn);
-    listed_.push_back(connections_.open(account, "native", {"client", 1}, [this] { ++closed_; }));
+    listed_.push_back(connections_.open(account, "native", {host, 1}, [this] { ++closed_; }));
     signed_in_ = connections_.set_user(account.get(), user);
     return *Flow::of(account.get());
   }
@@ -106,6 +106,85 @@ TEST_F(AdmissionTest, AModestClientPassesTheBacklogAndShrinksTheWindow) {
   EXPECT_TRUE(send(connect(), kSmallWrite));
   run_closed_loops(200);
   EXPECT_EQ(running_.size(), 10 + 1);
+}
+
+class AdmissionOfPools : public AdmissionTest {
+ protected:
+  // Each connection sends its next request as soon as it has a response.
+  void run_for(Duration time) {
+    for (int64_t ms = 0; ms < time.millis(); ++ms) {
+      host_.advance(Duration::millis(1));
+      run_closed_loops(static_cast<int>(running_.size()));
+    }
+  }
+  void start_pool(int size, const std::string& host) {
+    for (int i = 0; i < size; ++i) send(connect("", host), {.type = Type::kWrite, .work_us = 10});
+  }
+  bool has_modest_client() { return admission_.modest_clients().is_active(host_.now()); }
+};
+
+TEST_F(AdmissionOfPools, BusyConnectionsOfOneHostAreOneBulkLoad) {
+  start_pool(100, "pool");
+  run_for(Duration::seconds(2));
+  EXPECT_FALSE(has_modest_client());
+  EXPECT_EQ(running_.size(), 40);
+
+  start_pool(1, "other");
+  run_for(Duration::seconds(2));
+  EXPECT_TRUE(has_modest_client());
+  EXPECT_EQ(running_.size(), 10 + 1);
+}
+
+TEST_F(AdmissionOfPools, AConnectionThatPausesPassesItsOwnPool) {
+  start_pool(100, "pool");
+  Flow& paced = connect("", "pool");
+  for (int i = 0; i < 10; ++i) {
+    run_for(Duration::millis(500));
+    ASSERT_TRUE(send(paced, kSmallWrite));
+    admission_.close(running_.back().permit, /*is_ok=*/true, 0);
+    running_.pop_back();
+  }
+}
+
+TEST_F(AdmissionOfPools, ASmallPoolStaysModest) {
+  start_pool(5, "pool");
+  run_for(Duration::seconds(3));
+  EXPECT_TRUE(has_modest_client());
+  EXPECT_EQ(admission_.figures().waits, 0);
+}
+
+TEST_F(AdmissionTest, AGreedyConnectionOfAnotherNodeIsNotModestHere) {
+  for (const bool is_greedy : {true, false}) {
+    const auto permit = admission_.open({is_greedy ? 1U : 2U, 0, 10, is_greedy}, kSmallWrite);
+    ASSERT_TRUE(admission_.try_admit(permit));
+    admission_.close(permit, /*is_ok=*/true, 0);
+    EXPECT_EQ(admission_.modest_clients().is_active(host_.now()), !is_greedy);
+  }
+}
+
+TEST_F(AdmissionTest, ARequestQueuesWhileTheRestOfItsTimeoutCoversItsWork) {
+  EXPECT_EQ(admission_.longest_wait(Duration::millis(200)), Duration::millis(180));
+  Flow& client = connect();
+  for (int i = 0; i < 100; ++i) {
+    send(client, kSmallWrite);
+    host_.advance(Duration::millis(100));
+    end_first();
+  }
+  EXPECT_EQ(admission_.longest_wait(Duration::millis(200)), Duration::millis(120));
+  for (int i = 0; i < 100; ++i) admission_.count_timeout();
+  EXPECT_EQ(admission_.longest_wait(Duration::seconds(3)), Duration::seconds(1));
+  EXPECT_LT(admission_.longest_wait(Duration::millis(200)), Duration::millis(1));
+  host_.advance(Duration::seconds(1));
+  EXPECT_EQ(admission_.longest_wait(Duration::millis(200)), Duration::millis(120));
+}
+
+TEST_F(AdmissionTest, OnlyASlowRenewalShrinksTheWindow) {
+  for (const int64_t ms : {100, 300}) {
+    send(connect(), {.type = Type::kRenewal, .work_us = 10});
+    host_.advance(Duration::millis(ms));
+    end_first();
+    EXPECT_EQ(admission_.modest_clients().is_active(host_.now()), ms == 300);
+  }
 }
 
 TEST_F(AdmissionTest, ASlowRequestOfAGreedyClientDoesNotShrinkTheWindow) {

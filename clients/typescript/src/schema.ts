@@ -88,6 +88,7 @@ export interface Request {
   connection: number;
   workUs: number;
   user: bigint;
+  greedy: boolean;
 }
 export const Request = new Table<Request>([
   ['id', 0, 'Q', 0n],
@@ -114,6 +115,7 @@ export const Request = new Table<Request>([
   ['connection', 22, 'I', 0],
   ['workUs', 23, 'I', 0],
   ['user', 24, 'Q', 0n],
+  ['greedy', 25, '?', false],
 ]);
 
 export interface Route {

@@ -4,17 +4,24 @@
 #include <utility>
 
 #include "kahuna/node/api/clients/user_limits.h"
+#include "runtime/deadline.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
 namespace {
 
 constexpr Duration kGreedyTime = Duration::seconds(1);
+// A connection is busy once it has had requests open for over a quarter of the time, for a while.
+constexpr int64_t kBusyWeight = 4;
+constexpr Duration kBusyLead = Duration::millis(500);
 // A period lasts a few latencies, so only a request that waits for something else outlasts it.
 constexpr Duration kPeriodMin = Duration::millis(25), kPeriodMax = Duration::millis(500);
 constexpr int64_t kLatenciesPerPeriod = 4;
 // The first write may have waited for an election, or behind a flood.
 constexpr Duration kFirstLatencyMax = Duration::millis(5);
+// The loop is overloaded while more than 40 requests a second time out in the queue.
+constexpr Duration kTimeoutWeight = Duration::millis(25), kOverloadLead = Duration::seconds(1);
+constexpr Duration kSlowRenewal = Duration::millis(250);
 constexpr Duration kPauseMax = Duration::millis(50);
 // Spaced writes go in batches of this time.
 constexpr Duration kWriteBurst = Duration::millis(10);
@@ -71,6 +78,7 @@ Admission::Permit Admission::open(const ClientTag& client, Demand demand) {
   CountedPtr<Flow>& flow = remote_flows_[client.connection];
   if (!flow) flow = make_counted<Flow>();
   flow->user_hash = client.user;
+  if (client.is_greedy) flow->greedy_until = host_.clock->now() + kGreedyTime;
   demand.work_us = client.work_us;
   return add(*flow, demand);
 }
@@ -106,7 +114,9 @@ Admission::Permit Admission::open(const ClientTag& client, Demand demand) {
     admit(entry, State::kInWindow, now);
     return true;
   }
-  if (flow.is_scheduled || flow.in_flight.at(period_) + entry.work_us > micros(options_.allowance))
+  if (flow.is_scheduled ||
+      flow.in_flight.at(period_) + entry.work_us > micros(options_.allowance) ||
+      (flow.rested_at > now + kBusyLead && is_in_greedy_pool(entry, now)))
     flow.greedy_until = now + kGreedyTime;
   entry.is_modest = now >= flow.greedy_until;
   if (flow.is_scheduled || !try_pay(entry, now)) return false;
@@ -124,6 +134,33 @@ Admission::Permit Admission::open(const ClientTag& client, Demand demand) {
     return false;
   admit(entry, State::kInWindow, now);
   return true;
+}
+
+// Small pools exceed their allowance only if they together have more in flight than a bulk load.
+[[gnu::noinline]] bool Admission::is_in_greedy_pool(Entry& entry, Time now) {
+  entry.pool = entry.flow->pool;
+  if (!entry.pool) return false;
+  const uint64_t work = entry.pool->in_flight.at(period_);
+  if (work > micros(options_.allowance) &&
+      std::max(work, reserve_.at(period_)) > shared_window_us()) {
+    SOMETIMES(pool_of_connections_is_greedy);
+    entry.pool->greedy_until = now + kGreedyTime;
+  }
+  return now < entry.pool->greedy_until;
+}
+
+Duration Admission::longest_wait(Duration timeout) const {
+  // Under overload a request has spent unknown time in the network, and newer ones fill its place.
+  if (recovered_at_ > host_.clock->now() + kOverloadLead)
+    return std::max(std::min(timeout / 3, timeout - (latency_ * 3)), Duration::micros(1));
+  const Duration work = std::max(latency_ * kLatenciesPerPeriod, Deadline::margin(timeout));
+  return timeout - std::min(work, timeout * 2 / 5);
+}
+
+void Admission::count_timeout() {
+  ++figures_.timeouts;
+  const Time now = host_.clock->now();
+  recovered_at_ = std::min(std::max(recovered_at_, now) + kTimeoutWeight, now + (kOverloadLead * 2));
 }
 
 void Admission::enqueue(Permit permit, Callback<void()> on_admitted, const OperationId& write) {
@@ -168,6 +205,7 @@ void Admission::admit(Entry& entry, State state, Time now) {
     next_write_ = std::clamp(next_write_, now - kWriteBurst, now + kPauseMax) + write_interval_;
   Flow& flow = *entry.flow;
   flow.in_flight.add(period_, entry.work_us);
+  if (entry.pool) entry.pool->in_flight.add(period_, entry.work_us);
   flow.totals.requests += entry.requests;
   flow.totals.bytes += entry.bytes;
   flow.totals.work_us += entry.work_us;
@@ -189,6 +227,7 @@ void Admission::end_work(Entry& entry) {
   (entry.state == State::kInReserve ? reserve_ : window_)
       .remove(entry.period, room_for(entry.type, entry.is_step, entry.work_us));
   entry.flow->in_flight.remove(entry.period, entry.work_us);
+  if (entry.pool) entry.pool->in_flight.remove(entry.period, entry.work_us);
   entry.state = State::kWaiting;
   if (!queue_.empty() || !spaced_.empty()) dispatch_soon();
 }
@@ -207,7 +246,7 @@ void Admission::note_wait(Permit permit, Wait wait) {
   const Time now = host_.clock->now();
   if (entry->state == State::kQueued) {
     leave_queue(*entry, now);
-    ++figures_.timeouts;
+    count_timeout();
   }
   if (entry->state == State::kQueued || entry->state == State::kNew) entry->admitted = now;
   const bool has_worked = entry->state == State::kInWindow || entry->state == State::kInReserve;
@@ -290,9 +329,14 @@ bool Admission::is_nearly_idle() {
 }
 
 void Admission::observe(const Entry& entry, Time now) {
+  Time& rested_at = entry.flow->rested_at;
+  rested_at = std::min(std::max(rested_at, entry.began) + ((now - entry.began) * kBusyWeight),
+                       now + (kBusyLead * 2));
   // A later request of the connection may have exceeded its allowance.
   if (entry.is_modest && entry.flow->greedy_until <= entry.began) {
-    modest_->note_here(now);
+    // Nobody waits for a renewal, so it slows a bulk load only when its lease is at risk.
+    if (entry.type != Demand::Type::kRenewal || now - entry.began > kSlowRenewal)
+      modest_->note_here(now);
   } else if (entry.is_modest) {
     shrunk_until_ = {};
   }

@@ -8,7 +8,9 @@
 //        cannot deadlock;
 //   ADM3 a modest connection waits only while the reserve is full, while its user has had more
 //        than its share, or for the rate of its user;
-//   ADM4 a user's rate applies once, on the loop of the connection.
+//   ADM4 a user's rate applies once, on the loop of the connection;
+//   ADM5 a connection is greedy if it exceeds its allowance, or if its pool does and it never
+//        pauses. It is then greedy at every leader too.
 #pragma once
 
 #include <array>
@@ -59,12 +61,14 @@ class Admission {
   // Admits all requests from now on, for a node that stops.
   void stop();
 
+  // How long a request with this timeout may queue. The rest is for its work.
+  Duration longest_wait(Duration timeout) const;
   // Whether the user of the request has a rate limit.
   bool is_throttled(Permit permit);
   // The requests that the permit's connection has queued or in flight.
   size_t open_requests(Permit permit);
   // For a request that was admitted too late to begin.
-  void count_timeout() { ++figures_.timeouts; }
+  void count_timeout();
   size_t open_permits() const { return entries_.size(); }
   const AdmissionFigures& figures() const { return figures_; }
 
@@ -72,6 +76,7 @@ class Admission {
   enum class State : uint8_t { kNew, kQueued, kInWindow, kInReserve, kWaiting };
   struct Entry {
     CountedPtr<Flow> flow;
+    CountedPtr<Pool> pool;                    // null: its work does not count for one
     std::shared_ptr<UserState> limited_user;  // null: its user had no rate, or this is not its loop
     Time began, admitted;
     uint32_t work_us = 0, period = 0, requests = 0, bytes = 0;
@@ -89,6 +94,7 @@ class Admission {
   };
 
   Permit add(Flow& flow, const Demand& demand);
+  bool is_in_greedy_pool(Entry& entry, Time now);
   void advance_period(Time now);
   uint64_t shared_window_us() const;
   bool has_room(Time now);
@@ -129,6 +135,7 @@ class Admission {
   Duration idle_latency_;  // smoothed, of writes on a nearly idle loop; 0: unknown
   Time shrunk_until_;      // a modest request has arrived behind a backlog
   Time paused_until_;      // the window admits nothing before
+  Time recovered_at_;  // each timeout in the queue delays it
   Duration write_interval_;
   Time next_write_;                     // by that interval
   LazyDeque<CountedPtr<Flow>> spaced_;  // they have had their turn, and wait for that time

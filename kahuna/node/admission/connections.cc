@@ -22,13 +22,27 @@ std::shared_ptr<void> Connections::open(const CountedPtr<MemoryAccount>& account
   flow->protocol = protocol;
   flow->address = to_string(peer);
   account->connection = flow;
-  open_.emplace(flow->id, Open{account, host_.clock->now(), std::move(close)});
+  join_pool(open_[flow->id] = {account, peer.host, host_.clock->now(), std::move(close)});
   return {nullptr, lifetime_.guard([this, id = flow->id](void*) { remove(id); })};
 }
 
 void Connections::remove(uint64_t id) {
   const auto closed = open_.extract(id);
   if (const auto& user = closed.mapped().flow().user_state) user->remove_connection();
+  leave_pool(closed.mapped());
+}
+
+void Connections::join_pool(const Open& open) {
+  Flow& flow = open.flow();
+  CountedPtr<Pool>& pool = pools_[{flow.user_hash, open.host, flow.protocol}];
+  if (!pool) pool = make_counted<Pool>();
+  ++pool->connections;
+  flow.pool = pool;
+}
+
+void Connections::leave_pool(const Open& open) {
+  const Flow& flow = open.flow();
+  if (--flow.pool->connections == 0) pools_.erase({flow.user_hash, open.host, flow.protocol});
 }
 
 Result<> Connections::change_user(Flow& flow, const std::string& user) {
@@ -52,7 +66,9 @@ Result<> Connections::change_user(Flow& flow, const std::string& user) {
   if (flow.user_state) flow.user_state->remove_connection();
   flow.user_state = std::move(state);
   flow.user = user;
+  leave_pool(open->second);
   flow.user_hash = hash64(as_bytes(user)) | 1U;
+  join_pool(open->second);
   return {};
 }
 

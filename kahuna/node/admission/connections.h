@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <tuple>
 
 #include "kahuna/node/admission/flow.h"
 #include "kahuna/node/api/clients/open_transactions.h"
@@ -19,6 +20,7 @@ class Connections {
  public:
   struct Open {
     CountedPtr<MemoryAccount> account;
+    std::string host;
     Time since;
     Callback<void()> close;   // the connection ends in a later turn
     bool is_refused = false;  // by the limit of its user
@@ -49,10 +51,14 @@ class Connections {
  private:
   Result<> change_user(Flow& flow, const std::string& user);
   void remove(uint64_t id);
+  void join_pool(const Open& open);
+  void leave_pool(const Open& open);
 
   Host& host_;
   std::shared_ptr<UserStates> users_ = std::make_shared<UserStates>();
   std::map<uint64_t, Open> open_;
+  // By user, host and protocol.
+  std::map<std::tuple<uint64_t, std::string, std::string_view>, CountedPtr<Pool>> pools_;
   OpenTransactions transactions_;
   uint64_t opened_ = 0;
   Lifetime lifetime_;

@@ -39,6 +39,13 @@ class WorkInFlight {
   uint64_t newer_ = 0, older_ = 0;
 };
 
+// The connections of one user, host and protocol on one loop. They stand for one program.
+struct Pool final : Counted {
+  WorkInFlight in_flight;
+  Time greedy_until;  // it has exceeded its allowance lately
+  uint32_t connections = 0;
+};
+
 struct Flow final : ClientConnection {
   struct Queued {
     Token permit = 0;
@@ -61,7 +68,10 @@ struct Flow final : ClientConnection {
   uint32_t acquires = 0;  // queued requests for locks, which a release must not overtake
   // The newest write that has queued. A write with a lower number is a retry, which has waited before.
   uint64_t writer = 0, sequence = 0;
-  Time greedy_until;  // it has exceeded its allowance lately
+  Time greedy_until;      // it has exceeded its allowance lately
+  CountedPtr<Pool> pool;  // null: the connection is at another node or loop
+  // Each request adds a multiple of its latency. So it runs ahead unless the client pauses.
+  Time rested_at;
   // The work of the next response, from the sizes of the last ones.
   uint32_t point_response_us = 0;
   std::optional<uint32_t> range_response_us;  // none: it has read no range yet

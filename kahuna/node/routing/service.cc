@@ -692,7 +692,8 @@ void Service::refuse(const Origin& origin, Error error, std::optional<PartitionI
 
 // --- deadlines ---
 
-Token Service::add(const Request& request, PartitionId partition, Origin&& origin) {
+Token Service::add(const Request& request, PartitionId partition, Origin&& origin,
+                   Duration deadline_grain) {
   const Token token = pending_.add({.origin = std::move(origin),
                                     .kind = request.kind(),
                                     .handler = handlers_.find(request.kind()),
@@ -703,7 +704,7 @@ Token Service::add(const Request& request, PartitionId partition, Origin&& origi
   const Duration timeout = request.timeout > Duration() ? std::min(request.timeout, kTimeoutMax)
                                                         : options_.request_timeout;
   added.timeout = timeout;
-  const int64_t grain = kDeadlineGrain.nanos();
+  const int64_t grain = deadline_grain.nanos();
   const Time deadline =
       Time::from_nanos(((added.received + timeout).nanos() / grain + 1) * grain);
   // Long deadlines of short requests would pile up.

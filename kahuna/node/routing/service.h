@@ -16,7 +16,7 @@
 //   S10 a request that waits at a silent node (net/codec/silence.h) ends once another leader is known.
 //      Without a replica here it ends at once, and the next attempts go to the other replicas;
 //   S11 a client's request passes admission (../admission/admission.h) on each loop of its way. It
-//      is refused, and not done, once it has waited there for half of its timeout.
+//      is refused, and not done, once the rest of its timeout is too short for its work.
 //
 // Each event loop has one. It knows no protocol: frontends turn theirs into requests (request.h).
 #pragma once
@@ -208,7 +208,8 @@ class Service final : public FrontendApi {
   Duration timeout_of(const Request& request) const {
     return request.timeout > Duration() ? request.timeout : options_.request_timeout;
   }
-  Token add(const Request& request, PartitionId partition, Origin&& origin);
+  Token add(const Request& request, PartitionId partition, Origin&& origin,
+            Duration deadline_grain = kDeadlineGrain);
   void sample(const Request& request);
   void serve(Request& request, PartitionId partition, Origin&& origin);
   // Waits for the write's turn at its keys, and then calls one of the next two.

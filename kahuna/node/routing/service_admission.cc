@@ -14,6 +14,7 @@ namespace {
 
 // A connection with so few requests may queue them also on a loop whose queue is full.
 constexpr size_t kFewRequests = 16;
+constexpr Duration kFineDeadlineGrain = Duration::millis(2);
 
 std::pair<uint64_t, uint64_t> operation_key(const Request& request) {
   return {request.command.operation.client, request.command.operation.sequence};
@@ -42,9 +43,10 @@ void Service::ask(Request&& request, CountedPtr<Responder> responder, uint64_t i
       view_.is_open() ? demand_of(request, view_.map()->size()) : std::nullopt;
   if (!demand) return ask(request, std::move(origin));
   origin.permit = admission_->open(*flow, *demand);
-  request.client = {flow->id, flow->user_hash, demand->work_us};
-  admission_->try_admit(origin.permit) ? ask(request, std::move(origin))
-                                       : await_admission(request, std::move(origin));
+  const bool is_admitted = admission_->try_admit(origin.permit);
+  request.client = {flow->id, flow->user_hash, demand->work_us,
+                    host_.clock->now() < flow->greedy_until};
+  is_admitted ? ask(request, std::move(origin)) : await_admission(request, std::move(origin));
 }
 
 // The request is the node's own, or another node or loop has admitted it.
@@ -62,10 +64,12 @@ void Service::await_admission(Request& request, Origin&& origin) {
   const Admission::Permit permit = origin.permit;
   if (unadmitted_ >= options_.requests_max && admission_->open_requests(permit) > kFewRequests)
     return refuse(origin, overloaded());
-  // The other half is for the work, so that a request which begins can also end in time.
   const Duration timeout = std::min(timeout_of(request), kTimeoutMax);
-  request.timeout = timeout - timeout / 2;
-  const Token token = add(request, kMetaPartition, std::move(origin));
+  request.timeout = admission_->longest_wait(timeout);
+  // The refusal must leave before the client's timeout.
+  const bool is_tight = timeout - request.timeout < kDeadlineGrain * 2;
+  const Token token = add(request, kMetaPartition, std::move(origin),
+                          is_tight ? kFineDeadlineGrain : kDeadlineGrain);
   request.timeout = timeout;
   if (request.kind() == partition::kLock) unadmitted_locks_.emplace(operation_key(request), token);
   Pending& pending = *pending_.find(token);

@@ -105,7 +105,7 @@ static constexpr uint8_t kHidesVersions = 16;  // of its flags
     request.confirmation = {
         {NodeId(by->node()), by->incarnation()}, PartitionId(by->partition()), Term(by->term())};
   request.client = {};
-  if (request.forwarded) request.client = {r.connection(), r.user(), r.work_us()};
+  if (request.forwarded) request.client = {r.connection(), r.user(), r.work_us(), r.greedy()};
   // The node may have set these on the frontend's previous request.
   request.own = request.regroups = request.was_held = false;
   request.caller.reset();
@@ -136,7 +136,7 @@ static constexpr uint8_t kHidesVersions = 16;  // of its flags
       request.partition.value(), body, c.heard.value(),
       request.at == kLatest ? 0 : request.at.value(), request.age.value(), request.again,
       confirmation, static_cast<uint32_t>(request.client.connection), request.client.work_us,
-      request.client.user));
+      request.client.user, request.client.is_greedy));
   return bytes_of(b);
 }
 

@@ -121,6 +121,7 @@ class Request(Table):
     connection: int = 0
     work_us: int = 0
     user: int = 0
+    greedy: bool = False
     LAYOUT = (
         ("id", 0, "Q"),
         ("kind", 1, "B"),
@@ -146,6 +147,7 @@ class Request(Table):
         ("connection", 22, "I"),
         ("work_us", 23, "I"),
         ("user", 24, "Q"),
+        ("greedy", 25, "?"),
     )
 
 
