@@ -13,7 +13,7 @@ namespace {
 constexpr uint32_t kProtocol = 1;
 constexpr Duration kRestMin = Duration::millis(10);
 constexpr Duration kRestMax = Duration::millis(250);
-constexpr uint32_t kRestDoublingsMax = 5;
+constexpr uint32_t kRestDoublingsMax = 5, kLateHandshakesMax = 2;
 static_assert(kRestMin.nanos() << kRestDoublingsMax >= kRestMax.nanos());
 
 }  // namespace
@@ -90,10 +90,12 @@ void Session::connected(Result<std::unique_ptr<Stream>> stream) {
     return lose(sent.error());
   }
   // Handshakes queue up when many clients connect at once. Giving up early would add to the queue.
-  const Duration patience = options_.connect_timeout * (options_.tls ? 3 : 1);
+  const Duration patience =
+      options_.connect_timeout * (options_.tls ? int64_t{3} << late_handshakes_ : 1);
   greeting_timer_ = host_.clock->call_at(host_.clock->now() + patience, [this] {
     greeting_timer_ = 0;
     SOMETIMES(client_greeting_unanswered);
+    late_handshakes_ = std::min(late_handshakes_ + 1, kLateHandshakesMax);
     lose(Error(ErrorCode::kTimeout, to_string(address_) + " accepted but did not answer"));
   });
 }
@@ -187,7 +189,7 @@ void Session::on_hello(ByteView payload) {
   const wire::Hello* hello = verified_hello(payload);
   if (!hello) return;
   host_.clock->cancel(std::exchange(greeting_timer_, 0));
-  failures_ = 0;
+  failures_ = late_handshakes_ = 0;
   connect_error_.reset();
   connect_time_ = std::min(connect_time_, host_.clock->now() - since_);
   enter(State::kReady);

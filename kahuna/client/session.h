@@ -106,6 +106,7 @@ class Session final : public codec::FrameConnection::Owner {
   std::optional<Error> connect_error_;
   TimerId greeting_timer_ = 0;
   uint32_t failures_ = 0;  // in a row, since it was last ready
+  uint32_t late_handshakes_ = 0;  // likewise; each doubles the time for the next one with TLS
   Time opened_at_, since_, heard_, retry_at_;
   Duration connect_time_;           // the first estimate of a round trip
   std::shared_ptr<Session*> self_;  // cleared by the destructor; for completions that outlive us

@@ -21,6 +21,8 @@ constexpr size_t kUnsentRecordsBytesMax = 1024 * 1024;
 constexpr std::byte kHandshakeRecord{22};
 // A refused connection stays open for so long, so that its peer receives the reason.
 constexpr Duration kRefusalLinger = Duration::millis(20);
+constexpr Duration kHandshakeWork = Duration::millis(1);  // of one step
+constexpr Duration kLongWork = Duration::millis(10);  // such tasks delay no shorter ones
 
 class SecuredStream final : public Stream, private StreamHandler {
  public:
@@ -185,6 +187,25 @@ class SecuredStream final : public Stream, private StreamHandler {
       send(serving_->plain_refusal);
       return refuse("the client does not speak TLS");
     }
+    if (state_ == State::kHandshake && (awaits_turn_ || scheduler_.budget.is_spent()))
+      return await_turn(bytes);
+    process(bytes);
+  }
+  // Many clients that connect at once must not stop the loop. Handshakes that have begun go first.
+  void await_turn(ByteView bytes) {
+    held_ += as_text(bytes);
+    // Until then no data can precede the end of the stream, which spares the work.
+    const bool has_begun = SSL_in_before(ssl_.get()) == 0;
+    if (has_begun || held_.size() > kRecordBytes) plain_->pause_reading();
+    if (std::exchange(awaits_turn_, true)) return;
+    scheduler_.budget.wait(has_begun ? Duration() : kLongWork, [this, alive = alive_] {
+      if (!*alive || state_ != State::kHandshake) return;
+      awaits_turn_ = false;
+      plain_->resume_reading();
+      process({});
+    });
+  }
+  void process(ByteView bytes) {
     std::string earlier = std::exchange(held_, {});
     input_ = earlier.empty() ? as_text(bytes) : std::string_view(earlier.append(as_text(bytes)));
     if (state_ == State::kHandshake) shake_hands();
@@ -208,6 +229,7 @@ class SecuredStream final : public Stream, private StreamHandler {
   }
 
   void shake_hands() {
+    scheduler_.budget.count(kHandshakeWork);
     ERR_clear_error();
     const int result = SSL_do_handshake(ssl_.get());
     if (result != 1) return consider(result);
@@ -294,7 +316,7 @@ class SecuredStream final : public Stream, private StreamHandler {
   std::string unsent_;      // encrypted output that the plain stream has not taken
   bool expects_node_ = false, has_received_ = false, paused_ = false, owes_room_ = false;
   Callback<void()> on_input_end_;  // empty: the end of the peer's data closes the stream
-  bool input_ended_ = false, output_ended_ = false;
+  bool input_ended_ = false, output_ended_ = false, awaits_turn_ = false;
   TimerId timer_ = 0;
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "kahuna/client/counters.h"
+#include "net/codec/tls.h"
 #include "runtime/reason.h"
 #include "tests/client/fake_node.h"
 
@@ -430,6 +431,20 @@ TEST_F(ClientTest, AMuteGreetingIsLeftForAnotherNode) {
   auto done = set("k");
   world_.advance(3_s);
   ASSERT_TRUE(done->has_value() && (**done).has_value());
+}
+
+TEST_F(ClientTest, ATlsHandshakeGetsMoreTimeAfterOneWasLate) {
+  std::vector<std::unique_ptr<Stream>> accepted;
+  const auto listener = world_.host().network->listen(
+      at(9), [&](std::unique_ptr<Stream> stream) { accepted.push_back(std::move(stream)); });
+  Options options;
+  options.tls = std::make_shared<tls::Context>(tls::Context::create({}).value());
+  start({at(9)}, options);
+  set("k", "v", {.timeout = 60_s});
+  world_.advance(4_s);
+  EXPECT_EQ(accepted.size(), 2u);
+  world_.advance(4_s);
+  EXPECT_EQ(accepted.size(), 2u);
 }
 
 TEST_F(ClientTest, ALateAnswerOfAnEarlierAttemptCounts) {
