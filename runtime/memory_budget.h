@@ -153,10 +153,14 @@ class MemoryCharge {
   // for it (kahuna/node/client/router.h). A move leaves the check behind.
   void set_abandoned_check(std::function<bool()> check) { is_abandoned_ = std::move(check); }
   bool is_abandoned() const { return is_abandoned_ && is_abandoned_(); }
+  // Likewise: when its client stops waiting.
+  void set_deadline(Time deadline) { deadline_ = deadline; }
+  Time deadline() const { return deadline_; }
 
  private:
   CountedPtr<MemoryAccount> account_, client_;
   std::function<bool()> is_abandoned_;
+  Time deadline_ = Time::max();
   size_t bytes_ = 0;
 };
 

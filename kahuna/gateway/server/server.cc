@@ -38,9 +38,18 @@ std::optional<Duration> timeout_of(const Head& head) {
                          : grpc::parse_timeout(of_grpc);
 }
 
+void note_client(const Head& head) {
+  constexpr size_t kNameBytesMax = 64;
+  node::ClientConnection* connection = node::ClientConnection::of(head.charge->client());
+  if (!connection || !connection->name.empty()) return;
+  connection->name = head["user-agent"].substr(0, kNameBytesMax);
+  std::ranges::replace_if(connection->name, [](char c) { return c < ' ' || c > '~'; }, '?');
+}
+
 ProtocolFactory http_factory(Clock& clock, std::unique_ptr<Site> site) {
   return [&clock, site = std::shared_ptr<Site>(std::move(site))](const Limits& its) {
-    return [site, context = ServerContext{*site, its, clock, refuse_for_memory, timeout_of}](
+    return [site,
+            context = ServerContext{*site, its, clock, refuse_for_memory, timeout_of, note_client}](
                Transport& transport, std::string_view first,
                bool is_refused) -> std::unique_ptr<Protocol> {
       if (first.size() < kHttp2.size() && kHttp2.starts_with(first)) return nullptr;

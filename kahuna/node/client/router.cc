@@ -51,6 +51,11 @@ class Router::Attempt final : public Responder {
 
 void Router::send(Request request, Time deadline, Callback<void(Response&&)> done,
                   std::shared_ptr<MemoryCharge> charge, RetryLimits limits) {
+  if (charge && charge->deadline() < deadline && request.command.operation.client != 0) {
+    SOMETIMES(deadline_of_a_call_shortens_its_write);
+    limits.outcome_until = std::max(limits.outcome_until, deadline);
+    deadline = charge->deadline();
+  }
   const uint64_t number = next_++;
   const bool has_queued = request.age > kNoWait && request.command.operation.client != 0;
   pending_.emplace(number, Pending{.request = std::move(request),
@@ -200,6 +205,7 @@ void Router::on_response(uint64_t number, Response&& response) {
   if (pending.charge) {
     const size_t bytes = memory_of(response);
     pending.charge->add(bytes);
+    if (pending.request.command.operation.client != 0) pending.charge->set_deadline(Time::max());
     if (bytes > MemoryBudget::kGuaranteedBytes)
       if (ClientConnection* connection = connection_of(pending.charge))
         connection->last_large_response = host_.clock->now();

@@ -7,7 +7,9 @@
 //   RTR3 a listing, a scan or a keyspace's read whose charge is abandoned fails with kTimeout, and is not sent. So every
 //        loop over pages ends within one page after its client has gone. Other requests are sent all the same;
 //   RTR4 a write that has timed out in a queue is sent again with its age, and so keeps its place;
-//   RTR5 after wait_behind_own_reads(), a refused read does not time out while its connection gets large responses.
+//   RTR5 after wait_behind_own_reads(), a refused read does not time out while its connection gets large responses;
+//   RTR6 the first write of a call ends by the deadline of its charge, unless it may have run. Later requests
+//        ignore that deadline, since they complete or undo the work.
 //
 // Lives on the loop of its FrontendApi.
 #pragma once

@@ -36,8 +36,12 @@ class ChargedExchange final : public Exchange {
         waiting_(context.waiting_account),
         head_bytes_(memory_of(head)),
         is_grpc_(head["content-type"].starts_with("application/grpc")) {
-    if (const auto timeout = context.timeout_of(head))
-      answers_by_ = Deadline(context.clock.now(), *timeout).end_of_wait();
+    if (const auto timeout = context.timeout_of(head)) {
+      const Deadline deadline(context.clock.now(), *timeout);
+      answers_by_ = deadline.end_of_wait();
+      running_->set_deadline(deadline.end());
+    }
+    context.note_client(head);
     if (grow(head_bytes_)) site_exchange_ = context.site.open(std::move(head), response_);
   }
 

@@ -86,6 +86,8 @@ struct ServerContext {
   void (*refuse)(Response& response, bool is_grpc, const Error& error);
   // The timeout that the client has stated for its request, if any.
   std::optional<Duration> (*timeout_of)(const Head& head);
+  // Notes the client's name for operators.
+  void (*note_client)(const Head& head);
   // Of one connection, for CE5 of charged_exchange.h. May be null.
   CountedPtr<MemoryAccount> waiting_account = {};
 };
