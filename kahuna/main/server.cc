@@ -35,6 +35,7 @@
 #include "kahuna/gateway/server/server.h"
 #include "kahuna/main/descriptors.h"
 #include "kahuna/main/loop_world.h"
+#include "kahuna/main/memory_use.h"
 #include "kahuna/main/process_figures.h"
 #include "kahuna/main/protection.h"
 #include "kahuna/node/node.h"
@@ -154,9 +155,7 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   result.request_memory_bytes =
       options.request_memory_bytes > 0 ? options.request_memory_bytes : memory.requests;
   result.cache_bytes = memory.keys;
-  result.memory_percent = [limit = options.memory_bytes] {
-    return measure_resident_bytes() * 100 / limit;
-  };
+  result.memory_percent = [limit = options.memory_bytes] { return memory_percent(limit); };
   result.limits.heads_max = SIZE_MAX;
   result.ephemeral_bytes = memory.ephemeral;
   result.event_bytes = memory.events;

@@ -145,7 +145,8 @@ void Groups::receive(raft::Message message) {
   if (!group->claim && placements_.of(group->id).absorbed) return;
   const bool brings_entries =
       message.kind == raft::MessageKind::kAppend && !message.entries.empty();
-  if (brings_entries && (FAULT_POINT(entries_are_lost) || !disk_policy_.takes_entries(*group)))
+  if (brings_entries && (FAULT_POINT(entries_are_lost) || !disk_policy_.takes_entries(*group) ||
+                         !memory_.takes(message)))
     return;
   if (message.kind == raft::MessageKind::kAppendReply && !message.rejected)
     groups_.reached(*group, Stage::kFollowed, message.match.index, host_.clock->now());

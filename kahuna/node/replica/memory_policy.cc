@@ -22,6 +22,7 @@ constexpr Duration kPausedWriteInterval = Duration::millis(100);
 // Between these parts of the node's limit, the cache of keys shrinks to its least size.
 constexpr size_t kShrinkingPercent = 66, kShrunkPercent = 84;
 constexpr size_t kPausingPercent = 50;  // below it, the log may take the memory of other parts
+constexpr size_t kTightPercent = 75;
 
 }  // namespace
 
@@ -33,8 +34,15 @@ void MemoryPolicy::note_pressed_peer(uint8_t pressure) {
   review_soon();
 }
 
+bool MemoryPolicy::is_small(const raft::Message& append) {
+  constexpr size_t kSmallAppendBytes = 1024;
+  size_t bytes = 0;
+  for (const raft::Entry& entry : append.entries) bytes += entry.payload.size();
+  return bytes <= kSmallAppendBytes || append.group == kMetaPartition;
+}
+
 void MemoryPolicy::start_timer() {
-  timer_.start_after(is_log_large_ ? kLogReviewInterval : kMemoryReviewInterval,
+  timer_.start_after(is_log_large_ || is_near_limit_ ? kLogReviewInterval : kMemoryReviewInterval,
                      [this] { review(); });
 }
 
@@ -54,6 +62,7 @@ void MemoryPolicy::review() {
   }
   const size_t percent = options_.memory_percent ? options_.memory_percent() : 0;
   size_cache(with_intents, percent);
+  is_near_limit_ = percent >= kPausingPercent / 2 && log > options_.flush_bytes / 2;
 
   // No entry frees replies at an earlier level.
   if (groups_.level() >= kKeptRepliesLevel)
@@ -68,13 +77,16 @@ void MemoryPolicy::review() {
   is_log_large_ = percent >= kPausingPercent && saver_.awaits_flush() &&
                   log > options_.log_keep_total_bytes + options_.flush_bytes;
   const bool pauses =
-      is_log_large_ && log > options_.log_keep_total_bytes + (2 * options_.flush_bytes);
+      is_log_large_ && (percent >= kTightPercent ||
+                        log > options_.log_keep_total_bytes + (2 * options_.flush_bytes));
+  is_log_full_ = (pauses && percent >= kTightPercent) || FAULT_POINT(log_seems_to_fill_the_memory);
   Duration interval =
       std::max(write_interval(highest, led, all), pauses ? kPausedWriteInterval : Duration());
   if (FAULT_POINT(memory_seems_to_demand_slower_writes))
     interval = std::max(interval, Duration::millis(2));
   if (std::exchange(write_interval_, interval) != interval) groups_.publish(WritesSlowed{interval});
-  if (highest >= kFreeingPressure || is_log_large_ || interval > Duration()) review_soon();
+  if (highest >= kFreeingPressure || is_log_large_ || is_log_full_ || interval > Duration())
+    review_soon();
 }
 
 void MemoryPolicy::size_cache(size_t taken_bytes, size_t percent) {

@@ -8,7 +8,8 @@
 //        writes, so one small node cannot stop the cluster;
 //   MEM4 the cache of keys gets what replies and intents leave, and less while the process is near
 //        its limit;
-//   MEM5 the log stays in memory until a flush. So greedy writers pause while a flush is far behind.
+//   MEM5 the log stays in memory until a flush. So greedy writers pause while a flush is far behind;
+//   MEM6 a follower that is near its limit meanwhile drops large appends. Its leaders send them again.
 #pragma once
 
 #include "kahuna/node/replica/options.h"
@@ -44,8 +45,11 @@ class MemoryPolicy {
   Result<> admit(const Group& group, const partition::Command& command) const {
     return pressure_ < kFullPressure ? Result<>() : refuse_if_it_adds(group, command);
   }
+  // MEM6.
+  bool takes(const raft::Message& append) const { return !is_log_full_ || is_small(append); }
 
  private:
+  static bool is_small(const raft::Message& append);
   void note_pressed_peer(uint8_t pressure);
   void start_timer();
   Result<> refuse_if_it_adds(const Group& group, const partition::Command& command) const;
@@ -63,7 +67,7 @@ class MemoryPolicy {
   uint8_t pressure_ = 0, peer_pressure_ = 0;  // the latter is the highest of all peers
   Time peer_pressure_until_;
   Duration write_interval_;  // as published
-  bool is_log_large_ = false;
+  bool is_log_large_ = false, is_log_full_ = false, is_near_limit_ = false;
   Timer timer_{*host_.clock};
 };
 

@@ -1,0 +1,37 @@
+#include "kahuna/main/memory_use.h"
+
+#include <algorithm>
+
+#include "kahuna/main/process_figures.h"
+
+#ifdef KAHUNA_USES_MIMALLOC
+#include <mimalloc.h>
+#endif
+
+namespace kahuna {
+namespace {
+
+// Under large values, the free pages that the allocator keeps for reuse take up to this much.
+constexpr size_t kFreePagesBytes = size_t{112} << 20U;
+
+void keep_free_pages([[maybe_unused]] bool keeps) {
+#ifdef KAHUNA_USES_MIMALLOC
+#if MI_MALLOC_VERSION < 212
+  constexpr mi_option_t kDelay = mi_option_decommit_delay;
+#else
+  constexpr mi_option_t kDelay = mi_option_purge_delay;
+#endif
+  static const auto usual = mi_option_get(kDelay);
+  mi_option_set(kDelay, keeps ? usual : 0);
+#endif
+}
+
+}  // namespace
+
+size_t memory_percent(size_t limit) {
+  const size_t resident = measure_resident_bytes();
+  keep_free_pages(resident + std::max(kFreePagesBytes, limit / 8) < limit);
+  return resident * 100 / limit;
+}
+
+}  // namespace kahuna

@@ -1,0 +1,12 @@
+// Measures the process against --memory-mib.
+#pragma once
+
+#include <cstddef>
+
+namespace kahuna {
+
+// The resident memory, in percent of `limit`. Near the limit, it also makes the allocator return
+// free pages to the system at once, which slows large values. Any thread may call it.
+size_t memory_percent(size_t limit);
+
+}  // namespace kahuna
