@@ -4,7 +4,9 @@
 #include <ranges>
 #include <set>
 
+#include "kahuna/access/users.h"
 #include "kahuna/backup/prune.h"
+#include "kahuna/node/api/hold_owner.h"
 #include "kahuna/node/api/request.h"
 #include "kahuna/txn/timeline.h"
 #include "schemas/body.h"
@@ -103,6 +105,8 @@ class Taking {
     return call_(s, {.kind = uint8_t(node::kHoldRequest),
                      .writes = true,
                      .key = "backup-" + backup.id(),
+                     // For a backup that a node takes. A client's request gets its own user.
+                     .value = node::HoldSender{std::string(access::kRoot)}.encode(),
                      .body = body});
   }
 

@@ -228,6 +228,47 @@ class Users(WithRedis):
         self.done("user", "delete", "ada", *self.root)
         self.assertEqual([each["user"] for each in self.json("limit", *self.root)["limits"]], ["bob"])
 
+    def test_a_new_user_does_not_see_the_slow_commands_of_a_deleted_one(self) -> None:
+        self.done("limit", "set", "ada", "--requests=2", *self.root)
+        ada = self.signed_in("ada")
+        until("a command is slow", lambda: ada("SET", "private", 1) and ada("SLOWLOG", "LEN"))
+        self.done("user", "delete", "ada", *self.root)
+        self.done("user", "add", "ada", f"--new-password-file={self.place / 'password'}", *self.root)
+        self.assertNotIn("private", str(self.signed_in("ada")("SLOWLOG", "GET", -1)))
+        self.assertIn("private", str(self.signed_in("root")("SLOWLOG", "GET", -1)))
+
+    def test_only_its_owner_and_admins_change_a_hold(self) -> None:
+        bob = "--user=bob", self.ada[1]
+        for name in "first", "second":
+            self.done("hold", name, *self.ada)
+        self.done("hold", "first", "--ttl=2h", *self.root)
+        self.assertEqual([each["user"] for each in self.json("holds", *bob)["holds"]], ["ada", "ada"])
+        for change in "--release", "--ttl=1s":
+            self.refused(6, "belongs to user 'ada'", "hold", "first", change, *bob)
+        self.done("hold", "first", "--release", *self.ada)
+        self.done("hold", "second", "--release", *self.root)
+        self.assertEqual(self.json("holds", *bob), {"holds": []})
+
+    def test_an_etcd_write_does_not_run_after_its_deadline(self) -> None:
+        connection = self.enterContext(contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.founders[0].ports["etcd"], timeout=60)))
+        headers = {"User-Agent": "importer/1.0"}
+
+        def call(path: str, **body: str) -> Any:
+            connection.request("POST", f"/v3/{path}", json.dumps(body), headers)
+            return json.loads(connection.getresponse().read())
+
+        self.done("role", "grant", "team", "admin", "", *self.root)
+        headers["Authorization"] = call("auth/authenticate", name="ada", password="a long secret")["token"]
+        self.assertIn("header", call("kv/put", key="YQ=="))
+        self.done("limit", "set", "ada", "--bytes=100", *self.root)
+        self.assertIn("header", call("kv/put", key="YQ==", value="AAAA" * 10_000))  # the rate is spent for five minutes
+        connection.request("POST", "/v3/kv/put", json.dumps({"key": "bGF0ZQ=="}), headers | {"grpc-timeout": "200m"})
+        listed = self.json("clients", "--limit=1000", *self.root)["clients"]  # takes a second
+        self.assertIn("importer/1.0", [each["name"] for each in listed])
+        self.done("limit", "remove", "ada", *self.root)
+        self.assertIn("too many requests", connection.getresponse().read().decode())
+        self.assertNotIn("kvs", call("kv/range", key="bGF0ZQ=="))
+
     def test_metrics_name_limited_users_only_to_an_admin(self) -> None:
         def connections_shown_to(user: str) -> list[str]:
             with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.founders[0].ports["http"], timeout=60)) as connection:

@@ -100,14 +100,6 @@ class LimitVerb final : public Verb {
 
 }  // namespace
 
-Result<> remove_limit(World& world, const ConnectOptions& connect, const std::string& user) {
-  return OperatorClient(world, connect)
-      .edit(node::kUserLimitsSetting, [&user](const std::string& stored) -> Result<std::string> {
-        ASSIGN_OR_RETURN(node::UserLimits limits, node::decode_user_limits(stored));
-        return limits.erase(user) > 0 ? encode(limits) : stored;
-      });
-}
-
 std::shared_ptr<Verb> limit_verb() {
   return std::make_shared<LimitVerb>();
 }

@@ -28,7 +28,5 @@ std::shared_ptr<Verb> limit_verb();
 std::shared_ptr<Verb> holds_verb();
 // `kahuna lease list`. Returns the exit status.
 int list_leases(World& world, const ConnectOptions& connect);
-// For `kahuna user delete`. The user may have no limit.
-Result<> remove_limit(World& world, const ConnectOptions& connect, const std::string& user);
 
 }  // namespace kahuna::cli

@@ -11,7 +11,6 @@
 #include "kahuna/cli/arguments/settings.h"
 #include "kahuna/cli/calls/calls.h"
 #include "kahuna/cli/data/keyspaces.h"
-#include "kahuna/cli/data/verbs.h"
 #include "kahuna/cli/output/text.h"
 #include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/console/output.h"
@@ -53,13 +52,6 @@ class AdminVerb : public Verb {
     }
     const auto changed = ask<void>(world, connect, client::change_users, command_);
     if (!changed) return failed(changed.error(), connect);
-    // An older cluster has no limits.
-    if (command_.what == What::kDeleteUser)
-      if (const Result<> removed = remove_limit(world, connect, command_.name);
-          !removed && status_of(removed.error().code) == kUnavailable &&
-          removed.error().code != ErrorCode::kVersion)
-        console::print_error("kahuna: warning: its limit may remain; see 'kahuna limit list': {}\n",
-                             removed.error().text);
     print_done(connect.json);
     return kSuccess;
   }

@@ -126,7 +126,8 @@ class Holds {
       if (known == known_.end()) return {.type = Type::kDoesNotExist};
       const HistoryHold& hold = known->second.hold;
       holds.push_back(hold);
-      requests.push_back(hold_request(name_of(hold), hold.at, command_.lease_ms, /*renews=*/true));
+      requests.push_back(hold_request(command_.sender, name_of(hold), hold.at, command_.lease_ms,
+                                      /*renews=*/true));
       if (command_.at) holds.back().at = command_.at;
     }
     if (!is_valid(holds)) return {.type = Type::kInvalidInput};
@@ -142,7 +143,7 @@ class Holds {
       const auto known = known_.find(id);
       if (known == known_.end()) return {.type = Type::kDoesNotExist};
       for (const std::string& name : known->second.names)
-        requests.push_back(hold_request(name, {}, 0));
+        requests.push_back(hold_request(command_.sender, name, {}, 0));
       reply.holds.push_back(known->second.hold);
     }
     if (requests.empty()) return {.type = Type::kInvalidInput};
@@ -167,11 +168,11 @@ class Holds {
       hold.expires = cluster_.in_ms(command_.lease_ms);
       const std::string name = name_of(hold);
       if (name.size() > kHoldNameBytesMax) return {.type = Type::kInvalidInput};
-      news.push_back(hold_request(name, hold.at, command_.lease_ms));
+      news.push_back(hold_request(command_.sender, name, hold.at, command_.lease_ms));
       const auto known = known_.find(hold.id);
       if (known == known_.end()) continue;
       for (const std::string& old : known->second.names)
-        if (old != name) olds.push_back(hold_request(old, {}, 0));
+        if (old != name) olds.push_back(hold_request(command_.sender, old, {}, 0));
     }
     if (const Type type = send_all(std::move(news)); type != Type::kSet) return {.type = type};
     (void)send_all(std::move(olds));

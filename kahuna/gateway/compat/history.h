@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "kahuna/gateway/compat/cluster.h"
+#include "kahuna/node/api/hold_owner.h"
 
 namespace kahuna::gateway::compat {
 
@@ -18,6 +19,7 @@ struct HistoryCommand {
   Moment at;                        // kRenew: none leaves the holds where they are
   int64_t lease_ms = 0;
   std::vector<std::string> ids;  // kRenew, kRelease
+  node::HoldSender sender = {};
 };
 struct HistoryHold {
   std::string id, holder;

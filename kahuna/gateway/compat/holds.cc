@@ -48,9 +48,10 @@ std::optional<Moment> moment_in(std::string_view id) {
       .node = static_cast<int32_t>(node), .ms = static_cast<int64_t>(ms), .counter = counter};
 }
 
-node::Response hold(Cluster& cluster, Suspend s, const std::string& id, int64_t lease_ms,
-                    bool renews) {
-  return cluster.call(s, hold_request(id, moment_in(id).value_or(Moment()), lease_ms, renews));
+node::Response hold(Cluster& cluster, Suspend s, const node::HoldSender& sender,
+                    const std::string& id, int64_t lease_ms, bool renews) {
+  return cluster.call(s,
+                      hold_request(sender, id, moment_in(id).value_or(Moment()), lease_ms, renews));
 }
 
 Hold answer(const Cluster& cluster, const node::Response& response, Type done, std::string id,
@@ -64,13 +65,14 @@ Hold answer(const Cluster& cluster, const node::Response& response, Type done, s
 
 }  // namespace
 
-node::Request hold_request(const std::string& name, const Moment& at, int64_t lease_ms,
-                           bool renews) {
+node::Request hold_request(const node::HoldSender& sender, const std::string& name,
+                           const Moment& at, int64_t lease_ms, bool renews) {
   const auto ms = static_cast<uint64_t>(std::max<int64_t>(at.ms, 0));
   const Timestamp since = txn::timestamp_of(std::min(ms, uint64_t{1} << 47));
   node::Request request;
   request.command.kind = node::kHoldRequest;
   request.command.key = name;
+  request.command.value = sender.encode();
   request.command.body = make_body([&](auto& builder) {
     return keys::CreateHold(builder, since.value(), static_cast<uint64_t>(lease_ms), renews);
   });
@@ -96,24 +98,26 @@ Result<std::vector<std::string>> list_holds(Cluster& cluster, Suspend s, std::st
   return names;
 }
 
-Hold begin_hold(Cluster& cluster, Suspend s, const std::string& holder, const Moment& at,
-                int64_t lease_ms) {
+Hold begin_hold(Cluster& cluster, Suspend s, const node::HoldSender& sender,
+                const std::string& holder, const Moment& at, int64_t lease_ms) {
   if (holder.empty()) return {.type = Type::kErrored};
   if (lease_ms <= 0) return {.type = Type::kInvalidInput};
   const std::string id = id_of(holder, at);
-  return answer(cluster, hold(cluster, s, id, lease_ms, /*renews=*/false), Type::kSet, id,
+  return answer(cluster, hold(cluster, s, sender, id, lease_ms, /*renews=*/false), Type::kSet, id,
                 lease_ms);
 }
 
-Hold renew_hold(Cluster& cluster, Suspend s, const std::string& id, int64_t lease_ms) {
+Hold renew_hold(Cluster& cluster, Suspend s, const node::HoldSender& sender, const std::string& id,
+                int64_t lease_ms) {
   if (lease_ms <= 0) return {.type = Type::kInvalidInput};
   if (!moment_in(id)) return {.type = Type::kDoesNotExist};
-  return answer(cluster, hold(cluster, s, id, lease_ms, /*renews=*/true), Type::kSet, id, lease_ms);
+  return answer(cluster, hold(cluster, s, sender, id, lease_ms, /*renews=*/true), Type::kSet, id,
+                lease_ms);
 }
 
-Hold end_hold(Cluster& cluster, Suspend s, const std::string& id) {
+Hold end_hold(Cluster& cluster, Suspend s, const node::HoldSender& sender, const std::string& id) {
   if (!moment_in(id)) return {.type = Type::kDoesNotExist};
-  return answer(cluster, hold(cluster, s, id, 0, /*renews=*/false), Type::kDeleted, id, 0);
+  return answer(cluster, hold(cluster, s, sender, id, 0, /*renews=*/false), Type::kDeleted, id, 0);
 }
 
 Floor find_floor(Cluster& cluster, Suspend s) {

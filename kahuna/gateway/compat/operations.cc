@@ -114,6 +114,10 @@ class OperationTable final : public Operations,
     if (!anchor.empty()) return on_key(s, kRead, anchor);
     return caller_ ? caller(s).may_somewhere(kRead) : Result<>();
   }
+  node::HoldSender hold_sender() const {
+    return caller_ ? node::HoldSender{caller_->user(), caller_->has(kAdmin, "")}
+                   : node::HoldSender();
+  }
   // False: the call has ended with a refusal.
   bool admits(Suspend s) { return !caller_ || admission_->passes(caller(s).may_enter()); }
 
@@ -351,19 +355,22 @@ class OperationTable final : public Operations,
 
   Hold hold(Suspend s, const std::string& holder, Moment at, int64_t lease_ms) override {
     return perform(s, "hold", on_prefix(s, kRead, ""),
-                   [&] { return begin_hold(cluster_, s, holder, at, lease_ms); });
+                   [&] { return begin_hold(cluster_, s, hold_sender(), holder, at, lease_ms); });
   }
   Hold renew_hold(Suspend s, const std::string& id, int64_t lease_ms) override {
     return perform(s, "hold-renew", on_prefix(s, kRead, ""),
-                   [&] { return compat::renew_hold(cluster_, s, id, lease_ms); });
+                   [&] { return compat::renew_hold(cluster_, s, hold_sender(), id, lease_ms); });
   }
   Hold release_hold(Suspend s, const std::string& id) override {
     return perform(s, "hold-release", on_prefix(s, kRead, ""),
-                   [&] { return end_hold(cluster_, s, id); });
+                   [&] { return end_hold(cluster_, s, hold_sender(), id); });
   }
   HistoryReply hold_history(Suspend s, const HistoryCommand& command) override {
-    return perform(s, "hold-history", on_prefix(s, kRead, ""),
-                   [&] { return compat::hold_history(cluster_, s, command); });
+    return perform(s, "hold-history", on_prefix(s, kRead, ""), [&] {
+      HistoryCommand own = command;
+      own.sender = hold_sender();
+      return compat::hold_history(cluster_, s, own);
+    });
   }
 
   Floor floor(Suspend s) override {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "kahuna/gateway/compat/cluster.h"
+#include "kahuna/node/api/hold_owner.h"
 #include "kahuna/txn/request_sender.h"
 
 namespace kahuna::gateway::compat {
@@ -40,14 +41,15 @@ SequenceReply take_values(Cluster& cluster, Suspend s, const std::string& name, 
 
 ScriptReply run_script(Cluster& cluster, Suspend s, const Script& script);
 
-Hold begin_hold(Cluster& cluster, Suspend s, const std::string& holder, const Moment& at,
+Hold begin_hold(Cluster& cluster, Suspend s, const node::HoldSender& sender,
+                const std::string& holder, const Moment& at, int64_t lease_ms);
+Hold renew_hold(Cluster& cluster, Suspend s, const node::HoldSender& sender, const std::string& id,
                 int64_t lease_ms);
-Hold renew_hold(Cluster& cluster, Suspend s, const std::string& id, int64_t lease_ms);
-Hold end_hold(Cluster& cluster, Suspend s, const std::string& id);
+Hold end_hold(Cluster& cluster, Suspend s, const node::HoldSender& sender, const std::string& id);
 Floor find_floor(Cluster& cluster, Suspend s);
 // A hold of the cluster under a name (kahuna/node/clock/horizon.h). `lease_ms` 0: no longer; `renews`: only if it is held.
-node::Request hold_request(const std::string& name, const Moment& at, int64_t lease_ms,
-                           bool renews = false);
+node::Request hold_request(const node::HoldSender& sender, const std::string& name,
+                           const Moment& at, int64_t lease_ms, bool renews = false);
 // The names of all holds that begin so.
 Result<std::vector<std::string>> list_holds(Cluster& cluster, Suspend s, std::string_view prefix);
 

@@ -132,7 +132,8 @@ Result<Reply> slowlog(Args args, Scope& scope) {
   const node::ClientConnection* own = connection_of(scope);
   std::vector<node::SlowRequest> all = log.latest();
   std::erase_if(all, [&](const node::SlowRequest& each) {
-    const bool is_own = own && !own->user.empty() && each.user == own->user;
+    const bool is_own =
+        own && !own->user.empty() && each.user == own->user && !each.is_user_deleted;
     return each.protocol != "redis" || !(is_admin || is_own);
   });
   if (is_keyword(args[1], "len") && args.size() == 2) return Reply::integer(std::ssize(all));

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "kahuna/access/secrets.h"
+#include "kahuna/node/auth/limit_removal.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -21,6 +22,23 @@ Request comparison(partition::CommandKind kind, Revision revision, Duration time
   request.timeout = timeout;
   request.own = true;
   return request;
+}
+
+// After an unknown outcome the client repeats the deletion, which gets its first result again.
+Directory::Answered then_remove_limits(FrontendApi& service, const std::string& user,
+                                       const OperationId& id, Directory::Answered done) {
+  return [&service, user, id, done = std::move(done)](Response&& deleted) mutable {
+    if (deleted.answer != Answer::kDone) return done(std::move(deleted));
+    remove_limits(
+        service, user, id,
+        [deleted = std::move(deleted), done = std::move(done)](const Result<>& removed) mutable {
+          if (removed) return done(std::move(deleted));
+          done({.error = {ErrorCode::kUnknown,
+                          "the user was deleted, but 'kahuna limit list' may still show "
+                          "its limits: " +
+                              removed.error().text}});
+        });
+  };
 }
 
 }  // namespace
@@ -55,6 +73,8 @@ void Directory::take(const Copy& copy) {
 }
 
 void Directory::adopt(access::Users users, Revision revision) {
+  for (const auto& [name, user] : users_.users)
+    if (!users.users.contains(name)) service_.meter().slow_log().note_deleted_user(name);
   users_ = std::move(users);
   revision_ = revision;
   token_owners_.clear();
@@ -144,6 +164,8 @@ void Directory::serve(Request&& request, Answered done) {
   if (action->what == access::AdminCommand::What::kList) return list(std::move(done));
   if (action->what == access::AdminCommand::What::kCompare)
     return await_revision(action->revision, clock_.now() + kTimeout, std::move(done));
+  if (action->what == access::AdminCommand::What::kDeleteUser)
+    done = then_remove_limits(service_, action->name, request.command.operation, std::move(done));
   request.command.kind = kUsersRecordRequest;
   request.own = true;
   service_.ask(std::move(request), [this, done = std::move(done)](Response&& written) mutable {

@@ -1,5 +1,6 @@
 // send_as(), and the checks of rights that wait for a response: of leases, watches and locks.
 #include "kahuna/keyspace/prefixes.h"
+#include "kahuna/node/api/hold_owner.h"
 #include "kahuna/node/api/reports.h"
 #include "kahuna/node/api/withdrawal.h"
 #include "kahuna/node/auth/rights.h"
@@ -139,6 +140,9 @@ void send_as(const std::shared_ptr<Caller>& caller, FrontendApi& service, Reques
   if (request.kind() == partition::kLock && partition::lock_wait_ms(request.command.body) > 0)
     responder = make_counted<AuthorizedLockWait>(Admitted{caller, service, request, responder, id});
   if (request.kind() == kScriptRequest || request.kind() == kUsersRequest) request.caller = caller;
+  if (request.kind() == kHoldRequest)
+    request.command.value =
+        HoldSender{caller->user(), caller->has(access::Right::kAdmin, "")}.encode();
   if (request.kind() == kReportsRequest && !caller->has(access::Right::kAdmin, ""))
     request.command.value = kWithoutKeyspaces;
   service.ask(std::move(request), std::move(responder), id);

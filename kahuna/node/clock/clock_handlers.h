@@ -60,7 +60,7 @@ inline void add_clock_handlers(Service& service, Oracle& oracle, Horizon& horizo
   };
   auto hold = [&](Call&& call) {
     if (call.request.limit != kListHolds || !call.request.argument().empty())
-      return service.write_meta(call, horizon.hold_command(call.request));
+      return service.write_meta(call, horizon.hold_command(call.request, service.view().level()));
     Result<std::string> holds = horizon.holds_json();
     call.done(holds ? Response{.answer = Answer::kDone, .body = *std::move(holds)}
                     : Response{.error = std::move(holds.error())});

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "kahuna/access/users.h"
+#include "kahuna/node/api/hold_owner.h"
 #include "kahuna/node/clock/oracle.h"
 #include "kahuna/partition/state/command.h"
 #include "kahuna/text/writer.h"
@@ -77,7 +79,7 @@ std::optional<Timestamp> Horizon::lowest_held() const {
   if (!holds) return std::nullopt;
   Timestamp lowest = kLatest;
   for (const partition::ScanItem& hold : *holds)
-    lowest = std::min(lowest, read_timestamp(hold.record.value));
+    lowest = std::min(lowest, HoldRecord::decode(hold.record.value).at);
   return lowest;
 }
 
@@ -110,20 +112,30 @@ Result<std::string> Horizon::holds_json() const {
   for (const partition::ScanItem& hold : holds) {
     text::Object out;
     out.text_or_bytes("name", std::string_view(hold.key).substr(kHoldPrefix.size()));
-    out.text("version", std::to_string(read_timestamp(hold.record.value).value()));
+    const HoldRecord record = HoldRecord::decode(hold.record.value);
+    out.text("version", std::to_string(record.at.value())).text("user", record.owner);
     out.number("left_ms", std::max(hold.record.fields.deadline, now).value() - now.value());
     rows.push_back(out.take());
   }
   return text::Object().list("holds", std::move(rows)).take();
 }
 
-Result<partition::Command> Horizon::hold_command(const Request& request) const {
+Result<partition::Command> Horizon::hold_command(const Request& request,
+                                                 SemanticLevel level) const {
   const auto body = Body<keys::Hold>::read(request.command.body);
   const std::string& id = request.argument();
   if (!body || id.empty() || id.size() > 128)
     return fail(ErrorCode::kInvalid, "the name of a hold has 1 to 128 bytes");
   partition::Command command;
   command.key = std::string(kHoldPrefix) + id;
+  const HoldSender sender = HoldSender::decode(request.command.value);
+  ASSIGN_OR_RETURN(const auto stored, meta_.read(command.key));
+  std::string owner = stored ? HoldRecord::decode(stored->value).owner : sender.user;
+  if (!owner.empty() && owner != sender.user && !sender.is_admin)
+    return fail(ErrorCode::kDenied, "the hold " + access::shown(id) + " belongs to user " +
+                                        access::shown(owner) +
+                                        "; only that user or an admin can change it");
+  if (level < kHoldOwnersLevel) owner.clear();
   if ((*body)->ttl_ms() == 0) {
     command.kind = partition::CommandKind::kDelete;
     return command;
@@ -131,7 +143,7 @@ Result<partition::Command> Horizon::hold_command(const Request& request) const {
   if ((*body)->ttl_ms() > kHoldMsMax)
     return fail(ErrorCode::kInvalid, "a snapshot is held for 7 days at most; renew it in time");
   command.kind = partition::kPut;
-  command.value = std::to_string((*body)->at());
+  command.value = HoldRecord{Timestamp((*body)->at()), owner}.encode();
   command.body =
       make_body([&](auto& builder) { return keys::CreatePut(builder, (*body)->ttl_ms()); });
   // Renewing an ended hold would promise versions that may be gone.

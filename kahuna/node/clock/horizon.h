@@ -55,7 +55,7 @@ class Horizon {
   // On the leader of meta: a timestamp was issued.
   void move(Timestamp now);
   // On the leader of meta: the write for a request for a hold.
-  Result<partition::Command> hold_command(const Request& request) const;
+  Result<partition::Command> hold_command(const Request& request, SemanticLevel level) const;
   // On the leader of meta: all holds, as the report of `kahuna holds`.
   Result<std::string> holds_json() const;
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/node/api/hold_owner.h"
 #include "kahuna/node/api/timeline_record.h"
 #include "kahuna/node/clock/horizon.h"
 #include "kahuna/txn/timeline.h"
@@ -51,7 +52,7 @@ std::optional<Timestamp> PrefixHorizons::read_time() {
   if (!holds || !*window) return std::nullopt;
   lowest_held_ = kLatest;
   for (const partition::ScanItem& hold : *holds)
-    lowest_held_ = std::min(lowest_held_, read_timestamp(hold.record.value));
+    lowest_held_ = std::min(lowest_held_, HoldRecord::decode(hold.record.value).at);
   shared_.lowest_held = lowest_held_.value();
   const uint64_t end_ms = txn::millis_of(read_timestamp((*window)->value));
   return txn::timestamp_of(end_ms - std::min(end_ms, txn::Timeline::kWindowMillis));

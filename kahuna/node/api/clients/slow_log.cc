@@ -22,4 +22,9 @@ void SlowLog::clear(std::string_view protocol) {
                 [protocol](const SlowRequest& each) { return each.protocol == protocol; });
 }
 
+void SlowLog::note_deleted_user(std::string_view user) {
+  const std::scoped_lock lock(mutex_);
+  for (SlowRequest& each : requests_) each.is_user_deleted |= each.user == user;
+}
+
 }  // namespace kahuna::node

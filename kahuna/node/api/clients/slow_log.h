@@ -20,6 +20,7 @@ struct SlowRequest {
   std::string protocol, operation, outcome;
   // Each of these is empty if it is not known.
   std::string key, address, client_name, user, waited_for;
+  bool is_user_deleted = false;  // a new user may have that name
 };
 
 class SlowLog {
@@ -31,6 +32,7 @@ class SlowLog {
   std::vector<SlowRequest> latest() const;
   // Removes the requests of that protocol.
   void clear(std::string_view protocol);
+  void note_deleted_user(std::string_view user);
 
  private:
   mutable std::mutex mutex_;
