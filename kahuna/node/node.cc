@@ -156,11 +156,11 @@ NodeStatus NodeImpl::status() {
   if (identity_ && identity_->founding()) {
     status.cluster = identity_->founding()->cluster;
     status.roster = peers_.roster();
-    for (RosterMember& m : status.roster.members) m.address = peers_.address_of(m);
+    for (RosterMember& m : status.roster.members) m.address = peers_.members().address_of(m);
   }
   status.watermark = service_.view().watermark();
   status.level = peers_.level();
-  status.peers = peers_.status();
+  status.peers = peers_.dialers().status();
   for (const auto& [port, secured] : gate_.secured_ports())
     for (const tls::Expiry& expiry : secured.context().expiries())
       status.certificates.push_back({std::string(port), expiry.is_of_issuer, expiry.unix_seconds});

@@ -37,9 +37,9 @@ Result<> NodeImpl::boot(Suspend s) {
     other_loops_.open_frontend(place, *frontend);
   }
   RETURN_IF_ERROR(peers_.check_founders(s));
-  if (options_.joins) peers_.begin_joining();
+  if (options_.joins) peers_.bootstrap().begin_joining();
   if (identity_->founding()) return start_groups(s);
-  if (!options_.joins) peers_.begin_founding();
+  if (!options_.joins) peers_.bootstrap().begin_founding();
   return {};
 }
 
@@ -144,7 +144,7 @@ void NodeImpl::found(Founding founding, std::optional<Roster> roster) {
     auto stored = identity_->found(s, host_, std::move(founding), std::move(roster));
     if (stored) stored = start_groups(s);
     if (!stored) return stop(stored.error());
-    peers_.founded();
+    peers_.bootstrap().founded();
   });
 }
 

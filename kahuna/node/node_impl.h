@@ -29,7 +29,7 @@ inline constexpr Duration kDrainPatience = Duration::seconds(1);
 inline constexpr Duration kLastFlushPatience = Duration::seconds(10);
 
 class NodeImpl final : public Node,
-                       private Peers::Hooks,
+                       private PeerHooks,
                        private Horizon::Hooks,
                        private Scrubber::Hooks {
  public:
@@ -51,8 +51,8 @@ class NodeImpl final : public Node,
                   .events = events_,
                   .map = map_.map(),
                   .meta = &meta_,
-                  .connected = [this] { return peers_.connected(); },
-                  .members = [this] { return peers_.serving(); },
+                  .connected = [this] { return peers_.dialers().connected(); },
+                  .members = [this] { return peers_.dialers().serving(); },
                   .has_timeline = has_timeline()}),
         peers_(gate_.native_host(), *this, options_, identity_, meta_, shards_, service_),
         oracle_(host_, shards_.home(), meta_, [this] { return peers_.update_wall(); },
@@ -76,7 +76,7 @@ class NodeImpl final : public Node,
   void leave(size_t loop) override { other_loops_.leave(loop), shards_.leave(loop); }
   bool renews_engine() const override { return renews_engine_; }
   bool booted() const override { return started(); }
-  std::string asked() const override { return peers_.asked(); }
+  std::string asked() const override { return peers_.bootstrap().asked(); }
   NodeId id() const override { return identity_ ? identity_->node() : NodeId(); }
   ClusterId cluster() const override { return service_.view().cluster(); }
   uint64_t boot() const override { return identity_ ? identity_->boot().number : 0; }
@@ -98,7 +98,7 @@ class NodeImpl final : public Node,
   void subscribe();
   void on_map();
 
-  // --- Peers::Hooks ---
+  // --- PeerHooks ---
   void found(Founding founding, std::optional<Roster> roster) override;
   void on_roster() override;
   void on_departed() override;

@@ -47,7 +47,7 @@ void Placer::log(const std::string& text) const {
 
 Response Placer::take_report(std::string_view body) {
   auto report = decode_report(body);
-  if (!report || !parts_.peers.member(report->node))
+  if (!report || !parts_.peers.members().member(report->node))
     return {.error = {ErrorCode::kInvalid, "the report is malformed, or comes from no member"}};
   for (const Shape& shape : report->shapes)
     if (when_to_record(map(), shape.descriptor) != Recording::kNever)
@@ -105,7 +105,7 @@ bool Placer::refresh() {
   auto orders = read_orders(parts_.meta, founding(), policy_);
   if (!orders) return false;
   orders_ = *std::move(orders);
-  std::vector<NodeId> up = parts_.peers.connected();
+  std::vector<NodeId> up = parts_.peers.dialers().connected();
   std::erase_if(up, [this](NodeId node) { return parts_.shards.disk_health(node).is_stalled; });
   up.push_back(parts_.identity->node());
   if (census_.update_members(parts_.peers.roster(), up)) plan_soon();
@@ -264,7 +264,7 @@ void Placer::change_range(PartitionId id, partition::Command command, const Pend
 
 void Placer::hand_over(const placement::Step& step) {
   SOMETIMES(placer_moves_a_leader);
-  const std::string& name = parts_.peers.member(step.nodes.front())->name;
+  const std::string& name = parts_.peers.members().member(step.nodes.front())->name;
   std::string limits;
   if (step.ephemeral_bytes_max && parts_.peers.level() >= placement::kGatheringLevel)
     limits = encode_transfer_limits(

@@ -197,7 +197,7 @@ Result<bool> Placer::advance_drain(PendingCommand& pending) {
   if (orders_.drained.contains(node) == drains) return true;
   Orders next = orders_;
   std::erase_if(next.drained,
-                [&](NodeId each) { return each == node || !parts_.peers.member(each); });
+                [&](NodeId each) { return each == node || !parts_.peers.members().member(each); });
   if (drains) {
     RETURN_IF_ERROR(may_drain(name));
     next.drained.insert(node);

@@ -83,7 +83,7 @@ void Reconciler::subscribe(ReplicaEvents& events) {
 std::vector<NodeId> Reconciler::possible_leaders(PartitionId partition, bool widely) const {
   // A stalled node does not learn that its replicas have moved.
   if (hosts(partition) && !shards_.disk_health(self_).is_stalled) return {};
-  std::vector<NodeId> connected = peers_.connected(), voters;
+  std::vector<NodeId> connected = peers_.dialers().connected(), voters;
   for (const ReplicaId voter : wanted(partition).voters)
     if (std::ranges::find(connected, voter.node) != connected.end()) voters.push_back(voter.node);
   return widely || voters.empty() ? connected : voters;

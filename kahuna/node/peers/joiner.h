@@ -1,5 +1,5 @@
 // Asks a cluster to take this node in, as a client would: the leader of meta records it in the
-// roster (roster.h), then its members come and bring the founding (peers_founding.cc). Goes on
+// roster (roster.h), then its members come and bring the founding (bootstrap.h). Goes on
 // asking until they have: whoever answered may have lost it again.
 //
 // A node that belongs to a cluster already only makes sure that it is that one.

@@ -1,4 +1,3 @@
-// The connections that this node makes to the others.
 #include "kahuna/node/peers/peers.h"
 
 #include <algorithm>
@@ -8,145 +7,124 @@
 #include "runtime/probe.h"
 
 namespace kahuna::node {
-Peers::Peers(Host& host, Hooks& hooks, const PeerOptions& options,
+
+Peers::Peers(Host& host, PeerHooks& hooks, const PeerOptions& options,
              const std::unique_ptr<Identity>& identity, Meta& meta, Shards& shards,
              Service& service)
-    : host_(host),
-      hooks_(hooks),
-      options_(options),
-      identity_(identity),
-      shards_(shards),
-      service_(service),
-      arrivals_(host, *this, this, options),
+    : context_{host, hooks, options, identity, shards, service, arrivals_, registry_, lifetime_},
+      handshakes_(context_, {members_, dialers_, addresses_, copies_, other_clusters_, bootstrap_,
+                             health_, updates_, signs_, relays_}),
+      arrivals_(host, *this, &handshakes_, options),
       relays_(service.gate().plain_host()),
-      registry_(host, meta, *this),
       signs_(*host.clock, *this),
-      membership_(meta, *this),
-      departure_(host, *this),
-      other_clusters_(host, *this, options, identity, meta) {
+      registry_(host, meta, updates_),
+      membership_(meta, updates_),
+      other_clusters_(host, handshakes_, options, identity, meta) {
   service.links().peers = this;
-  service.handlers().add(kMembersRequest, {.name = "members",
-                                           .permission = partition::Permission::kMembers,
-                                           .runs_on = Place::kMetaLeader,
-                                           .effect = Effect::kWrites,
-                                           .reads_meta = true,
-                                           .serve = std::bind_front(&Peers::serve_command, this)});
 }
 
-std::unique_ptr<Dialer> Peers::dial(const std::string& name,
-                                    const std::vector<Address>& addresses) {
-  auto dialer = std::make_unique<Dialer>(host_, *this, name, addresses);
-  dialer->requests =
-      std::make_unique<Dialer>(host_, *this, name, addresses, options_.raft.election_timeout_max);
-  return dialer;
+Result<> Peers::check_own_directory(Suspend s) {
+  RETURN_IF_ERROR(other_clusters_.check_directory(s));
+  return copies_.check_own_directory(
+      s, std::bind_front(&PeerHandshakes::validate_certificate, &handshakes_));
 }
 
-Dialer* Peers::dialer_of(NodeId node) const {
-  for (const auto& dialer : dialers_)
-    if (dialer->node == node) return dialer.get();
-  return nullptr;
+Result<> Peers::open(Suspend suspend) {
+  const Founding& founding = *context_.identity->founding();
+  registry_.set_wants_hold(context_.self(),
+                           context_.options.holds_level || copies_.progress().holds_level());
+  registry_.open(context_.self(), context_.identity->boots(), encode_founding(founding),
+                 founding.level, context_.options.limits.level_max);
+  auto recorded = registry_.recorded(context_.self());
+  if (recorded && *recorded)
+    RETURN_IF_ERROR(context_.identity->settle_boots(suspend, context_.host, **recorded));
+  membership_.open(context_.identity->roster());
+  whereabouts_.note_advertised(context_.self(), context_.identity->boot().number,
+                               members_.advertised());
+  addresses_.log_moves();
+  updates_.update_level();
+  return {};
 }
 
-void Peers::flush(Dialer& dialer) {
-  (void)dialer.send(codec::FrameKind::kPeer,
-                    dialer.outbox.finish(identity_->node(), dialer.node, service_.view().marks()));
-  dialer.outbox.clear();
+void Peers::begin() {
+  other_clusters_.begin();
+  copies_.progress().on_interval();
+  signs_.begin(context_.options.sign_of_life_interval);
+  update_wall();
+}
+
+void Peers::on_meta_applied() {
+  membership_.update();
+  updates_.update_level();
+}
+
+void Peers::probe_peers() {
+  for (auto& dialer : dialers_.all()) dialer->probe(), dialer->requests->probe();
+  if (level() >= context_.options.limits.level_max) copies_.progress().set_holds_level(false);
+  copies_.progress().on_interval();
+  updates_.resend_member_list();
+  health_.send_health();
+  for (auto& dialer : dialers_.all()) addresses_.send_moved(*dialer);
+  registry_.update();  // the level may have waited for a member that is gone by now
+  context_.hooks.on_sign_of_life();
+  health_.consider_reach();
+}
+
+bool Peers::on_batch(NodeId from, const wire::PeerBatch& batch, ByteView bytes) {
+  if (copies_.progress().is_copy()) return false;
+  if (NodeId(batch.from()) == from && NodeId(batch.to()) == context_.self()) {
+    context_.service.hear(HighWaterMarks{Watermark(batch.watermark()), Timestamp(batch.heard())});
+    if (batch.founding() && !context_.is_founded()) bootstrap_.on_offer(batch);
+    if (context_.shards.started()) {
+      updates_.take(from, batch);
+      if (batch.progress()) copies_.take_progress(view_of(batch.progress()));
+      copies_.progress().on_traffic();
+      addresses_.take_moved(batch);
+      health_.take_health(from, batch);
+      removals_.take(from, batch);
+      context_.shards.receive(from, batch, bytes);
+    }
+  }
+  // The peer takes this node for founded, so its offer was lost. It offers again after the next handshake.
+  if (bootstrap_.has_founding() || batch.founding()) return true;
+  SOMETIMES(founding_offer_lost);
+  return false;
+}
+
+void Peers::on_node_gone(NodeId node, std::optional<uint64_t> boot) {
+  // A later boot has its own connections.
+  if (!boot || registry_.met(node).number == *boot) context_.disconnected(node);
 }
 
 void Peers::send_frame(NodeId node, ByteView frame) {
-  Dialer* dialer = dialer_of(node);
+  Dialer* dialer = dialers_.of(node);
   if (dialer && dialer->up()) (void)dialer->send(codec::FrameKind::kPeer, frame);
 }
 
 Result<> Peers::forward(NodeId node, Token token, const Request& request) {
-  if (const Handler* handler = service_.handlers().find(request.kind());
-      handler && level_ < handler->level)
+  if (const Handler* handler = context_.service.handlers().find(request.kind());
+      handler && level() < handler->level)
     return fail(ErrorCode::kVersion, "some members do not know this request yet");
-  Dialer* dialer = dialer_of(node);
+  Dialer* dialer = dialers_.of(node);
   if (!dialer || FAULT_POINT(forwarding_is_refused))
     return fail(ErrorCode::kUnavailable,
                 "the partition's leader is a node that this one is not connected to");
   Dialer& used = MUTANT(requests_among_replicas) ? *dialer : *dialer->requests;
   return used.send(codec::FrameKind::kRequest,
-                   encode(request, token, service_.view().watermark(), builder_));
-}
-
-void Peers::on_response(Dialer&, ByteView payload) {
-  if (const wire::Response* response = decode_response(payload))
-    service_.on_response(response->id(), Watermark(response->watermark()), to_response(*response));
-}
-
-void Peers::on_down(Dialer& dialer) {
-  hooks_.on_peers();
-  if (!dialer.node) return;
-  if (dialer.for_requests()) return service_.on_node_down(dialer.node);
-  dialer.requests->hang_up();
-  disconnected(dialer.node);
-}
-
-void Peers::probe_peers() {
-  for (auto& dialer : dialers_) dialer->probe(), dialer->requests->probe();
-  if (level_ >= options_.limits.level_max) progress_.set_holds_level(false);
-  progress_.on_interval();
-  resend_member_list();
-  send_health();
-  for (auto& dialer : dialers_) send_moved(*dialer);
-  registry_.update();  // the level may have waited for a member that is gone by now
-  hooks_.on_sign_of_life();
-  consider_reach();
-}
-
-std::vector<NodeId> Peers::connected() const {
-  std::vector<NodeId> nodes;
-  for (const auto& dialer : dialers_)
-    if (dialer->requests->up() && dialer->requests->node) nodes.push_back(dialer->requests->node);
-  return nodes;
-}
-
-std::vector<NodeStatus::Peer> Peers::status() const {
-  std::vector<NodeStatus::Peer> all;
-  for (const auto& d : dialers_) {
-    // A removed member is dialed for a while, and its successor may have its name.
-    if (!MUTANT(replaced_peer_is_listed_twice)) {
-      const RosterMember* its = d->member ? member(d->member) : nullptr;
-      if (its && its->state == MemberState::kRemoved && !d->up()) continue;
-      std::erase_if(all, [&](const NodeStatus::Peer& older) { return older.name == d->name(); });
-    }
-    all.push_back({d->name(), d->address(), d->up(), d->round_trips(), d->up() ? d->relay() : ""});
-  }
-  return all;
-}
-
-std::vector<NodeId> Peers::present() const {
-  std::vector<NodeId> nodes;
-  for (const RosterMember& m : roster().members)
-    if (m.state != MemberState::kRemoved) nodes.push_back(m.node);
-  return nodes;
-}
-
-std::vector<NodeId> Peers::serving() const {
-  const auto is_connected = [this](NodeId node) {
-    const Dialer* dialer = dialer_of(node);
-    return dialer && dialer->requests->up() && !MUTANT(removed_member_gets_no_notices);
-  };
-  std::vector<NodeId> nodes;
-  for (const RosterMember& m : roster().members)
-    if (m.state != MemberState::kRemoved || m.node == identity_->node() || is_connected(m.node))
-      nodes.push_back(m.node);
-  return nodes;
+                   encode(request, token, context_.service.view().watermark(), builder_));
 }
 
 PeerTable Peers::table() const {
-  PeerTable table{.hello = own_hello(), .level = level_};
+  PeerTable table{.hello = own_hello(), .level = level()};
   table.hello.wall = {};
   table.hello.watermark = {};
   table.hello.progress.clear();
   for (const RosterMember& m : roster().members) {
-    const Dialer* dialer = dialer_of(m.node);
-    const bool is_direct = dialer && dialer->up() && dialer->relay().empty();
+    const Dialer* dialer = dialers_.of(m.node);
+    const bool is_direct = dialer && Dialers::is_direct(*dialer);
     table.members.push_back({.node = m.node,
                              .name = m.name,
-                             .address = to_string(address_of(m)),
+                             .address = to_string(members_.address_of(m)),
                              .is_connected = dialer && dialer->requests->up(),
                              .direct = is_direct ? std::optional(dialer->address()) : std::nullopt,
                              .is_removed = m.state == MemberState::kRemoved});
@@ -154,48 +132,17 @@ PeerTable Peers::table() const {
   return table;
 }
 
-bool Peers::is_dialed(const RosterMember& member) const {
-  if (member.node == identity_->node()) return false;
-  if (member.state != MemberState::kRemoved) return true;
-  if (MUTANT(removed_are_not_dialed)) return false;
-  // Another member may have its address now, and must not get two connections from this node.
-  for (const RosterMember& other : roster().members)
-    if (other.state != MemberState::kRemoved && address_of(other) == address_of(member))
-      return false;
-  return host_.clock->now() < lingers_until_ || arrivals_.has_node(member.node);
+std::string Peers::address_of(NodeId node) const {
+  const RosterMember* member = members_.member(node);
+  return member != nullptr ? to_string(members_.address_of(*member)) : std::string();
 }
 
-// Keeps exactly one dialer for each dialed member. A dialer must not be on the stack.
-void Peers::sync_dialers() {
-  std::vector<std::unique_ptr<Dialer>> before = std::move(dialers_);
-  dialers_.clear();
-  bool lingers = false;
-  for (const RosterMember& m : roster().members) {
-    if (!is_dialed(m)) continue;
-    lingers = lingers || m.state == MemberState::kRemoved;
-    auto same = std::find_if(before.begin(), before.end(), [&](const auto& d) {
-      const NodeId is = !d ? NodeId() : d->member ? d->member : d->node;
-      return d && d->name() == m.name && (!is || is == m.node);
-    });
-    if (same != before.end())
-      dialers_.push_back(std::move(*same));
-    else
-      dialers_.push_back(dial(m.name, places_of(m)));
-    dialers_.back()->member = dialers_.back()->requests->member = m.node;
-  }
-  for (auto& dialer : before) {
-    if (!dialer || !dialer->node) continue;
-    SOMETIMES(member_is_dialed_no_more);
-    on_down(*dialer);
-  }
-  for (auto& dialer : dialers_) {
-    const std::vector<Address> places = places_of(*member(dialer->member));
-    dialer->look_at(places);
-    dialer->requests->look_at(places);
-  }
-  hooks_.on_peers();
-  dialers_timer_.cancel();
-  if (lingers) dialers_timer_.start_after(kLinger, [this] { sync_dialers(); });
+void Peers::describe(Health& health) const {
+  health_.describe(health);
+  health.address = to_string(members_.advertised());
+  health.held_level = context_.shards.started() && registry_.is_held() ? level().value() : 0;
+  health.other_cluster = other_clusters_.conflict();
+  health.refused_copies = copies_.refused();
 }
 
 }  // namespace kahuna::node

@@ -330,7 +330,7 @@ void Watches::on_map() {
 // --- nodes that are away ---
 
 void Watches::note_peers() {
-  if (auto connected = peers_.connected(); connected != connected_) {
+  if (auto connected = peers_.dialers().connected(); connected != connected_) {
     connected_ = std::move(connected);
     woken_.clear();
   }
@@ -510,7 +510,7 @@ bool Watches::turn_elsewhere(Poll& poll, PartitionId partition) {
   search.tried.insert(search.node);
   if (search.node && lack != watch::Lack::Dropped)
     service_.note_answer(partition, search.node, {.error = {ErrorCode::kNotLeader, {}}});
-  std::vector<NodeId> nodes = peers_.connected();
+  std::vector<NodeId> nodes = peers_.dialers().connected();
   nodes.insert(nodes.begin(), NodeId());
   const auto next =
       std::ranges::find_if(nodes, [&](NodeId node) { return !search.tried.contains(node); });

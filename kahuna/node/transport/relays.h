@@ -1,5 +1,5 @@
 // Carries connections between two other nodes whose direct link is cut. Peers decides which nodes may use it
-// (peers_relays.cc). Lives on the main loop.
+// (peers/dialers.h). Lives on the main loop.
 //
 // The dialing node sends a kRelay frame in place of its handshake. The relay connects to the target, answers with an
 // empty kRelay frame, and then copies bytes in both directions. The target sees an ordinary connection, so Raft

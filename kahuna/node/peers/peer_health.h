@@ -1,0 +1,37 @@
+// The periodic report of each node to its peers: its wall clock, and whether its disk takes writes.
+#pragma once
+
+#include <optional>
+#include <set>
+
+#include "kahuna/node/cluster/member_clocks.h"
+#include "kahuna/node/peers/dialers.h"
+
+namespace kahuna::node {
+
+class PeerHealth {
+ public:
+  // All outlive it.
+  PeerHealth(const PeerContext& context, const MemberList& members, const Dialers& dialers)
+      : context_(context), members_(members), dialers_(dialers) {}
+
+  void send_health();
+  void take_health(NodeId from, const wire::PeerBatch& batch);
+  void observe_clock(NodeId node, WallTime wall);
+  // Estimates the members' time of day, and publishes it to the loops (api/agreed_clock.h).
+  WallTime update_wall();
+  // Logs when this node has reached no majority for a while, and when it does again.
+  void consider_reach();
+  void describe(Health& health) const;
+
+ private:
+  const PeerContext& context_;
+  const MemberList& members_;
+  const Dialers& dialers_;
+  MemberClocks clocks_{context_.options.sign_of_life_interval};
+  std::set<NodeId> full_disks_;          // as last reported
+  std::optional<Time> unreached_since_;  // too few members are reached
+  bool cut_off_ = false;                 // ... and that was logged
+};
+
+}  // namespace kahuna::node
