@@ -64,7 +64,8 @@ groups:
           summary: "The cluster's clock is ahead of its machines"
           description: "kahuna doctor says how far. kahuna restore --reset-clock takes it back."
       - alert: KahunaVersionsDiffer
-        expr: count by (job) (count by (job, version) (kahuna_build_info)) > 1
+        # Nodes of 0.3.0 have no kahuna_build_info.
+        expr: count by (job) (count by (job, version) (kahuna_build_info or on (job, instance) kahuna_serving)) > 1
         for: 1d
         labels: {severity: warning}
         annotations:

@@ -190,6 +190,7 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
       std::min({result.log_keep_total_bytes, memory.kept_log,
                 (descriptors.segments - kSegmentsInUse) * result.journal.segment_bytes});
   result.request_timeout = options.request_timeout;
+  result.stop_delay = options.stop_delay;
   result.slow_request = options.slow_request;
   result.raft.election_timeout_min = options.election_timeout_min;
   result.raft.election_timeout_max = options.election_timeout_max;

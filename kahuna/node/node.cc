@@ -94,6 +94,20 @@ std::vector<std::pair<std::string_view, size_t>> NodeImpl::open_work() const {
 // --- stopping ---
 
 void NodeImpl::shut_down(Callback<void()> done) {
+  is_stopping_ = true;
+  if (!started()) return close_and_hand_over(std::move(done));
+  peers_.set_ready(false);
+  // The delay helps only a load balancer that has another node to choose.
+  if (options_.stop_delay == Duration() || peers_.dialers().connected().empty() ||
+      !options_.readiness_polls->is_polled(host_.clock->now()))
+    return close_and_hand_over(std::move(done));
+  SOMETIMES(node_announces_its_stop);
+  drain_timer_.start_after(options_.stop_delay, [this, done = std::move(done)]() mutable {
+    close_and_hand_over(std::move(done));
+  });
+}
+
+void NodeImpl::close_and_hand_over(Callback<void()> done) {
   listener_.reset();
   serving_.close_frontends();
   other_loops_.close_frontends();
@@ -187,6 +201,7 @@ std::unique_ptr<Node> Node::start(Host& host, Options options, Callback<void(Err
   options.limits.retention = std::make_shared<partition::SharedRetention>(
       partition::RetentionRule{.retention_ms = static_cast<uint64_t>(options.retention.millis()),
                                .revisions = options.limits.revisions});
+  options.readiness_polls = std::make_shared<ReadinessPolls>();
   auto node =
       std::make_unique<NodeImpl>(host, fitted(std::move(options)), std::move(on_fatal), observer);
   node->start();

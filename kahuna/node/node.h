@@ -26,7 +26,8 @@ class Node {
                                      Observer* observer = nullptr);
   virtual ~Node() = default;
 
-  // Stops accepting, hands what it leads to others, ends the requests it has (sending new ones
+  // Reports itself unready for Options::stop_delay, if a load balancer polls. Then it
+  // stops accepting, hands what it leads to others, ends the requests it has (sending new ones
   // elsewhere), flushes the engine, then calls `done` once; the node may then be destroyed. Each
   // step has its patience, even with a full disk.
   virtual void shut_down(Callback<void()> done) = 0;

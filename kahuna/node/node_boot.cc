@@ -130,6 +130,7 @@ Result<> NodeImpl::start_groups(Suspend s) {
   shards_.on_loop(0, [this](Shard& home) {
     home.groups()->transfers().set_close_window([this] { return oracle_.close_window(); });
   });
+  started_at_ = host_.clock->now();
   shards_.begin();
   peers_.begin();
   placing_->on_meta();

@@ -102,7 +102,7 @@ class NodeImpl final : public Node,
   void found(Founding founding, std::optional<Roster> roster) override;
   void on_roster() override;
   void on_departed() override;
-  void on_sign_of_life() override { consider_only_copy(); }
+  void on_sign_of_life() override { consider_only_copy(), consider_catching_up(); }
   void on_peers() override { other_loops_.on_peers(); }
   // Once; the owner hears in a turn of its own.
   void stop(Error reason) override;
@@ -163,11 +163,13 @@ class NodeImpl final : public Node,
   void store_identity();
 
   // Stopping (node.cc).
+  void close_and_hand_over(Callback<void()> done);
   void drain();
   void flush_last();
 
   NodeStatus status();
   Health assess_health(const NodeStatus& status);  // node_health.cc
+  void consider_catching_up();
   void collect_status(Callback<void(const NodeStatus&)> done);
 
   Host& host_;
@@ -176,6 +178,9 @@ class NodeImpl final : public Node,
   Lifetime lifetime_;
   bool failing_ = false;
   bool knew_all_leaders_ = false;
+  bool has_caught_up_ = false;  // once since the start; a later lag never withdraws readiness
+  bool is_stopping_ = false;
+  Time started_at_;  // of the replicas
   bool engine_damaged_ = false;
   bool renews_engine_ = false;  // noted in the directory
   bool only_copy_ = false;      // as noted in the directory

@@ -25,6 +25,7 @@ bool Replica::follow(Time now, ReplicaId leader) {
 
 void Replica::handle_append(Time now, Message& message) {
   if (!follow(now, message.from)) return;
+  leader_commit_ = std::max(leader_commit_, message.commit);
   LogPosition prev = message.prev;
   LogPosition base = log_.base();
   Index end(prev.index.value() + message.entries.size());
@@ -51,11 +52,21 @@ void Replica::handle_append(Time now, Message& message) {
     return;  // as if it were lost: the leader asks again
   if (!store_entries(now, message.entries)) return;
   matched_ = std::max(matched_, end);
+  has_caught_up_ |= !stateless_ && matched_ >= message.commit;
   set_commit(std::min(message.commit, MUTANT(commit_beyond_match) ? log_.last().index : matched_));
   set_trim(message.trim);
   if (MUTANT(configuration_from_commit) && configurations_.index() <= commit_)
     adopt_configuration(now);
   if (durability_.index() >= end) reply_owed_ = true;  // otherwise persisted() owes it
+}
+
+bool Replica::is_behind() const {
+  if (stateless_) return true;
+  if (has_caught_up_) return false;
+  // A leader answers the first reply to its heartbeats with an append, if the follower lacks entries.
+  const bool would_know =
+      first_heartbeat_ && leader_contact_ - *first_heartbeat_ >= options_.heartbeat_interval * 2;
+  return !would_know || log_.last().index < leader_commit_;
 }
 
 Confirmation Replica::confirmation() const {
@@ -67,6 +78,8 @@ void Replica::handle_heartbeat(Time now, const Message& message) {
   if (!follow(now, message.from)) return;
   set_commit(std::min(message.commit, MUTANT(commit_beyond_match) ? log_.last().index : matched_));
   set_trim(message.trim);
+  if (!first_heartbeat_) first_heartbeat_ = now;
+  has_caught_up_ |= message.quiesce && message.commit == log_.last().index;
   if (hard_state_.is_uncertain) {
     ask_for_leader_end();
     consider_certainty();

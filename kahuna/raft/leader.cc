@@ -43,6 +43,7 @@ void Replica::become_leader(Time now) {
   asked_ = -1;
   timed_ = Index();
   commit_time_ = vote_round_trip_ = now - votes_requested_at_;
+  has_caught_up_ = true;
   awaited_ = Index();
   holds_up_since_.reset();
   transfer_ = {};
@@ -184,6 +185,16 @@ void Replica::want_snapshot(size_t slot) {
   SOMETIMES(raft_wants_snapshot);
   streaming_[slot] = true;
   snapshots_due_.push_back(members_[slot]);
+}
+
+bool Replica::quorum_awaits_snapshot(Time now) const {
+  if (role_ != Role::kLeader) return false;
+  MemberSet usable = self_bit();
+  for (size_t slot = 0; slot < members_.size(); ++slot)
+    if (slot != self_slot_ && !streaming_[slot] &&
+        now - progress_[slot].heard() <= options_.election_timeout_min)
+      usable |= MemberSet{1} << slot;
+  return !members_.is_quorum(usable);
 }
 
 void Replica::snapshot_ended(ReplicaId to, Term term) {

@@ -529,6 +529,7 @@ Status Replica::status() const {
   status.durable = durability_.index();
   status.stateless = stateless_;
   status.quiet = quiescence_.quiet;
+  status.is_behind = is_behind();
   status.promised = tail_.empty() ? log_.last() : tail_.last();
   status.lost = tail_.lost();
   status.lost_asked = static_cast<size_t>(std::popcount(answers_.of_no_help));

@@ -188,6 +188,7 @@ struct Status {
   Index commit, applied, durable;
   bool stateless = false;
   bool quiet = false;
+  bool is_behind = false;       // Replica::is_behind()
   LogPosition promised;         // the end of the log, lost entries included
   size_t lost = 0;              // entries that wait for repair
   size_t lost_asked = 0;        // voters that could not help with the first of them
@@ -323,6 +324,10 @@ class Replica {
     return tail_.empty() && durability_.index() >= restored_ && !hard_state_.is_uncertain &&
            !durability_.hard_state().is_uncertain;
   }
+  // Since its start, this replica's log has not reached an index that its leader had committed.
+  bool is_behind() const;
+  // Leader: the members that answer make a quorum only with one that needs a snapshot.
+  bool quorum_awaits_snapshot(Time now) const;
   // No voter had the content of a garbled last write, so the group went on without it.
   bool took_as_torn() const { return uncertainty_.took_as_torn; }
   const FaultyTail& tail() const { return tail_; }
@@ -551,6 +556,10 @@ class Replica {
   Index matched_;       // the log up to here equals the leader's, in this term
   Index acknowledged_;  // highest match told to this leader in this term
   bool reply_owed_ = false;
+  // A heartbeat names no commit index above the match, so only an append shows a lag.
+  bool has_caught_up_ = false;
+  Index leader_commit_;                  // the highest in an append
+  std::optional<Time> first_heartbeat_;  // since the start
 
   // Leading.
   std::vector<Progress> progress_;  // by slot; empty unless leading; own slot unused

@@ -407,6 +407,7 @@ node::Options Cluster::node_options(size_t node) {
   o.log_keep_total_bytes = options_.log_keep_total_bytes;
   o.snapshot_part_bytes = options_.snapshot_part_bytes;
   o.snapshot_bytes_per_second = options_.snapshot_bytes_per_second;
+  o.stop_delay = Duration::millis(200);
   o.flush_bytes = options_.flush_bytes;
   o.flush_interval = options_.flush_interval;
   o.salvage_batch_bytes = options_.salvage_batch_bytes;

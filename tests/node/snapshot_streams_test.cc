@@ -23,6 +23,8 @@ struct RefusedStreams : testing::Test, SnapshotStreams::Hooks {
     host.post([this] { streams.send_due(); });
   }
   uint64_t log_bytes(PartitionId) const override { return 0; }
+  bool quorum_awaits_snapshot(PartitionId /*group*/) const override { return is_awaited; }
+  bool is_awaited = false;
 
   node_test::ManualHost host;
   partition::TestReplica replica;

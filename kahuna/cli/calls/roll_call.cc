@@ -133,6 +133,13 @@ std::vector<std::string> RollCall::hung_nodes() const {
   return names;
 }
 
+std::vector<Json> RollCall::statuses() const {
+  std::vector<Json> all;
+  for (const Node& node : nodes)
+    if (node.status.kind == Json::Kind::kObject) all.push_back(node.status);
+  return all;
+}
+
 size_t RollCall::partitions() const {
   size_t count = 0;
   for (const Node& node : nodes)

@@ -34,6 +34,8 @@ struct RollCall {
   // The number of partitions in which no node reaches a majority of the voters.
   size_t without_quorum() const;
   size_t partitions() const;
+  // Of the nodes that have answered.
+  std::vector<Json> statuses() const;
 };
 
 // Queries the endpoints, then the nodes that their handshakes name.

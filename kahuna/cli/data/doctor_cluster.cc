@@ -11,6 +11,7 @@
 #include "kahuna/cli/output/expiry_text.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/node/api/conditions.h"
+#include "kahuna/node/api/maintenance/redundancy.h"
 #include "runtime/reason.h"
 
 namespace kahuna::cli {
@@ -130,6 +131,7 @@ std::string check_of(const std::string& condition) {
                                     {"other_cluster", "cluster"},
                                     {"quota", "quota"},
                                     {"level", "version"},
+                                    {"replicas", "reserve"},
                                     {"link", "network"},
                                     {"leader", "leaders"},
                                     {"repair", "damage"},
@@ -222,6 +224,16 @@ bool examine_partitions(const Statuses& nodes, const std::set<std::string>& up,
   return stopped == 0;
 }
 
+void examine_redundancy(const RollCall& call, Findings& findings) {
+  const std::vector<Json> statuses = call.statuses();
+  const node::Redundancy redundancy(statuses);
+  if (const std::string zones = redundancy.zone_warning(); !zones.empty())
+    findings.warn_if(true, "zones", zones, "spread the members over three zones or more");
+  for (const std::string& name : redundancy.needed_removed_members())
+    findings.fail_if(true, "quorum", name + " was removed, but partitions still need it",
+                     "keep its directory, and start it until it has left");
+}
+
 void examine_time(World& world, client::Client& client, Findings& findings) {
   const auto now = ask<Timestamp>(world, client, client::timestamp, std::nullopt);
   if (!now)
@@ -257,6 +269,7 @@ void examine_cluster(World& world, const ConnectOptions& connect, Findings& find
   if (connect.security.tls)
     for (const tls::Expiry& expiry : connect.security.tls->expiries())
       examine_expiry("this client", expiry, now, findings);
+  examine_redundancy(call, findings);
   if (clusters == 0 || !examine_partitions(nodes, up, findings)) return;
   examine_time(world, *client, findings);
   // The user may lack the right to read reports, and an older server has none.

@@ -8,6 +8,7 @@
 #include "kahuna/console/output.h"
 #include "kahuna/importer/rdb_keys.h"
 #include "kahuna/partition/format/hidden_keys.h"
+#include "runtime/level_refusal.h"
 
 namespace kahuna::cli {
 namespace {
@@ -81,7 +82,7 @@ class RdbImport {
     const auto client = make_client(world_, connect_);
     ASSIGN_OR_RETURN(const SemanticLevel level, cluster_level(world_, *client));
     if (level < kDatabasesLevel)
-      return fail(ErrorCode::kVersion, "nothing was imported: upgrade all members first");
+      return fail(level_refusal("nothing was imported: all members need this version"));
     if (!options_.evicts) RETURN_IF_ERROR(check_caches());
     importer::PageStore pages(level, client->draw(), &scratch_);
     importer::KeyWriter writer(*client, {.if_absent = options_.if_absent, .from_redis = true});

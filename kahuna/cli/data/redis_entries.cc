@@ -9,6 +9,7 @@
 #include "kahuna/collections/paged_string.h"
 #include "kahuna/importer/key_writer.h"
 #include "kahuna/partition/format/hidden_keys.h"
+#include "runtime/level_refusal.h"
 
 namespace kahuna::cli {
 namespace {
@@ -51,7 +52,7 @@ class LoadedPages final : public collections::Storage {
 Result<std::string> build(importer::PageStore& storage, const KeyEntry& entry) {
   storage.clear();
   if (entry.value.size() > collections::kStoredBytesMax && !storage.has_large_values())
-    return fail(ErrorCode::kVersion, "a value above 1 MiB needs all members to be upgraded");
+    return fail(level_refusal("a value above 1 MiB needs this version on all members"));
   if (!entry.has_parts()) return write_string(storage, entry.key, entry.value);
   if (entry.stream) return collections::write_stream(storage, entry.key, *entry.stream);
   ASSIGN_OR_RETURN(Collection all, Collection::open(storage, entry.key, entry.type));

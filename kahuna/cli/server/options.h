@@ -59,6 +59,7 @@ struct ServerOptions {
   size_t flush_bytes = size_t{64} << 20;
   uint64_t disk_reserve_bytes = uint64_t{1} << 30;
   size_t log_keep_bytes = size_t{64} << 20;
+  Duration stop_delay = Duration::seconds(2);
   size_t snapshot_bytes_per_second = size_t{16} << 20;
   size_t scrub_bytes_per_second = size_t{16} << 20;
   Duration scrub_interval = Duration::seconds(86'400);  // zero: never by itself

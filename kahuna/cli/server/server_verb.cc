@@ -121,6 +121,9 @@ void ServerVerb::declare_timing(Syntax& syntax) {
   syntax.alias("--http-patience-ms");
   number(syntax, "--request-timeout-ms", options_.request_timeout, {1, 300'000},
          "milliseconds for a request that names no timeout");
+  number(syntax, "--stop-delay-ms", options_.stop_delay, {0, 300'000},
+         "milliseconds for which a stopping node reports itself unready and still serves, if a "
+         "load balancer polls its readiness");
   number(syntax, "--slow-request-ms", options_.slow_request, {0, 300'000},
          "log requests that take longer; 0: none");
   number(syntax, "--election-timeout-ms-min", options_.election_timeout_min, {1, 600'000},

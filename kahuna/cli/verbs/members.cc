@@ -5,9 +5,10 @@
 
 #include "kahuna/cli/arguments/settings.h"
 #include "kahuna/cli/calls/calls.h"
-#include "kahuna/cli/calls/roll_call.h"
+#include "kahuna/cli/calls/times.h"
 #include "kahuna/cli/output/json.h"
 #include "kahuna/cli/output/text.h"
+#include "kahuna/cli/verbs/member_checks.h"
 #include "kahuna/cli/verbs/member_list.h"
 #include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/console/output.h"
@@ -17,10 +18,11 @@ namespace kahuna::cli {
 namespace {
 
 struct MembersOptions {
-  std::string what;  // list | add | remove | promote
+  std::string what;  // the action
   std::string name;  // of the member; add: where the new node waits
   bool learner = false;
-  bool force = false;  // remove: also a member that is up while another is down
+  bool force = false;  // remove: despite member_checks.h
+  std::string wait;
 };
 
 // What is to be said of a node that is of no cluster yet.
@@ -118,36 +120,17 @@ Result<std::string> wish_to_add(World& world, client::Client& client,
   return "join " + node + " " + options.name + (options.learner ? " learner" : " voter");
 }
 
-// A removal cannot be undone. While one member is down, the name of a healthy one is most likely a
-// mistake, and its removal would leave partitions without a reserve.
-Result<> check_removal(World& world, client::Client& client, const ConnectOptions& connect,
-                       const std::string& name) {
-  // A dead node uses up the whole timeout, so only a possible refusal waits that long.
-  client::Options brief = client_options(connect);
-  brief.timeout = std::min(connect.timeout, Duration::seconds(1));
-  RollCall call = call_roll(world, *client::Client::create(world.host(), brief), connect.endpoints);
-  if (call.members.empty() || (!call.voters_down().empty() && call.voters_down() != name))
-    call = call_roll(world, client, connect.endpoints);
-  if (call.members.empty()) return fail(ErrorCode::kUnavailable, "no node answers");
-  const auto member = std::ranges::find(call.members, name, &RollCall::Member::name);
-  for (const std::string& hung : call.hung_nodes())
-    for (RollCall::Member& each : call.members) each.is_up &= each.name != hung;
-  const std::string down = call.voters_down();
-  if (member == call.members.end() || !member->votes || !member->is_up || down.empty()) return {};
-  return fail(ErrorCode::kInvalid,
-              fmt::format("'{0}' is up, and other members are down: {1}; start or remove those "
-                          "first, or add --force to remove '{0}' all the same",
-                          name, down));
-}
-
 // The wish about a member. Its node goes along: sent again because an answer was lost, the wish is
 // not about who has come in its place meanwhile. Without it (0) the leader goes by the name.
 Result<std::string> wish_about_member(World& world, client::Client& client,
                                       const ConnectOptions& connect,
                                       const MembersOptions& options) {
   ASSIGN_OR_RETURN(MemberList roster, survey(world, client, connect, Ask::kUntilOneKnows));
-  if (options.what == "remove" && !options.force)
-    RETURN_IF_ERROR(check_removal(world, client, connect, options.name));
+  if (options.what == "remove") {
+    ASSIGN_OR_RETURN(const std::string warning,
+                     check_removal(world, client, connect, options.name, options.force));
+    if (!warning.empty()) console::print_error("kahuna: warning: {}\n", warning);
+  }
   std::string node = "0";
   for (const MemberList::Member& m : roster.members)
     if (m.name == options.name && m.recorded != "removed") node = m.node;
@@ -158,21 +141,25 @@ class MembersVerb final : public Verb {
  public:
   void declare(Syntax& syntax) override {
     syntax.verb("members", "show or change the members of the cluster", Scope::kCluster);
-    syntax.optional("action", options_.what, "list | add | remove | promote", Takes::kText);
+    syntax.optional("action", options_.what, "list | add | remove | promote | can-stop | can-remove",
+                    Takes::kText);
     syntax.optional("name", options_.name,
-                    "the member to remove, or the learner to promote; add: HOST:PORT of a server "
-                    "that was started with --join wait",
+                    "the member; add: HOST:PORT of a server that was started with --join wait",
                     Takes::kText);
     syntax.option("--learner", options_.learner,
                   "add: it replicates all data, but does not vote until promoted");
     syntax.option("--force", options_.force,
-                  "remove: also a member that is up while another one is down");
+                  "remove: also while another member is down, or partitions have no majority");
+    syntax.option("--wait", options_.wait,
+                  "can-stop, can-remove: wait so long for a yes, such as 10m");
   }
   Result<> check() override {
-    const std::vector<std::string> words = {"list", "add", "remove", "promote"};
+    const std::vector<std::string> words = {"list",    "add",      "remove",
+                                            "promote", "can-stop", "can-remove"};
     if (options_.what.empty())
       return fail(ErrorCode::kInvalid,
-                  "usage: kahuna members list | add HOST:PORT | remove NAME | promote NAME");
+                  "usage: kahuna members list | add HOST:PORT | remove NAME | promote NAME | "
+                  "can-stop NAME | can-remove NAME");
     RETURN_IF_ERROR(one_of("the argument after 'members'", options_.what, words));
     if (options_.name.empty() != (options_.what == "list"))
       return fail(ErrorCode::kInvalid, options_.what == "list"
@@ -183,6 +170,11 @@ class MembersVerb final : public Verb {
       return fail(ErrorCode::kInvalid, "--learner goes with 'members add' only");
     if (options_.force && options_.what != "remove")
       return fail(ErrorCode::kInvalid, "--force goes with 'members remove' only");
+    if (!options_.wait.empty()) {
+      if (!is_question())
+        return fail(ErrorCode::kInvalid, "--wait goes with 'can-stop' and 'can-remove' only");
+      ASSIGN_OR_RETURN(wait_, read_duration("--wait", options_.wait));
+    }
     if (options_.what == "add") {
       ASSIGN_OR_RETURN(const Address address, read_address("members add", options_.name));
       options_.name = to_string(address);
@@ -191,6 +183,8 @@ class MembersVerb final : public Verb {
   }
 
   int run(World& world, const ConnectOptions& connect) override {
+    if (is_question())
+      return answer_question(world, connect, {options_.name, options_.what == "can-remove", wait_});
     const auto client = make_client(world, connect);
     if (options_.what == "list") return list(world, *client, connect);
     Result<std::string> wish = options_.what == "add"
@@ -218,7 +212,10 @@ class MembersVerb final : public Verb {
   }
 
  private:
+  bool is_question() const { return options_.what.starts_with("can-"); }
+
   MembersOptions options_;
+  Duration wait_;
 };
 
 }  // namespace

@@ -9,6 +9,7 @@
 #include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/console/output.h"
 #include "kahuna/node/api/conditions.h"
+#include "kahuna/node/api/maintenance/redundancy.h"
 
 namespace kahuna::cli {
 namespace {
@@ -63,12 +64,14 @@ std::string json_of(const RollCall& call, const RollCall::Node& node) {
 }
 
 // Why the cluster cannot serve all keys; "": it can.
-std::string outage_of(const RollCall& call) {
+std::string outage_of(const RollCall& call, const node::Redundancy& redundancy) {
   const auto serves = [](const RollCall::Node& node) { return node.status["serving"].is_true(); };
   if (std::ranges::none_of(call.nodes, serves)) return "no node that answers serves requests";
   const size_t stopped = call.without_quorum();
   if (stopped == 0) return "";
   std::string down = call.voters_down();
+  for (const std::string& name : redundancy.needed_removed_members())
+    down += (down.empty() ? "" : ", ") + name + " (removed, but still needed)";
   for (const std::string& name : call.hung_nodes())
     down += (down.empty() ? "the disk of " : ", the disk of ") + name;
   return fmt::format(
@@ -105,7 +108,11 @@ class StatusVerb final : public Verb {
                            to_string(refusing->address));
       return kRefused;
     }
-    const std::string outage = outage_of(call);
+    const std::vector<Json> statuses = call.statuses();
+    const node::Redundancy redundancy(statuses);
+    if (const std::string zones = redundancy.zone_warning(); !zones.empty())
+      console::print_error("kahuna: warning: {}\n", zones);
+    const std::string outage = outage_of(call, redundancy);
     if (outage.empty()) return kSuccess;
     console::print_error("kahuna: {}\n", outage);
     return kUnavailable;

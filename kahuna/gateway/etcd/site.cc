@@ -30,7 +30,8 @@ class EtcdSite final : public http::Site {
       : context_(context),
         space_(context.space(binding.port != 0 ? binding.keyspace : keyspace::kDefaultName)),
         port_(binding.port),
-        operators_(operators::make_site(context.service, metrics_of(context, space_))) {}
+        operators_(operators::make_site(*context.host.clock, context.service,
+                                        metrics_of(context, space_))) {}
 
   std::unique_ptr<http::Exchange> open(http::Head head,
                                        std::shared_ptr<http::Response> response) override {

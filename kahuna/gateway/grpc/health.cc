@@ -54,7 +54,7 @@ class Health final : public Handler, public std::enable_shared_from_this<Health>
     service_.collect_status([weak = weak_from_this()](const node::NodeStatus& status) {
       const auto self = weak.lock();
       if (!self) return;
-      self->report(operators::is_ready(status) ? HealthStatus::kServing
+      self->report(operators::answer_poll(self->service_, status) ? HealthStatus::kServing
                                                : HealthStatus::kNotServing);
       if (self->responder_->is_open())
         self->timer_.start_after(kInterval, [health = self.get()] { health->check_readiness(); });

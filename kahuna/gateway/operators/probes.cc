@@ -57,6 +57,12 @@ bool is_ready(const node::NodeStatus& status) {
                               &node::HealthCondition::is_unready);
 }
 
+bool answer_poll(const node::FrontendApi& service, const node::NodeStatus& status) {
+  if (!is_ready(status)) return false;
+  service.frontend_options().readiness_polls->note(service.view().agreed_clock().now());
+  return true;
+}
+
 bool is_probe(std::string_view path) {
   return is_at_or_below(path, kLivePath) || is_at_or_below(path, kReadyPath);
 }
@@ -78,7 +84,8 @@ void serve_probe(node::FrontendApi& service, const http::Head& head,
     if (parameter.starts_with(kExclude)) std::erase(checks, parameter.substr(kExclude.size()));
   }
   if (is_liveness) return report_checks(*response, checks, is_verbose, nullptr);
-  service.collect_status([response, checks, is_verbose](const node::NodeStatus& status) {
+  service.collect_status([&service, response, checks, is_verbose](const node::NodeStatus& status) {
+    answer_poll(service, status);
     report_checks(*response, checks, is_verbose, &status);
   });
 }

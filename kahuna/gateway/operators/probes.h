@@ -17,6 +17,8 @@ struct NodeStatus;
 namespace kahuna::gateway::operators {
 
 bool is_ready(const node::NodeStatus& status);
+// The same, for a load balancer. A node that is polled announces its stop.
+bool answer_poll(const node::FrontendApi& service, const node::NodeStatus& status);
 
 // /livez, /readyz, or a single check below one of them.
 bool is_probe(std::string_view path);

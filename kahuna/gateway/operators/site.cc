@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "kahuna/gateway/operators/maintenance.h"
 #include "kahuna/gateway/operators/metrics.h"
 #include "kahuna/gateway/operators/page.h"
 #include "kahuna/gateway/operators/probes.h"
@@ -28,8 +29,8 @@ void respond(const Sent& response, int status, std::string_view type, std::strin
 
 class Operators final : public http::Site {
  public:
-  Operators(node::FrontendApi& service, MoreMetrics more)
-      : service_(service), more_(std::move(more)) {}
+  Operators(Clock& clock, node::FrontendApi& service, MoreMetrics more)
+      : service_(service), more_(std::move(more)), maintenance_(clock, service) {}
 
   std::unique_ptr<http::Exchange> open(http::Head head, Sent response) override {
     return http::collect(
@@ -56,6 +57,7 @@ class Operators final : public http::Site {
       return;
     }
     if (is_probe(head.path)) return serve_probe(service_, head, response);
+    if (head.path.starts_with(kMaintenancePath)) return maintenance_.serve(head, response);
     if (head.path == "/") {
       // Programs expect this text, and browsers ask for HTML.
       if (head["accept"].find("text/html") == std::string_view::npos)
@@ -93,16 +95,18 @@ class Operators final : public http::Site {
 
   node::FrontendApi& service_;
   const MoreMetrics more_;
+  Maintenance maintenance_;
 };
 
 }  // namespace
 
 bool is_for_operators(std::string_view path) {
-  return path == "/" || path.starts_with("/dashboard/") || is_probe(path) || path == "/metrics";
+  return path == "/" || path.starts_with("/dashboard/") || is_probe(path) || path == "/metrics" ||
+         path.starts_with(kMaintenancePath);
 }
 
-std::unique_ptr<http::Site> make_site(node::FrontendApi& service, MoreMetrics more) {
-  return std::make_unique<Operators>(service, std::move(more));
+std::unique_ptr<http::Site> make_site(Clock& clock, node::FrontendApi& service, MoreMetrics more) {
+  return std::make_unique<Operators>(clock, service, std::move(more));
 }
 
 }  // namespace kahuna::gateway::operators

@@ -32,7 +32,7 @@ class Root final : public Site {
         rest_(rest::make_site(fibers, compat::make_operations(backend_, "rest"), service)),
         grpc_(grpc::make_site(host, fibers, compat::make_operations(backend_, "grpc"), service)),
         v1_(v1::make_site(host, fibers, service)),
-        operators_(operators::make_site(service)) {}
+        operators_(operators::make_site(*host.clock, service)) {}
 
   std::unique_ptr<Exchange> open(Head head, std::shared_ptr<Response> response) override {
     if (gate_.may_have_users())

@@ -44,6 +44,16 @@ void add_start_conditions(const Health& health, ConditionList& list) {
             .advice = "its log names the reason as event=waiting or event=cut-off",
             .is_problem = true,
             .failed_check = kLeaderCheck});
+  list.add(health.is_stopping, {.name = "stopping",
+                                .text = "is stopping",
+                                .advice = "send clients to the other nodes",
+                                .failed_check = kLeaderCheck});
+  list.add(health.behind > 0,
+           {.name = "catching_up",
+            .text = "is catching up in " + with_unit(health.behind, "partition"),
+            .advice = "stop no other node until 'kahuna members can-stop NAME' succeeds",
+            .failed_check = kLeaderCheck,
+            .stays_ready = !health.has_ready_peer});
 }
 
 void add_disk_conditions(const Health& health, ConditionList& list) {
@@ -85,12 +95,13 @@ void add_replica_conditions(const Health& health, ConditionList& list) {
             .advice = "start all nodes, and see docs/repair.md",
             .is_problem = true});
   const bool is_isolated = !health.reaches_majority || health.leaderless == health.replicas;
+  const bool is_last_resort = !health.has_ready_peer && !health.has_just_started;
   list.add(health.leaderless > 0,
            {.name = "leaderless",
             .text = with_unit(health.leaderless, "partition") + " without a leader",
             .advice = "if this lasts, start the nodes that are down and check the network",
             .failed_check = kLeaderCheck,
-            .stays_ready = !is_isolated && health.knew_all_leaders});
+            .stays_ready = !is_isolated && (health.knew_all_leaders || is_last_resort)});
   const bool is_stuck = health.loop_delay_ms > kLoopDelayMsMax;
   list.add(health.loop_delay_ms > 0,
            {.name = "loop_late",
@@ -144,6 +155,12 @@ void add_other_conditions(const Health& health, ConditionList& list) {
             .text = "the level is held at " + std::to_string(health.held_level),
             .advice = "'kahuna level release' makes an upgrade final",
             .is_of_cluster = true});
+  const std::string wanted = std::to_string(health.ignored_replicas);
+  list.add(health.ignored_replicas > 0,
+           {.name = "replicas_ignored",
+            .text = "--replicas has no effect after the founding: the replication factor is " +
+                    std::to_string(health.factor),
+            .advice = "run 'kahuna partitions replicas " + wanted + "', or change the flag"});
   list.add(health.is_drained, {.name = "drained",
                                .text = "drained: takes no replicas",
                                .advice = "'kahuna drain " + health.name + " --undo' ends that"});

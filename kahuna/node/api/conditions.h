@@ -31,7 +31,12 @@ struct Health {
   bool reaches_majority = true;   // of the members
   bool majority_has_room = true;  // on their disks, without this node
   bool knew_all_leaders = true;   // at some time since its start
+  bool has_ready_peer = true;
+  bool has_just_started = false;  // the first elections may be under way
+  bool is_stopping = false;
   size_t replicas = 0, leaderless = 0, repairing = 0, stopped = 0;
+  size_t behind = 0;                        // replicas that have not caught up since the start
+  size_t factor = 0, ignored_replicas = 0;  // --replicas, if it promises more than the factor
   size_t full_quotas = 0;
   int64_t loop_delay_ms = 0;    // the age of a request for its status that a loop has not answered
   int64_t clock_error_ms = 0;   // this machine's clock minus the members' time of day

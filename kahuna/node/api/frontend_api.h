@@ -6,6 +6,7 @@
 
 #include "kahuna/node/api/frontend.h"
 #include "kahuna/node/api/frontend_channel.h"
+#include "kahuna/node/api/maintenance/readiness_polls.h"
 #include "kahuna/node/api/meter.h"
 #include "kahuna/node/api/node_view.h"
 #include "runtime/memory_budget.h"
@@ -22,6 +23,7 @@ class Connections;  // admission/connections.h
 struct FrontendOptions {
   size_t requests_max = 0, answer_bytes_max = 0;
   std::function<ProcessFigures()> measure_process;
+  std::shared_ptr<ReadinessPolls> readiness_polls;
 };
 
 class FrontendApi {

@@ -2,6 +2,7 @@
 
 #include "kahuna/node/balancer/placer.h"
 #include "kahuna/node/balancer/reporter.h"
+#include "runtime/level_refusal.h"
 
 namespace kahuna::node {
 namespace {
@@ -62,6 +63,7 @@ class PlacingImpl final : public Placing {
     status.cluster_partitions = parts_.map.map().size();
     const auto orders = local_orders();
     if (!orders) return;
+    status.factor = orders->factor;
     status.drained = orders->drained.contains(status.node);
     for (const LoopStatus& part : status.parts)
       for (const ReplicaStatus& replica : part.replicas)
@@ -113,10 +115,9 @@ class PlacingImpl final : public Placing {
 
   void handle(const Request& request, Callback<void(Response&&)> done) {
     if (!is_possible())
-      return done({.error = {ErrorCode::kVersion,
-                             "this cluster's partitions are fixed until all of its members run a "
+      return done({.error = level_refusal("this cluster's partitions are fixed until all of its members run a "
                              "version that can "
-                             "split and move them; see docs/upgrades.md"}});
+                             "split and move them")});
     // A group may be on the stack.
     parts_.host.scheduler->post(alarm_.guard([this, request, done = std::move(done)]() mutable {
       is_awake_ = true;

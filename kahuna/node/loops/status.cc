@@ -78,6 +78,7 @@ std::vector<std::string> partitions_json(const NodeStatus& status) {
     out.number("applied", s.applied.value()).number("log_time_ms", replica->log_time.value());
     out.number("base", s.base.index.value()).number("lost", s.lost);
     out.truth("installing", s.stateless).truth("quiet", s.quiet);
+    if (s.is_behind) out.truth("behind", true);
     if (status.passing.contains(s.group)) out.truth("passing", true);
     if (coming != status.coming.end()) out.values("coming", replica_names(status, coming->second));
     out.values("voters", replica_names(status, s.configuration->voters));
@@ -173,6 +174,7 @@ std::string to_json(const NodeStatus& status) {
   out.text("cluster", std::to_string(status.cluster.value())).text("zone", status.zone);
   out.truth("would_found_again", status.would_found_again);
   out.truth("drained", status.drained).number("cluster_partitions", status.cluster_partitions);
+  out.number("factor", status.factor);
   out.truth("level_held", status.health.held_level > 0);
   out.number("level", status.level.value()).number("watermark", status.watermark.value());
   out.number("in_flight", status.in_flight).number("sessions", status.sessions);

@@ -80,6 +80,7 @@ struct NodeStatus {
   std::vector<UserState::Figures> limited_users;
   std::string zone;
   bool drained = false;
+  size_t factor = 0;              // of replication; 0: all members
   size_t cluster_partitions = 0;  // meta included
   std::set<PartitionId> passing;  // replicas that come or go, and need not know a leader
   std::map<PartitionId, std::vector<ReplicaId>>

@@ -13,6 +13,7 @@
 #include "kahuna/text/reader.h"
 #include "kahuna/text/writer.h"
 #include "kahuna/txn/timeline.h"
+#include "runtime/level_refusal.h"
 #include "runtime/sync.h"
 
 namespace kahuna::node {
@@ -139,7 +140,7 @@ Result<std::string> holds(Suspend s, const UsageWalk& walk) {
   Response listed =
       walk.router.call(s, {.command = {.kind = kHoldRequest}, .limit = kListHolds}, walk.deadline);
   if (listed.error.code == ErrorCode::kInvalid)
-    return fail(ErrorCode::kVersion, "the list of holds needs this version on all members");
+    return fail(level_refusal("the list of holds needs this version on all members"));
   if (!listed.ok()) return fail(std::move(listed.error));
   return std::move(listed.body);
 }

@@ -5,6 +5,7 @@
 #include "kahuna/node/api/gathering_node.h"
 #include "kahuna/node/api/quotas.h"
 #include "kahuna/partition/state/usage.h"
+#include "runtime/level_refusal.h"
 
 namespace kahuna::node {
 namespace {
@@ -71,8 +72,7 @@ Result<std::string> with_stored_history(std::string_view written, std::string_vi
     const Quota* found = before.of_prefix(quota.name);
     const Quota old = found ? *found : Quota();
     if (!has_level && (quota.retention_ms || quota.revisions))
-      return fail(ErrorCode::kVersion,
-                  "the retention of a prefix needs this version on all members");
+      return fail(level_refusal("the retention of a prefix needs this version on all members"));
     if (!quota.retention_ms) quota.retention_ms = old.retention_ms;
     if (!quota.revisions) quota.revisions = old.revisions;
     RETURN_IF_ERROR(validate_history(quota, old, usual));
@@ -109,10 +109,10 @@ void Settings::serve(Call&& call) {
     return call.done({.error = std::move(valid.error())});
   if (service_.view().level() < kUsageLevel)
     return call.done(
-        {.error = {ErrorCode::kVersion, "quotas and schedules need this version on all members"}});
+        {.error = level_refusal("quotas and schedules need this version on all members")});
   if (command.key == kQuotasWithPoliciesSetting && service_.view().level() < kEvictionLevel)
     return call.done(
-        {.error = {ErrorCode::kVersion, "eviction needs this version on all members"}});
+        {.error = level_refusal("eviction needs this version on all members")});
   std::optional<Setting> setting = local(command.key);
   if (!setting) return call.done({.error = {ErrorCode::kUnavailable, "meta cannot be read now"}});
   if (command.key == kQuotasSetting && !command.body.empty())

@@ -11,6 +11,10 @@ constexpr Duration kCutOffAfter = Duration::seconds(10);
 
 }  // namespace
 
+void PeerHealth::set_ready(bool is_ready) {
+  if (std::exchange(is_ready_, is_ready) != is_ready) send_health();
+}
+
 void PeerHealth::send_health() {
   update_wall();
   if (MUTANT(clocks_compared_only_at_handshakes)) return;
@@ -18,6 +22,7 @@ void PeerHealth::send_health() {
     if (!dialer->up()) continue;
     dialer->outbox.set_wall(context_.host.clock->wall());
     dialer->outbox.disk_rank = context_.shards.disk_health(context_.self()).rank();
+    dialer->outbox.is_unready = !is_ready_;
     dialers_.flush(*dialer);
   }
 }
@@ -28,6 +33,10 @@ void PeerHealth::take_health(NodeId from, const wire::PeerBatch& batch) {
     full_disks_.insert(from);
   else
     full_disks_.erase(from);
+  if (batch.unready() || DiskHealth::of_rank(batch.disk()).is_stalled)
+    unready_.insert(from);
+  else
+    unready_.erase(from);
   observe_clock(from, decode_wall(batch.wall_us()));
 }
 
@@ -81,10 +90,12 @@ void PeerHealth::consider_reach() {
 
 void PeerHealth::describe(Health& health) const {
   size_t voters = 0, reached = 0, with_room = 0;
+  health.has_ready_peer = false;
   for (const RosterMember& each : members_.roster().members) {
     if (each.state != MemberState::kVoter) continue;
     const Dialer* dialer = dialers_.of(each.node);
     const bool is_up = dialer != nullptr && dialer->up();
+    health.has_ready_peer |= is_up && !unready_.contains(each.node);
     ++voters;
     reached += is_up || each.node == context_.self();
     with_room += is_up && !full_disks_.contains(each.node);

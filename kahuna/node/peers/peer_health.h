@@ -1,4 +1,5 @@
-// The periodic report of each node to its peers: its wall clock, and whether its disk takes writes.
+// The periodic report of each node to its peers: its wall clock, whether its disk takes writes, and
+// whether it is ready.
 #pragma once
 
 #include <optional>
@@ -15,6 +16,8 @@ class PeerHealth {
   PeerHealth(const PeerContext& context, const MemberList& members, const Dialers& dialers)
       : context_(context), members_(members), dialers_(dialers) {}
 
+  // Peers learn of a change at once.
+  void set_ready(bool is_ready);
   void send_health();
   void take_health(NodeId from, const wire::PeerBatch& batch);
   void observe_clock(NodeId node, WallTime wall);
@@ -30,6 +33,8 @@ class PeerHealth {
   const Dialers& dialers_;
   MemberClocks clocks_{context_.options.sign_of_life_interval};
   std::set<NodeId> full_disks_;          // as last reported
+  std::set<NodeId> unready_;             // the same
+  bool is_ready_ = false;
   std::optional<Time> unreached_since_;  // too few members are reached
   bool cut_off_ = false;                 // ... and that was logged
 };

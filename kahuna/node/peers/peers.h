@@ -38,6 +38,7 @@ class Peers final : public Forwarder, private Arrivals::Hooks, private SignsOfLi
   const Roster& roster() const { return members_.roster(); }
   SemanticLevel level() const { return updates_.level(); }
   WallTime update_wall() { return health_.update_wall(); }
+  void set_ready(bool is_ready) { health_.set_ready(is_ready); }
   void describe(Health& health) const;
   bool would_found_again() const { return other_clusters_.would_found_again(); }
   // The local replica of meta has applied entries.

@@ -351,6 +351,11 @@ void Groups::read_failed(const Error& error) {
   }));
 }
 
+bool Groups::quorum_awaits_snapshot(PartitionId id) const {
+  const Group* group = groups_.find(id);
+  return group && group->replica.quorum_awaits_snapshot(host_.clock->now());
+}
+
 uint64_t Groups::log_bytes(PartitionId id) const {
   const Group* group = groups_.find(id);
   return group ? group->replica.log_bytes() : 0;

@@ -165,6 +165,7 @@ class Groups final : SnapshotStreams::Hooks,
   void read_failed(const Error& error) override;
   void parts_due() override { groups_.schedule(); }
   uint64_t log_bytes(PartitionId id) const override;
+  bool quorum_awaits_snapshot(PartitionId id) const override;
 
   Host& host_;
   Hooks& hooks_;

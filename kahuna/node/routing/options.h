@@ -2,6 +2,7 @@
 #pragma once
 
 #include "kahuna/node/admission/options.h"
+#include "kahuna/node/api/maintenance/readiness_polls.h"
 #include "kahuna/node/api/meter.h"
 #include "kahuna/node/api/options.h"
 
@@ -17,6 +18,9 @@ struct RoutingOptions : virtual SharedOptions {
   Duration slow_request = Duration::seconds(1);
   Meter::ReportSlow on_slow_request;
   std::function<ProcessFigures()> measure_process;  // for metrics
+  // A stopping node reports itself unready for so long, and serves meanwhile.
+  Duration stop_delay = Duration::seconds(2);
+  std::shared_ptr<ReadinessPolls> readiness_polls;  // set by Node::start()
 };
 
 }  // namespace kahuna::node

@@ -260,7 +260,7 @@ class Service final : public FrontendApi {
   FrontendChannel frontends_{handlers_};
   const RoutingOptions options_;
   const FrontendOptions frontend_options_{options_.requests_max, options_.answer_bytes_max,
-                                          options_.measure_process};
+                                          options_.measure_process, options_.readiness_polls};
   const CountedPtr<MemoryBudget> budget_ =
       make_counted<MemoryBudget>(options_.request_memory_bytes);
   LeaderHints hints_{std::bind_front(&Service::possible_leaders, this)};

@@ -6,6 +6,7 @@
 #include "kahuna/node/transactions/reservations.h"
 #include "kahuna/node/transactions/write_locks.h"
 #include "kahuna/txn/timeline.h"
+#include "runtime/level_refusal.h"
 #include "runtime/probe.h"
 #include "runtime/sync.h"
 #include "runtime/timer.h"
@@ -199,8 +200,7 @@ class AutomaticLocks::Claiming {
 Result<Response> AutomaticLocks::claim(Suspend s, Call& call, Time deadline) {
   const Request& request = call.request;
   if (service_.view().level() < kQueueLevel)
-    return fail(ErrorCode::kVersion,
-                "this cluster takes no automatic locks until all members are upgraded");
+    return fail(level_refusal("this cluster takes no automatic locks until all members run this version"));
   ASSIGN_OR_RETURN(const auto claims, claims_in(request));
   if (claims->is_turn()) return fail(ErrorCode::kInvalid, "only a node claims a turn");
   if (claims->releases() && !claims->claims()) {  // a large transaction has ended

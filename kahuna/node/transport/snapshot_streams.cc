@@ -274,6 +274,14 @@ void SnapshotStreams::pace(PartitionId group, size_t bytes) {
 
 bool SnapshotStreams::waits_for_pace() {
   if (clock_.now() >= send_from_) return false;
+  // An awaited stream may wait for the end of others, so none is paced.
+  if (std::ranges::any_of(streams_, [this](const auto& stream) {
+        return hooks_.quorum_awaits_snapshot(stream->wanted.descriptor.id);
+      })) {
+    SOMETIMES(snapshot_for_a_quorum_is_not_paced);
+    send_from_ = clock_.now();
+    return false;
+  }
   if (!pace_timer_.is_pending()) pace_timer_.start_at(send_from_, [this] { hooks_.parts_due(); });
   return true;
 }

@@ -13,7 +13,7 @@
 //   T4 all together they send no more than Options::snapshot_bytes_per_second, and up to kHurryMax
 //   times as much the
 //      more of the log is kept for them (T2): beyond a bound it is not kept, and the stream was in
-//      vain;
+//      vain. No limit applies while a quorum waits for one of them;
 //   T5 every stream asked for ends in Hooks::stream_ended(), unless its leader is deposed.
 //
 // A broken connection ends nothing: the receiver says where to go on.
@@ -49,6 +49,8 @@ class SnapshotStreams {
     virtual void parts_due() = 0;
     // Bytes in the log of the partition's replica here.
     virtual uint64_t log_bytes(PartitionId group) const = 0;
+    // The partition commits nothing until one of its snapshots has arrived.
+    virtual bool quorum_awaits_snapshot(PartitionId group) const = 0;
   };
   SnapshotStreams(Host& host, Hooks& hooks, engine::Engine& engine, const SnapshotOptions& options);
 

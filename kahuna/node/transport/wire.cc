@@ -218,7 +218,8 @@ ByteView PeerBatchBuilder::finish(NodeId from, NodeId to, HighWaterMarks heard) 
                                  heartbeats, replies, founding, founding_accepted_, parts,
                                  part_replies, roster, leaving_, gone, roster_revision_.value(),
                                  moved, heard.version.value(), gone_spans, packed, disk_rank,
-                                 std::exchange(wall_us_, 0), counters));
+                                 std::exchange(wall_us_, 0), counters,
+                                 std::exchange(is_unready, false)));
   packed_.clear();
   messages_.clear();
   heartbeats_.clear();

@@ -78,6 +78,7 @@ class PeerBatchBuilder {
 
   bool packs_messages = false;  // from kPackedMessagesLevel on
   uint8_t disk_rank = 0;        // of the sender's DiskHealth
+  bool is_unready = false;      // beside set_wall()
   std::string progress;         // encoded BootCounters, for the next batch alone
 
  private:

@@ -2,15 +2,15 @@
 
 #include <string_view>
 
+#include "runtime/level_refusal.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
 
 Result<> Cluster::is_upgraded(SemanticLevel level) const {
   if (service.view().level() >= level) return {};
-  return fail(ErrorCode::kVersion,
-              "this cluster does not know this command yet: it will once all of its members run a "
-              "version that does");
+  return fail(level_refusal("this cluster does not know this command yet: it will once all of its members run a "
+              "version that does"));
 }
 
 Reply reply_of(const Error& error) {
