@@ -150,7 +150,7 @@ def write_wheel(tree: Path, folder: Path, version: str, platform: str) -> Path:
 
 def commit_time() -> str:
     """A suffix that makes pip take a later wheel for an upgrade, as stamp.cmake does for apt."""
-    return subprocess.run(["git", "log", "-1", "--format=+git%cd", "--date=format-local:%Y%m%d%H%M%S"], cwd=SOURCE,
+    return subprocess.run(["git", "-c", "safe.directory=*", "log", "-1", "--format=+git%cd", "--date=format-local:%Y%m%d%H%M%S"], cwd=SOURCE,
                           env=os.environ | {"TZ": "UTC"}, capture_output=True, text=True, check=False).stdout.strip()
 
 

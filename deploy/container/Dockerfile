@@ -3,10 +3,10 @@
 FROM debian:13-slim
 
 # The user has a fixed number, so that a volume keeps its owner from image to image.
-# A new volume gets the owner of /var/lib/kahuna.
+# A new volume gets the owner of /var/lib/kahuna. Group 0 may write too, for platforms that choose the user, as OpenShift does.
 RUN --mount=type=bind,target=/package \
     useradd --uid 10001 --user-group --no-log-init --home-dir /var/lib/kahuna --shell /usr/sbin/nologin kahuna \
-    && install -d -o kahuna -g kahuna -m 755 /var/lib/kahuna \
+    && install -d -o kahuna -g root -m 775 /var/lib/kahuna \
     && tar -xzf /package/kahuna-0.4.0-linux-"$(uname -m)".tar.gz -C /usr --strip-components=1 --no-overwrite-dir \
     && apt-get update \
     && apt-get install -y --no-install-recommends curl ca-certificates \
@@ -18,6 +18,7 @@ WORKDIR /var/lib/kahuna
 ENV KAHUNA_DATA=/var/lib/kahuna/data
 ENV KAHUNA_LISTEN=0.0.0.0:2073
 ENV KAHUNA_HTTP=0.0.0.0:8081
+ENV KAHUNA_LOCAL_HOST=0.0.0.0
 ENV KAHUNA_ENDPOINTS=127.0.0.1:2073
 VOLUME /var/lib/kahuna
 EXPOSE 2073 8081
@@ -26,5 +27,6 @@ EXPOSE 2073 8081
 # KAHUNA_TLS_CERT puts https first, which keeps the plain attempt out of the audit log.
 HEALTHCHECK --interval=10s --timeout=10s --start-period=60s \
     CMD ["sh", "-c", "for scheme in ${KAHUNA_TLS_CERT:+https} http https; do answer=$(curl -sSk -m 3 --noproxy '*' -w ' %{http_code}' $scheme://$KAHUNA_HTTP/readyz); case $answer in *' 200') exit 0 ;; *' 503') break ;; esac; done; echo \"$answer\"; exit 1"]
-ENTRYPOINT ["kahuna"]
+# Flags without a verb are those of the server.
+ENTRYPOINT ["sh", "-c", "case $1 in -h | --help | --version) ;; -*) set -- server \"$@\" ;; esac; exec kahuna \"$@\"", "kahuna"]
 CMD ["server"]

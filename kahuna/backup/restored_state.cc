@@ -41,6 +41,11 @@ Result<> RestoredState::add(const partition::DumpPage& page,
   state_.first_token = std::max(state_.first_token, page.first_token);
   state_.ephemeral_begins = std::max<uint64_t>(
       state_.ephemeral_begins, partition::first_ephemeral_revision(page.ephemeral_begins).value());
+  // The newest backup of a chain comes first.
+  if (page.replicas >= 0 && !founded_.replicas) {
+    founded_.replicas = std::min(static_cast<size_t>(page.replicas), raft::kVotersMax);
+    founded_.schedule = node::decode_backup_schedule(page.backup_schedule).value_or(node::BackupSchedule());
+  }
   const auto convert = [&](LogTime deadline) {
     if (deadline <= partition::kLeaseEnded) return deadline;
     const int64_t left_ms =
@@ -127,16 +132,20 @@ const Founded& RestoredState::finish(Timestamp at, engine::WriteBatch& batch) {
   state_.level = kCurrentSemanticLevel;
   state_.version = at;
   state_.first_token = next_token(state_.first_token);
-  std::string value;
-  for (const auto& [key, time] : {std::pair(node::kTimelineKey, begins),
-                                  {partition::kRestoredKey, begins},
-                                  {node::kHorizonKey, at}}) {
-    value = std::to_string(time.value());
-    put_record(
-        batch, partition::position_of(key),
-        {.revision = Revision(0), .version = at, .created = {at, Revision(0)}, .value = value},
+  const auto put = [&](std::string_view key, const std::string& text) {
+    put_record(batch, partition::position_of(key),
+        {.revision = Revision(0), .version = at, .created = {at, Revision(0)}, .value = text},
         kRestoredBase.index);
+  };
+  put(node::kTimelineKey, std::to_string(begins.value()));
+  put(partition::kRestoredKey, std::to_string(begins.value()));
+  put(node::kHorizonKey, std::to_string(at.value()));
+  if (!founded_.schedule.target.empty()) {
+    founded_.schedule.is_paused = true;
+    founded_.schedule.set_ms = static_cast<int64_t>(txn::millis_of(now_));
+    put("__kahuna:setting:backup-schedule", node::encode(founded_.schedule));
   }
+  std::string value;
   partition::make_state_value(state_, value);
   for (const partition::Descriptor& each : partition::founding_descriptors(target_.partitions)) {
     batch.put(partition::make_state_row(each.id), value);
@@ -150,7 +159,7 @@ node::Founding RestoredState::founding() const {
   return {.cluster = founded_.cluster,
           .partitions = target_.partitions,
           .level = kCurrentSemanticLevel,
-          .replicas = kRestoredReplicas};
+          .replicas = founded_.replicas.value_or(kRestoredReplicas)};
 }
 
 }  // namespace kahuna::backup

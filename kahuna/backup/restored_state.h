@@ -5,10 +5,12 @@
 //   NC5 fencing tokens and keyspace revisions continue at that time's floors
 //      (partition/format/restored.h);
 //   NC6 a reset of the clock lowers all later versions to the restore's time. It lowers no token and
-//       no revision: those above their floor rise with the time, as the floor does.
+//       no revision: those above their floor rise with the time, as the floor does;
+//   NC7 the schedule of backups is paused, so that a trial writes nothing to the old cluster's target.
 #pragma once
 
 #include "kahuna/engine/engine.h"
+#include "kahuna/node/api/backup_schedule.h"
 #include "kahuna/node/cluster/identity.h"
 #include "kahuna/partition/state/dump.h"
 #include "runtime/host.h"
@@ -34,6 +36,8 @@ struct Founded {
   Timestamp at = {};
   uint64_t records = 0;
   bool has_users = false;
+  std::optional<size_t> replicas = {};  // the old cluster's factor; older backups lack it
+  node::BackupSchedule schedule = {};   // NC7
   bool is_clock_behind = false;  // this machine's clock is behind `at`: NC5 may fail
   Timestamp reset_to = {};       // 0: the timeline continues above `at`
   // Sequences that may give out numbers again, and those that Target::skipped_numbers has used up.

@@ -6,6 +6,7 @@
 #include "kahuna/cli/verbs/verbs.h"
 #include "kahuna/console/output.h"
 #include "kahuna/main/loop_world.h"
+#include "kahuna/main/process_limits.h"
 #include "kahuna/main/server.h"
 #include "runtime/probe.h"
 #if __has_include("sim/cli/command.h")
@@ -55,6 +56,7 @@ int main(int argc, char** argv) {
   if (const char* name = std::getenv("KAHUNA_MUTANT")) kahuna::set_active_mutant(name);
 #endif
   kahuna::console::open_missing_descriptors();
+  kahuna::explain_thread_limit();
   kahuna::net::keep_child_statuses();
   kahuna::console::protect_terminals();
   return kahuna::console::finish(kahuna::run(argc, argv));

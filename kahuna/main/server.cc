@@ -37,6 +37,7 @@
 #include "kahuna/main/loop_world.h"
 #include "kahuna/main/memory_use.h"
 #include "kahuna/main/process_figures.h"
+#include "kahuna/main/process_limits.h"
 #include "kahuna/main/protection.h"
 #include "kahuna/node/node.h"
 #include "kahuna/partition/state/state_machine.h"
@@ -532,6 +533,10 @@ int run_server(const cli::ServerOptions& given) {
     const Error& error = descriptors ? advertised.error() : descriptors.error();
     std::fprintf(stderr, "kahuna: %s\n", error.text.c_str());
     return cli::kUsage;
+  }
+  if (const Result<> writable = check_writable(options.data); !writable) {
+    std::fprintf(stderr, "kahuna: %s\n", writable.error().text.c_str());
+    return cli::kNegative;
   }
   net::LoopOptions loop_options;
   loop_options.io = options.io == "uring" ? net::IoBackend::kUring : net::IoBackend::kEpoll;

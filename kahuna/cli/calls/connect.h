@@ -15,6 +15,7 @@ struct ConnectOptions {
   bool ephemeral = false;
   ClientSecurity security;
   bool has_endpoints_flag = false;
+  bool are_endpoints_guessed = false;  // nobody has named any
   // All clients of a command or a shell keep to one cluster. Null: each client decides alone.
   std::shared_ptr<ClusterId> cluster = nullptr;
 };

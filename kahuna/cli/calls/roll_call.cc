@@ -5,6 +5,7 @@
 #include <set>
 
 #include "kahuna/node/api/conditions.h"
+#include "runtime/reason.h"
 
 namespace kahuna::cli {
 namespace {
@@ -105,11 +106,16 @@ bool is_majority(const std::set<std::string>& reached, const Json& voters) {
 
 }  // namespace
 
-RollCall call_roll(World& world, client::Client& client, const std::vector<Address>& endpoints) {
-  RollCall call{.nodes = StatusRequests(world, client).run(endpoints)};
+RollCall call_roll(World& world, client::Client& client, const ConnectOptions& connect) {
+  RollCall call{.nodes = StatusRequests(world, client).run(connect.endpoints)};
   leave_out_aliases(call.nodes, client.known_nodes());
   std::ranges::sort(call.nodes, {}, &RollCall::Node::address);
   call.members = members_among(call.nodes);
+  if (connect.are_endpoints_guessed && !call.members.empty())
+    std::erase_if(call.nodes, [&](const RollCall::Node& node) {
+      return !node.text && node.text.error().reason != Reason::kOtherCluster &&
+             status_of(node.text.error().code) == kUnavailable && call.member_at(node) == nullptr;
+    });
   return call;
 }
 

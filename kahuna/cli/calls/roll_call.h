@@ -38,7 +38,8 @@ struct RollCall {
   std::vector<Json> statuses() const;
 };
 
-// Queries the endpoints, then the nodes that their handshakes name.
-RollCall call_roll(World& world, client::Client& client, const std::vector<Address>& endpoints);
+// Queries the endpoints, then the nodes that their handshakes name. It leaves out a default endpoint
+// at which nothing answers and no member is listed.
+RollCall call_roll(World& world, client::Client& client, const ConnectOptions& connect);
 
 }  // namespace kahuna::cli

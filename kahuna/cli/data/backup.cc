@@ -81,7 +81,7 @@ class Backup final : public Verb {
     syntax.optional(
         "path", path_,
         "after list or check: a directory, a file, s3://BUCKET/PREFIX, or - for standard "
-        "input; after schedule: its target, or off",
+        "input; after schedule: its target, off, or resume",
         Takes::kBackupPlace);
     syntax.option("--full", take_.full,
                   "save everything, even if the directory has an earlier backup");
@@ -145,6 +145,7 @@ class Backup final : public Verb {
   }
 
   int run(World& world, const ConnectOptions& connect) override {
+    if (schedules() && path_ == "resume") return resume_schedule(world, connect);
     if (schedules()) return run_schedule(world, connect, schedule_, scheduled_.ends_encryption);
     return inspects() ? inspect(connect) : take(world, connect);
   }

@@ -67,6 +67,8 @@ std::string schedule_text(const node::BackupSchedule& schedule, const node::Back
         console::listed(schedule.target), schedule.is_encrypted ? ", encrypted" : "",
         kept_text(schedule),
         schedule.chain_max == 1 ? "all are" : fmt::format("one in {} is", schedule.chain_max));
+  if (schedule.is_paused)
+    text += "the restore has paused it; 'kahuna backup schedule resume' starts it\n";
   if (!last.id.empty())
     text += fmt::format("last good backup: {}, {}, {}, by {}{}\n", last.id,
                         age_text(now_ms, last.began_ms), placement::bytes_text(last.bytes),
@@ -156,15 +158,15 @@ Result<int> change_and_show(World& world, const ConnectOptions& connect,
 }  // namespace
 
 Result<std::optional<node::BackupSchedule>> read_schedule(const ScheduleArguments& arguments) {
-  const bool sets = !arguments.target.empty() && arguments.target != "off";
+  const bool sets = !arguments.target.empty() && arguments.target != "off" && arguments.target != "resume";
   const bool has_options = !(arguments.every + arguments.keep + arguments.full_every).empty() ||
                            arguments.encrypts || arguments.ends_encryption;
   if (arguments.encrypts && arguments.ends_encryption)
     return fail(ErrorCode::kInvalid, "give --encrypt or --no-encrypt, not both");
   if (sets ? arguments.every.empty() || arguments.keep.empty() : has_options)
     return fail(ErrorCode::kInvalid,
-                "write 'backup schedule TARGET --every 1h --keep 7d', 'backup schedule off' or "
-                "'backup schedule'");
+                "write 'backup schedule TARGET --every 1h --keep 7d', 'backup schedule off', "
+                "'backup schedule resume' or 'backup schedule'");
   if (!sets) return arguments.target.empty() ? std::nullopt : std::optional(node::BackupSchedule());
   RETURN_IF_ERROR(backup::check_place(arguments.target));
   if (backup::is_in_s3(arguments.target)
@@ -188,6 +190,16 @@ Result<std::optional<node::BackupSchedule>> read_schedule(const ScheduleArgument
   if (chain == 0) chain = std::clamp<int64_t>(kept / 2, 1, kUsualChain);
   schedule.chain_max = static_cast<uint64_t>(chain);
   return schedule;
+}
+
+int resume_schedule(World& world, const ConnectOptions& connect) {
+  const auto schedule = OperatorClient(world, connect).read(node::kBackupScheduleSetting).and_then(node::decode_backup_schedule);
+  if (!schedule) return failed(schedule.error(), connect);
+  if (schedule->target.empty())
+    return failed({ErrorCode::kInvalid, "there is no schedule to resume; 'kahuna backup schedule TARGET --every 1h --keep 7d' sets one"}, connect);
+  node::BackupSchedule resumed = *schedule;
+  resumed.is_paused = false;
+  return run_schedule(world, connect, resumed, /*ends_encryption=*/false);
 }
 
 int run_schedule(World& world, const ConnectOptions& connect,

@@ -18,5 +18,7 @@ Result<std::optional<node::BackupSchedule>> read_schedule(const ScheduleArgument
 // Returns the exit status, which is 1 while the last attempt has failed.
 int run_schedule(World& world, const ConnectOptions& connect,
                  std::optional<node::BackupSchedule> schedule, bool ends_encryption);
+// The same for the schedule that a restore has paused.
+int resume_schedule(World& world, const ConnectOptions& connect);
 
 }  // namespace kahuna::cli

@@ -17,6 +17,7 @@ class Doctor final : public Verb {
     syntax.verb("doctor", "check this machine and the cluster, and say how to fix each fault",
                 Scope::kCluster);
     syntax.optional("part", part_, "machine | cluster; without it, both");
+    data_ = environment("KAHUNA_DATA").value_or("");
     syntax.option("--data", data_, "check the disk of this directory, with a few synced writes",
                   Takes::kPath);
   }

@@ -11,7 +11,7 @@ void examine_backups(const Json& report, Findings& findings) {
   constexpr int64_t kGraceSeconds = 600;  // as in the alert KahunaBackupTooOld
   const Json &schedule = report["schedule"], &last = report["last"];
   const std::string& target = schedule["target"].text;
-  if (target.empty()) return;
+  if (target.empty() || schedule["paused"].is_true()) return;  // a condition reports a pause
   const auto number = [](const Json& field) { return static_cast<int64_t>(whole_number(field)); };
   const int64_t age_seconds = node::backup_age_seconds(
       {.target = target, .set_ms = number(schedule["set_ms"])},

@@ -130,6 +130,7 @@ std::string check_of(const std::string& condition) {
                                     {"clock", "time"},
                                     {"other_cluster", "cluster"},
                                     {"quota", "quota"},
+{"backup", "backup"},
                                     {"level", "version"},
                                     {"replicas", "reserve"},
                                     {"link", "network"},
@@ -253,7 +254,7 @@ void examine_time(World& world, client::Client& client, Findings& findings) {
 
 void examine_cluster(World& world, const ConnectOptions& connect, Findings& findings) {
   const auto client = make_client(world, connect);
-  const RollCall call = call_roll(world, *client, connect.endpoints);
+  const RollCall call = call_roll(world, *client, connect);
   const size_t clusters =
       examine_cluster_ids(statuses_of_all_clusters(world, connect, call), findings);
   if (clusters > 1) return;

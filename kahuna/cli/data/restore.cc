@@ -2,6 +2,7 @@
 #include "kahuna/backup/restore.h"
 
 #include <algorithm>
+#include <filesystem>
 
 #include "kahuna/backup/recover.h"
 #include "kahuna/cli/arguments/settings.h"
@@ -20,11 +21,15 @@ class Founder : public Verb {
   void declare(Syntax& syntax) override {
     syntax.option("--reset-clock", target_.resets_clock,
                   "take a cluster's clock that is ahead back to this machine's");
+    target_.directory = environment("KAHUNA_DATA").value_or("");
     syntax.option("--data", target_.directory,
                   "an empty directory for the new node; several founders get one each inside it",
                   Takes::kPath);
-    syntax.parameters.back().is_required = true;
-    syntax.option("--founders", founders_, "the new cluster's nodes: NAME=HOST:PORT,…");
+    syntax.parameters.back().is_required = target_.directory.empty();
+    syntax.option("--founders", founders_,
+                  "the new cluster's nodes: NAME=HOST:PORT,…; default: n1=127.0.0.1:2073, or KAHUNA_FOUNDERS with --name");
+    syntax.option("--name", name_,
+                  "write the directory of this founder alone; the others start empty and join it");
     syntax.option("--partitions", partitions_, "of the new cluster, 1..16384");
     syntax.option(
         "--skip-sequences", numbers_,
@@ -46,7 +51,14 @@ class Founder : public Verb {
         assign(target_.skipped_numbers, console::Setting::kNumber, numbers_, "--skip-sequences"));
     if (target_.skipped_numbers > 1'000'000'000'000)
       return fail(ErrorCode::kInvalid, "--skip-sequences must be 0..1000000000000");
+    if (founders_.empty() && !name_.empty()) founders_ = environment("KAHUNA_FOUNDERS").value_or("");
+    if (founders_.empty()) founders_ = (name_.empty() ? "n1" : name_) + "=127.0.0.1:2073";
     ASSIGN_OR_RETURN(target_.founders, read_founders(founders_));
+    if (!name_.empty()) {
+      std::erase_if(target_.founders, [&](const auto& founder) { return founder.first != name_; });
+      if (target_.founders.empty())
+        return fail(ErrorCode::kInvalid, "--name '" + name_ + "' is not among the founders " + founders_);
+    }
     for (const auto& [name, address] : target_.founders)
       if (name == "." || name == "..")
         return fail(ErrorCode::kInvalid,
@@ -65,6 +77,8 @@ class Founder : public Verb {
     out.text("cluster", std::to_string(founded.cluster.value())).number("records", founded.records);
     out.values("repeating_sequences", founded.repeating_sequences);
     out.values("exhausted_sequences", founded.exhausted_sequences);
+    if (founded.replicas) out.number("replicas", *founded.replicas);
+    if (founded.schedule.is_paused) out.text("paused_schedule", founded.schedule.target);
     if (founded.reset_to) out.text("clock_reset_to", time_text(founded.reset_to));
     return out.append(version_fields(founded.at));
   }
@@ -104,11 +118,21 @@ class Founder : public Verb {
     if (target_.founders.size() == 1)
       console::print(
           "start further nodes on empty directories: each run makes a separate cluster\n");
+    print_redundancy(founded);
     if (founded.has_users)
       console::print("it has users: add --root-password-file and the flags for TLS\n");
   }
 
  private:
+  void print_redundancy(const backup::Founded& founded) const {
+    if (!founded.replicas)
+      console::print("this older backup names no replication factor and no schedule of backups: the "
+          "factor is 3; see 'kahuna partitions replicas' and 'kahuna backup schedule'\n");
+    else if (*founded.replicas > target_.founders.size())
+      console::print("the replication factor is {0}: it needs {0} members\n", *founded.replicas);
+    if (founded.schedule.is_paused)
+      console::print("the schedule of backups is paused: run 'kahuna backup schedule resume' unless this is a trial\n");
+  }
   static std::string names_of(std::vector<std::string> names, size_t most) {
     std::ranges::sort(names);
     std::string text;
@@ -118,7 +142,7 @@ class Founder : public Verb {
   }
 
   backup::Target target_;
-  std::string founders_ = "n1=127.0.0.1:2073", partitions_ = "16", tokens_ = "0", numbers_ = "0";
+  std::string founders_, name_, partitions_ = "16", tokens_ = "0", numbers_ = "0";
 };
 
 class Restore final : public Founder {
@@ -136,6 +160,7 @@ class Restore final : public Founder {
     syntax.option("--as-of", as_of_,
                   "a moment that a backup covers: 2026-12-21T08:30:00Z, 10m (ago), or a version");
     syntax.option("--key-file", key_file_, "file with the key of encrypted backups", Takes::kPath);
+    syntax.option("--if-empty", if_empty_, "do nothing, and exit with 0, if --data holds a node");
   }
   Result<> check() override {
     RETURN_IF_ERROR(backup::check_place(source_.path));
@@ -144,6 +169,13 @@ class Restore final : public Founder {
   }
 
   int run(World& world, const ConnectOptions& connect) override {
+    std::error_code unreadable;  // the restore reports it
+    const std::string first = target().directory_of(target().founders.front().first);
+    if (if_empty_ && std::filesystem::exists(first + "/identity", unreadable)) {
+      connect.json ? print_json(Object().truth("skipped", true))
+                   : console::print("{} holds a node, so nothing is restored\n", first);
+      return kSuccess;
+    }
     const int64_t now_ms = world.host().clock->wall().nanos() / 1'000'000;
     source_.now = client::timestamp_of(uint64_t(std::max<int64_t>(now_ms, 0)));
     if (!as_of_.empty()) {
@@ -168,6 +200,7 @@ class Restore final : public Founder {
  private:
   backup::Source source_;
   std::string as_of_, key_file_;
+  bool if_empty_ = false;
 };
 
 // The hash of a bucket, and perhaps a key inside it.

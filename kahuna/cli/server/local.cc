@@ -16,6 +16,7 @@
 #include <fstream>
 
 #include "kahuna/cli/arguments/config.h"
+#include "kahuna/cli/arguments/settings.h"
 #include "kahuna/cli/output/json.h"
 #include "kahuna/cli/output/text.h"
 #include "kahuna/cli/server/cores.h"
@@ -44,6 +45,7 @@ struct LocalOptions {
   size_t loops = 0;                   // event loops of each node; 0: by its share of the machine
   std::string engine = "rocks", io = "uring";
   bool etcd = false;
+  std::string host = environment("KAHUNA_LOCAL_HOST").value_or("127.0.0.1");
 };
 
 struct Plan {
@@ -180,6 +182,9 @@ class LocalCluster {
     return std::nullopt;
   }
 
+  std::string bound(const Address& address) const {
+    return to_string(Address{options_.host, address.port});
+  }
   uint64_t memory_mib_of_a_node() const {
     return default_memory_mib(machine_memory_bytes(), children_.size());
   }
@@ -197,19 +202,21 @@ class LocalCluster {
     }
     std::vector<std::string> words = {"kahuna",       "server",
                                             "--name",       child.name,
-                                            "--listen",     to_string(child.address),
+                                            "--listen",     bound(child.address),
                                             "--data",       options_.data + "/" + child.name,
                                             joins ? "--join" : "--founders", founders,
                                             "--partitions", std::to_string(plan_.partitions),
                                             "--loops",      std::to_string(loops_of_a_node()),
                                             "--engine",     options_.engine,
                                             "--io",         options_.io};
+    if (options_.host != child.address.host)
+      words.insert(words.end(), {"--advertise", to_string(child.address)});
     if (!std::getenv("KAHUNA_MEMORY_MIB"))
       words.insert(words.end(), {"--memory-mib", std::to_string(memory_mib_of_a_node())});
-    if (child.http) words.insert(words.end(), {"--http", to_string(*child.http)});
-    if (child.redis) words.insert(words.end(), {"--redis", to_string(*child.redis)});
+    if (child.http) words.insert(words.end(), {"--http", bound(*child.http)});
+    if (child.redis) words.insert(words.end(), {"--redis", bound(*child.redis)});
     if (child.etcd)
-      words.insert(words.end(), {"--etcd", to_string(*child.etcd), "--etcd-port-offset",
+      words.insert(words.end(), {"--etcd", bound(*child.etcd), "--etcd-port-offset",
                                  std::to_string((&child - children_.data()) * kKeyspacePortStep)});
     std::vector<char*> arguments;
     for (const std::string& word : words) arguments.push_back(const_cast<char*>(word.c_str()));
@@ -376,6 +383,9 @@ class LocalVerb final : public Verb {
     syntax.option("--loops", options_.loops, "event loops of each node; 0: its share of the cores");
     syntax.option("--base-port", options_.base_port,
                   "port of the first node; 10 more for each further one (default: 2073)");
+    syntax.choice("--host", options_.host, {"127.0.0.1", "0.0.0.0"},
+                  "0.0.0.0 opens the ports to other machines, without TLS or users, as a container "
+                  "needs it (KAHUNA_LOCAL_HOST)");
     syntax.option("--etcd", options_.etcd, "serve etcd's clients too, from port 2379 on");
     syntax.choice("--engine", options_.engine, {"rocks", "memory"},
                   "the storage engine; memory keeps only images on disk");

@@ -31,7 +31,7 @@ class LevelVerb final : public Verb {
 
  private:
   static Result<> show(World& world, client::Client& client, const ConnectOptions& connect) {
-    const RollCall call = call_roll(world, client, connect.endpoints);
+    const RollCall call = call_roll(world, client, connect);
     Error error(ErrorCode::kUnavailable, "no node of a cluster serves; see 'kahuna status'");
     std::pair<uint64_t, bool> highest;  // a node may lag, or know no hold
     for (const RollCall::Node& node : call.nodes) {

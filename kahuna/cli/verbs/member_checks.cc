@@ -19,7 +19,7 @@ constexpr Duration kQuestionPause = Duration::millis(250);
 RollCall call_roll_briefly(World& world, const ConnectOptions& connect) {
   client::Options brief = client_options(connect);
   brief.timeout = std::min(connect.timeout, Duration::seconds(1));
-  return call_roll(world, *client::Client::create(world.host(), brief), connect.endpoints);
+  return call_roll(world, *client::Client::create(world.host(), brief), connect);
 }
 
 // While one member is down, the name of a healthy one is most likely a mistake, and its removal
@@ -44,7 +44,7 @@ int answer_question(World& world, const ConnectOptions& connect, const MemberQue
   const Time deadline = clock.now() + question.wait;
   for (std::string shown;; run_for(world, kQuestionPause)) {
     const bool is_last = clock.now() >= deadline;
-    const RollCall call = call_roll(world, *make_client(world, connect), connect.endpoints);
+    const RollCall call = call_roll(world, *make_client(world, connect), connect);
     const std::vector<Json> statuses = call.statuses();
     if (statuses.empty() && !call.nodes.front().text) {
       const Error& error = call.nodes.front().text.error();
@@ -72,7 +72,7 @@ Result<std::string> check_removal(World& world, client::Client& client, const Co
   RollCall call = call_roll_briefly(world, connect);
   // Only a possible refusal waits for the whole timeout.
   if (!is_forced && (call.members.empty() || (!call.voters_down().empty() && call.voters_down() != name)))
-    call = call_roll(world, client, connect.endpoints);
+    call = call_roll(world, client, connect);
   if (!is_forced && call.members.empty()) return fail(ErrorCode::kUnavailable, "no node answers");
   if (!is_forced) RETURN_IF_ERROR(check_healthy_member(call, name));
   const std::vector<Json> statuses = call.statuses();

@@ -87,7 +87,7 @@ class StatusVerb final : public Verb {
   }
 
   int run(World& world, const ConnectOptions& connect) override {
-    const RollCall call = call_roll(world, *make_client(world, connect), connect.endpoints);
+    const RollCall call = call_roll(world, *make_client(world, connect), connect);
     const auto refusing = std::ranges::find_if(call.nodes, has_refused);
     if (refusing != call.nodes.end() && call.members.empty())
       return failed(refusing->text.error(), connect);

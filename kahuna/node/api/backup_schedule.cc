@@ -32,6 +32,7 @@ std::string encode(const BackupSchedule& schedule) {
   out.text("target", schedule.target).number("every_seconds", schedule.every_seconds);
   out.number("keep", schedule.kept).number("full_every", schedule.chain_max);
   out.number("mib_per_second", schedule.mib_per_second).truth("encrypted", schedule.is_encrypted);
+  if (schedule.is_paused) out.truth("paused", true);
   return out.number("set_ms", schedule.set_ms).number("keep_seconds", schedule.kept_seconds).take();
 }
 
@@ -51,7 +52,7 @@ Result<BackupSchedule> decode_backup_schedule(std::string_view text) {
   BackupSchedule schedule{
       in.text("target"),         in.natural("every_seconds"),  in.natural("keep"),
       in.natural("full_every"),  in.natural("mib_per_second"), in.truth("encrypted"),
-      in.long_integer("set_ms"), in.natural("keep_seconds")};
+      in.long_integer("set_ms"), in.natural("keep_seconds"), in.truth("paused")};
   if (!in.wrong().empty()) return fail(ErrorCode::kInvalid, in.wrong());
   if (!schedule.target.empty() &&
       (schedule.every_seconds == 0 || schedule.every_seconds > kSecondsMax || schedule.kept == 0))

@@ -28,6 +28,7 @@ struct BackupSchedule {
   int64_t set_ms = 0;
   // Above 0: backups stay so long. `kept` is kAll then, so that older nodes delete nothing.
   uint64_t kept_seconds = 0;
+  bool is_paused = false;  // by a restore, until an operator resumes it
 };
 
 struct BackupState {

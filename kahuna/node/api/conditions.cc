@@ -139,6 +139,11 @@ void add_other_conditions(const Health& health, ConditionList& list) {
             .text = with_unit(health.full_quotas, "quota") + " full: writes there are refused",
             .advice = "run 'kahuna quota list', then delete keys or raise the quota",
             .is_of_cluster = true});
+  list.add(health.are_backups_paused,
+           {.name = "backups_paused",
+            .text = "the restore has paused the schedule of backups",
+            .advice = "run 'kahuna backup schedule resume', or 'kahuna backup schedule off'",
+            .is_of_cluster = true});
   std::string relayed;
   for (const auto& [peer, relay] : health.relays)
     relayed += (relayed.empty() ? "reaches " : ", and ") + peer + " only through " + relay;

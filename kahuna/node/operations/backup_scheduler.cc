@@ -37,6 +37,7 @@ void BackupScheduler::update() {
 }
 
 bool BackupScheduler::is_due() const {
+  if (schedule_.is_paused) return false;
   if (!state_.runner.empty())
     return host_.clock->now() - state_seen_ >= kTakeOver || MUTANT(backup_ignores_the_claim);
   // A time that lies far ahead comes from a wrong clock.

@@ -7,6 +7,7 @@
 #include "schemas/body.h"
 #include "schemas/dump_generated.h"
 #include "schemas/meta_generated.h"
+#include "schemas/placement_generated.h"
 #include "schemas/tables.h"
 
 namespace kahuna::partition {
@@ -16,7 +17,9 @@ namespace {
 constexpr std::string_view kDumpedUsersKey = "__kahuna:users",
                            kDumpedQuotasKey = "__kahuna:setting:quotas",
                            kDumpedLimitsKey = "__kahuna:setting:user-limits",
-                           kDumpedFoundingKey = "__kahuna:founding";
+                           kDumpedFoundingKey = "__kahuna:founding",
+ kDumpedOrdersKey = "__kahuna:placement",
+ kDumpedScheduleKey = "__kahuna:setting:backup-schedule";
 // The work for a record beside its bytes, so that a page of small records takes no longer than others.
 constexpr size_t kDumpedRecordBytes = 64;
 
@@ -81,11 +84,24 @@ std::string encode_dump_page(const DumpPage& page) {
     const auto from = bytes_in(builder, page.from);
     const auto next = bytes_in(builder, page.next);
     const auto rows = bytes_in(builder, page.rows);
+    const auto schedule = bytes_in(builder, page.backup_schedule);
     return dump::CreatePage(builder, from, next, page.below.value(), rows, page.is_whole,
                             page.has_history, page.log_time.value(), page.first_token.value(),
                             page.ephemeral_begins, page.partition.value(), page.cluster.value(),
-                            page.read_bytes);
+                            page.read_bytes, page.replicas, schedule);
   });
+}
+
+Result<> add_settings(StateMachine& state, DumpPage& page) {
+  ASSIGN_OR_RETURN(const auto founded, state.get(kDumpedFoundingKey));
+  if (const auto founding = founded ? Body<meta::Founding>::read(founded->value) : std::nullopt)
+    page.replicas = static_cast<int32_t>((*founding)->replicas());
+  ASSIGN_OR_RETURN(const auto ordered, state.get(kDumpedOrdersKey));
+  if (const auto orders = ordered ? Body<placing::Orders>::read(ordered->value) : std::nullopt)
+    page.replicas = static_cast<int32_t>((*orders)->factor());
+  ASSIGN_OR_RETURN(const auto schedule, state.get(kDumpedScheduleKey));
+  if (schedule) page.backup_schedule = schedule->value;
+  return {};
 }
 
 }  // namespace
@@ -135,7 +151,9 @@ Result<DumpPage> decode_dump_page(std::string_view body) {
                   .ephemeral_begins = page.ephemeral_begins(),
                   .partition = PartitionId(page.partition()),
                   .cluster = ClusterId(page.cluster()),
-                  .read_bytes = page.read_bytes()};
+                  .read_bytes = page.read_bytes(),
+.replicas = page.replicas(),
+.backup_schedule = text_of(page.backup_schedule())};
 }
 
 Result<DumpPage::Records> DumpPage::records() const {
@@ -161,6 +179,7 @@ Result<DumpPage> dump_page(StateMachine& machine, const DumpRequest& request, Ti
                 .first_token = state.first_token,
                 .ephemeral_begins = state.ephemeral_begins,
                 .partition = state.descriptor.id};
+  if (page.partition == PartitionId(0)) RETURN_IF_ERROR(add_settings(machine, page));
   DumpedRows rows;
   const auto take = [&](std::string_view position, const Head& head) {
     if (page.partition == PartitionId(0)) {

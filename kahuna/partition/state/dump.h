@@ -40,6 +40,9 @@ struct DumpPage {
   PartitionId partition = {};
   ClusterId cluster = {};   // in meta's page
   uint64_t read_bytes = 0;  // unchanged records included
+  // In meta's page. A restore makes new records of them.
+  int32_t replicas = -1;  // the replication factor; 0: all members; -1: unknown
+  std::string backup_schedule = {};
 
   // Ascending by position, then newest first. The views point into `rows`.
   using Records = std::vector<std::pair<std::string_view, RecordRow>>;
