@@ -26,7 +26,7 @@ void remove_limits(FrontendApi& service, std::string user, const OperationId& de
     if (limits.erase(user) == 0) return done(Result<>());
     Request write = request_for_limits();
     write.command.operation = {(~deletion.client + (deletion.sequence << 1U)) | 1U,
-                               static_cast<uint64_t>(stored.revision.value()),
+                               static_cast<uint64_t>(stored.revision.next().value()),
                                service.view().watermark()};
     write.command.body = encode(limits);
     write.command.conditions.if_revision = stored.revision;
