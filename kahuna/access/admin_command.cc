@@ -56,6 +56,16 @@ Result<> change_user(Users& all, const AdminCommand& command) {
       return require(
           user.tokens.emplace(command.item, command.secret).second,
           subject + " has a token " + shown(command.item) + " already; choose another label");
+    case What::kAddPassword:
+      RETURN_IF_ERROR(require(is_password_hash(command.secret), "send the hash of the password"));
+      RETURN_IF_ERROR(require(user.password_hash.size() <= kPasswordHashBytes,
+          subject + " has two passwords already; run 'kahuna user drop-old-password' first"));
+      user.password_hash.insert(0, command.secret);
+      return {};
+    case What::kDropOldPassword:
+      RETURN_IF_ERROR(require(user.password_hash.size() > kPasswordHashBytes, subject + " has no old password"));
+      user.password_hash.resize(kPasswordHashBytes);
+      return {};
     default:
       user.password_hash = command.secret;
       return require(command.secret.empty() || is_password_hash(command.secret),
@@ -100,13 +110,13 @@ std::string encode(const AdminCommand& command) {
                secret = builder.CreateString(command.secret);
     return users::CreateAdminCommand(builder, static_cast<uint8_t>(command.what), name, item,
                                      secret, static_cast<uint8_t>(command.right),
-                                     command.revision.value());
+                                     command.revision.value(), command.is_draft);
   });
 }
 
 Result<AdminCommand> decode_admin_command(std::string_view bytes) {
   const auto body = Body<users::AdminCommand>::read(bytes);
-  if (!body || What((*body)->what()) > What::kCompare || Right((*body)->right()) > Right::kAdmin)
+  if (!body || What((*body)->what()) > What::kDropOldPassword || Right((*body)->right()) > Right::kAdmin)
     return fail(ErrorCode::kInvalid, "the request's body is malformed");
   const users::AdminCommand& sent = **body;
   return AdminCommand{.what = What(sent.what()),
@@ -114,7 +124,8 @@ Result<AdminCommand> decode_admin_command(std::string_view bytes) {
                       .item = flatbuffers::GetString(sent.item()),
                       .secret = flatbuffers::GetString(sent.secret()),
                       .right = Right(sent.right()),
-                      .revision = Revision(sent.revision())};
+                      .revision = Revision(sent.revision()),
+.is_draft = sent.is_draft()};
 }
 
 std::string describe(const AdminCommand& command) {
@@ -131,6 +142,9 @@ std::string describe(const AdminCommand& command) {
     case What::kDeleteRole: return "role delete " + name;
     case What::kGrantRight: return "role grant " + name + " " + name_of(command.right) + item;
     case What::kRevokeRight: return "role revoke " + name + item;
+    case What::kEnforce: return "enforce users";
+    case What::kAddPassword: return "user password --keep-old " + name;
+    case What::kDropOldPassword: return "user drop-old-password " + name;
     case What::kList:
     case What::kCompare: break;
   }
@@ -140,9 +154,13 @@ std::string describe(const AdminCommand& command) {
 Result<Users> apply_command(Users users, const AdminCommand& command) {
   RETURN_IF_ERROR(require(command.what != What::kList && command.what != What::kCompare,
                           "the request changes nothing"));
+  // A node that lags may take enforced users for absent, and has then checked no right.
+  RETURN_IF_ERROR(require(!command.is_draft || !users.are_enforced(), "users have just been turned on; sign in, and try again"));
+  users.is_draft = command.is_draft;
+  if (command.what == What::kEnforce) return users;
   RETURN_IF_ERROR(check_user_name(command.name));
-  RETURN_IF_ERROR(command.what < What::kAddRole ? change_user(users, command)
-                                                : change_role(users, command));
+  const bool is_of_role = command.what >= What::kAddRole && command.what <= What::kRevokeRight;
+  RETURN_IF_ERROR(is_of_role ? change_role(users, command) : change_user(users, command));
   RETURN_IF_ERROR(require(encode(users).size() <= kRecordBytesMax,
                           "users, roles and tokens take 512 KiB at most; delete some first"));
   return users;

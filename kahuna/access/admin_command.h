@@ -24,14 +24,22 @@ struct AdminCommand {
     kDeleteRole = 9,
     kGrantRight = 10,  // `item`: the prefix
     kRevokeRight = 11,
-    kCompare = 12  // between nodes, about `revision` (kahuna/node/auth/directory.h)
+    kCompare = 12,  // between nodes, about `revision` (kahuna/node/auth/directory.h)
+    kEnforce = 13,  // ends the draft (users.h, UR4)
+    kAddPassword = 14,  // as kSetPassword, but the present password stays valid too
+    kDropOldPassword = 15
   };
   What what = What::kList;
   std::string name;  // of the user or role
   std::string item, secret;
   Right right = Right::kNone;
   Revision revision;
+  bool is_draft = false;  // the node that took the command enforces no users
+
+  // Older nodes would misread the resulting record.
+  bool needs_overlap_level() const { return is_draft || what > What::kCompare; }
 };
+inline constexpr SemanticLevel kOverlapLevel{12};
 using Wish = AdminCommand;  // the former name, for programs that use client/users.h
 
 inline constexpr size_t kUserNameBytesMax = 256;

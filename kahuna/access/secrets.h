@@ -13,8 +13,10 @@ inline constexpr int kPasswordCost = 15;
 
 // Both are slow on purpose: never call them on a loop that serves others.
 std::string hash_password(std::string_view password, int cost = kPasswordCost);
+// `hash` may also be a pair: two hashes in a row, of which either one counts.
 bool matches(std::string_view hash, std::string_view password);
 
+inline constexpr size_t kPasswordHashBytes = 50;
 bool is_password_hash(std::string_view text);
 
 // A token has 256 random bits, so a quick digest protects it.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "kahuna/access/secrets.h"
 #include "runtime/bytes.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
@@ -64,7 +65,7 @@ Grants Users::grants_of(const std::string& user) const {
 Users Users::without_secrets() const {
   Users copy = *this;
   for (auto& [name, user] : copy.users) {
-    if (!user.password_hash.empty()) user.password_hash = "set";
+    if (!user.password_hash.empty()) user.password_hash = user.password_hash.size() > kPasswordHashBytes ? "two" : "set";
     for (auto& [label, digest] : user.tokens) digest.clear();
   }
   return copy;
@@ -76,14 +77,14 @@ std::string encode(const Users& users) {
     std::vector<Offset<users::Role>> roles;
     for (const auto& [name, user] : users.users) people.push_back(put_user(builder, name, user));
     for (const auto& [name, grants] : users.roles) roles.push_back(put_role(builder, name, grants));
-    return users::CreateRecordDirect(builder, &people, &roles);
+    return users::CreateRecordDirect(builder, &people, &roles, users.is_draft);
   });
 }
 
 std::optional<Users> decode_users(std::string_view bytes) {
   const auto record = Body<users::Record>::read(bytes);
   if (!record) return std::nullopt;
-  Users found;
+  Users found{.is_draft = (*record)->is_draft()};
   for (const users::User* stored : all((*record)->users())) {
     User& user = found.users[GetString(stored->name())];
     user.password_hash = GetString(stored->password_hash());

@@ -2,7 +2,9 @@
 //
 //   UR1 a role grants rights on prefixes. Rights only add up: no grant takes any away;
 //   UR2 every role that a user has exists;
-//   UR3 the record holds no user "root": each node has root's password from a file.
+//   UR3 the record holds no user "root": each node has root's password from a file;
+//   UR4 users that were made before any node had root's password are a draft. The first node with
+//       that password ends the draft for good.
 #pragma once
 
 #include <array>
@@ -34,7 +36,7 @@ using Grants = std::map<std::string, Right>;  // by prefix
 Right right_on(const Grants& grants, std::string_view name);
 
 struct User {
-  std::string password_hash;  // empty: none
+  std::string password_hash;  // empty: none; it may be a pair (secrets.h)
   std::set<std::string> roles;
   std::map<std::string, std::string> tokens;  // digests by label
   friend bool operator==(const User&, const User&) = default;
@@ -43,10 +45,13 @@ struct User {
 struct Users {
   std::map<std::string, User> users;
   std::map<std::string, Grants> roles;
+  bool is_draft = false;  // UR4
 
+  bool is_empty() const { return users.empty() && roles.empty(); }
+  bool are_enforced() const { return !is_draft && !is_empty(); }
   // The grants of all roles of that user and of the anonymous role.
   Grants grants_of(const std::string& user) const;
-  // Each password hash becomes "set", and each digest empty.
+  // Each password hash becomes "set", or "two" for a pair, and each digest empty.
   Users without_secrets() const;
   friend bool operator==(const Users&, const Users&) = default;
 };

@@ -11,6 +11,7 @@
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/text/typed.h"
 #include "net/codec/tls_checks.h"
+#include "net/codec/tls_optional.h"
 #include "net/sockets.h"
 
 namespace kahuna {
@@ -52,12 +53,12 @@ Protection::Protection(Host& host, const cli::ServerOptions& options, cli::Log& 
 Result<> Protection::open() {
   const cli::ServerSecurity& settings = options_.security;
   if (!settings.audit_log.empty()) RETURN_IF_ERROR(output_.open_audit_log(settings.audit_log));
-  if (!settings.root_password_file.empty()) {
-    ASSIGN_OR_RETURN(const std::string password,
-                     cli::read_secret(settings.root_password_file, "Password of root"));
+  for (const std::string& file : {settings.root_password_file, settings.other_root_password_file}) {
+    if (file.empty()) continue;
+    ASSIGN_OR_RETURN(const std::string password, cli::read_secret(file, "Password of root"));
     if (const std::string flaw = text::password_flaw(password); !flaw.empty())
-      log_.warn("root-password", {{"text", settings.root_password_file + ": " + flaw}});
-    root_password_hash_ = access::hash_password(password);
+      log_.warn("root-password", {{"text", file + ": " + flaw}});
+    root_password_hash_ += access::hash_password(password);
   }
   std::vector<Port*> secured;
   for (Port* port : {&native_, &http_, &redis_, &etcd_}) {
@@ -75,8 +76,11 @@ Result<> Protection::open() {
 }
 
 node::Security Protection::of_node() {
-  return {native_.context, root_password_hash_,
-          [this](const node::AuditLine& line) { audit(line); }};
+  const cli::ServerSecurity& settings = options_.security;
+  return {.tls = native_.context, .root_password_hash = root_password_hash_,
+          .on_audit = [this](const node::AuditLine& line) { audit(line); },
+          .plain = settings.is_tls_optional ? std::make_shared<tls::PlainPolicy>() : nullptr,
+          .is_cert_shared = settings.is_cert_shared};
 }
 
 gateway::http::AccessPolicy Protection::policy_of(const Port& port) const {
@@ -88,7 +92,7 @@ gateway::http::AccessPolicy Protection::policy_of(const Port& port) const {
           .hosts = settings.hosts,
           .own_hosts = {machine.data(), port.address->host, options_.listen.host,
                         options_.advertise.value_or(Address()).host, options_.etcd.advertise.host},
-          .is_plain_loopback = !port.context && is_on_loopback(*port.address),
+          .is_plain_loopback = (!port.context || settings.is_tls_optional) && is_on_loopback(*port.address),
           .needs_certificate = port.context && settings.client_cert_auth};
 }
 
@@ -138,10 +142,13 @@ Result<> Protection::adopt(Port& port, const Result<tls::Pem>& pem) {
 // fails this check only gets a warning unless it would replace one that passes.
 Result<> Protection::check_for_peers(const Port& port, const tls::Context& context) {
   const std::string& path = port.files.certificate;
-  if (!context.subject().is_node || context.subject().name != options_.name)
+  const bool is_shared = options_.security.is_cert_shared;
+  if (is_shared && (!context.subject().is_node || context.subject().name.empty()))
+    return fail(ErrorCode::kInvalid, path + " is not a node's certificate: its subject must have OU=" + std::string(tls::kNodeUnit) + " and a CN");
+  if (!is_shared && (!context.subject().is_node || context.subject().name != options_.name))
     return fail(ErrorCode::kInvalid,
                 path + " is not this node's certificate: its subject must have OU=" +
-                    std::string(tls::kNodeUnit) + " and CN=" + options_.name);
+                    std::string(tls::kNodeUnit) + " and CN=" + options_.name + "; nodes that share a certificate need --tls-shared-cert");
   const WallTime now = host_.clock->wall();
   const tls::Context& earlier = *port.context;
   const bool is_reload = earlier.native() != nullptr;

@@ -25,6 +25,7 @@ Result<> NodeImpl::boot(Suspend s) {
   if ((options_.security.tls || is_only_member()) && !MUTANT(users_assumed_absent_at_start))
     gate_.directory.doubt();
   gate_.directory.send_changed();
+  RETURN_IF_ERROR(tls_requirement_.open(s));
   peers_.arrivals().set_tls(gate_.native_tls());
   ASSIGN_OR_RETURN(listener_, once_free(s, [this] {
                      return host_.network->listen(
@@ -121,6 +122,7 @@ Result<> NodeImpl::start_groups(Suspend s) {
   horizon_.open(*engine_);
   prefix_horizons_.open(*engine_);
   gate_.directory.update();
+  tls_requirement_.update();
   operations_.on_meta();
   prefix_horizons_.update(shared_.quotas->get());
   if (!options_.security.tls) gate_.directory.trust_own_log();

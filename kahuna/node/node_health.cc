@@ -48,6 +48,7 @@ Health NodeImpl::assess_health(const NodeStatus& status) {
                 .is_disk_nearly_full = status.disk_nearly_full,
                 .disk_free_bytes = status.disk_free_bytes};
   health.is_stopping = is_stopping_;
+  gate_.describe(health);
   peers_.describe(health);
   for (const NodeStatus::Peer& peer : status.peers)
     if (!peer.relay.empty()) health.relays.emplace_back(peer.name, peer.relay);

@@ -3,6 +3,7 @@
 // node_disk.cc (what follows when the disk has lost something), node_wiring.cc (which part hears of what).
 #pragma once
 
+#include "kahuna/node/auth/tls_requirement.h"
 #include "kahuna/node/balancer/placing.h"
 #include "kahuna/node/balancer/reconciler.h"
 #include "kahuna/node/clock/horizon.h"
@@ -215,6 +216,7 @@ class NodeImpl final : public Node,
       {host_, options_, identity_, meta_, map_, shards_, service_, serving_.router, peers_});
   Operations operations_{host_, options_, meta_, service_, serving_.router, *shared_.quotas,
                          *shared_.users, [this] { return disk_.scarce_room(); }};
+  TlsRequirement tls_requirement_{host_, options_.security, meta_};
   MetaMirror mirror_{*host_.clock, service_, map_, gate_.directory, [this] { on_map(); }};
   DiskMonitor disk_{host_, options_, [this](DiskHealth health) { on_disk_health(health); }};
   std::unique_ptr<Listener> listener_;

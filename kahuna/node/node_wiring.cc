@@ -51,6 +51,7 @@ void NodeImpl::subscribe() {
     horizon_.update();
     placing_->on_meta();
     gate_.directory.update();
+    tls_requirement_.update();
     operations_.on_meta();
     prefix_horizons_.update(shared_.quotas->get());
   });

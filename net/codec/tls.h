@@ -68,9 +68,12 @@ struct Serving {
   std::function<void(const Address& from, const std::string& why)> on_refused;  // may be empty
 };
 
-// `serving` outlives the stream.
+class PlainPolicy;  // tls_optional.h
+
+// `serving` outlives the stream. `first` are bytes that the caller has read from it already.
 std::unique_ptr<Stream> as_server(const Host& host, std::unique_ptr<Stream> stream,
-                                  const Context& context, const Serving& serving);
+                                  const Context& context, const Serving& serving,
+ std::string_view first = {});
 // The server's certificate must list `server`, a host name or IP address. None: it must be a node's certificate.
 std::unique_ptr<Stream> as_client(const Host& host, std::unique_ptr<Stream> stream,
                                   const Context& context, const std::optional<std::string>& server);
@@ -78,14 +81,14 @@ std::unique_ptr<Stream> as_client(const Host& host, std::unique_ptr<Stream> stre
 // A host whose listeners speak TLS, and whose connections lead to nodes only. It outlives its streams.
 class SecuredHost final : private Network {
  public:
-  SecuredHost(const Host& plain, std::shared_ptr<const Context> context, Serving serving);
+  // With a policy, connections may also be plain while it allows that.
+  SecuredHost(const Host& plain, std::shared_ptr<const Context> context, Serving serving,
+ std::shared_ptr<PlainPolicy> policy = nullptr);
   SecuredHost(const SecuredHost&) = delete;
   Host& host() { return secured_; }
   const Context& context() const { return *context_; }
   // As its listeners do with an accepted stream.
-  std::unique_ptr<Stream> secure(std::unique_ptr<Stream> stream) const {
-    return as_server(plain_, std::move(stream), *context_, serving_);
-  }
+  std::unique_ptr<Stream> secure(std::unique_ptr<Stream> stream) const;
 
  private:
   Result<std::unique_ptr<Listener>> listen(
@@ -96,6 +99,7 @@ class SecuredHost final : private Network {
   Host plain_, secured_;
   const std::shared_ptr<const Context> context_;
   const Serving serving_;
+  const std::shared_ptr<PlainPolicy> policy_;
 };
 
 }  // namespace kahuna::tls

@@ -8,6 +8,7 @@
 #include "net/codec/tls.h"
 #include "net/codec/tls_checks.h"
 #include "net/codec/tls_openssl.h"
+#include "net/codec/tls_optional.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 #include "runtime/reason.h"
@@ -67,9 +68,11 @@ class SecuredStream final : public Stream, private StreamHandler {
     if (!output_ended_) send_close_notify();
   }
 
-  void accept(const Serving& serving) {
+  void accept(const Serving& serving, std::string_view first) {
     serving_ = &serving;
     SSL_set_accept_state(ssl_.get());
+    // No handshake ends with its first flight, so this calls no handler.
+    if (!first.empty()) on_data(as_bytes(first));
   }
   void connect(const std::optional<std::string>& server) {
     SSL* ssl = ssl_.get();
@@ -324,9 +327,10 @@ class SecuredStream final : public Stream, private StreamHandler {
 }  // namespace
 
 std::unique_ptr<Stream> as_server(const Host& host, std::unique_ptr<Stream> stream,
-                                  const Context& context, const Serving& serving) {
+                                  const Context& context, const Serving& serving,
+ std::string_view first) {
   auto secured = std::make_unique<SecuredStream>(host, std::move(stream), context);
-  secured->accept(serving);
+  secured->accept(serving, first);
   return secured;
 }
 
@@ -343,9 +347,15 @@ bool has_peer_certificate(const Stream& stream) {
   return secured ? secured->has_peer_certificate() : !stream.certified().name.empty();
 }
 
-SecuredHost::SecuredHost(const Host& plain, std::shared_ptr<const Context> context, Serving serving)
-    : plain_(plain), secured_(plain), context_(std::move(context)), serving_(std::move(serving)) {
+SecuredHost::SecuredHost(const Host& plain, std::shared_ptr<const Context> context, Serving serving, std::shared_ptr<PlainPolicy> policy)
+    : plain_(plain), secured_(plain), context_(std::move(context)), serving_(std::move(serving)), policy_(std::move(policy)) {
   secured_.network = this;
+}
+
+std::unique_ptr<Stream> SecuredHost::secure(std::unique_ptr<Stream> stream) const {
+  if (policy_ && policy_->is_allowed())
+    return as_optional_server(plain_, std::move(stream), *context_, serving_, policy_);
+  return as_server(plain_, std::move(stream), *context_, serving_);
 }
 
 Result<std::unique_ptr<Listener>> SecuredHost::listen(
@@ -359,10 +369,12 @@ Result<std::unique_ptr<Listener>> SecuredHost::listen(
 void SecuredHost::connect(const Address& address, Duration timeout,
                           Callback<void(Result<std::unique_ptr<Stream>>)> done) {
   plain_.network->connect(address, timeout,
-                          [host = plain_, context = context_,
+                          [host = plain_, context = context_, policy = policy_, address, timeout,
                            done = std::move(done)](Result<std::unique_ptr<Stream>> stream) mutable {
                             if (stream)
                               stream = as_client(host, std::move(*stream), *context, std::nullopt);
+                            if (stream && policy && policy->is_allowed())
+                              stream = with_plain_fallback(host, std::move(*stream), address, timeout, policy);
                             done(std::move(stream));
                           });
 }

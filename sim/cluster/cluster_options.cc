@@ -12,6 +12,7 @@
 #include "kahuna/gateway/server/server.h"
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/node/transport/snapshot.h"
+#include "net/codec/tls_optional.h"
 #include "runtime/probe.h"
 #include "sim/cluster/cluster.h"
 #include "sim/frontends/http/workload.h"
@@ -347,6 +348,8 @@ node::Options Cluster::node_options(size_t node) {
       return open(its, fibers, service);
     };
   if (workload_.authority) o.security = workload_.authority->of_node(nodes[node].name, nodes[node].address.host);
+  // The ports of a second boot also take plain connections. Peers still need certificates, because of the users.
+  if (o.security.tls && nodes[node].starts == 2) o.security.plain = std::make_shared<tls::PlainPolicy>();
   for (size_t i = 0; i < o.fronts.size(); ++i)
     o.fronts[i] = node::with_tls(o.fronts[i], std::array{"front1", "front2", "front3"}.at(i), o.security.tls);
   o.name = nodes[node].name;

@@ -81,6 +81,17 @@ Result<std::string> read_origin(std::string text) {
   return text;
 }
 
+Result<> check_transitions(const ServerSecurity& settings) {
+  if ((settings.is_tls_optional || settings.is_cert_shared) && settings.native.certificate.empty())
+    return fail(ErrorCode::kInvalid, "--tls-optional and --tls-shared-cert need --tls-cert, --tls-key and --tls-ca");
+  if (settings.is_tls_optional && (settings.client_cert_auth || !settings.root_password_file.empty()))
+    return fail(ErrorCode::kInvalid, "with --tls-optional any client could claim to be a node; run 'kahuna tls require', and "
+       "leave that flag out when you add --root-password-file or --client-cert-auth");
+  if (!settings.other_root_password_file.empty() && settings.root_password_file.empty())
+    return fail(ErrorCode::kInvalid, "--other-root-password-file needs --root-password-file");
+  return {};
+}
+
 Result<> read_allowed_lists(ServerSecurity& settings) {
   for (const std::string& part : parts_of(settings.cors)) {
     ASSIGN_OR_RETURN(settings.origins.emplace_back(), read_origin(part));
@@ -176,6 +187,7 @@ Result<ServerSecurity> check_server_security(ServerSecurity settings, bool is_al
     return fail(ErrorCode::kInvalid,
                 "--client-cert-auth needs --tls-cert, --tls-key and --tls-ca, whose CAs sign the "
                 "certificates of clients");
+  RETURN_IF_ERROR(check_transitions(settings));
   RETURN_IF_ERROR(read_allowed_lists(settings));
   for (TlsFiles* port : {&settings.http, &settings.redis, &settings.etcd}) {
     if (port->certificate.empty()) *port = native;

@@ -41,8 +41,8 @@ Result<ClientSecurity> load_client_security(const ClientSecurity::Settings& sett
 struct ServerSecurity {
   TlsFiles native, http, redis, etcd;
   std::string without_tls;  // ports, with commas
-  std::string root_password_file, audit_log;
-  bool client_cert_auth = false;
+  std::string root_password_file, other_root_password_file, audit_log;
+  bool client_cert_auth = false, is_tls_optional = false, is_cert_shared = false;
   std::string cors, host_whitelist;  // with commas
   // Returns those two lists, after check_server_security(). Origins are spelled as browsers send them.
   std::vector<std::string> origins, hosts;

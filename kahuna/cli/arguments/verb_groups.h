@@ -18,7 +18,7 @@ inline constexpr VerbGroup kVerbGroups[] = {
     {"Run transactions and scripts", "txn run shell"},
     {"Coordinate programs", "lock elect renew unlock locks lease seq watch"},
     {"Inspect a cluster", "status doctor top du clients"},
-    {"Maintain a cluster", "members drain partitions split merge move-leader scrub level"},
+    {"Maintain a cluster", "members drain partitions split merge move-leader scrub level tls"},
     {"Share a cluster", "user role keyspace quota limit"},
     {"Back up and move data", "backup restore recover undo export import"},
     {"Test and measure", "sim check bench"},

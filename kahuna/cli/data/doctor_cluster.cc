@@ -130,6 +130,8 @@ std::string check_of(const std::string& condition) {
                                     {"clock", "time"},
                                     {"other_cluster", "cluster"},
                                     {"quota", "quota"},
+{"tls", "security"},
+{"users", "security"},
 {"backup", "backup"},
                                     {"level", "version"},
                                     {"replicas", "reserve"},

@@ -181,6 +181,10 @@ void ServerVerb::declare_security(Syntax& syntax) {
   file("--tls-key", given.native.key, "its private key");
   file("--tls-ca", given.native.authorities,
        "certificates of the CAs that sign those of nodes and users");
+  syntax.option("--tls-optional", given.is_tls_optional,
+                "also take and make connections without TLS, until 'kahuna tls require'");
+  syntax.option("--tls-shared-cert", given.is_cert_shared,
+                "the CN of a node's certificate need not be its name, so nodes can share one");
   file("--http-tls-cert", given.http.certificate, "another certificate for the port of --http");
   file("--http-tls-key", given.http.key, "its private key");
   file("--redis-tls-cert", given.redis.certificate, "another certificate for the port of --redis");
@@ -199,6 +203,8 @@ void ServerVerb::declare_security(Syntax& syntax) {
                 "names on loopback, any name elsewhere)");
   file("--root-password-file", given.root_password_file,
        "file with the password of the user root; turns users on");
+  file("--other-root-password-file", given.other_root_password_file,
+       "file with a second password of root, while clients change over");
   file("--audit-log", given.audit_log, "file to which the audit log is appended (none: stderr)");
 }
 

@@ -48,11 +48,15 @@ class AdminVerb : public Verb {
       const auto all = ask<access::Users>(world, connect, client::list_users);
       if (!all) return failed(all.error(), connect);
       print_list(*all, connect.json);
+      warn_if_draft(*all);
       return kSuccess;
     }
     const auto changed = ask<void>(world, connect, client::change_users, command_);
     if (!changed) return failed(changed.error(), connect);
     print_done(connect.json);
+    // A client that signs in knows that users are on.
+    if (connect.security.credentials.empty() && connect.security.settings.files.certificate.empty())
+      warn_if_draft(ask<access::Users>(world, connect, client::list_users).value_or(access::Users()));
     return kSuccess;
   }
 
@@ -71,6 +75,12 @@ class AdminVerb : public Verb {
   }
 
  private:
+  static void warn_if_draft(const access::Users& all) {
+    if (all.is_draft && !all.is_empty())
+      console::print_error("kahuna: warning: every client has all rights until a node starts with "
+          "--root-password-file (docs/security.md)\n");
+  }
+
   std::string verb_, what_;
   std::vector<std::string> words_;
   access::AdminCommand command_;
@@ -83,6 +93,8 @@ class UserVerb final : public AdminVerb {
     AdminVerb::declare(syntax);
     syntax.option("--no-password", no_password_,
                   "add, password: the user presents a token or certificate only");
+    syntax.option("--keep-old", keeps_old_,
+"password: the present one stays valid too, until drop-old-password");
     syntax.option("--new-password-file", password_file_,
                   "add, password: the file with the password; '-' is stdin", Takes::kPathOrStream);
   }
@@ -93,7 +105,8 @@ class UserVerb final : public AdminVerb {
                                       {"add NAME", What::kAddUser},
                                       {"delete NAME", What::kDeleteUser},
                                       {"password NAME", What::kSetPassword},
-                                      {"grant NAME ROLE", What::kGrantRole},
+                                      {"drop-old-password NAME", What::kDropOldPassword},
+{"grant NAME ROLE", What::kGrantRole},
                                       {"revoke NAME ROLE", What::kRevokeRole},
                                       {"add-token NAME LABEL", What::kAddToken},
                                       {"delete-token NAME LABEL", What::kDeleteToken}};
@@ -106,6 +119,9 @@ class UserVerb final : public AdminVerb {
     if (sets_password ? no_password_ && names_file : no_password_ || names_file)
       return fail(ErrorCode::kInvalid,
                   "only add and password take --no-password or --new-password-file, and not both");
+    if (keeps_old_ && (command.what != What::kSetPassword || no_password_))
+      return fail(ErrorCode::kInvalid, "--keep-old goes with 'user password' and a new password");
+    if (keeps_old_) command.what = What::kAddPassword;
     if (command.what == What::kAddToken) {
       token_ = access::make_token();
       command.secret = access::digest_of_token(token_);
@@ -126,11 +142,14 @@ class UserVerb final : public AdminVerb {
     std::vector<std::string> objects;
     for (const auto& [user_name, user] : all.users) {
       const auto tokens = std::views::keys(user.tokens);
-      rows.push_back({user_name, user.password_hash.empty() ? "no" : "yes",
+      const bool has_two = user.password_hash == "two";
+      const char* password = user.password_hash.empty() ? "no" : "yes";
+      rows.push_back({user_name, has_two ? "two" : password,
                       fmt::format("{}", fmt::join(user.roles, ",")),
                       fmt::format("{}", fmt::join(tokens, ","))});
       Object out;
       out.text("name", user_name).truth("password", !user.password_hash.empty());
+      if (has_two) out.truth("old_password", true);
       objects.push_back(out.values("roles", user.roles).values("tokens", tokens).take());
     }
     json ? print_json(Object().list("users", std::move(objects))) : console::write(table(rows));
@@ -143,7 +162,7 @@ class UserVerb final : public AdminVerb {
   }
 
   std::string password_file_ = "-", token_;
-  bool no_password_ = false;
+  bool no_password_ = false, keeps_old_ = false;
 };
 
 class RoleVerb final : public AdminVerb {

@@ -43,7 +43,8 @@ constexpr MakeVerb kVerbs[] = {
     user_verb,    role_verb,    backup_verb,      restore_verb,  recover_verb, undo_verb,
     export_verb,  import_verb,  doctor_verb,      keyspace_verb, top_verb,     du_verb,
     quota_verb,   level_verb,   bench_verb,       local_verb,    server_verb,  checker_verb,
-    sim_verb,     version_verb, completion_verb,  clients_verb,  limit_verb,   holds_verb};
+    sim_verb,     version_verb, completion_verb,  clients_verb,  limit_verb,   holds_verb,
+    tls_verb};
 
 }  // namespace
 

@@ -20,6 +20,7 @@ std::shared_ptr<Verb> history_verb();
 std::shared_ptr<Verb> hold_verb();
 std::shared_ptr<Verb> lease_verb();
 std::shared_ptr<Verb> level_verb();
+std::shared_ptr<Verb> tls_verb();
 std::shared_ptr<Verb> list_verb();
 std::shared_ptr<Verb> lock_verb();
 std::shared_ptr<Verb> locks_verb();

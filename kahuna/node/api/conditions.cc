@@ -127,6 +127,18 @@ void add_clock_conditions(const Health& health, ConditionList& list) {
             .is_of_cluster = true});
 }
 
+void add_security_conditions(const Health& health, ConditionList& list) {
+  list.add(health.is_tls_optional,
+           {.name = "tls_optional",
+            .text = "TLS is optional, so any client can claim to be a node (" + with_unit(health.plain_connections, "plain connection") + ")",
+            .advice = "give all nodes and clients TLS, then run 'kahuna tls require'"});
+  list.add(health.are_users_drafted,
+           {.name = "users_not_enforced",
+            .text = "users or roles exist, but every client still has all rights",
+            .advice = "check 'kahuna user list', then restart the nodes with --root-password-file",
+            .is_of_cluster = true});
+}
+
 void add_other_conditions(const Health& health, ConditionList& list) {
   list.add(!health.other_cluster.empty(),
            {.name = "other_cluster",
@@ -196,6 +208,7 @@ std::vector<HealthCondition> evaluate_conditions(const Health& health) {
   add_disk_conditions(health, list);
   add_replica_conditions(health, list);
   add_clock_conditions(health, list);
+  add_security_conditions(health, list);
   add_other_conditions(health, list);
   return std::move(list.all);
 }

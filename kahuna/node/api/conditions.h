@@ -39,6 +39,8 @@ struct Health {
   size_t factor = 0, ignored_replicas = 0;  // --replicas, if it promises more than the factor
   size_t full_quotas = 0;
   bool are_backups_paused = false;
+  bool is_tls_optional = false, are_users_drafted = false;
+  size_t plain_connections = 0;
   int64_t loop_delay_ms = 0;    // the age of a request for its status that a loop has not answered
   int64_t clock_error_ms = 0;   // this machine's clock minus the members' time of day
   int64_t cluster_lead_ms = 0;  // the latest version minus the members' time of day

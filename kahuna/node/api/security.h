@@ -9,9 +9,13 @@
 
 namespace kahuna::tls {
 class Context;
-}
+class PlainPolicy;
+}  // namespace kahuna::tls
 
 namespace kahuna::node {
+
+// Once this setting of meta exists, no node takes plain connections (auth/tls_requirement.h).
+inline constexpr std::string_view kTlsRequiredSetting = "tls-required";
 
 struct AuditLine {
   std::string_view action;  // docs/security.md lists them
@@ -27,6 +31,9 @@ struct Security {
   std::string root_password_hash;
   std::function<void(const AuditLine&)> on_audit;  // may be empty
   std::shared_ptr<PasswordCache> password_cache = std::make_shared<PasswordCache>();
+  // With TLS: all ports also take plain connections, until the cluster requires TLS. Null: never.
+  std::shared_ptr<tls::PlainPolicy> plain = nullptr;
+  bool is_cert_shared = false;  // any certificate of a node speaks for every node
 };
 
 }  // namespace kahuna::node

@@ -77,6 +77,7 @@ class Caller : public std::enable_shared_from_this<Caller> {
   // Valid after a check. Empty: anonymous.
   const std::string& user() const { return user_; }
   const Certified& certified() const { return certified_; }
+  bool speaks_for(const std::string& node) const;
   void note(std::string_view action, std::string text) const;
 
  private:

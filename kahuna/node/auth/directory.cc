@@ -4,6 +4,7 @@
 
 #include "kahuna/access/secrets.h"
 #include "kahuna/node/auth/limit_removal.h"
+#include "runtime/level_refusal.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -60,7 +61,23 @@ Result<> Directory::read() {
   if (!found) return fail(ErrorCode::kVersion, "the record of the users is of a newer version");
   adopt(*std::move(found), record->revision);
   send_changed();
+  if (users_.is_draft && has_root_password_ && !std::exchange(is_ending_draft_, true))
+    after({}, [this] { end_draft(); });
   return {};
+}
+
+// Users must also count on a node whose operator forgets root's password file later.
+void Directory::end_draft() {
+  is_ending_draft_ = users_.is_draft;
+  if (!is_ending_draft_) return;
+  const auto again = [this](Response&& /*response*/) { after(kTimeout, [this] { end_draft(); }); };
+  if (!service_.view().is_open()) return again({});
+  if (!ids_) ids_.emplace(host_, "enforce-users");
+  service_.ask({.command = {.kind = kUsersRecordRequest,
+                            .operation = ids_->next(service_.view().watermark()),
+                            .body = access::encode(access::AdminCommand{.what = access::AdminCommand::What::kEnforce})},
+                .timeout = kRefresh, .own = true},
+               again);
 }
 
 void Directory::send_changed(Callback<void()> done) {
@@ -164,6 +181,10 @@ void Directory::serve(Request&& request, Answered done) {
   if (action->what == access::AdminCommand::What::kList) return list(std::move(done));
   if (action->what == access::AdminCommand::What::kCompare)
     return await_revision(action->revision, clock_.now() + kTimeout, std::move(done));
+  if (action->needs_overlap_level() && service_.view().level() < access::kOverlapLevel)
+    return done({.error = level_refusal(action->is_draft
+         ? "users are off: start every node with --root-password-file. To add users before that, all members need this version"
+         : "two passwords need this version on all members")});
   if (action->what == access::AdminCommand::What::kDeleteUser)
     done = then_remove_limits(service_, action->name, request.command.operation, std::move(done));
   request.command.kind = kUsersRecordRequest;

@@ -13,6 +13,7 @@
 #include "kahuna/access/admin_command.h"
 #include "kahuna/node/api/frontend_api.h"
 #include "kahuna/node/api/meta.h"
+#include "kahuna/node/api/operation_ids.h"
 #include "runtime/timer.h"
 
 namespace kahuna::node {
@@ -31,8 +32,8 @@ class Directory {
   };
 
   // All outlive it. `meta` is null on the other loops.
-  Directory(Host& host, Meta* meta, FrontendApi& service, Connected connected)
-      : clock_(*host.clock),
+  Directory(Host& host, Meta* meta, FrontendApi& service, Connected connected, bool has_root_password)
+      : host_(host), has_root_password_(has_root_password), clock_(*host.clock),
         meta_(meta),
         service_(service),
         connected_(std::move(connected)),
@@ -73,6 +74,7 @@ class Directory {
  private:
   Result<> read();
   void adopt(access::Users users, Revision revision);
+  void end_draft();
   void confirm();
   void release();
   void notify_observers();
@@ -82,6 +84,10 @@ class Directory {
   void await_revision(Revision revision, Time until, Answered done);
   void after(Duration wait, Callback<void()> task);
 
+  Host& host_;
+  const bool has_root_password_;
+  bool is_ending_draft_ = false;
+  std::optional<OperationIds> ids_;
   Clock& clock_;
   Meta* const meta_;
   FrontendApi& service_;

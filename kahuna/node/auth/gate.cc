@@ -2,6 +2,7 @@
 
 #include "kahuna/node/auth/caller.h"
 #include "kahuna/node/routing/service.h"
+#include "net/codec/tls_optional.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -9,11 +10,11 @@ namespace {
 
 // Empty: the handshake is genuine.
 std::string forgery_in(const Hello& hello, const Certified& certified,
-                       const std::vector<HelloMember>& members) {
+                       const std::vector<HelloMember>& members, bool is_shared) {
   if (certified.name.empty()) return "has presented no certificate";
   if (!certified.is_node && !MUTANT(any_certificate_makes_a_node))
     return "its certificate lacks OU=" + std::string(tls::kNodeUnit);
-  if (certified.name != hello.name && !MUTANT(node_name_not_compared))
+  if (certified.name != hello.name && !is_shared && !MUTANT(node_name_not_compared))
     return "its certificate names " + access::shown(certified.name);
   for (const HelloMember& member : members)
     if (member.node == hello.node && member.name != hello.name)
@@ -27,7 +28,7 @@ Gate::Gate(Host& host, const Security& security, Meta* meta, Service& service,
            Directory::Connected connected)
     : audit(*host.clock, security),
       passwords(*host.offload, *security.password_cache),
-      directory(host, meta, service, std::move(connected)),
+      directory(host, meta, service, std::move(connected), !security.root_password_hash.empty()),
       connections(service.connections()),
       host_(host),
       security_(security),
@@ -76,14 +77,23 @@ Host& Gate::secured_host(Host& plain, std::string_view frontend,
       }};
   return hosts_
       .emplace(std::piecewise_construct, std::tuple(frontend),
-               std::forward_as_tuple(plain, std::move(context), std::move(serving)))
+               std::forward_as_tuple(plain, std::move(context), std::move(serving), security_.plain))
       ->second.host();
+}
+
+bool Gate::is_tls_optional() const { return security_.plain && security_.plain->is_allowed(); }
+
+void Gate::describe(Health& health) const {
+  health.is_tls_optional = is_tls_optional();
+  health.plain_connections = security_.plain ? security_.plain->accepted() : 0;
+  health.are_users_drafted = !has_users() && !directory.users().is_empty();
 }
 
 Result<> Gate::authenticate_node(const Hello& hello, const codec::FrameConnection& connection,
                                  const std::vector<HelloMember>& members) {
   if (!security_.tls && !has_users()) return {};
-  const std::string forgery = forgery_in(hello, connection.certified(), members);
+  if (is_tls_optional() && !has_users() && connection.certified().name.empty()) return {};
+  const std::string forgery = forgery_in(hello, connection.certified(), members, security_.is_cert_shared);
   if (forgery.empty()) return {};
   const std::string text =
       "the peer claims to be node " + access::shown(hello.name) + ", but " + forgery;
@@ -95,11 +105,11 @@ Result<> Gate::authenticate_node(const Hello& hello, const codec::FrameConnectio
 }
 
 void Gate::serve(Request&& request, Directory::Answered done) {
-  if (!has_users())
-    return done(
-        {.error = {
-             ErrorCode::kInvalid,
-             "users are off: start every node with --root-password-file (docs/security.md)"}});
+  // The node that a client calls decides, not the client.
+  if (auto sent = access::decode_admin_command(request.command.body)) {
+    sent->is_draft = !has_users();
+    request.command.body = access::encode(*sent);
+  }
   auto on_answer = [caller = request.caller,
                     action = access::decode_admin_command(request.command.body),
                     done = std::move(done)](Response&& response) mutable {

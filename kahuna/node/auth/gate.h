@@ -1,11 +1,13 @@
 // The gate authenticates clients and nodes, and owns a node's TLS ports, users and audit log. Frontends reach it by
 // FrontendApi::gate(). Each loop has one.
 //
-//   GAT1 with TLS or users, a connection speaks for a node only with the certificate of that node;
+//   GAT1 with TLS or users, a connection speaks for a node only with the certificate of that node, or with
+//        a shared one. While TLS is optional and users are off, a connection without a certificate does too;
 //   GAT2 a frontend authorizes each client request on entry (caller.h). Nodes trust each other's requests.
 #pragma once
 
 #include "kahuna/node/api/activity.h"
+#include "kahuna/node/api/conditions.h"
 #include "kahuna/node/api/frontend.h"
 #include "kahuna/node/auth/audit.h"
 #include "kahuna/node/auth/directory.h"
@@ -26,12 +28,16 @@ class Gate {
 
   // Recorded users count also on a node whose operator has forgotten root's password file.
   bool has_users() const {
-    return !security_.root_password_hash.empty() || !directory.users().users.empty() ||
-           !directory.users().roles.empty();
+    return !security_.root_password_hash.empty() || directory.users().are_enforced();
   }
   // Also true while a starting node does not know yet. A Caller then waits, and allows all if there are no users.
   bool may_have_users() const { return has_users() || !directory.is_complete(); }
   const std::string& root_password_hash() const { return security_.root_password_hash; }
+  // Whether the certificate speaks for the node of that name.
+  bool speaks_for(const Certified& certified, const std::string& name) const {
+    return certified.is_node && (certified.name == name || security_.is_cert_shared);
+  }
+  void describe(Health& health) const;
   Time now() const { return host_.clock->now(); }
 
   // The host for the native port and for connections to other nodes.
@@ -63,6 +69,8 @@ class Gate {
   Connections& connections;
 
  private:
+  bool is_tls_optional() const;
+
   Host& host_;
   const Security& security_;
   Sampler& users_;

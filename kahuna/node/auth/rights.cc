@@ -138,8 +138,7 @@ Result<> on_members(Caller& caller, const Request& request) {
   const std::string action = "members " + access::shown(request.argument());
   std::string verb, id, name;
   std::istringstream(request.argument()) >> verb >> id >> name;
-  if (!caller.certified().is_node || verb != "join" || name != caller.certified().name)
-    return caller.may_administer(action);
+  if (verb != "join" || !caller.speaks_for(name)) return caller.may_administer(action);
   caller.note("admin", action);
   return {};
 }

@@ -4,6 +4,7 @@
 #include "kahuna/node/api/clients/user_limits.h"
 #include "kahuna/node/api/gathering_node.h"
 #include "kahuna/node/api/quotas.h"
+#include "kahuna/node/api/security.h"
 #include "kahuna/partition/state/usage.h"
 #include "runtime/level_refusal.h"
 
@@ -25,7 +26,8 @@ Result<> validate_setting(std::string_view name, std::string_view value) {
   if (name == kBackupStateSetting) RETURN_IF_ERROR(decode_backup_state(value));
   if (name == kBackupScheduleSetting || name == kBackupStateSetting) return {};
   if (name == kUserLimitsSetting) RETURN_IF_ERROR(decode_user_limits(value));
-  if (name == kRedisMasterSetting || name == kUserLimitsSetting) return {};
+  if (name == kRedisMasterSetting || name == kUserLimitsSetting || name == kTlsRequiredSetting)
+    return {};
   if (name != kQuotasSetting && name != kQuotasWithPoliciesSetting)
     return fail(ErrorCode::kVersion, "this server has no such setting");
   ASSIGN_OR_RETURN(const Quotas quotas, decode_quotas(value));
