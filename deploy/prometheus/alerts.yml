@@ -63,6 +63,12 @@ groups:
         annotations:
           summary: "The cluster's clock is ahead of its machines"
           description: "kahuna doctor says how far. kahuna restore --reset-clock takes it back."
+      - alert: KahunaReplicasDiffer
+        expr: kahuna_condition{condition="replicas_differ"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} found replicas with different data"
+          description: "kahuna scrub names the nodes. See docs/repair.md."
       - alert: KahunaVersionsDiffer
         # Nodes of 0.3.0 have no kahuna_build_info.
         expr: count by (job) (count by (job, version) (kahuna_build_info or on (job, instance) kahuna_serving)) > 1

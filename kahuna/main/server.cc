@@ -336,6 +336,9 @@ class Server {
     options.on_damage = [this](std::string_view text) {
       log_.warn("disk-damage", {{"text", std::string(text)}});
     };
+    options.on_difference = [this](std::string_view text) {
+      log_.error("replicas-differ", {{"text", std::string(text)}});
+    };
     options.on_placement = [this](std::string_view text) {
       log_.info("placement", {{"text", std::string(text)}});
     };

@@ -66,6 +66,7 @@ Health NodeImpl::assess_health(const NodeStatus& status) {
   peers_.set_ready(has_caught_up_ && !is_stopping_);
   health.has_just_started = host_.clock->now() - started_at_ < kFirstElections;
   health.are_backups_paused = status.backup_schedule.is_paused;
+  health.differing = comparison_.differing_partitions();
   health.factor = status.factor;
   health.ignored_replicas = ignored_replicas(options_.replicas, *identity_->founding(), status);
   health.full_quotas = std::ranges::count_if(shared_.quotas->get()->all, &Quota::is_full);

@@ -17,7 +17,7 @@
 #include "kahuna/node/node.h"
 #include "kahuna/node/operations/operations.h"
 #include "kahuna/node/peers/peers.h"
-#include "kahuna/node/scrubber.h"
+#include "kahuna/node/scrub/scrubber.h"
 #include "kahuna/node/services/watches.h"
 #include "kahuna/node/serving/other_loops.h"
 #include "runtime/probe.h"
@@ -61,7 +61,7 @@ class NodeImpl final : public Node,
         horizon_(host_, meta_, *this, options_.retention, options_.limits.revisions),
         reconciler_(host_, peers_, map_, shards_, serving_.router, options_, [this] { on_map(); }),
         watches_(host_, service_, shards_, map_.map(), peers_, meta_, identity_),
-        scrubber_(host_, *this) {}
+        scrubber_(host_, *this, comparison_) {}
   ~NodeImpl() override;
 
   void start();
@@ -130,6 +130,9 @@ class NodeImpl final : public Node,
     return engine_->scrub(s, options_.scrub_bytes_per_second);
   }
   void on_engine_rotten(Error reason) override;
+  void on_difference(std::string_view text) override {
+    if (options_.on_difference) options_.on_difference(text);
+  }
   void on_damage(std::string text) override {
     if (options_.on_damage) options_.on_damage(text);
   }
@@ -211,6 +214,10 @@ class NodeImpl final : public Node,
                                   [this](Time until) { request_timestamp(until); }};
   Reconciler reconciler_;
   Watches watches_;
+  ReplicaComparison comparison_{host_, shards_, service_, [this](NodeId node) {
+                                  const RosterMember* member = peers_.members().member(node);
+                                  return member ? member->name : std::to_string(node.value());
+                                }};
   Scrubber scrubber_;
   const std::unique_ptr<Placing> placing_ = Placing::create(
       {host_, options_, identity_, meta_, map_, shards_, service_, serving_.router, peers_});

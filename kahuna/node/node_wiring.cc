@@ -19,6 +19,8 @@ void NodeImpl::connect() {
     });
   };
   auto scrub = [this](Call&& call) {
+    if (const std::string& question = call.request.command.body; !question.empty())
+      return call.done({.answer = Answer::kDone, .value = comparison_.answer(question)});
     if (call.request.argument() == options_.name && started()) scrubber_.begin();
     call.done({.status = scrubber_.to_json(options_.name)});
   };
@@ -60,6 +62,7 @@ void NodeImpl::subscribe() {
     event.is_engine_damaged ? on_engine_damaged(event.reason) : stop(event.reason);
   });
   events_.subscribe<DamageNotice>([this](const auto& event) { on_damage(event.text); });
+  events_.subscribe<ReplicaHashed>([this](const auto& event) { comparison_.on_hashed(event); });
   events_.subscribe<DiskFull>([this](const auto& event) { disk_.on_refusal(event.why); });
   events_.subscribe<DiskStalled>([this](const auto& event) { disk_.on_stall(event); });
   events_.subscribe<SlowDiskNotice>([this](const auto& event) {

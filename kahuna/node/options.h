@@ -23,7 +23,6 @@ struct Options : ReplicaOptions, PeerOptions, ServingOptions, BalancerOptions, O
   Duration retention = Duration::seconds(600);  // so far back every snapshot can be read
   size_t memory_bytes = 0;                      // from which all sizes follow; only shown
   // The scrubber verifies stored data at this rate (above 0), and starts at this interval; zero: never.
-  size_t scrub_bytes_per_second = size_t{16} << 20;
   Duration scrub_interval = Duration::seconds(24 * 60 * 60);
   // Limit of the room that is kept for compactions (disk_monitor.h); 0: there is no reserve.
   uint64_t disk_reserve_bytes = uint64_t{1} << 30;
@@ -31,6 +30,8 @@ struct Options : ReplicaOptions, PeerOptions, ServingOptions, BalancerOptions, O
   std::function<void(const DiskStall&)> on_disk_stall;
   // The disk is full, with the reason; "": it has room again.
   std::function<void(std::string_view why)> on_disk_full;
+  // A scrub has found that the replicas of a partition hold different states.
+  std::function<void(std::string_view text)> on_difference;
   // The disk has lost data, or the loss is repaired.
   std::function<void(std::string_view text)> on_damage;
   // Another node is asked to lead a partition, because this one's disk is slow.

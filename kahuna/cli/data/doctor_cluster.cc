@@ -130,6 +130,7 @@ std::string check_of(const std::string& condition) {
                                     {"clock", "time"},
                                     {"other_cluster", "cluster"},
                                     {"quota", "quota"},
+{"differ", "damage"},
 {"tls", "security"},
 {"users", "security"},
 {"backup", "backup"},

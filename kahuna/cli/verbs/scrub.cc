@@ -128,6 +128,10 @@ void print(const Scrubbed& node) {
   else
     console::print("{}: {:.1f} MiB read, {} damaged, {} of them repaired\n", node.name, mib,
                    damaged, last["repaired"].text);
+  if (const uint64_t count = whole_number(last["compared"]); count > 0)
+    console::print("  partitions that it leads, compared on all replicas: {}\n", count);
+  if (const uint64_t count = whole_number(last["not_compared"]); count > 0)
+    console::print("  not compared on all replicas: {}; a node is down or behind, or the level is held\n", count);
   for (const Json& text : last["damaged"].items) console::print("  {}\n", text.text);
 }
 

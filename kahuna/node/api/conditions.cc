@@ -94,6 +94,11 @@ void add_replica_conditions(const Health& health, ConditionList& list) {
             .text = "repairing the logs of " + with_unit(health.repairing, "partition"),
             .advice = "start all nodes, and see docs/repair.md",
             .is_problem = true});
+  list.add(health.differing > 0,
+           {.name = "replicas_differ",
+            .text = "the last scrub found different replicas in " + with_unit(health.differing, "partition"),
+            .advice = "'kahuna scrub' names the nodes; see docs/repair.md#replicas-that-differ",
+            .is_problem = true});
   const bool is_isolated = !health.reaches_majority || health.leaderless == health.replicas;
   const bool is_last_resort = !health.has_ready_peer && !health.has_just_started;
   list.add(health.leaderless > 0,

@@ -34,7 +34,7 @@ struct Health {
   bool has_ready_peer = true;
   bool has_just_started = false;  // the first elections may be under way
   bool is_stopping = false;
-  size_t replicas = 0, leaderless = 0, repairing = 0, stopped = 0;
+  size_t replicas = 0, leaderless = 0, repairing = 0, stopped = 0, differing = 0;
   size_t behind = 0;                        // replicas that have not caught up since the start
   size_t factor = 0, ignored_replicas = 0;  // --replicas, if it promises more than the factor
   size_t full_quotas = 0;

@@ -68,6 +68,15 @@ struct PartitionAbsorbed {
 };
 struct ShapeChanged {};  // a leader here is new, or has applied another range or other members
 
+// A replica has applied a request for its hash (replica/replica_hasher.h).
+struct ReplicaHashed {
+  enum class Stage : uint8_t { kBegun, kDone, kSkipped };
+  PartitionId partition;
+  Index index;
+  Stage stage = Stage::kBegun;
+  uint64_t hash = 0;
+};
+
 // The least time between two writes of this loop's greedy clients; 0: none (replica/memory_policy.h).
 struct WritesSlowed {
   Duration interval;
@@ -98,7 +107,7 @@ using ReplicaEvent =
     std::variant<LeaderChanged, MetaServing, MetaApplied, MapRecordWritten, LeaseExpired,
                  LockExpired, AbandonedTransaction, CollectionWritten, RangeChanged, SplitSaved,
                  PartitionFrozen, PartitionAbsorbed, ShapeChanged, StorageFailed, DiskFull,
-                 DiskStalled, DamageNotice, SlowDiskNotice, WritesSlowed>;
+                 DiskStalled, DamageNotice, SlowDiskNotice, WritesSlowed, ReplicaHashed>;
 
 class ReplicaEvents {
  public:

@@ -44,6 +44,7 @@
 #include "kahuna/node/replica/proposer.h"
 #include "kahuna/node/replica/read_index.h"
 #include "kahuna/node/replica/reconfigurer.h"
+#include "kahuna/node/replica/replica_hasher.h"
 #include "kahuna/node/replica/replica_lifecycle.h"
 #include "kahuna/node/replica/snapshot_installer.h"
 #include "kahuna/node/replica/split_merge.h"
@@ -78,6 +79,7 @@ class Groups final : SnapshotStreams::Hooks,
   StateSaver& saver() { return saver_; }
   ReplicaLifecycle& lifecycle() { return lifecycle_; }
   Reconfigurer& members() { return members_; }
+  ReplicaHasher& hasher() { return hasher_; }
   SplitMerge& splits() { return splits_; }
   LeaderTransfer& transfers() { return transfers_; }
 
@@ -208,6 +210,7 @@ class Groups final : SnapshotStreams::Hooks,
   ReplicaLifecycle lifecycle_;
   Reconfigurer members_;
   GroupTimers timers_;
+  ReplicaHasher hasher_{host_, groups_, options_};
 };
 
 }  // namespace kahuna::node

@@ -41,9 +41,10 @@ void Groups::on_applied(Group& group, const raft::Entry& entry, const partition:
   }
   if (observer_) observer_->on_apply(self_, group.id, entry, reply, state);
   if (group.leadership) proposer_.complete(group, entry, reply);
-  // Such an entry announces a split (SplitMerge::begin).
-  if (entry.kind == raft::EntryKind::kNoop && entry.level >= kSplitMergeLevel)
-    saver_.save_first(group);
+  if (ReplicaHasher::is_request(entry))
+    hasher_.on_applied(group, entry);
+  else if (entry.kind == raft::EntryKind::kNoop && entry.level >= kSplitMergeLevel)
+    saver_.save_first(group);  // such an entry announces a split (SplitMerge::begin)
   splits_.on_applied(group, before.generation, before.is_frozen);
   publish_applied(group, entry);
 }

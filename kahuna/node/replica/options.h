@@ -26,6 +26,7 @@ struct ReplicaOptions : SnapshotOptions {
   size_t save_entries = 32'768;
   size_t save_bytes = size_t{16} << 20;
   size_t unsaved_factor = 4;
+  size_t scrub_bytes_per_second = size_t{16} << 20;
   // A follower collects committed commands for so long, and applies them together.
   Duration follower_apply_delay = Duration::millis(4);
   // As in releases up to 0.4.0. The simulator sets it, to get their directories.

@@ -1,4 +1,4 @@
-// A StateMachine's private state, for state_machine.cc, state_reads.cc, state_replies.cc, state_split_merge.cc, commands/dump.cc and commands/usage.cc only.
+// A StateMachine's private state, for state_machine.cc, state_hash.cc, state_reads.cc, state_replies.cc, state_split_merge.cc, commands/dump.cc and commands/usage.cc only.
 #pragma once
 
 #include <functional>
@@ -129,6 +129,8 @@ struct StateMachine::State {
     return record;
   }
   void collect_forgotten(const std::set<std::string>& forgotten, engine::WriteBatch& batch);
+  // All but the records, with the newest so many stored replies (state_hash.cc).
+  void digest_bookkeeping(Hash128& hash, size_t replies) const;
   StateRow state_now() const {
     return {last,           floor,  log_time, level, version, first_token, ephemeral_begins,
             ephemeral_left, purged, ages};

@@ -354,57 +354,6 @@ size_t StateMachine::unsaved_bytes() const {
   return state_->unsaved_bytes;
 }
 
-Result<Hash128> StateMachine::digest() {
-  State& state = *state_;
-  Hash128 hash;
-  const RecordScan all{.range = {state.descriptor.start, state.descriptor.end}};
-  RETURN_IF_ERROR(visit_records(state.engine, state.heads, all,
-                                [&](std::string_view position, const Head& head) {
-                                  if (head.revision.value() < 0)
-                                    return true;  // forgotten, and not saved yet
-                                  hash.add(as_bytes(position));
-                                  hash.add(head.alive);
-                                  hash.add(uint64_t(head.revision.value()));
-                                  hash.add(head.version.value());
-                                  hash.add(as_bytes(head.value));
-                                  hash.add(head.fields.deadline.value());
-                                  if (!head.alive) return true;
-                                  hash.add(head.fields.lease);
-                                  hash.add(head.fields.type);
-                                  hash.add(head.created.version.value());
-                                  hash.add(uint64_t(head.created.revision.value()));
-                                  return true;
-                                }));
-  for (size_t i = 0; i < state.operations.size(); ++i) {
-    const OperationRow& operation = state.operations[i];
-    hash.add(operation.client);
-    hash.add(operation.sequence);
-    hash.add(operation.stamp.value());
-    hash.add(uint64_t(operation.reply.outcome));
-    hash.add(uint64_t(operation.reply.revision.value()));
-    hash.add(operation.reply.stamp.value());
-    hash.add(operation.reply.version.value());
-    hash.add(as_bytes(operation.reply.body));
-  }
-  hash.add(as_bytes(state.members));
-  hash.add(state.last.value());
-  hash.add(state.version.value());
-  hash.add(state.floor.value());
-  hash.add(state.log_time.value());
-  hash.add(state.level.value());
-  hash.add(uint64_t(state.first_token.value()));
-  hash.add(state.ephemeral_begins);
-  hash.add(state.ephemeral_left);
-  hash.add(state.purged.value());
-  for (const ReplyAges::Step& step : state.ages.steps) {
-    hash.add(step.first.value());
-    hash.add(step.deadline.value());
-  }
-  state.transactions.digest(hash);
-  if (!state.merges.empty()) hash.add(as_bytes(encode_merges(state.merges)));
-  return hash;
-}
-
 Result<std::vector<Mortal>> StateMachine::first_mortal(const Mortal& after, size_t count,
                                                        DeadlineSet set) {
   const Derived& derived = state_->derived;

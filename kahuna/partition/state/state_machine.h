@@ -295,6 +295,7 @@ class StateMachine {
  private:
   struct State;
   class Applying;
+  friend class StateHash;
   friend Result<Answer> read_usage(StateMachine& machine, const Query& query);
   friend Result<DumpPage> dump_page(StateMachine& machine, const DumpRequest& ask, Timestamp at);
   explicit StateMachine(std::unique_ptr<State> state);

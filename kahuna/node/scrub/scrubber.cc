@@ -1,4 +1,4 @@
-#include "kahuna/node/scrubber.h"
+#include "kahuna/node/scrub/scrubber.h"
 
 #include <algorithm>
 #include <utility>
@@ -30,11 +30,14 @@ void Scrubber::open(Fibers& fibers, Duration interval) {
 
 void Scrubber::arm(Duration wait) {
   timer_.cancel();
-  if (interval_ > Duration()) timer_.start_after(wait, [this] { begin(); });
+  if (interval_ == Duration()) return;
+  timer_.start_after(wait, [this] { begin(host_.clock->now() - compared_at_ >= kComparisonPause); });
 }
 
-void Scrubber::begin() {
+void Scrubber::begin(bool compares) {
   if (std::exchange(running_, true)) return;
+  compares_ = compares;
+  compared_ = {};
   timer_.cancel();
   ++number_;
   bytes_ = repaired_ = 0;
@@ -44,11 +47,21 @@ void Scrubber::begin() {
 }
 
 void Scrubber::run(Suspend suspend) {
+  if (compares_) compare_replicas(suspend);
   scrub_journals(suspend);
   scrub_engine(suspend);
   running_ = false;
   SOMETIMES(node_scrubbed);
   arm(left_over_ ? std::min(interval_, kSoon) : interval_);
+}
+
+void Scrubber::compare_replicas(Suspend suspend) {
+  compared_ = comparison_.run(suspend);
+  compared_at_ = host_.clock->now();
+  for (const std::string& text : compared_.differences) {
+    hooks_.on_difference(text);
+    damaged_.push_back(text);
+  }
 }
 
 void Scrubber::scrub_journals(Suspend suspend) {
@@ -88,6 +101,7 @@ void Scrubber::scrub_engine(Suspend suspend) {
 std::string Scrubber::to_json(const std::string& node) const {
   text::Object out;
   out.text("name", node).number("scrub", number_).truth("running", running_).number("bytes", bytes_);
+  out.number("compared", compared_.compared).number("not_compared", compared_.incomplete);
   return out.values("damaged", damaged_).number("repaired", repaired_).take();
 }
 
