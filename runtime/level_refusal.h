@@ -9,7 +9,8 @@ namespace kahuna {
 
 // `need` says that all members need this version. They may have it, under a hold.
 inline Error level_refusal(const std::string& need) {
-  return {ErrorCode::kVersion, need + "; if they have it, the level is held: run 'kahuna level release'"};
+  return {ErrorCode::kVersion,
+          need + "; if they have it, the level is held: run 'kahuna level release'"};
 }
 
 }  // namespace kahuna

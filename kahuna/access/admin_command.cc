@@ -58,12 +58,14 @@ Result<> change_user(Users& all, const AdminCommand& command) {
           subject + " has a token " + shown(command.item) + " already; choose another label");
     case What::kAddPassword:
       RETURN_IF_ERROR(require(is_password_hash(command.secret), "send the hash of the password"));
-      RETURN_IF_ERROR(require(user.password_hash.size() <= kPasswordHashBytes,
+      RETURN_IF_ERROR(require(
+          user.password_hash.size() <= kPasswordHashBytes,
           subject + " has two passwords already; run 'kahuna user drop-old-password' first"));
       user.password_hash.insert(0, command.secret);
       return {};
     case What::kDropOldPassword:
-      RETURN_IF_ERROR(require(user.password_hash.size() > kPasswordHashBytes, subject + " has no old password"));
+      RETURN_IF_ERROR(require(user.password_hash.size() > kPasswordHashBytes,
+                              subject + " has no old password"));
       user.password_hash.resize(kPasswordHashBytes);
       return {};
     default:
@@ -116,7 +118,8 @@ std::string encode(const AdminCommand& command) {
 
 Result<AdminCommand> decode_admin_command(std::string_view bytes) {
   const auto body = Body<users::AdminCommand>::read(bytes);
-  if (!body || What((*body)->what()) > What::kDropOldPassword || Right((*body)->right()) > Right::kAdmin)
+  if (!body || What((*body)->what()) > What::kDropOldPassword ||
+      Right((*body)->right()) > Right::kAdmin)
     return fail(ErrorCode::kInvalid, "the request's body is malformed");
   const users::AdminCommand& sent = **body;
   return AdminCommand{.what = What(sent.what()),
@@ -125,7 +128,7 @@ Result<AdminCommand> decode_admin_command(std::string_view bytes) {
                       .secret = flatbuffers::GetString(sent.secret()),
                       .right = Right(sent.right()),
                       .revision = Revision(sent.revision()),
-.is_draft = sent.is_draft()};
+                      .is_draft = sent.is_draft()};
 }
 
 std::string describe(const AdminCommand& command) {
@@ -155,7 +158,8 @@ Result<Users> apply_command(Users users, const AdminCommand& command) {
   RETURN_IF_ERROR(require(command.what != What::kList && command.what != What::kCompare,
                           "the request changes nothing"));
   // A node that lags may take enforced users for absent, and has then checked no right.
-  RETURN_IF_ERROR(require(!command.is_draft || !users.are_enforced(), "users have just been turned on; sign in, and try again"));
+  RETURN_IF_ERROR(require(!command.is_draft || !users.are_enforced(),
+                          "users have just been turned on; sign in, and try again"));
   users.is_draft = command.is_draft;
   if (command.what == What::kEnforce) return users;
   RETURN_IF_ERROR(check_user_name(command.name));

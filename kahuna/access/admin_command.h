@@ -24,8 +24,8 @@ struct AdminCommand {
     kDeleteRole = 9,
     kGrantRight = 10,  // `item`: the prefix
     kRevokeRight = 11,
-    kCompare = 12,  // between nodes, about `revision` (kahuna/node/auth/directory.h)
-    kEnforce = 13,  // ends the draft (users.h, UR4)
+    kCompare = 12,      // between nodes, about `revision` (kahuna/node/auth/directory.h)
+    kEnforce = 13,      // ends the draft (users.h, UR4)
     kAddPassword = 14,  // as kSetPassword, but the present password stays valid too
     kDropOldPassword = 15
   };

@@ -72,7 +72,8 @@ bool is_password_hash(std::string_view text) {
 bool matches(std::string_view hash, std::string_view password) {
   static_assert(kPasswordHashBytes == kKeyAt + kDigestBytes);
   if (hash.size() == 2 * kPasswordHashBytes)
-    return matches(hash.substr(0, kPasswordHashBytes), password) || matches(hash.substr(kPasswordHashBytes), password);
+    return matches(hash.substr(0, kPasswordHashBytes), password) ||
+           matches(hash.substr(kPasswordHashBytes), password);
   return is_password_hash(hash) &&
          CRYPTO_memcmp(derive(hash, password).data(), hash.data() + kKeyAt, kDigestBytes) == 0;
 }

@@ -65,7 +65,8 @@ Grants Users::grants_of(const std::string& user) const {
 Users Users::without_secrets() const {
   Users copy = *this;
   for (auto& [name, user] : copy.users) {
-    if (!user.password_hash.empty()) user.password_hash = user.password_hash.size() > kPasswordHashBytes ? "two" : "set";
+    if (!user.password_hash.empty())
+      user.password_hash = user.password_hash.size() > kPasswordHashBytes ? "two" : "set";
     for (auto& [label, digest] : user.tokens) digest.clear();
   }
   return copy;

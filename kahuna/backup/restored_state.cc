@@ -44,7 +44,8 @@ Result<> RestoredState::add(const partition::DumpPage& page,
   // The newest backup of a chain comes first.
   if (page.replicas >= 0 && !founded_.replicas) {
     founded_.replicas = std::min(static_cast<size_t>(page.replicas), raft::kVotersMax);
-    founded_.schedule = node::decode_backup_schedule(page.backup_schedule).value_or(node::BackupSchedule());
+    founded_.schedule =
+        node::decode_backup_schedule(page.backup_schedule).value_or(node::BackupSchedule());
   }
   const auto convert = [&](LogTime deadline) {
     if (deadline <= partition::kLeaseEnded) return deadline;
@@ -133,7 +134,8 @@ const Founded& RestoredState::finish(Timestamp at, engine::WriteBatch& batch) {
   state_.version = at;
   state_.first_token = next_token(state_.first_token);
   const auto put = [&](std::string_view key, const std::string& text) {
-    put_record(batch, partition::position_of(key),
+    put_record(
+        batch, partition::position_of(key),
         {.revision = Revision(0), .version = at, .created = {at, Revision(0)}, .value = text},
         kRestoredBase.index);
   };

@@ -38,8 +38,8 @@ struct Founded {
   bool has_users = false;
   std::optional<size_t> replicas = {};  // the old cluster's factor; older backups lack it
   node::BackupSchedule schedule = {};   // NC7
-  bool is_clock_behind = false;  // this machine's clock is behind `at`: NC5 may fail
-  Timestamp reset_to = {};       // 0: the timeline continues above `at`
+  bool is_clock_behind = false;         // this machine's clock is behind `at`: NC5 may fail
+  Timestamp reset_to = {};              // 0: the timeline continues above `at`
   // Sequences that may give out numbers again, and those that Target::skipped_numbers has used up.
   std::vector<std::string> repeating_sequences = {}, exhausted_sequences = {};
 };

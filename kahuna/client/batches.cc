@@ -31,8 +31,10 @@ flatbuffers::Offset<txn::Write> add_batched(flatbuffers::FlatBufferBuilder& buil
   // A partition checks the revision only of a write that names a time.
   const uint64_t at = revision == kWhatever ? 0 : kLatest.value();
   const auto key = bytes_in(builder, write.key), value = bytes_in(builder, write.value);
+  const auto events = bytes_in(builder, write.events);
   return txn::CreateWrite(builder, key, value, write.deletes.has_value(), write.ttl_ms, at,
-                          revision, /*keeps=*/0, write.from_redis);
+                          revision, /*keeps=*/0, write.from_redis, /*identity=*/0,
+                          /*follows=*/false, events);
 }
 
 size_t batched_bytes(const BatchedWrite& write) {
@@ -51,6 +53,7 @@ bool ends_batches(ErrorCode code) {
 
 void BatchWriter::write(std::vector<BatchedWrite> writes, Callback<void(Result<uint64_t>)> done) {
   CHECK(writes_.empty());
+  refused_.clear();
   if (writes.empty()) return done(uint64_t{0});
   done_ = std::move(done);
   for (BatchedWrite& each : writes) {
@@ -101,23 +104,27 @@ void BatchWriter::send_more() {
     unsent_.pop_back();
     ++in_flight_;
     const BatchedWrite& first = writes_[batch.begin].write;
-    batch.end - batch.begin == 1 && first.companions.empty() ? send_single(first)
+    batch.end - batch.begin == 1 && first.companions.empty() ? send_single(batch.begin)
                                                              : send_commit(batch);
   }
 }
 
-void BatchWriter::send_single(const BatchedWrite& write) {
-  auto done = [self = shared_from_this()](auto reply) {
+void BatchWriter::send_single(size_t index) {
+  const BatchedWrite& write = writes_[index].write;
+  auto done = [self = shared_from_this(), index](auto reply) {
     if (!reply) return self->on_reply(fail(std::move(reply.error())));
+    if (!reply->done) self->refused_.push_back(std::move(self->writes_[index].write));
     self->on_reply(reply->done ? 1 : 0);
   };
   if (write.deletes)
     return remove_if(client_, write.key, {.if_revision = write.deletes}, std::move(done));
   const SetOptions conditions{.if_absent = write.if_absent, .if_revision = write.if_revision};
-  if (write.ttl_ms == 0 && !write.from_redis)
+  if (write.ttl_ms == 0 && !write.from_redis && write.events.empty())
     return client_.set(write.key, write.value, conditions, std::move(done));
   std::string body = make_body([&](auto& builder) {
+    const auto events = bytes_in(builder, write.events);
     keys::PutBuilder options(builder);
+    options.add_events(events);
     options.add_ttl_ms(write.ttl_ms);
     options.add_flushable(write.from_redis);
     return options.Finish();
@@ -149,6 +156,7 @@ void BatchWriter::send_commit(Batch batch) {
     const bool is_single = batch.end - batch.begin == 1;
     if (!reply && (is_single || ends_batches(reply.error().code)))
       return on_reply(fail(std::move(reply.error())));
+    if (is_single) refused_.push_back(std::move(writes_[batch.begin].write));
     for (size_t i = batch.end; i > batch.begin && !is_single; --i) unsent_.push_back({i - 1, i});
     on_reply(0);
   });

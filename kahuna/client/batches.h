@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "kahuna/client/client.h"
@@ -25,6 +26,7 @@ struct BatchedWrite {
   // Written in the same commit, if all conditions hold and it meets no conflict. They are not counted,
   // and have no companions of their own.
   std::vector<BatchedWrite> companions = {};
+  std::string events = {};  // for the subscribers of Redis (schemas/keys.fbs)
 };
 
 // A shared_ptr must own it. `client` outlives its calls.
@@ -38,6 +40,8 @@ class BatchWriter : public std::enable_shared_from_this<BatchWriter> {
   // The keys are distinct. Returns the number of writes whose condition held. After an error any
   // of them may have happened. Without writes, `done` runs inside the call. One call at a time.
   void write(std::vector<BatchedWrite> writes, Callback<void(Result<uint64_t>)> done);
+  // The writes of the last call that have not taken effect.
+  std::vector<BatchedWrite> take_refused() { return std::exchange(refused_, {}); }
 
  private:
   struct Placed {
@@ -51,7 +55,7 @@ class BatchWriter : public std::enable_shared_from_this<BatchWriter> {
   void read_boundaries();
   void cut_batches(size_t keys_max);
   void send_more();
-  void send_single(const BatchedWrite& write);
+  void send_single(size_t index);
   void send_commit(Batch batch);
   void on_reply(Result<uint64_t> written);
 
@@ -62,6 +66,7 @@ class BatchWriter : public std::enable_shared_from_this<BatchWriter> {
   // Of the call under way.
   std::vector<Placed> writes_;  // by position
   std::vector<Batch> unsent_;
+  std::vector<BatchedWrite> refused_;
   size_t in_flight_ = 0;
   Result<uint64_t> written_ = 0;
   Callback<void(Result<uint64_t>)> done_;

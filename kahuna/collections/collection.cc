@@ -399,8 +399,9 @@ Result<std::string> Collection::save() {
   const bool is_stored_tree = pages_.tree().has_value();
   const bool may_have_pages = is_stored_tree || pages_.storage().has_collections();
   if (type_ != Type::kHash && !pages_.storage().has_collections())
-    return fail(level_refusal("this cluster does not know lists, sets and sorted sets yet: it will once all of "
-                "its members run a version that does"));
+    return fail(level_refusal(
+        "this cluster does not know lists, sets and sorted sets yet: it will once all of "
+        "its members run a version that does"));
   if (!is_flat_) {
     // A stored tree must shrink to half of the limit, so that it does not change form often.
     const uint64_t bytes_max = is_stored_tree ? kFlatBytesMax / 2 : 4 * kFlatBytesMax;

@@ -155,8 +155,9 @@ Result<> Stream::find_first_id() {
 Result<std::string> Stream::save() {
   static_assert(kStreamsLevel == kLargeValuesLevel);
   if (!exists() && !pages_.storage().has_large_values())
-    return fail(level_refusal("this cluster does not know streams yet: it will once all of its members run a "
-                "version that does"));
+    return fail(level_refusal(
+        "this cluster does not know streams yet: it will once all of its members run a "
+        "version that does"));
   RETURN_IF_ERROR(pages_.flush());
   header_.tree = *pages_.tree();
   header_.next_page = pages_.next();

@@ -17,20 +17,44 @@ Time fresh_time(Suspend s) {
 
 std::unexpected<Error> commit_refused() {
   return fail(ErrorCode::kUnavailable,
-              "a commit has met another transaction, or the import has paused for too long");
+              "a commit has met other transactions, or the command has paused for too long");
+}
+
+// A partition's own record of a put serves the plain strings of database 0.
+std::string_view events_for(const StoredKey& key) {
+  if (key.deletes) return {};
+  if (key.value.starts_with(partition::kCollectionBegin)) return partition::kRestoreEvent;
+  return key.name.starts_with(partition::kDatabasePrefix) ? partition::kSetEvent : "";
+}
+
+client::BatchedWrite write_of(StoredKey key, std::vector<client::BatchedWrite> companions,
+                              Time now) {
+  const int64_t ttl_ms = key.deadline ? std::max<int64_t>((*key.deadline - now).millis(), 1) : 0;
+  std::string events(events_for(key));
+  return {.key = std::move(key.name),
+          .value = std::move(key.value),
+          .ttl_ms = static_cast<uint64_t>(ttl_ms),
+          .if_absent = key.if_absent,
+          .deletes = key.deletes ? key.if_revision : std::nullopt,
+          .if_revision = key.if_revision,
+          .from_redis = key.from_redis,
+          .companions = std::move(companions),
+          .events = std::move(events)};
 }
 
 }  // namespace
 
-Result<> KeyWriter::add(Suspend s, StoredKey key, PageStore& pages) {
+Result<> KeyWriter::add(Suspend s, StoredKey key, Pages& pages) {
   if (gathered_.empty()) first_open_ = key.name;
-  if (!partition::tree_of(key.value)) pages.clear();
-  uint64_t next = 1;
+  key.if_absent |= options_.if_absent;
+  key.from_redis |= options_.from_redis;
+  uint64_t next = partition::tree_of(key.value) ? 1 : 0;
   ASSIGN_OR_RETURN(Writes companions, take_pages(key, pages, next));
-  if (next < pages.end()) {
+  if (next != 0) {
     RETURN_IF_ERROR(flush(s));
     first_open_ = key.name;
     ASSIGN_OR_RETURN(const bool is_written, stage(s, key, pages));
+    if (!is_written) skip(key.name);
     ++done_;
     written_ += is_written ? 1 : 0;
     first_open_.clear();
@@ -39,31 +63,23 @@ Result<> KeyWriter::add(Suspend s, StoredKey key, PageStore& pages) {
   gathered_bytes_ += key.name.size() + key.value.size();
   for (const auto& page : companions) gathered_bytes_ += page.key.size() + page.value.size();
   gathered_.emplace_back(std::move(key), std::move(companions));
-  const bool is_full = gathered_.size() >= client::BatchWriter::kGatheredKeys ||
-                       gathered_bytes_ >= client::BatchWriter::kGatheredBytes;
+  const bool is_full =
+      gathered_.size() >= options_.gathered_keys || gathered_bytes_ >= options_.gathered_bytes;
   return is_full ? flush(s) : Result<>();
 }
 
 Result<> KeyWriter::flush(Suspend s) {
   const Time now = fresh_time(s);
-  Writes writes, with_pages;
-  for (auto& [key, pages] : gathered_) {
+  Writes writes;
+  for (auto& [key, pages] : gathered_)
     writes.push_back(write_of(std::move(key), std::move(pages), now));
-    if (options_.if_absent && !writes.back().companions.empty())
-      with_pages.push_back(writes.back());
-  }
   ASSIGN_OR_RETURN(uint64_t count, send(s, std::move(writes)));
-  if (count < gathered_.size() && !options_.if_absent) return commit_refused();
-  // A key with pages takes a commit, and an aborted commit looks like a key that has a value.
-  for (client::BatchedWrite& write : with_pages) {
-    if (count == gathered_.size()) break;
-    ASSIGN_OR_RETURN(const bool has_value, keeps_its_value(s, write.key));
-    const auto passed_ms = static_cast<uint64_t>((fresh_time(s) - now).millis());
-    if (has_value || (write.ttl_ms > 0 && write.ttl_ms <= passed_ms)) continue;
-    if (write.ttl_ms > 0) write.ttl_ms -= passed_ms;
-    ASSIGN_OR_RETURN(const uint64_t again, send(s, {std::move(write)}));
-    if (again == 0) return commit_refused();
-    ++count;
+  for (const client::BatchedWrite& write : batches_->take_refused()) {
+    // Only a key with pages takes a commit, which may also abort for another reason.
+    ASSIGN_OR_RETURN(const bool is_written,
+                     write.companions.empty() ? false : repeat(s, write, now));
+    if (!is_written) skip(write.key);
+    count += is_written ? 1 : 0;
   }
   done_ += gathered_.size();
   written_ += count;
@@ -73,61 +89,68 @@ Result<> KeyWriter::flush(Suspend s) {
   return {};
 }
 
-Result<KeyWriter::Writes> KeyWriter::take_pages(const StoredKey& key, PageStore& pages,
+Result<KeyWriter::Writes> KeyWriter::take_pages(const StoredKey& key, Pages& pages,
                                                 uint64_t& next) const {
   Writes writes;
-  for (size_t bytes = 0; next < pages.end() && bytes < options_.commit_bytes; ++next) {
-    const uint64_t tree = *partition::tree_of(key.value);
-    ASSIGN_OR_RETURN(const std::string_view page, pages.read_page(key.name, {tree, next}));
-    if (page.empty()) continue;
-    writes.push_back({partition::page_key(key.name, tree, next), std::string(page)});
-    bytes += writes.back().key.size() + page.size();
+  for (size_t bytes = 0; next != 0;) {
+    ASSIGN_OR_RETURN(const Pages::Page page, pages.first_from(next));
+    if (!page.bytes.empty() && bytes >= options_.commit_bytes) break;
+    next = page.bytes.empty() ? 0 : page.number + 1;
+    if (next == 0) break;
+    writes.push_back(
+        {partition::page_key(key.name, partition::tree_of(key.value).value_or(0), page.number),
+         std::string(page.bytes)});
+    bytes += writes.back().key.size() + page.bytes.size();
   }
   return writes;
 }
 
-client::BatchedWrite KeyWriter::write_of(StoredKey key, Writes companions, Time now) const {
-  const int64_t ttl_ms = key.deadline ? std::max<int64_t>((*key.deadline - now).millis(), 1) : 0;
-  return {.key = std::move(key.name),
-          .value = std::move(key.value),
-          .ttl_ms = static_cast<uint64_t>(ttl_ms),
-          .if_absent = options_.if_absent,
-          .from_redis = options_.from_redis,
-          .companions = std::move(companions)};
-}
-
-Result<bool> KeyWriter::stage(Suspend s, const StoredKey& key, PageStore& pages) {
-  ASSIGN_OR_RETURN(bool is_kept, keeps_its_value(s, key.name));
-  if (is_kept) return false;
-  const std::string marker = partition::page_key(key.name, *partition::tree_of(key.value), 0);
+Result<bool> KeyWriter::stage(Suspend s, const StoredKey& key, Pages& pages) {
+  ASSIGN_OR_RETURN(const bool is_wanted, holds(s, write_of(key, {}, fresh_time(s))));
+  if (!is_wanted) return false;
+  const std::string marker =
+      partition::page_key(key.name, partition::tree_of(key.value).value_or(0), 0);
   const auto begin = [&](auto on_done) {
     client::put(client_, marker, "", {.ttl = options_.staging_ttl}, std::move(on_done));
   };
   ASSIGN_OR_RETURN(const auto begun, await<Result<client::WriteReply>>(s, begin));
   Revision revision = begun.revision;
   const bool checks_marker = !MUTANT(import_names_a_removed_tree);
-  for (uint64_t next = 1; next < pages.end(); revision = revision.next()) {
-    Writes renewal{{.key = marker, .ttl_ms = static_cast<uint64_t>(options_.staging_ttl.millis())}};
-    if (checks_marker) renewal[0].if_revision = revision;
-    ASSIGN_OR_RETURN(renewal[0].companions, take_pages(key, pages, next));
-    ASSIGN_OR_RETURN(const uint64_t count, send(s, std::move(renewal)));
+  for (uint64_t next = 1; next != 0; revision = revision.next()) {
+    client::BatchedWrite renewal{.key = marker,
+                                 .ttl_ms = static_cast<uint64_t>(options_.staging_ttl.millis())};
+    if (checks_marker) renewal.if_revision = revision;
+    ASSIGN_OR_RETURN(renewal.companions, take_pages(key, pages, next));
+    ASSIGN_OR_RETURN(const uint64_t count, send(s, {std::move(renewal)}));
     if (count == 0) return commit_refused();
   }
   Writes ending;
   if (checks_marker) ending.push_back({.key = marker, .deletes = revision});
-  ASSIGN_OR_RETURN(const uint64_t count,
-                   send(s, {write_of(key, ending, s.fibers().clock().now())}));
-  if (count > 0) return true;
-  ASSIGN_OR_RETURN(is_kept, keeps_its_value(s, key.name));
-  if (is_kept) return false;
+  const Time now = s.fibers().clock().now();
+  const client::BatchedWrite last = write_of(key, ending, now);
+  ASSIGN_OR_RETURN(const uint64_t count, send(s, {last}));
+  return count > 0 ? true : repeat(s, last, now);
+}
+
+Result<bool> KeyWriter::repeat(Suspend s, client::BatchedWrite write, Time sent_at) {
+  constexpr int kAttemptsMax = 8;
+  const uint64_t ttl_ms = write.ttl_ms;
+  for (int attempt = 0; attempt < kAttemptsMax; ++attempt) {
+    ASSIGN_OR_RETURN(const bool is_wanted, holds(s, write));
+    if (!is_wanted) return false;
+    const auto passed_ms = static_cast<uint64_t>((fresh_time(s) - sent_at).millis());
+    if (ttl_ms > 0) write.ttl_ms = ttl_ms > passed_ms ? ttl_ms - passed_ms : 1;
+    ASSIGN_OR_RETURN(const uint64_t count, send(s, {write}));
+    if (count > 0) return true;
+  }
   return commit_refused();
 }
 
-Result<bool> KeyWriter::keeps_its_value(Suspend s, const std::string& name) {
-  if (!options_.if_absent) return false;
-  const auto start = [&](auto on_done) { client_.exists(name, {}, std::move(on_done)); };
+Result<bool> KeyWriter::holds(Suspend s, const client::BatchedWrite& write) {
+  if (!write.if_absent && !write.if_revision) return true;
+  const auto start = [&](auto on_done) { client_.exists(write.key, {}, std::move(on_done)); };
   ASSIGN_OR_RETURN(const auto reply, await<Result<client::ExistsReply>>(s, start));
-  return reply.exists;
+  return write.if_revision ? reply.exists && reply.revision == *write.if_revision : !reply.exists;
 }
 
 Result<uint64_t> KeyWriter::send(Suspend s, Writes writes) {

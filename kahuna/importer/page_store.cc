@@ -36,6 +36,15 @@ void PageStore::write_page(std::string_view, collections::PageId id, std::string
     status_ = scratch_->write(slot.offset - memory_bytes_, bytes);
 }
 
+Result<Pages::Page> PageStore::first_from(uint64_t number) {
+  for (; number < end(); ++number) {
+    ASSIGN_OR_RETURN(const std::string_view bytes, read_page({}, {0, number}));
+    if (!bytes.empty()) return Page{number, bytes};
+  }
+  RETURN_IF_ERROR(status_);
+  return Page();
+}
+
 void PageStore::clear() {
   slots_.clear();
   memory_.clear();

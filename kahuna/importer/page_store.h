@@ -18,7 +18,18 @@ class Scratch {
   virtual Result<> read(uint64_t offset, std::span<char> bytes) = 0;
 };
 
-class PageStore final : public collections::Storage {
+// The pages of one key, as the writer reads them.
+class Pages {
+ public:
+  struct Page {
+    uint64_t number = 0;
+    std::string_view bytes;  // valid until the next call; empty: there is no further page
+  };
+  virtual ~Pages() = default;
+  virtual Result<Page> first_from(uint64_t number) = 0;
+};
+
+class PageStore final : public collections::Storage, public Pages {
  public:
   static constexpr size_t kMemoryBytes = size_t{32} << 20;
 
@@ -41,6 +52,7 @@ class PageStore final : public collections::Storage {
   bool has_large_values() const override { return level_ >= kLargeValuesLevel; }
   uint64_t random() override { return next_tree_++; }
 
+  Result<Page> first_from(uint64_t number) override;
   // All page numbers are below it.
   uint64_t end() const { return slots_.size(); }
   void clear();

@@ -77,7 +77,8 @@ Result<> Protection::open() {
 
 node::Security Protection::of_node() {
   const cli::ServerSecurity& settings = options_.security;
-  return {.tls = native_.context, .root_password_hash = root_password_hash_,
+  return {.tls = native_.context,
+          .root_password_hash = root_password_hash_,
           .on_audit = [this](const node::AuditLine& line) { audit(line); },
           .plain = settings.is_tls_optional ? std::make_shared<tls::PlainPolicy>() : nullptr,
           .is_cert_shared = settings.is_cert_shared};
@@ -92,7 +93,8 @@ gateway::http::AccessPolicy Protection::policy_of(const Port& port) const {
           .hosts = settings.hosts,
           .own_hosts = {machine.data(), port.address->host, options_.listen.host,
                         options_.advertise.value_or(Address()).host, options_.etcd.advertise.host},
-          .is_plain_loopback = (!port.context || settings.is_tls_optional) && is_on_loopback(*port.address),
+          .is_plain_loopback =
+              (!port.context || settings.is_tls_optional) && is_on_loopback(*port.address),
           .needs_certificate = port.context && settings.client_cert_auth};
 }
 
@@ -144,11 +146,14 @@ Result<> Protection::check_for_peers(const Port& port, const tls::Context& conte
   const std::string& path = port.files.certificate;
   const bool is_shared = options_.security.is_cert_shared;
   if (is_shared && (!context.subject().is_node || context.subject().name.empty()))
-    return fail(ErrorCode::kInvalid, path + " is not a node's certificate: its subject must have OU=" + std::string(tls::kNodeUnit) + " and a CN");
+    return fail(ErrorCode::kInvalid, path +
+                                         " is not a node's certificate: its subject must have OU=" +
+                                         std::string(tls::kNodeUnit) + " and a CN");
   if (!is_shared && (!context.subject().is_node || context.subject().name != options_.name))
     return fail(ErrorCode::kInvalid,
                 path + " is not this node's certificate: its subject must have OU=" +
-                    std::string(tls::kNodeUnit) + " and CN=" + options_.name + "; nodes that share a certificate need --tls-shared-cert");
+                    std::string(tls::kNodeUnit) + " and CN=" + options_.name +
+                    "; nodes that share a certificate need --tls-shared-cert");
   const WallTime now = host_.clock->wall();
   const tls::Context& earlier = *port.context;
   const bool is_reload = earlier.native() != nullptr;

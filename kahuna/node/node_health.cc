@@ -27,7 +27,8 @@ size_t ignored_replicas(size_t flag, const Founding& founding, const NodeStatus&
       std::ranges::count(status.roster.members, MemberState::kVoter, &RosterMember::state));
   const size_t promised = flag == 0 ? members : std::min(flag, members);
   // A flag that founded the cluster is outdated by an operator's own choice.
-  const bool is_ignored = flag != founding.replicas && status.factor > 0 && promised > status.factor;
+  const bool is_ignored =
+      flag != founding.replicas && status.factor > 0 && promised > status.factor;
   return is_ignored ? promised : 0;
 }
 

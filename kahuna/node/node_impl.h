@@ -7,8 +7,8 @@
 #include "kahuna/node/balancer/placing.h"
 #include "kahuna/node/balancer/reconciler.h"
 #include "kahuna/node/clock/horizon.h"
-#include "kahuna/node/clock/prefix_horizons.h"
 #include "kahuna/node/clock/oracle.h"
+#include "kahuna/node/clock/prefix_horizons.h"
 #include "kahuna/node/cluster/partition_map.h"
 #include "kahuna/node/disk_monitor.h"
 #include "kahuna/node/loops/local_meta.h"
@@ -56,8 +56,9 @@ class NodeImpl final : public Node,
                   .members = [this] { return peers_.dialers().serving(); },
                   .has_timeline = has_timeline()}),
         peers_(gate_.native_host(), *this, options_, identity_, meta_, shards_, service_),
-        oracle_(host_, shards_.home(), meta_, [this] { return peers_.update_wall(); },
-                [this] { return meta_.is_handing_over(); }),
+        oracle_(
+            host_, shards_.home(), meta_, [this] { return peers_.update_wall(); },
+            [this] { return meta_.is_handing_over(); }),
         horizon_(host_, meta_, *this, options_.retention, options_.limits.revisions),
         reconciler_(host_, peers_, map_, shards_, serving_.router, options_, [this] { on_map(); }),
         watches_(host_, service_, shards_, map_.map(), peers_, meta_, identity_),

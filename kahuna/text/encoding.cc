@@ -53,14 +53,15 @@ std::string with_plain_line_ends(std::string text) {
   return out;
 }
 
-Result<> check_utf8(std::string_view text) {
+Result<> check_utf8(std::string_view text, size_t first_line) {
   for (size_t at = 0; at < text.size();) {
     const size_t bytes = std::max(plain_bytes(text.substr(at)), character_bytes(text.substr(at)));
     if (bytes != 0 && text[at] != '\0') {
       at += bytes;
       continue;
     }
-    const auto line = std::count(text.begin(), text.begin() + static_cast<long>(at), '\n') + 1;
+    const size_t line =
+        first_line + static_cast<size_t>(std::ranges::count(text.substr(0, at), '\n'));
     const std::string where = "line " + std::to_string(line);
     if (bytes == 0)
       return fail(ErrorCode::kInvalid,
@@ -209,7 +210,7 @@ std::optional<std::string> from_hex(std::string_view text) {
   return bytes;
 }
 
-Result<std::string> decode_text(std::string_view bytes) {
+Result<std::string> decode_text(std::string_view bytes, size_t first_line) {
   if (bytes.starts_with(kUtf32Little) || bytes.starts_with(kUtf32Big))
     return fail(ErrorCode::kInvalid, "the text is UTF-32; save it as UTF-8");
   std::string text;
@@ -219,7 +220,34 @@ Result<std::string> decode_text(std::string_view bytes) {
     text = bytes.substr(bytes.starts_with(kUtf8Mark) ? kUtf8Mark.size() : 0);
   }
   text = with_plain_line_ends(std::move(text));
-  RETURN_IF_ERROR(check_utf8(text));
+  RETURN_IF_ERROR(check_utf8(text, first_line));
+  return text;
+}
+
+Result<std::string> TextDecoder::decode(std::string_view bytes, bool is_last) {
+  pending_ += bytes;
+  if (!is_last && pending_.size() < 2 * kUtf32Little.size()) return "";
+  const bool is_little = pending_.starts_with(kUtf16Little),
+             is_wide = is_little || pending_.starts_with(kUtf16Big);
+  const size_t width = is_wide ? 2 : 1;
+  const auto unit = [&](size_t at) -> uint32_t {
+    const auto first = static_cast<uint8_t>(pending_[at]),
+               last = static_cast<uint8_t>(pending_[at + width - 1]);
+    if (!is_wide) return first;
+    return is_little ? first | last << 8 : first << 8 | last;
+  };
+  const auto continues = [&](size_t at) {
+    return is_wide ? (unit(at) & 0xfc00) == 0xdc00 : (unit(at) & 0xc0) == 0x80;
+  };
+  // The next piece begins with a whole character, and not between CR and LF.
+  size_t end = is_last ? pending_.size() : (pending_.size() / width - 1) * width;
+  for (size_t steps = is_wide ? 1 : 3; !is_last && steps > 0 && continues(end); --steps)
+    end -= width;
+  if (!is_last && unit(end) == '\n' && unit(end - width) == '\r') end -= width;
+  ASSIGN_OR_RETURN(std::string text, decode_text(std::string_view(pending_).substr(0, end), line_));
+  line_ += static_cast<size_t>(std::ranges::count(text, '\n'));
+  // The mark makes the rest a text of the same encoding.
+  pending_.replace(0, end, is_wide ? std::string(pending_, 0, 2) : std::string(kUtf8Mark));
   return text;
 }
 

@@ -42,6 +42,16 @@ std::optional<std::string> from_hex(std::string_view text);
 
 // Converts a file to UTF-8 with '\n' as its line end. Reads UTF-8 with or without a byte-order mark,
 // UTF-16 with one, CRLF and CR. Otherwise kInvalid names the line or the encoding, and a remedy.
-Result<std::string> decode_text(std::string_view bytes);
+Result<std::string> decode_text(std::string_view bytes, size_t first_line = 1);
+
+// decode_text() for a file that comes in pieces of any size.
+class TextDecoder {
+ public:
+  Result<std::string> decode(std::string_view bytes, bool is_last);
+
+ private:
+  std::string pending_;
+  size_t line_ = 1;
+};
 
 }  // namespace kahuna::text

@@ -1,11 +1,11 @@
 // A key with the pages of its collection (partition/format/hidden_keys.h). The partition may still be removing
 // the pages of the old tree, so a collection comes back as a new tree: first its pages, and then the
-// value that names them.
+// value that names them (importer/key_writer.h).
 #pragma once
 
 #include <map>
 
-#include "kahuna/client/client.h"
+#include "kahuna/importer/page_store.h"
 #include "kahuna/undo/source.h"
 
 namespace kahuna::undo {
@@ -15,14 +15,20 @@ struct StoredKey {
   std::map<uint32_t, std::string> pages;
 };
 
+class PagesOfKey final : public importer::Pages {
+ public:
+  explicit PagesOfKey(const StoredKey& key) : key_(key) {}
+  Result<Page> first_from(uint64_t number) override;
+
+ private:
+  const StoredKey& key_;
+};
+
 // Skips the pages of other trees. nullopt: the end.
 Result<std::optional<StoredKey>> next_key(Suspend s, Cursor& cursor);
 // Ignores the ids of trees.
 bool has_same_value(const StoredKey& one, const StoredKey& other);
-// 0: no deadline.
-uint64_t ttl_ms_of(const Record& record, Time now);
-// `present` is the key's record in the snapshot `at`. False: the key has changed since.
-Result<bool> write_tree(Suspend s, client::Client& client, const StoredKey& past,
-                        const Record& present, Timestamp at);
+// The value, with that id if it names a tree.
+std::string with_tree(std::string value, uint64_t tree);
 
 }  // namespace kahuna::undo

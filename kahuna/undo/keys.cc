@@ -2,8 +2,8 @@
 #include <map>
 #include <utility>
 
-#include "kahuna/client/batches.h"
 #include "kahuna/client/leases.h"
+#include "kahuna/importer/key_writer.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/undo/collection.h"
 #include "kahuna/undo/undo.h"
@@ -37,7 +37,10 @@ class KeysUndo {
       ASSIGN_OR_RETURN(then, next_key(s_, past));
     }
     if (!then) RETURN_IF_ERROR(job_.accept_empty_past());
-    ASSIGN_OR_RETURN(auto now, next_key(s_, present));
+    std::optional<StoredKey> now;
+    if (!job_.into) {
+      ASSIGN_OR_RETURN(now, next_key(s_, present));
+    }
     while (then || now) {
       const bool takes_past = then && (!now || then->record.position <= now->record.position);
       const bool takes_present = now && (!then || now->record.position <= then->record.position);
@@ -49,7 +52,7 @@ class KeysUndo {
         ASSIGN_OR_RETURN(now, next_key(s_, present));
       }
     }
-    return flush();
+    return count_written([&] { return writer_.flush(s_); });
   }
 
  private:
@@ -63,34 +66,31 @@ class KeysUndo {
     } else if (present.record.is_alive) {
       const std::string key = partition::key_of(present.record.position);
       if (job_.decide(Action::kDelete, key))
-        return gather({.key = key, .deletes = present.record.revision}, {});
+        return write({.name = key, .if_revision = present.record.revision, .deletes = true}, past);
     }
     return {};
   }
 
   Result<> restore(const StoredKey& past, const Record& present) {
     const Record& record = past.record;
-    const std::string key = partition::key_of(record.position);
+    const std::string key = job_.target_of(partition::key_of(record.position));
     ASSIGN_OR_RETURN(const bool has_lease, is_lease_alive(record.lease));
     if (!has_lease || (record.deadline && *record.deadline <= time())) {
       job_.leave_expired(key);
       return {};
     }
     if (!job_.decide(present.is_alive ? Action::kReplace : Action::kCreate, key)) return {};
-    if (partition::tree_of(record.value)) {
-      ASSIGN_OR_RETURN(const bool is_done,
-                       write_tree(s_, job_.client, past, present, job_.present.moment()));
-      job_.count_writes(1, is_done ? 1 : 0);
-      return {};
-    }
-    client::BatchedWrite write{.key = key,
-                               .value = record.value,
-                               .if_absent = !present.is_alive,
-                               .from_redis = record.type == partition::kFlushableType};
-    if (present.is_alive && !MUTANT(undo_overwrites_a_later_write))
-      write.if_revision = present.revision;
-    return record.lease != 0 ? put_leased(write, record.lease)
-                             : gather(std::move(write), record.deadline);
+    const bool is_tree = partition::tree_of(record.value).has_value();
+    importer::StoredKey restored{.name = key,
+                                 .value = with_tree(record.value, is_tree ? job_.client.draw() : 0),
+                                 .from_redis = record.type == partition::kFlushableType};
+    if (!MUTANT(undo_drops_the_deadline)) restored.deadline = record.deadline;
+    const bool overwrites = job_.overwrites || (is_tree ? MUTANT(undo_overwrites_a_later_collection)
+                                                        : MUTANT(undo_overwrites_a_later_write));
+    restored.if_absent = !overwrites && !present.is_alive;
+    if (!overwrites && present.is_alive) restored.if_revision = present.revision;
+    return record.lease != 0 && !is_tree ? put_leased(restored, record.lease)
+                                         : write(std::move(restored), past);
   }
 
   Result<bool> is_lease_alive(uint64_t lease) {
@@ -105,9 +105,9 @@ class KeysUndo {
     return leases_[lease];
   }
 
-  Result<> put_leased(const client::BatchedWrite& write, uint64_t lease) {
+  Result<> put_leased(const importer::StoredKey& write, uint64_t lease) {
     const auto reply = await<Result<client::WriteReply>>(s_, [&](auto done) {
-      client::put_under_lease(job_.client, write.key, write.value, lease,
+      client::put_under_lease(job_.client, write.name, write.value, lease,
                               {.if_absent = write.if_absent, .if_revision = write.if_revision},
                               std::move(done));
     });
@@ -115,41 +115,33 @@ class KeysUndo {
       leases_.erase(lease);
       if (is_lease_alive(lease).value_or(true)) return fail(reply.error());
     }
-    job_.count_writes(1, reply && reply->done ? 1 : 0);
+    if (reply && reply->done)
+      ++job_.counts.written;
+    else
+      job_.skip(write.name);
     return {};
   }
 
-  Result<> gather(client::BatchedWrite write, std::optional<Time> deadline) {
-    // Neighbouring positions share a partition, so more would only delay its other clients.
-    constexpr size_t kKeysMax = 2048, kBytesMax = size_t{1} << 20;
-    bytes_ += write.key.size() + write.value.size();
-    writes_.push_back(std::move(write));
-    deadlines_.push_back(deadline);
-    return writes_.size() < kKeysMax && bytes_ < kBytesMax ? Result<>() : flush();
+  Result<> write(importer::StoredKey key, const StoredKey& past) {
+    PagesOfKey pages(past);
+    return count_written([&] { return writer_.add(s_, std::move(key), pages); });
   }
 
-  Result<> flush() {
-    const size_t count = writes_.size();
-    for (size_t i = 0; i < count; ++i)
-      writes_[i].ttl_ms = ttl_ms_of({.deadline = deadlines_[i]}, time());
-    deadlines_.clear();
-    bytes_ = 0;
-    const auto start = [&](auto done) {
-      writer_->write(std::exchange(writes_, {}), std::move(done));
-    };
-    ASSIGN_OR_RETURN(const uint64_t written, await<Result<uint64_t>>(s_, start));
-    job_.count_writes(count, written);
-    return {};
+  Result<> count_written(const std::function<Result<>()>& step) {
+    const uint64_t before = writer_.written();
+    Result<> done = step();
+    job_.counts.written += writer_.written() - before;
+    return done;
   }
 
   Suspend s_;
   Job& job_;
-  const std::shared_ptr<client::BatchWriter> writer_ =
-      std::make_shared<client::BatchWriter>(job_.client);
+  // Neighbouring positions share a partition, so larger batches would only delay its other clients.
+  importer::KeyWriter writer_{job_.client,
+                              {.gathered_keys = 2048,
+                               .gathered_bytes = size_t{1} << 20,
+                               .on_skipped = std::bind_front(&Job::skip, &job_)}};
   std::map<uint64_t, bool> leases_{{0, true}};  // whether each is alive
-  std::vector<client::BatchedWrite> writes_;
-  std::vector<std::optional<Time>> deadlines_;  // of writes_
-  size_t bytes_ = 0;
 };
 
 }  // namespace

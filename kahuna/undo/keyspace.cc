@@ -58,7 +58,7 @@ class KeyspaceUndo {
       job_.warnings.emplace_back(
           "the keyspace's revision is below the earlier one; restart its clients");
     RETURN_IF_ERROR(present_.visit(s_, [&](const Pair& pair) -> Result<> {
-      unmatched_[pair.key] = {pair.modified, hash_of(pair)};
+      if (!job_.into) unmatched_[pair.key] = {pair.modified, hash_of(pair)};
       return {};
     }));
     RETURN_IF_ERROR(past_.visit(s_, std::bind_front(&KeyspaceUndo::restore, this)));
@@ -164,6 +164,7 @@ class KeyspaceUndo {
   }
 
   Result<> restore(Pair pair) {
+    pair.key = job_.target_of(pair.key);
     const auto found = unmatched_.extract(pair.key);
     if (found && found.mapped().hash == hash_of(pair)) {
       ++job_.counts.equal;
@@ -194,7 +195,9 @@ class KeyspaceUndo {
     if (steps_.size() == keyspace::kBranchStepsMax - 1 || bytes_ + bytes > kBytesMax)
       RETURN_IF_ERROR(flush());
     bytes_ += bytes;
+    const bool overwrites = job_.overwrites && step.what == Step::What::kPut;
     steps_.push_back(if_unchanged(std::move(step), modified));
+    if (overwrites) steps_.back().compares.clear();
     return {};
   }
 
@@ -214,11 +217,14 @@ class KeyspaceUndo {
         const auto reply,
         send(name_, {.step = {.what = Step::What::kTxn, .then = steps}}, Refusal::kLeaseNotFound));
     stored_bytes_ = reply.status.bytes;
-    if (reply.refusal == Refusal::kNone || steps.size() == 1)
-      job_.count_writes(steps.size(), std::ranges::count(reply.step.replies, true,
-                                                         &keyspace::StepReply::succeeded));
-    else
-      for (const Step& step : steps) RETURN_IF_ERROR(write({step}));
+    for (size_t i = 0; i < steps.size(); ++i) {
+      if (reply.refusal != Refusal::kNone && steps.size() > 1)
+        RETURN_IF_ERROR(write({steps[i]}));
+      else if (i < reply.step.replies.size() && reply.step.replies[i].succeeded)
+        ++job_.counts.written;
+      else
+        job_.skip(steps[i].then.front().keys.key);
+    }
     return {};
   }
 

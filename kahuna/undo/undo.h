@@ -1,9 +1,10 @@
 // Brings keys back to an earlier state with ordinary writes, so watchers see each change.
 //
 //   UN1 only differences are written. So a repeated call goes on where an interrupted one has stopped;
-//   UN2 each write demands that its key is as in the snapshot `present`. So a later write of a client wins;
+//   UN2 each write demands that its key is as in the snapshot `present`. So a later write of a client wins,
+//       unless the job overwrites;
 //   UN3 a key comes back with its deadline, lease and type, or not at all;
-//   UN4 a reader sees a collection wholly as it was, or wholly as it is (collection.h).
+//   UN4 a reader sees a collection wholly as it was, or wholly as it is (importer/key_writer.h).
 //
 // An undo is no transaction. It leaves locks, sequences and users alone.
 #pragma once
@@ -34,6 +35,14 @@ struct Job {
   std::function<void(Action, std::string_view key)> on_action;
   Counts counts;
   std::vector<std::string> warnings;
+  bool overwrites = false;  // UN2; a deletion still demands an unchanged key
+  // Set: the keys come back with this in place of `prefix`. No key is compared, and each must be absent.
+  std::optional<std::string> into = {};
+  std::function<void(std::string_view key)> on_skipped = {};  // may be empty
+
+  std::string target_of(const std::string& key) const {
+    return into ? *into + key.substr(prefix.size()) : key;
+  }
 
   // Counts a difference, and returns whether to write it.
   bool decide(Action action, std::string_view key) {
@@ -55,9 +64,9 @@ struct Job {
                 "no such key existed then, so --delete-new would delete them all; check the moment "
                 "or backup, or delete the keys by hand");
   }
-  void count_writes(uint64_t sent, uint64_t done) {
-    counts.written += done;
-    counts.skipped += sent - done;
+  void skip(std::string_view key) {
+    ++counts.skipped;
+    if (on_skipped) on_skipped(key);
   }
 };
 

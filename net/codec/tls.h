@@ -73,7 +73,7 @@ class PlainPolicy;  // tls_optional.h
 // `serving` outlives the stream. `first` are bytes that the caller has read from it already.
 std::unique_ptr<Stream> as_server(const Host& host, std::unique_ptr<Stream> stream,
                                   const Context& context, const Serving& serving,
- std::string_view first = {});
+                                  std::string_view first = {});
 // The server's certificate must list `server`, a host name or IP address. None: it must be a node's certificate.
 std::unique_ptr<Stream> as_client(const Host& host, std::unique_ptr<Stream> stream,
                                   const Context& context, const std::optional<std::string>& server);
@@ -83,7 +83,7 @@ class SecuredHost final : private Network {
  public:
   // With a policy, connections may also be plain while it allows that.
   SecuredHost(const Host& plain, std::shared_ptr<const Context> context, Serving serving,
- std::shared_ptr<PlainPolicy> policy = nullptr);
+              std::shared_ptr<PlainPolicy> policy = nullptr);
   SecuredHost(const SecuredHost&) = delete;
   Host& host() { return secured_; }
   const Context& context() const { return *context_; }

@@ -10,7 +10,8 @@ namespace kahuna::tls {
 
 class OptionalStream final : public Stream, private StreamHandler {
  public:
-  OptionalStream(const Host& host, std::unique_ptr<Stream> inner, std::shared_ptr<PlainPolicy> policy)
+  OptionalStream(const Host& host, std::unique_ptr<Stream> inner,
+                 std::shared_ptr<PlainPolicy> policy)
       : host_(host), inner_(std::move(inner)), policy_(std::move(policy)) {
     inner_->set_handler(this);
   }
@@ -98,13 +99,14 @@ class OptionalStream final : public Stream, private StreamHandler {
   }
   void connect_plain(const Address& address) {
     state_ = State::kUndecided;
-    host_.network->connect(address, timeout_, lifetime_.guard([this](Result<std::unique_ptr<Stream>> stream) {
-      if (!stream) return end({ErrorCode::kClosed, stream.error().text});
-      inner_ = *std::move(stream);
-      adopt_inner();
-      become_plain(/*is_accepted=*/false);
-      on_writable();
-    }));
+    host_.network->connect(address, timeout_,
+                           lifetime_.guard([this](Result<std::unique_ptr<Stream>> stream) {
+                             if (!stream) return end({ErrorCode::kClosed, stream.error().text});
+                             inner_ = *std::move(stream);
+                             adopt_inner();
+                             become_plain(/*is_accepted=*/false);
+                             on_writable();
+                           }));
   }
 
   void adopt_inner() {
@@ -114,8 +116,10 @@ class OptionalStream final : public Stream, private StreamHandler {
   }
   void pass_half_close() {
     inner_->allow_half_close([this] {
-      if (state_ == State::kUndecided) return end({ErrorCode::kClosed, "the peer closed the connection"});
-      if (auto on_end = std::exchange(on_input_end_, {}); on_end && state_ != State::kEnded) on_end();
+      if (state_ == State::kUndecided)
+        return end({ErrorCode::kClosed, "the peer closed the connection"});
+      if (auto on_end = std::exchange(on_input_end_, {}); on_end && state_ != State::kEnded)
+        on_end();
     });
   }
   void offer_room_later() {
@@ -128,7 +132,8 @@ class OptionalStream final : public Stream, private StreamHandler {
     watch_policy();
   }
   void watch_policy() {
-    timer_.start_after(kPolicyInterval, [this] { policy_->is_allowed() ? watch_policy() : close_forbidden(); });
+    timer_.start_after(kPolicyInterval,
+                       [this] { policy_->is_allowed() ? watch_policy() : close_forbidden(); });
   }
   void close_forbidden() { end({ErrorCode::kClosed, "the cluster requires TLS now"}); }
   void end(Error reason) {
@@ -153,15 +158,17 @@ class OptionalStream final : public Stream, private StreamHandler {
   Lifetime lifetime_;
 };
 
-std::unique_ptr<Stream> as_optional_server(const Host& host, std::unique_ptr<Stream> stream, const Context& context,
-    const Serving& serving, std::shared_ptr<PlainPolicy> policy) {
+std::unique_ptr<Stream> as_optional_server(const Host& host, std::unique_ptr<Stream> stream,
+                                           const Context& context, const Serving& serving,
+                                           std::shared_ptr<PlainPolicy> policy) {
   auto optional = std::make_unique<OptionalStream>(host, std::move(stream), std::move(policy));
   optional->accept(context, serving);
   return optional;
 }
 
-std::unique_ptr<Stream> with_plain_fallback(const Host& plain, std::unique_ptr<Stream> secured, const Address& address,
-    Duration timeout, std::shared_ptr<PlainPolicy> policy) {
+std::unique_ptr<Stream> with_plain_fallback(const Host& plain, std::unique_ptr<Stream> secured,
+                                            const Address& address, Duration timeout,
+                                            std::shared_ptr<PlainPolicy> policy) {
   auto optional = std::make_unique<OptionalStream>(plain, std::move(secured), std::move(policy));
   optional->fall_back_to(address, timeout);
   return optional;

@@ -28,10 +28,12 @@ class PlainPolicy {
 };
 
 // OPT1. `context` and `serving` outlive the stream, unless it moves to another loop.
-std::unique_ptr<Stream> as_optional_server(const Host& host, std::unique_ptr<Stream> stream, const Context& context,
-    const Serving& serving, std::shared_ptr<PlainPolicy> policy);
+std::unique_ptr<Stream> as_optional_server(const Host& host, std::unique_ptr<Stream> stream,
+                                           const Context& context, const Serving& serving,
+                                           std::shared_ptr<PlainPolicy> policy);
 // OPT2. `secured` is the result of as_client() for a connection of `plain` to that address.
-std::unique_ptr<Stream> with_plain_fallback(const Host& plain, std::unique_ptr<Stream> secured, const Address& address,
-    Duration timeout, std::shared_ptr<PlainPolicy> policy);
+std::unique_ptr<Stream> with_plain_fallback(const Host& plain, std::unique_ptr<Stream> secured,
+                                            const Address& address, Duration timeout,
+                                            std::shared_ptr<PlainPolicy> policy);
 
 }  // namespace kahuna::tls

@@ -23,7 +23,7 @@ constexpr std::byte kHandshakeRecord{22};
 // A refused connection stays open for so long, so that its peer receives the reason.
 constexpr Duration kRefusalLinger = Duration::millis(20);
 constexpr Duration kHandshakeWork = Duration::millis(1);  // of one step
-constexpr Duration kLongWork = Duration::millis(10);  // such tasks delay no shorter ones
+constexpr Duration kLongWork = Duration::millis(10);      // such tasks delay no shorter ones
 
 class SecuredStream final : public Stream, private StreamHandler {
  public:
@@ -328,7 +328,7 @@ class SecuredStream final : public Stream, private StreamHandler {
 
 std::unique_ptr<Stream> as_server(const Host& host, std::unique_ptr<Stream> stream,
                                   const Context& context, const Serving& serving,
- std::string_view first) {
+                                  std::string_view first) {
   auto secured = std::make_unique<SecuredStream>(host, std::move(stream), context);
   secured->accept(serving, first);
   return secured;
@@ -347,8 +347,13 @@ bool has_peer_certificate(const Stream& stream) {
   return secured ? secured->has_peer_certificate() : !stream.certified().name.empty();
 }
 
-SecuredHost::SecuredHost(const Host& plain, std::shared_ptr<const Context> context, Serving serving, std::shared_ptr<PlainPolicy> policy)
-    : plain_(plain), secured_(plain), context_(std::move(context)), serving_(std::move(serving)), policy_(std::move(policy)) {
+SecuredHost::SecuredHost(const Host& plain, std::shared_ptr<const Context> context, Serving serving,
+                         std::shared_ptr<PlainPolicy> policy)
+    : plain_(plain),
+      secured_(plain),
+      context_(std::move(context)),
+      serving_(std::move(serving)),
+      policy_(std::move(policy)) {
   secured_.network = this;
 }
 
@@ -374,7 +379,8 @@ void SecuredHost::connect(const Address& address, Duration timeout,
                             if (stream)
                               stream = as_client(host, std::move(*stream), *context, std::nullopt);
                             if (stream && policy && policy->is_allowed())
-                              stream = with_plain_fallback(host, std::move(*stream), address, timeout, policy);
+                              stream = with_plain_fallback(host, std::move(*stream), address,
+                                                           timeout, policy);
                             done(std::move(stream));
                           });
 }

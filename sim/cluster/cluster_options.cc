@@ -349,7 +349,8 @@ node::Options Cluster::node_options(size_t node) {
     };
   if (workload_.authority) o.security = workload_.authority->of_node(nodes[node].name, nodes[node].address.host);
   // The ports of a second boot also take plain connections. Peers still need certificates, because of the users.
-  if (o.security.tls && nodes[node].starts == 2) o.security.plain = std::make_shared<tls::PlainPolicy>();
+  if (o.security.tls && nodes[node].starts == 2)
+    o.security.plain = std::make_shared<tls::PlainPolicy>();
   for (size_t i = 0; i < o.fronts.size(); ++i)
     o.fronts[i] = node::with_tls(o.fronts[i], std::array{"front1", "front2", "front3"}.at(i), o.security.tls);
   o.name = nodes[node].name;

@@ -83,10 +83,14 @@ Result<std::string> read_origin(std::string text) {
 
 Result<> check_transitions(const ServerSecurity& settings) {
   if ((settings.is_tls_optional || settings.is_cert_shared) && settings.native.certificate.empty())
-    return fail(ErrorCode::kInvalid, "--tls-optional and --tls-shared-cert need --tls-cert, --tls-key and --tls-ca");
-  if (settings.is_tls_optional && (settings.client_cert_auth || !settings.root_password_file.empty()))
-    return fail(ErrorCode::kInvalid, "with --tls-optional any client could claim to be a node; run 'kahuna tls require', and "
-       "leave that flag out when you add --root-password-file or --client-cert-auth");
+    return fail(ErrorCode::kInvalid,
+                "--tls-optional and --tls-shared-cert need --tls-cert, --tls-key and --tls-ca");
+  if (settings.is_tls_optional &&
+      (settings.client_cert_auth || !settings.root_password_file.empty()))
+    return fail(
+        ErrorCode::kInvalid,
+        "with --tls-optional any client could claim to be a node; run 'kahuna tls require', and "
+        "leave that flag out when you add --root-password-file or --client-cert-auth");
   if (!settings.other_root_password_file.empty() && settings.root_password_file.empty())
     return fail(ErrorCode::kInvalid, "--other-root-password-file needs --root-password-file");
   return {};

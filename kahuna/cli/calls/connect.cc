@@ -63,7 +63,8 @@ Result<ConnectOptions> ConnectArguments::check(const Syntax& syntax) const {
   const ClientSecurity::Settings& security = given_.security.settings;
   options.has_endpoints_flag = syntax.find("--endpoints")->is_given;
   const bool is_variable = !options.has_endpoints_flag && environment("KAHUNA_ENDPOINTS");
-  options.are_endpoints_guessed = !options.has_endpoints_flag && !is_variable && (usual_ == nullptr || usual_->are_endpoints_guessed);
+  options.are_endpoints_guessed = !options.has_endpoints_flag && !is_variable &&
+                                  (usual_ == nullptr || usual_->are_endpoints_guessed);
   const std::string where = is_variable ? "KAHUNA_ENDPOINTS" : "--endpoints";
   ASSIGN_OR_RETURN(options.endpoints,
                    read_endpoints(where, endpoints_, !security.files.authorities.empty()));

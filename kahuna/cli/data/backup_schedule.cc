@@ -158,7 +158,8 @@ Result<int> change_and_show(World& world, const ConnectOptions& connect,
 }  // namespace
 
 Result<std::optional<node::BackupSchedule>> read_schedule(const ScheduleArguments& arguments) {
-  const bool sets = !arguments.target.empty() && arguments.target != "off" && arguments.target != "resume";
+  const bool sets =
+      !arguments.target.empty() && arguments.target != "off" && arguments.target != "resume";
   const bool has_options = !(arguments.every + arguments.keep + arguments.full_every).empty() ||
                            arguments.encrypts || arguments.ends_encryption;
   if (arguments.encrypts && arguments.ends_encryption)
@@ -193,10 +194,14 @@ Result<std::optional<node::BackupSchedule>> read_schedule(const ScheduleArgument
 }
 
 int resume_schedule(World& world, const ConnectOptions& connect) {
-  const auto schedule = OperatorClient(world, connect).read(node::kBackupScheduleSetting).and_then(node::decode_backup_schedule);
+  const auto stored = OperatorClient(world, connect).read(node::kBackupScheduleSetting);
+  const auto schedule = stored ? node::decode_backup_schedule(*stored) : fail(stored.error());
   if (!schedule) return failed(schedule.error(), connect);
   if (schedule->target.empty())
-    return failed({ErrorCode::kInvalid, "there is no schedule to resume; 'kahuna backup schedule TARGET --every 1h --keep 7d' sets one"}, connect);
+    return failed({ErrorCode::kInvalid,
+                   "there is no schedule to resume; 'kahuna backup schedule TARGET --every 1h "
+                   "--keep 7d' sets one"},
+                  connect);
   node::BackupSchedule resumed = *schedule;
   resumed.is_paused = false;
   return run_schedule(world, connect, resumed, /*ends_encryption=*/false);

@@ -4,6 +4,7 @@
 #include "kahuna/cli/calls/calls.h"
 #include "kahuna/cli/output/text.h"
 #include "runtime/fiber.h"
+#include "schemas/kinds_generated.h"
 
 namespace kahuna::cli {
 
@@ -37,6 +38,15 @@ Result<std::vector<T>> ask_each(World& world, size_t count, Start start) {
   while (left > 0) world.run();  // NOLINT(bugprone-infinite-loop)
   if (error) return fail(*error);
   return results;
+}
+
+// An older server knows no such request, and the command goes on without its line.
+inline void announce_to_audit_log(World& world, client::Client& client,
+                                  const std::string& command) {
+  constexpr size_t kAnnouncedBytesMax = 256;
+  const client::Request request{.kind = static_cast<uint8_t>(wire::RequestKind::Audit),
+                                .key = command.substr(0, kAnnouncedBytesMax)};
+  (void)ask<client::Reply>(world, client, [&](auto& its, auto done) { its.ask(request, done); });
 }
 
 // Like failed(), but a file error gets status 1 and no advice about the cluster.

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <charconv>
 #include <map>
-#include <unordered_map>
 
 #include "kahuna/cli/data/elements.h"
 #include "kahuna/cli/output/json.h"
@@ -116,12 +115,22 @@ std::string known_name(std::string_view written, bool for_keyspace) {
   return "";
 }
 
-class EntryReader {
+}  // namespace
+
+class EntryParser::Reader {
  public:
-  EntryReader(std::string_view text, bool for_keyspace) : rest_(text), for_keyspace_(for_keyspace) {
+  explicit Reader(bool for_keyspace) : for_keyspace_(for_keyspace) {}
+  void begin(std::string_view text, size_t line) {
+    rest_ = text;
+    line_ = line;
+    is_in_quotes_ = false;
     const size_t first = text.find_first_not_of(" \t\n");
-    is_json_ = first != std::string_view::npos && (text[first] == '{' || text[first] == '[');
+    if (first != std::string_view::npos && !std::exchange(has_format_, true))
+      is_json_ = text[first] == '{' || text[first] == '[';
   }
+  std::string_view rest() const { return rest_; }
+  bool is_in_quotes() const { return is_in_quotes_; }  // the text has ended there
+  bool is_for_keyspace() const { return for_keyspace_; }
   bool has_more() const { return !rest_.empty(); }
   size_t line() const { return line_; }
   // No fields: the line is empty or a header.
@@ -174,7 +183,8 @@ class EntryReader {
     std::string cell;
     while (rest_.starts_with('"')) {
       const size_t quote = rest_.find('"', 1);
-      if (quote == std::string_view::npos) return bad_entry("a quote is never closed");
+      is_in_quotes_ = quote == std::string_view::npos;
+      if (is_in_quotes_) return bad_entry("a quote is never closed");
       cell += take(quote + 1).substr(1);
     }
     cell.pop_back();
@@ -227,11 +237,13 @@ class EntryReader {
   std::string_view rest_;
   const bool for_keyspace_;
   size_t line_ = 1;
-  bool is_json_ = false;
+  bool has_format_ = false, is_json_ = false, is_in_quotes_ = false;
   char separator_ = ',';
   std::vector<std::string> columns_;
   Json object_;
 };
+
+namespace {
 
 // Whether the text survives as a cell, and no spreadsheet takes it for a formula.
 bool is_plain_cell(std::string_view text) {
@@ -286,23 +298,32 @@ Error stopped_in(std::span<const KeyEntry> entries, const Error& cause) {
                       entries.front().line, entries.back().line, cause.text)};
 }
 
-Result<std::vector<KeyEntry>> read_entries(std::string_view text, bool for_keyspace) {
-  std::vector<KeyEntry> entries;
-  for (EntryReader reader(text, for_keyspace); reader.has_more();) {
+EntryParser::EntryParser(bool for_keyspace) : reader_(std::make_unique<Reader>(for_keyspace)) {}
+EntryParser::~EntryParser() = default;
+
+size_t EntryParser::line() const {
+  return reader_->line();
+}
+
+Result<size_t> EntryParser::parse(std::string_view lines, bool is_last,
+                                  std::vector<KeyEntry>& entries) {
+  Reader& reader = *reader_;
+  for (reader.begin(lines, reader.line()); reader.has_more();) {
     const size_t line = reader.line();
+    const size_t used = lines.size() - reader.rest().size();
     Result<NamedFields> fields = reader.next();
+    if (reader.is_in_quotes() && !is_last) {
+      reader.begin({}, line);
+      return used;
+    }
     if (fields && fields->empty()) continue;
     Result<KeyEntry> entry =
-        fields ? entry_of(*std::move(fields), reader.object(), for_keyspace) : fail(fields.error());
+        fields ? entry_of(*std::move(fields), reader.object(), reader.is_for_keyspace())
+               : fail(fields.error());
     if (!entry) return bad_entry(fmt::format("line {}: {}", line, entry.error().text));
     entries.emplace_back(*std::move(entry)).line = line;
   }
-  std::unordered_map<std::string_view, size_t> lines;
-  for (const KeyEntry& entry : entries)
-    if (const auto [first, is_new] = lines.emplace(entry.key, entry.line); !is_new)
-      return bad_entry(fmt::format("line {}: its key is on line {} too; keep one of them",
-                                   entry.line, first->second));
-  return entries;
+  return lines.size();
 }
 
 }  // namespace kahuna::cli

@@ -30,9 +30,22 @@ inline constexpr std::string_view kCsvHeader = "key,value,ttl_ms,encoding\n";
 std::string csv_line(const KeyEntry& entry);
 std::string json_line(const KeyEntry& entry);
 
-// Reads either format from decoded text (text/encoding.h). The keys are distinct and within the
-// cluster's limits. kInvalid names the line.
-Result<std::vector<KeyEntry>> read_entries(std::string_view text, bool for_keyspace = false);
+// Reads either format from decoded text (text/encoding.h), a piece at a time. The keys are within the
+// cluster's limits.
+class EntryParser {
+ public:
+  explicit EntryParser(bool for_keyspace);
+  ~EntryParser();
+
+  // Appends the entries of `lines`, which ends with a line or with the file. Returns the bytes that it
+  // has used: all, unless a quoted cell goes on in the next piece. kInvalid names the line.
+  Result<size_t> parse(std::string_view lines, bool is_last, std::vector<KeyEntry>& entries);
+  size_t line() const;  // the next one
+
+ private:
+  class Reader;
+  const std::unique_ptr<Reader> reader_;
+};
 
 // The error of an import that has failed at these entries.
 Error stopped_in(std::span<const KeyEntry> entries, const Error& cause);

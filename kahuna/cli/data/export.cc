@@ -1,15 +1,10 @@
-// `kahuna export` and `kahuna import`.
+// `kahuna export`.
 #include "kahuna/cli/arguments/settings.h"
 #include "kahuna/cli/calls/pager.h"
 #include "kahuna/cli/calls/times.h"
 #include "kahuna/cli/calls/verb.h"
 #include "kahuna/cli/data/direct.h"
-#include "kahuna/cli/data/etcd_import.h"
-#include "kahuna/cli/data/etcd_snapshot.h"
-#include "kahuna/cli/data/import_caches.h"
 #include "kahuna/cli/data/keyspace_files.h"
-#include "kahuna/cli/data/mapped_file.h"
-#include "kahuna/cli/data/rdb_import.h"
 #include "kahuna/cli/data/redis_entries.h"
 #include "kahuna/cli/data/verbs.h"
 #include "kahuna/collections/paged_string.h"
@@ -20,7 +15,7 @@
 namespace kahuna::cli {
 namespace {
 
-constexpr size_t kKeysAtOnce = 128, kImportBytesMax = size_t{1} << 30;
+constexpr size_t kKeysAtOnce = 128;
 
 class Export final : public Verb {
  public:
@@ -117,122 +112,10 @@ class Export final : public Verb {
   int64_t revision_ = 0;
 };
 
-class Import final : public Verb {
- public:
-  void declare(Syntax& syntax) override {
-    syntax.verb("import",
-                "write the keys of a file: JSON Lines, CSV, Redis' RDB, or a snapshot of etcd",
-                Scope::kCluster);
-    syntax.argument(
-        "file", path_,
-        "text of up to 1 GiB, or an RDB file or snapshot of any size; - reads standard input",
-        Takes::kPathOrStream);
-    syntax.option("--nx", if_absent_, "leave keys that have a value as they are");
-    syntax.option("--evict", evicts_, "import more into a cache than its quota holds");
-    syntax.option("--dry-run", is_dry_, "write nothing, and print the entries as JSON Lines");
-    syntax.option("--persist-fields", persists_fields_,
-                  "RDB: import hashes whose fields expire; those fields then stay");
-    syntax.option("--keyspace", keyspace_,
-                  "write to this keyspace of etcd's clients; it is created if it is missing");
-  }
-  Result<> check() override {
-    return keyspace_.empty() ? Result<>() : check_keyspace_name("--keyspace", keyspace_);
-  }
-
-  int run(World& world, const ConnectOptions& connect) override {
-    if (const MappedFile file(path_ == "-" ? "" : path_); is_etcd_snapshot(file.bytes()))
-      return import_etcd_snapshot(world, connect, file.bytes(), keyspace_, is_dry_);
-    ImportFile file;
-    Result<> opened = file.open(path_);
-    if (file.is_rdb() && keyspace_.empty())
-      return import_rdb(world, connect, file, {if_absent_, is_dry_, persists_fields_, evicts_});
-    if (file.is_rdb()) opened = fail(ErrorCode::kInvalid, "a keyspace holds no keys of Redis");
-    Result<std::string> bytes = opened ? file.read_all(kImportBytesMax) : fail(opened.error());
-    if (bytes && is_etcd_snapshot(*bytes))
-      return import_etcd_snapshot(world, connect, *bytes, keyspace_, is_dry_);
-    auto entries = read(std::move(bytes));
-    if (!entries)
-      return failed({ErrorCode::kInvalid, "nothing was imported: " + entries.error().text},
-                    connect);
-    if (is_dry_) {
-      for (const KeyEntry& entry : *entries) console::write(json_line(entry));
-      return kSuccess;
-    }
-    const Result<size_t> written = write(world, connect, *entries);
-    if (!written) return failed(written.error(), connect);
-    if (connect.json)
-      print_json(
-          Object().number("written", *written).number("skipped", entries->size() - *written));
-    else
-      console::print("{} written, {} skipped\n", *written, entries->size() - *written);
-    return kSuccess;
-  }
-
- private:
-  static Result<> refuse_other_format(std::string_view bytes) {
-    constexpr std::string_view kPacked = "compressed; unpack it first";
-    for (const auto& [magic, what] : {std::pair<std::string_view, std::string_view>(
-                                          "KAHUNAB", "a backup; 'kahuna restore' reads it"),
-                                      {"\x1f\x8b", kPacked},
-                                      {"\x28\xb5\x2f\xfd", kPacked},
-                                      {"\xfd\x37zXZ", kPacked},
-                                      {"\x04\x22\x4d\x18", kPacked},
-                                      {"7z\xbc\xaf", kPacked},
-                                      {"PK\x03\x04", kPacked}})
-      if (bytes.starts_with(magic)) return fail(ErrorCode::kInvalid, "it is " + std::string(what));
-    // Text may begin like bzip2, so the magic of its first block counts too.
-    if (bytes.starts_with("BZh") && bytes.size() > 4 && bytes.substr(4).starts_with("1AY&SY"))
-      return fail(ErrorCode::kInvalid, "it is " + std::string(kPacked));
-    return {};
-  }
-
-  Result<std::vector<KeyEntry>> read(Result<std::string> bytes) {
-    ASSIGN_OR_RETURN(std::string text, std::move(bytes));
-    RETURN_IF_ERROR(refuse_other_format(text));
-    RETURN_IF_ERROR(refuse_append_only_file(path_, text));
-    ASSIGN_OR_RETURN(text, text::decode_text(text));
-    ASSIGN_OR_RETURN(revision_, take_revision_line(text));
-    if (revision_ != 0 && keyspace_.empty())
-      return fail(ErrorCode::kInvalid,
-                  "the file holds a keyspace; name its target with --keyspace");
-    return read_entries(text, !keyspace_.empty());
-  }
-
-  static Result<> check_caches(World& world, const ConnectOptions& connect,
-                               std::span<const KeyEntry> entries) {
-    ImportedCaches caches(world, connect);
-    for (const KeyEntry& entry : caches.empty() ? entries.first(0) : entries) {
-      uint64_t bytes = entry.value.size();
-      for (const collections::Item& item : entry.elements)
-        bytes += item.name.size() + item.value.size();
-      caches.add(entry.key, bytes);
-    }
-    return caches.check();
-  }
-
-  Result<size_t> write(World& world, const ConnectOptions& connect,
-                       std::span<const KeyEntry> entries) const {
-    if (keyspace_.empty()) {
-      if (!evicts_) RETURN_IF_ERROR(check_caches(world, connect, entries));
-      return write_entries(world, *make_client(world, connect), entries, if_absent_);
-    }
-    ASSIGN_OR_RETURN(const uint64_t quota, keyspace_quota(world, connect, keyspace_));
-    KeyspaceClient client(world, connect);
-    return import_keyspace(client, keyspace_, revision_, entries, if_absent_, quota);
-  }
-
-  std::string path_, keyspace_;
-  int64_t revision_ = 0;  // at which the file was exported
-  bool if_absent_ = false, is_dry_ = false, persists_fields_ = false, evicts_ = false;
-};
-
 }  // namespace
 
 std::shared_ptr<Verb> export_verb() {
   return std::make_shared<Export>();
-}
-std::shared_ptr<Verb> import_verb() {
-  return std::make_shared<Import>();
 }
 
 }  // namespace kahuna::cli

@@ -144,8 +144,32 @@ rdb::Source ImportFile::source() const {
   };
 }
 
-Result<std::string> ImportFile::read_all(size_t bytes_max) {
-  return console::read_to_end(descriptor_, name_, bytes_max, std::move(head_));
+Result<> ImportFile::keep() {
+  constexpr size_t kKeptBytesMax = size_t{16} << 20;
+  if (copy_.descriptor() >= 0 || start_ == 0) return {};
+  start_ = -1;
+  RETURN_IF_ERROR(console::read_up_to(descriptor_, name_, kKeptBytesMax, head_));
+  is_in_memory_ = head_.size() < kKeptBytesMax;
+  return is_in_memory_ ? Result<>() : copy_to_scratch();
+}
+
+Result<std::string> ImportFile::read_at(uint64_t offset, size_t size) const {
+  if (is_in_memory_) return head_.substr(std::min<uint64_t>(offset, head_.size()), size);
+  std::string bytes(size, '\0');
+  size_t filled = 0;
+  for (ssize_t count = 1; count > 0 && filled < size; filled += count) {
+    count = pread(start_ < 0 ? copy_.descriptor() : descriptor_, &bytes[filled], size - filled,
+                  static_cast<off_t>(offset + filled));
+    if (count < 0)
+      return fail(ErrorCode::kIo, "cannot read " + name_ + ": " + std::strerror(errno));
+  }
+  bytes.resize(filled);
+  return bytes;
+}
+
+std::string ImportFile::mapped_path() const {
+  if (is_in_memory_) return "";
+  return fmt::format("/proc/self/fd/{}", start_ < 0 ? copy_.descriptor() : descriptor_);
 }
 
 }  // namespace kahuna::cli

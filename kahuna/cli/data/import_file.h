@@ -37,8 +37,15 @@ class ImportFile {
   bool is_rdb() const { return is_rdb_; }
   // Of an RDB file: its bytes from the start, unpacked. One source at a time.
   rdb::Source source() const;
-  // Of any other file, once. A compressed one may be cut short.
-  Result<std::string> read_all(size_t bytes_max);
+  const std::string& name() const { return name_; }
+
+  // Of any other file. After keep() it can be read many times: a long pipe is copied to a scratch file.
+  Result<> keep();
+  // Fewer bytes: the file ends there.
+  Result<std::string> read_at(uint64_t offset, size_t size) const;
+  // All bytes, unless the file is too long for memory. Then mapped_path() names a file with them.
+  std::string_view kept_bytes() const { return is_in_memory_ ? head_ : std::string_view(); }
+  std::string mapped_path() const;
 
  private:
   Result<> copy_to_scratch();
@@ -46,7 +53,7 @@ class ImportFile {
   int descriptor_ = -1;
   int64_t start_ = 0;  // its offset; negative: it cannot seek
   std::string name_, head_;
-  bool is_rdb_ = false;
+  bool is_rdb_ = false, is_in_memory_ = false;
   ScratchFile copy_;
 };
 

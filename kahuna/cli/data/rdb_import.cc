@@ -84,6 +84,8 @@ class RdbImport {
     if (level < kDatabasesLevel)
       return fail(level_refusal("nothing was imported: all members need this version"));
     if (!options_.evicts) RETURN_IF_ERROR(check_caches());
+    announce_to_audit_log(world_, *client,
+                          fmt::format("import {} keys of {}", total, file_.name()));
     importer::PageStore pages(level, client->draw(), &scratch_);
     importer::KeyWriter writer(*client, {.if_absent = options_.if_absent, .from_redis = true});
     const Result<> done = in_fiber(world_, [&](Suspend s) -> Result<> {

@@ -27,7 +27,8 @@ class Founder : public Verb {
                   Takes::kPath);
     syntax.parameters.back().is_required = target_.directory.empty();
     syntax.option("--founders", founders_,
-                  "the new cluster's nodes: NAME=HOST:PORT,…; default: n1=127.0.0.1:2073, or KAHUNA_FOUNDERS with --name");
+                  "the new cluster's nodes: NAME=HOST:PORT,…; default: n1=127.0.0.1:2073, or "
+                  "KAHUNA_FOUNDERS with --name");
     syntax.option("--name", name_,
                   "write the directory of this founder alone; the others start empty and join it");
     syntax.option("--partitions", partitions_, "of the new cluster, 1..16384");
@@ -51,13 +52,15 @@ class Founder : public Verb {
         assign(target_.skipped_numbers, console::Setting::kNumber, numbers_, "--skip-sequences"));
     if (target_.skipped_numbers > 1'000'000'000'000)
       return fail(ErrorCode::kInvalid, "--skip-sequences must be 0..1000000000000");
-    if (founders_.empty() && !name_.empty()) founders_ = environment("KAHUNA_FOUNDERS").value_or("");
+    if (founders_.empty() && !name_.empty())
+      founders_ = environment("KAHUNA_FOUNDERS").value_or("");
     if (founders_.empty()) founders_ = (name_.empty() ? "n1" : name_) + "=127.0.0.1:2073";
     ASSIGN_OR_RETURN(target_.founders, read_founders(founders_));
     if (!name_.empty()) {
       std::erase_if(target_.founders, [&](const auto& founder) { return founder.first != name_; });
       if (target_.founders.empty())
-        return fail(ErrorCode::kInvalid, "--name '" + name_ + "' is not among the founders " + founders_);
+        return fail(ErrorCode::kInvalid,
+                    "--name '" + name_ + "' is not among the founders " + founders_);
     }
     for (const auto& [name, address] : target_.founders)
       if (name == "." || name == "..")
@@ -126,12 +129,15 @@ class Founder : public Verb {
  private:
   void print_redundancy(const backup::Founded& founded) const {
     if (!founded.replicas)
-      console::print("this older backup names no replication factor and no schedule of backups: the "
+      console::print(
+          "this older backup names no replication factor and no schedule of backups: the "
           "factor is 3; see 'kahuna partitions replicas' and 'kahuna backup schedule'\n");
     else if (*founded.replicas > target_.founders.size())
       console::print("the replication factor is {0}: it needs {0} members\n", *founded.replicas);
     if (founded.schedule.is_paused)
-      console::print("the schedule of backups is paused: run 'kahuna backup schedule resume' unless this is a trial\n");
+      console::print(
+          "the schedule of backups is paused: run 'kahuna backup schedule resume' unless this is a "
+          "trial\n");
   }
   static std::string names_of(std::vector<std::string> names, size_t most) {
     std::ranges::sort(names);

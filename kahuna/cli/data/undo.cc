@@ -67,7 +67,8 @@ class UndoReport {
     if (n.expired > 0)
       console::print("{} left out, since their time to live or lease has ended\n", n.expired);
     if (n.skipped > 0)
-      console::print("{} skipped, since clients have changed them meanwhile\n", n.skipped);
+      console::print("{} skipped, since {}; --overwrite replaces them\n", n.skipped,
+                     job_.into ? "they exist there" : "clients have changed them meanwhile");
     if (!job_.is_dry) console::print("{} undone\n", n.written);
   }
 
@@ -103,6 +104,11 @@ class Undo final : public Verb {
     syntax.optional("prefix", prefix_, "only keys with this prefix");
     syntax.option("--dry-run", is_dry_, "write nothing, and print each change");
     syntax.option("--delete-new", deletes_new_, "also delete the keys that did not exist then");
+    syntax.option("--overwrite", overwrites_,
+                  "also replace keys that clients write while the command runs");
+    syntax.option(
+        "--into", into_,
+        "write the earlier keys with this prefix in place of theirs, and leave the present ones");
     syntax.option("--as-of", as_of_,
                   "a moment before the mistake: 5m (ago), 2026-12-21T08:30:00Z, or a version");
     syntax.option("--from", source_.path,
@@ -131,21 +137,32 @@ class Undo final : public Verb {
 
   int run(World& world, const ConnectOptions& connect) override {
     const Result<> done = undo_all(world, connect, *make_client(world, connect));
-    return done ? kSuccess : failed_with_files(done.error(), connect);
+    if (!done) return failed_with_files(done.error(), connect);
+    return has_skipped_ ? kNegative : kSuccess;
   }
 
  private:
   Result<> check_keys() {
+    if (!into_.empty() && (deletes_new_ || into_ == prefix_))
+      return fail(ErrorCode::kInvalid,
+                  "--into takes another prefix than the keys have, and no --delete-new");
+    described_ = fmt::format("undo {}{}{}{}{}{}", deletes_new_ ? "--delete-new " : "",
+                             overwrites_ ? "--overwrite " : "",
+                             keyspace_.empty() ? "" : "--keyspace " + keyspace_ + " ",
+                             database_.empty() ? "" : "--db " + database_ + " ",
+                             into_.empty() ? "" : "--into " + into_ + " ", prefix_);
     if (!keyspace_.empty())
       return database_.empty() ? check_keyspace_name("--keyspace", keyspace_)
                                : fail(ErrorCode::kInvalid, "give either --db or --keyspace");
     if (prefix_.empty() && database_.empty())
       return fail(ErrorCode::kInvalid,
                   "name a prefix, --db N or --keyspace NAME; --db 0 means all native keys");
-    if (prefix_.starts_with(partition::kReservedPrefix))
+    if (prefix_.starts_with(partition::kReservedPrefix) ||
+        into_.starts_with(partition::kReservedPrefix))
       return fail(ErrorCode::kInvalid, "keys that begin with __kahuna: are reserved");
     ASSIGN_OR_RETURN(const int database, read_database(database_));
     prefix_ = partition::database_key(database, prefix_);
+    if (!into_.empty()) into_ = partition::database_key(database, into_);
     return {};
   }
 
@@ -158,6 +175,7 @@ class Undo final : public Verb {
       source_.moment = std::max(at, Timestamp(1));
     }
     ASSIGN_OR_RETURN(source_.now, resolve(world, client, "0s"));
+    if (!is_dry_) announce_to_audit_log(world, client, described_);
     if (source_.path.empty()) return from_snapshot(world, connect, client);
     ASSIGN_OR_RETURN(const backup::Chosen chosen, backup::choose_chain(source_));
     if (const std::string& id = chosen.chain.back().id; !id.empty())
@@ -191,9 +209,17 @@ class Undo final : public Verb {
   }
 
   Result<> compare(Suspend s, Host& host, client::Client& client, undo::Source& past,
-                   bool is_json) const {
+                   bool is_json) {
     undo::SnapshotSource present(host, client, source_.now);
     undo::Job job{client, past, present, prefix_, deletes_new_, is_dry_};
+    job.overwrites = overwrites_;
+    if (!into_.empty()) job.into = into_;
+    job.on_skipped = [this](std::string_view key) {
+      has_skipped_ = true;
+      console::print_error(
+          "kahuna: skipped {}\n",
+          text::quoted(keyspace_.empty() ? partition::split_database(key).key : key));
+    };
     UndoReport report(host, job, present, is_json);
     if (is_dry_)
       job.on_action = [&](undo::Action action, std::string_view key) {
@@ -218,11 +244,12 @@ class Undo final : public Verb {
     return {};
   }
 
-  std::string prefix_, database_, keyspace_, as_of_, key_file_;
-  std::string exact_;  // the option that names the same state later
+  std::string prefix_, database_, keyspace_, as_of_, key_file_, into_;
+  std::string described_;  // for the audit log
+  std::string exact_;      // the option that names the same state later
   backup::Source source_;
   uint64_t quota_ = 0;
-  bool is_dry_ = false, deletes_new_ = false;
+  bool is_dry_ = false, deletes_new_ = false, overwrites_ = false, has_skipped_ = false;
 };
 
 }  // namespace

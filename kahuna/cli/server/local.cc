@@ -200,15 +200,24 @@ class LocalCluster {
       founders += (i == 0 ? "" : ",") + (joins ? "" : children_[i].name + "=") +
                   to_string(children_[i].address);
     }
-    std::vector<std::string> words = {"kahuna",       "server",
-                                            "--name",       child.name,
-                                            "--listen",     bound(child.address),
-                                            "--data",       options_.data + "/" + child.name,
-                                            joins ? "--join" : "--founders", founders,
-                                            "--partitions", std::to_string(plan_.partitions),
-                                            "--loops",      std::to_string(loops_of_a_node()),
-                                            "--engine",     options_.engine,
-                                            "--io",         options_.io};
+    std::vector<std::string> words = {"kahuna",
+                                      "server",
+                                      "--name",
+                                      child.name,
+                                      "--listen",
+                                      bound(child.address),
+                                      "--data",
+                                      options_.data + "/" + child.name,
+                                      joins ? "--join" : "--founders",
+                                      founders,
+                                      "--partitions",
+                                      std::to_string(plan_.partitions),
+                                      "--loops",
+                                      std::to_string(loops_of_a_node()),
+                                      "--engine",
+                                      options_.engine,
+                                      "--io",
+                                      options_.io};
     if (options_.host != child.address.host)
       words.insert(words.end(), {"--advertise", to_string(child.address)});
     if (!std::getenv("KAHUNA_MEMORY_MIB"))

@@ -51,8 +51,10 @@ int answer_question(World& world, const ConnectOptions& connect, const MemberQue
       if (is_last || status_of(error.code) == kRefused) return failed(error, connect);
     }
     const node::Redundancy redundancy(statuses);
-    const node::Verdict verdict = question.is_removal ? redundancy.can_remove(question.name) : redundancy.can_stop(question.name);
-    if (verdict.kind == Kind::kNoSuchMember) return failed({ErrorCode::kInvalid, verdict.text}, connect);
+    const node::Verdict verdict = question.is_removal ? redundancy.can_remove(question.name)
+                                                      : redundancy.can_stop(question.name);
+    if (verdict.kind == Kind::kNoSuchMember)
+      return failed({ErrorCode::kInvalid, verdict.text}, connect);
     if (verdict.kind == Kind::kNotYet && !is_last) {
       if (!connect.json && std::exchange(shown, verdict.text) != verdict.text)
         console::print_error("kahuna: waiting: {}\n", verdict.text);
@@ -67,11 +69,13 @@ int answer_question(World& world, const ConnectOptions& connect, const MemberQue
   }
 }
 
-Result<std::string> check_removal(World& world, client::Client& client, const ConnectOptions& connect,
-                                  const std::string& name, bool is_forced) {
+Result<std::string> check_removal(World& world, client::Client& client,
+                                  const ConnectOptions& connect, const std::string& name,
+                                  bool is_forced) {
   RollCall call = call_roll_briefly(world, connect);
   // Only a possible refusal waits for the whole timeout.
-  if (!is_forced && (call.members.empty() || (!call.voters_down().empty() && call.voters_down() != name)))
+  if (!is_forced &&
+      (call.members.empty() || (!call.voters_down().empty() && call.voters_down() != name)))
     call = call_roll(world, client, connect);
   if (!is_forced && call.members.empty()) return fail(ErrorCode::kUnavailable, "no node answers");
   if (!is_forced) RETURN_IF_ERROR(check_healthy_member(call, name));
@@ -79,8 +83,11 @@ Result<std::string> check_removal(World& world, client::Client& client, const Co
   const node::Redundancy redundancy(statuses);
   const size_t waiting = redundancy.waiting_for(name);
   if (waiting == 0) return redundancy.removal_warning(name);
-  const std::string need = fmt::format("'{}' holds replicas of partitions that have no majority ({}); keep its directory, and start it "
-      "again, or see 'Lost quorum' in docs/operations.md", name, waiting);
+  const std::string need = fmt::format(
+      "'{}' holds replicas of partitions that have no majority ({}); keep its directory, and start "
+      "it "
+      "again, or see 'Lost quorum' in docs/operations.md",
+      name, waiting);
   if (is_forced) return need;
   return fail(ErrorCode::kInvalid, need + "; --force records the removal all the same");
 }

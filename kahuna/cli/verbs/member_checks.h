@@ -17,7 +17,8 @@ struct MemberQuestion {
 int answer_question(World& world, const ConnectOptions& connect, const MemberQuestion& question);
 
 // Returns a warning, or an empty text. kInvalid: the removal needs --force.
-Result<std::string> check_removal(World& world, client::Client& client, const ConnectOptions& connect,
-                                  const std::string& name, bool is_forced);
+Result<std::string> check_removal(World& world, client::Client& client,
+                                  const ConnectOptions& connect, const std::string& name,
+                                  bool is_forced);
 
 }  // namespace kahuna::cli

@@ -141,8 +141,8 @@ class MembersVerb final : public Verb {
  public:
   void declare(Syntax& syntax) override {
     syntax.verb("members", "show or change the members of the cluster", Scope::kCluster);
-    syntax.optional("action", options_.what, "list | add | remove | promote | can-stop | can-remove",
-                    Takes::kText);
+    syntax.optional("action", options_.what,
+                    "list | add | remove | promote | can-stop | can-remove", Takes::kText);
     syntax.optional("name", options_.name,
                     "the member; add: HOST:PORT of a server that was started with --join wait",
                     Takes::kText);

@@ -131,7 +131,9 @@ void print(const Scrubbed& node) {
   if (const uint64_t count = whole_number(last["compared"]); count > 0)
     console::print("  partitions that it leads, compared on all replicas: {}\n", count);
   if (const uint64_t count = whole_number(last["not_compared"]); count > 0)
-    console::print("  not compared on all replicas: {}; a node is down or behind, or the level is held\n", count);
+    console::print(
+        "  not compared on all replicas: {}; a node is down or behind, or the level is held\n",
+        count);
   for (const Json& text : last["damaged"].items) console::print("  {}\n", text.text);
 }
 

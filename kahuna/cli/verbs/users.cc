@@ -56,7 +56,8 @@ class AdminVerb : public Verb {
     print_done(connect.json);
     // A client that signs in knows that users are on.
     if (connect.security.credentials.empty() && connect.security.settings.files.certificate.empty())
-      warn_if_draft(ask<access::Users>(world, connect, client::list_users).value_or(access::Users()));
+      warn_if_draft(
+          ask<access::Users>(world, connect, client::list_users).value_or(access::Users()));
     return kSuccess;
   }
 
@@ -77,7 +78,8 @@ class AdminVerb : public Verb {
  private:
   static void warn_if_draft(const access::Users& all) {
     if (all.is_draft && !all.is_empty())
-      console::print_error("kahuna: warning: every client has all rights until a node starts with "
+      console::print_error(
+          "kahuna: warning: every client has all rights until a node starts with "
           "--root-password-file (docs/security.md)\n");
   }
 
@@ -94,7 +96,7 @@ class UserVerb final : public AdminVerb {
     syntax.option("--no-password", no_password_,
                   "add, password: the user presents a token or certificate only");
     syntax.option("--keep-old", keeps_old_,
-"password: the present one stays valid too, until drop-old-password");
+                  "password: the present one stays valid too, until drop-old-password");
     syntax.option("--new-password-file", password_file_,
                   "add, password: the file with the password; '-' is stdin", Takes::kPathOrStream);
   }
@@ -106,7 +108,7 @@ class UserVerb final : public AdminVerb {
                                       {"delete NAME", What::kDeleteUser},
                                       {"password NAME", What::kSetPassword},
                                       {"drop-old-password NAME", What::kDropOldPassword},
-{"grant NAME ROLE", What::kGrantRole},
+                                      {"grant NAME ROLE", What::kGrantRole},
                                       {"revoke NAME ROLE", What::kRevokeRole},
                                       {"add-token NAME LABEL", What::kAddToken},
                                       {"delete-token NAME LABEL", What::kDeleteToken}};

@@ -55,7 +55,7 @@ class Health final : public Handler, public std::enable_shared_from_this<Health>
       const auto self = weak.lock();
       if (!self) return;
       self->report(operators::answer_poll(self->service_, status) ? HealthStatus::kServing
-                                               : HealthStatus::kNotServing);
+                                                                  : HealthStatus::kNotServing);
       if (self->responder_->is_open())
         self->timer_.start_after(kInterval, [health = self.get()] { health->check_readiness(); });
     });

@@ -39,12 +39,15 @@ void Maintenance::serve(const http::Head& head, const std::shared_ptr<http::Resp
   query->try_emplace("wait", "0");
   const Result<int64_t> wait = text::read_integer((*query)["wait"], 0, kWaitSecondsMax);
   if (!wait) return send_verdict(*response, 400, "wait takes 0 to 3600 seconds");
-  ask_members({(*query)["node"], what == "can-remove", clock_.now() + Duration::seconds(*wait), response});
+  ask_members(
+      {(*query)["node"], what == "can-remove", clock_.now() + Duration::seconds(*wait), response});
 }
 
 void Maintenance::ask_members(const Question& question) {
   if (!question.response->is_open()) return;
-  collect_summary(service_, lifetime_.guard([this, question](const std::string& summary) { answer(question, summary); }));
+  collect_summary(service_, lifetime_.guard([this, question](const std::string& summary) {
+    answer(question, summary);
+  }));
 }
 
 void Maintenance::answer(const Question& question, const std::string& summary) {
@@ -54,10 +57,12 @@ void Maintenance::answer(const Question& question, const std::string& summary) {
   for (const text::Json& node : parsed["nodes"].items) statuses.push_back(node["status"]);
   const std::string& name = question.name.empty() ? parsed["asked"].text : question.name;
   const node::Redundancy redundancy(statuses);
-  const node::Verdict verdict = question.is_removal ? redundancy.can_remove(name) : redundancy.can_stop(name);
+  const node::Verdict verdict =
+      question.is_removal ? redundancy.can_remove(name) : redundancy.can_stop(name);
   if (verdict.kind != node::Verdict::Kind::kNotYet || clock_.now() >= question.deadline)
     return send_verdict(*question.response, status_of_verdict(verdict.kind), verdict.text);
-  clock_.call_at(clock_.now() + kMaintenancePause, lifetime_.guard([this, question] { ask_members(question); }));
+  clock_.call_at(clock_.now() + kMaintenancePause,
+                 lifetime_.guard([this, question] { ask_members(question); }));
 }
 
 }  // namespace kahuna::gateway::operators

@@ -41,9 +41,18 @@ std::string flaw_of(const access::Credentials& credentials) {
 Result<> check_permission(node::Caller& caller, const Command& command, Args args) {
   if (command.control == Control::kQuit || command.control == Control::kReset) return {};
   Result<> permission = caller.may_enter();
+  bool administers = false;
   each_right(command, args, [&](access::Right right, std::string_view name, bool is_prefix) {
     if (permission) permission = is_prefix ? caller.may_all(right, name) : caller.may(right, name);
+    administers |= right == access::Right::kAdmin && name.empty();
   });
+  // Later arguments may be secrets, as of CONFIG SET requirepass.
+  if (permission && administers) {
+    std::string action(command.name);
+    for (const std::string_view word : args.subspan(1).first(std::min<size_t>(args.size() - 1, 2)))
+      action += " " + access::shown(word);
+    permission = caller.may_administer(action);
+  }
   if (!permission && permission.error().code == ErrorCode::kDenied && command.name == "scan")
     permission.error().text += "; with rights on a prefix, use MATCH PREFIX*";
   return permission;

@@ -92,7 +92,8 @@ Result<std::vector<LeasedKey>> leased_keys_in(Call& call) {
     if (put.has("ttl_ms") || (put.flag("keep_ttl") && put.has("lease")))
       return fail(ErrorCode::kInvalid, "ttl_ms, keep_ttl and lease exclude each other");
     if (level < (put.has("lease") ? kLeasedWritesLevel : kKeptFieldsLevel))
-      return fail(level_refusal("keep_ttl or a lease in a transaction needs this version on all members"));
+      return fail(
+          level_refusal("keep_ttl or a lease in a transaction needs this version on all members"));
     if (!put.has("lease")) continue;
     ASSIGN_OR_RETURN(const uint64_t lease, lease_in(put));
     keys.push_back({put.bytes("key"), lease});

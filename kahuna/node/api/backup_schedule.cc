@@ -52,7 +52,7 @@ Result<BackupSchedule> decode_backup_schedule(std::string_view text) {
   BackupSchedule schedule{
       in.text("target"),         in.natural("every_seconds"),  in.natural("keep"),
       in.natural("full_every"),  in.natural("mib_per_second"), in.truth("encrypted"),
-      in.long_integer("set_ms"), in.natural("keep_seconds"), in.truth("paused")};
+      in.long_integer("set_ms"), in.natural("keep_seconds"),   in.truth("paused")};
   if (!in.wrong().empty()) return fail(ErrorCode::kInvalid, in.wrong());
   if (!schedule.target.empty() &&
       (schedule.every_seconds == 0 || schedule.every_seconds > kSecondsMax || schedule.kept == 0))

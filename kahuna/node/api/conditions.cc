@@ -96,7 +96,8 @@ void add_replica_conditions(const Health& health, ConditionList& list) {
             .is_problem = true});
   list.add(health.differing > 0,
            {.name = "replicas_differ",
-            .text = "the last scrub found different replicas in " + with_unit(health.differing, "partition"),
+            .text = "the last scrub found different replicas in " +
+                    with_unit(health.differing, "partition"),
             .advice = "'kahuna scrub' names the nodes; see docs/repair.md#replicas-that-differ",
             .is_problem = true});
   const bool is_isolated = !health.reaches_majority || health.leaderless == health.replicas;
@@ -135,7 +136,8 @@ void add_clock_conditions(const Health& health, ConditionList& list) {
 void add_security_conditions(const Health& health, ConditionList& list) {
   list.add(health.is_tls_optional,
            {.name = "tls_optional",
-            .text = "TLS is optional, so any client can claim to be a node (" + with_unit(health.plain_connections, "plain connection") + ")",
+            .text = "TLS is optional, so any client can claim to be a node (" +
+                    with_unit(health.plain_connections, "plain connection") + ")",
             .advice = "give all nodes and clients TLS, then run 'kahuna tls require'"});
   list.add(health.are_users_drafted,
            {.name = "users_not_enforced",

@@ -51,6 +51,8 @@ inline constexpr partition::CommandKind kReportsRequest =
                                             partition::kind_of(partition::RequestKind::Activity),
                                         kClientsRequest =
                                             partition::kind_of(partition::RequestKind::Clients),
+                                        kAuditRequest =
+                                            partition::kind_of(partition::RequestKind::Audit),
                                         kSettingRequest =
                                             partition::kind_of(partition::RequestKind::Setting);
 

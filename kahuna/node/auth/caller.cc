@@ -64,7 +64,9 @@ Caller::Monitor Caller::monitor(std::function<void()> review) {
   return observer;
 }
 
-bool Caller::speaks_for(const std::string& node) const { return gate_.speaks_for(certified_, node); }
+bool Caller::speaks_for(const std::string& node) const {
+  return gate_.speaks_for(certified_, node);
+}
 
 bool Caller::claims_root() const {
   if (!credentials_.empty()) return credentials_.user == access::kRoot;

@@ -75,8 +75,10 @@ void Directory::end_draft() {
   if (!ids_) ids_.emplace(host_, "enforce-users");
   service_.ask({.command = {.kind = kUsersRecordRequest,
                             .operation = ids_->next(service_.view().watermark()),
-                            .body = access::encode(access::AdminCommand{.what = access::AdminCommand::What::kEnforce})},
-                .timeout = kRefresh, .own = true},
+                            .body = access::encode(access::AdminCommand{
+                                .what = access::AdminCommand::What::kEnforce})},
+                .timeout = kRefresh,
+                .own = true},
                again);
 }
 
@@ -182,9 +184,11 @@ void Directory::serve(Request&& request, Answered done) {
   if (action->what == access::AdminCommand::What::kCompare)
     return await_revision(action->revision, clock_.now() + kTimeout, std::move(done));
   if (action->needs_overlap_level() && service_.view().level() < access::kOverlapLevel)
-    return done({.error = level_refusal(action->is_draft
-         ? "users are off: start every node with --root-password-file. To add users before that, all members need this version"
-         : "two passwords need this version on all members")});
+    return done(
+        {.error = level_refusal(action->is_draft
+                                    ? "users are off: start every node with --root-password-file. "
+                                      "To add users before that, all members need this version"
+                                    : "two passwords need this version on all members")});
   if (action->what == access::AdminCommand::What::kDeleteUser)
     done = then_remove_limits(service_, action->name, request.command.operation, std::move(done));
   request.command.kind = kUsersRecordRequest;

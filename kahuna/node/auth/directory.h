@@ -32,8 +32,11 @@ class Directory {
   };
 
   // All outlive it. `meta` is null on the other loops.
-  Directory(Host& host, Meta* meta, FrontendApi& service, Connected connected, bool has_root_password)
-      : host_(host), has_root_password_(has_root_password), clock_(*host.clock),
+  Directory(Host& host, Meta* meta, FrontendApi& service, Connected connected,
+            bool has_root_password)
+      : host_(host),
+        has_root_password_(has_root_password),
+        clock_(*host.clock),
         meta_(meta),
         service_(service),
         connected_(std::move(connected)),

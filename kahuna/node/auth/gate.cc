@@ -22,6 +22,20 @@ std::string forgery_in(const Hello& hello, const Certified& certified,
   return {};
 }
 
+// Undo and import consist of ordinary writes, so their clients announce them.
+void note_bulk_write(Call&& call) {
+  const std::string& command = call.request.argument();
+  const bool is_undo = command.starts_with("undo ");
+  Response response{.answer = Answer::kDone};
+  if (const auto& caller = call.request.caller; caller && is_undo) {
+    if (Result<> allowed = caller->may_administer(access::shown(command)); !allowed)
+      response = {.error = std::move(allowed.error())};
+  } else if (caller) {
+    caller->note("import", access::shown(command));
+  }
+  call.done(std::move(response));
+}
+
 }  // namespace
 
 Gate::Gate(Host& host, const Security& security, Meta* meta, Service& service,
@@ -41,6 +55,11 @@ Gate::Gate(Host& host, const Security& security, Meta* meta, Service& service,
                                          .serve = [this](Call&& call) {
                                            serve(std::move(call.request), std::move(call.done));
                                          }});
+  service.handlers().add(kAuditRequest, {.permission = partition::Permission::kSignedIn,
+                                         .runs_on = Place::kAnyNode,
+                                         .on_every_loop = true,
+                                         .has_deadline = false,
+                                         .serve = note_bulk_write});
   service.handlers().add(kUsersRecordRequest, {.permission = partition::Permission::kAdmin,
                                                .runs_on = Place::kMetaLeader,
                                                .sender = Sender::kNode,
@@ -76,12 +95,15 @@ Host& Gate::secured_host(Host& plain, std::string_view frontend,
             {.action = "bad-tls", .protocol = frontend, .from = from.host, .text = why});
       }};
   return hosts_
-      .emplace(std::piecewise_construct, std::tuple(frontend),
-               std::forward_as_tuple(plain, std::move(context), std::move(serving), security_.plain))
+      .emplace(
+          std::piecewise_construct, std::tuple(frontend),
+          std::forward_as_tuple(plain, std::move(context), std::move(serving), security_.plain))
       ->second.host();
 }
 
-bool Gate::is_tls_optional() const { return security_.plain && security_.plain->is_allowed(); }
+bool Gate::is_tls_optional() const {
+  return security_.plain && security_.plain->is_allowed();
+}
 
 void Gate::describe(Health& health) const {
   health.is_tls_optional = is_tls_optional();
@@ -93,7 +115,8 @@ Result<> Gate::authenticate_node(const Hello& hello, const codec::FrameConnectio
                                  const std::vector<HelloMember>& members) {
   if (!security_.tls && !has_users()) return {};
   if (is_tls_optional() && !has_users() && connection.certified().name.empty()) return {};
-  const std::string forgery = forgery_in(hello, connection.certified(), members, security_.is_cert_shared);
+  const std::string forgery =
+      forgery_in(hello, connection.certified(), members, security_.is_cert_shared);
   if (forgery.empty()) return {};
   const std::string text =
       "the peer claims to be node " + access::shown(hello.name) + ", but " + forgery;

@@ -24,7 +24,9 @@ void TlsRequirement::update() {
   security_.plain->forbid();
   is_marked_ = true;
   // After a failure, as on a full disk, the next update tries again.
-  fibers_.spawn("require TLS", [this](Suspend s) { is_marked_ = create_marker(s, *host_.disk, kTlsMarker).has_value(); });
+  fibers_.spawn("require TLS", [this](Suspend s) {
+    is_marked_ = create_marker(s, *host_.disk, kTlsMarker).has_value();
+  });
 }
 
 }  // namespace kahuna::node

@@ -11,7 +11,8 @@ namespace kahuna::node {
 class TlsRequirement {
  public:
   // All outlive it.
-  TlsRequirement(Host& host, const Security& security, Meta& meta) : host_(host), security_(security), meta_(meta) {}
+  TlsRequirement(Host& host, const Security& security, Meta& meta)
+      : host_(host), security_(security), meta_(meta) {}
 
   // Before the ports open.
   Result<> open(Suspend s);

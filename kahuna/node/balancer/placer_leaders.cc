@@ -69,7 +69,8 @@ Result<bool> Placer::advance_leaders(PendingCommand& pending) {
     return false;
   }
   if (parts_.peers.level() < placement::kGatheringLevel)
-    return fail(level_refusal("leaders stay spread until all members run a version that can keep them together"));
+    return fail(level_refusal(
+        "leaders stay spread until all members run a version that can keep them together"));
   if (const std::set<std::string> zones = census_.zones(); !zone.empty() && !zones.contains(zone)) {
     if (awaits_reports()) return false;
     std::string known;

@@ -115,9 +115,10 @@ class PlacingImpl final : public Placing {
 
   void handle(const Request& request, Callback<void(Response&&)> done) {
     if (!is_possible())
-      return done({.error = level_refusal("this cluster's partitions are fixed until all of its members run a "
-                             "version that can "
-                             "split and move them")});
+      return done({.error = level_refusal(
+                       "this cluster's partitions are fixed until all of its members run a "
+                       "version that can "
+                       "split and move them")});
     // A group may be on the stack.
     parts_.host.scheduler->post(alarm_.guard([this, request, done = std::move(done)]() mutable {
       is_awake_ = true;

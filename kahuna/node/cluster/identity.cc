@@ -151,10 +151,11 @@ Result<std::unique_ptr<Identity>> Identity::load(Suspend s, Host& host, const st
     if (file.error().code != ErrorCode::kNotFound) return fail(std::move(file.error()));
     ASSIGN_OR_RETURN(std::vector<std::string> names, list(s, disk, ""));
     if (std::ranges::count(names, name) > 0)
-      return fail(ErrorCode::kInvalid,
-                  "data directory " + disk.native_path("") + " holds a directory '" + name +
-                      "', as after a restore for several founders or 'kahuna local'; start with --data " +
-                      disk.native_path(name) + ", or empty it and restore with --name " + name);
+      return fail(
+          ErrorCode::kInvalid,
+          "data directory " + disk.native_path("") + " holds a directory '" + name +
+              "', as after a restore for several founders or 'kahuna local'; start with --data " +
+              disk.native_path(name) + ", or empty it and restore with --name " + name);
     for (const std::string& found : names) {
       if (found != "lock" && found != "identity.tmp" && found != "lost+found")
         return fail(ErrorCode::kDamaged, "data directory " + disk.native_path("") + " holds '" +

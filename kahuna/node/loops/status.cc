@@ -174,7 +174,8 @@ std::string to_json(const NodeStatus& status) {
   out.text("cluster", std::to_string(status.cluster.value())).text("zone", status.zone);
   out.truth("would_found_again", status.would_found_again);
   out.truth("drained", status.drained).number("cluster_partitions", status.cluster_partitions);
-  const bool has_tls = std::ranges::count(status.certificates, "native", &NodeStatus::Certificate::port) > 0;
+  const bool has_tls =
+      std::ranges::count(status.certificates, "native", &NodeStatus::Certificate::port) > 0;
   out.text("tls", status.health.is_tls_optional ? "optional" : has_tls ? "required" : "off");
   out.number("plain_connections", status.health.plain_connections);
   out.number("factor", status.factor);

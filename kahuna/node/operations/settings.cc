@@ -113,8 +113,7 @@ void Settings::serve(Call&& call) {
     return call.done(
         {.error = level_refusal("quotas and schedules need this version on all members")});
   if (command.key == kQuotasWithPoliciesSetting && service_.view().level() < kEvictionLevel)
-    return call.done(
-        {.error = level_refusal("eviction needs this version on all members")});
+    return call.done({.error = level_refusal("eviction needs this version on all members")});
   std::optional<Setting> setting = local(command.key);
   if (!setting) return call.done({.error = {ErrorCode::kUnavailable, "meta cannot be read now"}});
   if (command.key == kQuotasSetting && !command.body.empty())

@@ -10,8 +10,10 @@ namespace {
 Error lost_directory(ErrorCode code, const std::string& name) {
   return {code, "the data directory is new, and the cluster has a member '" + name +
                     "' with another one; if that directory is lost, run 'kahuna members remove " +
-                    name + "', then start this node again; otherwise fix --data or --name. "
-  "A removal needs a majority: if most directories are lost, restore a backup or run 'kahuna recover' (docs/operations.md#lost-quorum)"};
+                    name +
+                    "', then start this node again; otherwise fix --data or --name. "
+                    "A removal needs a majority: if most directories are lost, restore a backup or "
+                    "run 'kahuna recover' (docs/operations.md#lost-quorum)"};
 }
 
 }  // namespace

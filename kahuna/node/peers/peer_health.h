@@ -32,8 +32,8 @@ class PeerHealth {
   const MemberList& members_;
   const Dialers& dialers_;
   MemberClocks clocks_{context_.options.sign_of_life_interval};
-  std::set<NodeId> full_disks_;          // as last reported
-  std::set<NodeId> unready_;             // the same
+  std::set<NodeId> full_disks_;  // as last reported
+  std::set<NodeId> unready_;     // the same
   bool is_ready_ = false;
   std::optional<Time> unreached_since_;  // too few members are reached
   bool cut_off_ = false;                 // ... and that was logged

@@ -43,8 +43,9 @@ Result<> allows(SemanticLevel level, const partition::Command& command) {
     return fail(ErrorCode::kUnavailable,
                 "the partition's leader does not know yet that all members are upgraded");
   }
-  return fail(level_refusal("this cluster does not know '" + std::string(kind ? kind->name : "this command") +
-                  "' yet: it will once all of its members run a version that does"));
+  return fail(level_refusal("this cluster does not know '" +
+                            std::string(kind ? kind->name : "this command") +
+                            "' yet: it will once all of its members run a version that does"));
 }
 
 bool has_conditions(const partition::Command& command) {

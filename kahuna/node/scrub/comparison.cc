@@ -10,7 +10,8 @@ namespace kahuna::node {
 namespace {
 
 // The answers to "PARTITION INDEX". A hash follows its prefix in decimal.
-constexpr std::string_view kNotApplied = "waiting", kHashing = "running", kNotHashed = "skipped", kHashPrefix = "hash ";
+constexpr std::string_view kNotApplied = "waiting", kHashing = "running", kNotHashed = "skipped",
+                           kHashPrefix = "hash ";
 constexpr Duration kPollMin = Duration::millis(2), kPollMax = Duration::millis(500);
 
 }  // namespace
@@ -22,7 +23,8 @@ std::string ReplicaComparison::answer(std::string_view question) const {
   const auto found = hashes_.find(PartitionId(partition));
   if (found == hashes_.end() || found->second.index < Index(index)) return std::string(kNotApplied);
   const ReplicaHashed& own = found->second;
-  if (own.index > Index(index) || own.stage == ReplicaHashed::Stage::kSkipped) return std::string(kNotHashed);
+  if (own.index > Index(index) || own.stage == ReplicaHashed::Stage::kSkipped)
+    return std::string(kNotHashed);
   if (own.stage == ReplicaHashed::Stage::kBegun) return std::string(kHashing);
   return std::string(kHashPrefix) + std::to_string(own.hash);
 }
@@ -31,12 +33,15 @@ ReplicaComparison::Report ReplicaComparison::run(Suspend s) {
   Report report;
   const auto led = led_partitions(s);
   std::erase_if(differing_, [&](PartitionId id) { return !led.contains(id); });
-  std::set<NodeId> late;  // so that a node with a hung disk costs one timeout, and not one for each partition
+  std::set<NodeId>
+      late;  // so that a node with a hung disk costs one timeout, and not one for each partition
   for (auto [id, nodes] : led) {
     const size_t replicas = nodes.size();
     std::erase_if(nodes, [&](NodeId node) { return late.contains(node); });
-    const bool is_possible = nodes.size() > 1 && service_.view().level() >= partition::kStateHashLevel;
-    const Result<Index> index = is_possible ? request_hash(s, id) : fail(ErrorCode::kUnavailable, "");
+    const bool is_possible =
+        nodes.size() > 1 && service_.view().level() >= partition::kStateHashLevel;
+    const Result<Index> index =
+        is_possible ? request_hash(s, id) : fail(ErrorCode::kUnavailable, "");
     Hashes hashes = index ? collect(s, id, *index, nodes) : Hashes();
     if (const auto waiting = hashes.extract(std::string(kNotApplied)))
       for (const NodeId node : waiting.mapped())
@@ -57,7 +62,8 @@ ReplicaComparison::Report ReplicaComparison::run(Suspend s) {
 
 // Those with a single replica have nothing to compare.
 std::map<PartitionId, std::vector<NodeId>> ReplicaComparison::led_partitions(Suspend s) {
-  const auto loops = await<std::vector<LoopStatus>>(s, [this](auto done) { shards_.collect_status(std::move(done)); });
+  const auto loops = await<std::vector<LoopStatus>>(
+      s, [this](auto done) { shards_.collect_status(std::move(done)); });
   std::map<PartitionId, std::vector<NodeId>> led;
   for (const LoopStatus& loop : loops) {
     for (const ReplicaStatus& replica : loop.replicas) {
@@ -74,13 +80,15 @@ std::map<PartitionId, std::vector<NodeId>> ReplicaComparison::led_partitions(Sus
 Result<Index> ReplicaComparison::request_hash(Suspend s, PartitionId id) {
   return await<Result<Index>>(s, [&](Callback<void(Result<Index>)> done) {
     shards_.on_loop(shards_.loop_of(id), [id, done = std::move(done)](Shard& shard) mutable {
-      shard.answer([index = shard.groups()->hasher().request(id), done = std::move(done)]() mutable { done(std::move(index)); });
+      shard.answer([index = shard.groups()->hasher().request(id),
+                    done = std::move(done)]() mutable { done(std::move(index)); });
     });
   });
 }
 
 // The nodes that have not applied the entry in time stand under kNotApplied.
-ReplicaComparison::Hashes ReplicaComparison::collect(Suspend s, PartitionId id, Index index, std::vector<NodeId> nodes) {
+ReplicaComparison::Hashes ReplicaComparison::collect(Suspend s, PartitionId id, Index index,
+                                                     std::vector<NodeId> nodes) {
   const std::string question = std::to_string(id.value()) + " " + std::to_string(index.value());
   const Time deadline = clock_.now() + kApplyTimeout;
   Hashes hashes;
@@ -100,7 +108,10 @@ ReplicaComparison::Hashes ReplicaComparison::collect(Suspend s, PartitionId id, 
 std::string ReplicaComparison::ask(Suspend s, NodeId node, const std::string& question) {
   if (node == service_.view().self()) return answer(question);
   const auto response = await<Response>(s, [&](auto done) {
-    service_.send_via(node, {.command = {.kind = kScrubRequest, .body = question}, .timeout = kApplyTimeout, .own = true},
+    service_.send_via(node,
+                      {.command = {.kind = kScrubRequest, .body = question},
+                       .timeout = kApplyTimeout,
+                       .own = true},
                       [done = std::move(done)](Response&& its) mutable { done(std::move(its)); });
   });
   return response.ok() ? response.value : std::string(kNotHashed);
@@ -109,8 +120,10 @@ std::string ReplicaComparison::ask(Suspend s, NodeId node, const std::string& qu
 std::string ReplicaComparison::describe(PartitionId id, Index index, const Hashes& hashes) const {
   std::vector<std::vector<NodeId>> sides;
   for (const auto& [hash, nodes] : hashes) sides.push_back(nodes);
-  std::ranges::sort(sides, {}, [](const auto& side) { return std::pair(side.size(), side.front()); });
-  std::string text = "the replicas of partition " + std::to_string(id.value()) + " differ at index " + std::to_string(index.value()) + ":";
+  std::ranges::sort(sides, {},
+                    [](const auto& side) { return std::pair(side.size(), side.front()); });
+  std::string text = "the replicas of partition " + std::to_string(id.value()) +
+                     " differ at index " + std::to_string(index.value()) + ":";
   for (const auto& side : sides) {
     std::set<std::string> names;
     for (const NodeId node : side) names.insert(name_of_(node));

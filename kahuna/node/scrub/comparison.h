@@ -27,7 +27,8 @@ class ReplicaComparison {
   };
 
   // All outlive it. `name_of` gives the name of a member.
-  ReplicaComparison(Host& host, Shards& shards, Service& service, std::function<std::string(NodeId)> name_of)
+  ReplicaComparison(Host& host, Shards& shards, Service& service,
+                    std::function<std::string(NodeId)> name_of)
       : clock_(*host.clock), shards_(shards), service_(service), name_of_(std::move(name_of)) {}
 
   void on_hashed(const ReplicaHashed& event) { hashes_[event.partition] = event; }

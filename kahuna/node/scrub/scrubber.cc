@@ -31,7 +31,8 @@ void Scrubber::open(Fibers& fibers, Duration interval) {
 void Scrubber::arm(Duration wait) {
   timer_.cancel();
   if (interval_ == Duration()) return;
-  timer_.start_after(wait, [this] { begin(host_.clock->now() - compared_at_ >= kComparisonPause); });
+  timer_.start_after(wait,
+                     [this] { begin(host_.clock->now() - compared_at_ >= kComparisonPause); });
 }
 
 void Scrubber::begin(bool compares) {
@@ -100,7 +101,10 @@ void Scrubber::scrub_engine(Suspend suspend) {
 
 std::string Scrubber::to_json(const std::string& node) const {
   text::Object out;
-  out.text("name", node).number("scrub", number_).truth("running", running_).number("bytes", bytes_);
+  out.text("name", node)
+      .number("scrub", number_)
+      .truth("running", running_)
+      .number("bytes", bytes_);
   out.number("compared", compared_.compared).number("not_compared", compared_.incomplete);
   return out.values("damaged", damaged_).number("repaired", repaired_).take();
 }

@@ -200,7 +200,8 @@ class AutomaticLocks::Claiming {
 Result<Response> AutomaticLocks::claim(Suspend s, Call& call, Time deadline) {
   const Request& request = call.request;
   if (service_.view().level() < kQueueLevel)
-    return fail(level_refusal("this cluster takes no automatic locks until all members run this version"));
+    return fail(
+        level_refusal("this cluster takes no automatic locks until all members run this version"));
   ASSIGN_OR_RETURN(const auto claims, claims_in(request));
   if (claims->is_turn()) return fail(ErrorCode::kInvalid, "only a node claims a turn");
   if (claims->releases() && !claims->claims()) {  // a large transaction has ended

@@ -214,12 +214,11 @@ ByteView PeerBatchBuilder::finish(NodeId from, NodeId to, HighWaterMarks heard) 
   const auto packed = bytes_in(b, as_text(packed_.bytes()));
   const auto counters = bytes_in(b, progress);
   progress.clear();
-  b.Finish(wire::CreatePeerBatch(b, from.value(), to.value(), heard.stamp.value(), messages,
-                                 heartbeats, replies, founding, founding_accepted_, parts,
-                                 part_replies, roster, leaving_, gone, roster_revision_.value(),
-                                 moved, heard.version.value(), gone_spans, packed, disk_rank,
-                                 std::exchange(wall_us_, 0), counters,
-                                 std::exchange(is_unready, false)));
+  b.Finish(wire::CreatePeerBatch(
+      b, from.value(), to.value(), heard.stamp.value(), messages, heartbeats, replies, founding,
+      founding_accepted_, parts, part_replies, roster, leaving_, gone, roster_revision_.value(),
+      moved, heard.version.value(), gone_spans, packed, disk_rank, std::exchange(wall_us_, 0),
+      counters, std::exchange(is_unready, false)));
   packed_.clear();
   messages_.clear();
   heartbeats_.clear();

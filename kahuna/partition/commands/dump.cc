@@ -18,8 +18,8 @@ constexpr std::string_view kDumpedUsersKey = "__kahuna:users",
                            kDumpedQuotasKey = "__kahuna:setting:quotas",
                            kDumpedLimitsKey = "__kahuna:setting:user-limits",
                            kDumpedFoundingKey = "__kahuna:founding",
- kDumpedOrdersKey = "__kahuna:placement",
- kDumpedScheduleKey = "__kahuna:setting:backup-schedule";
+                           kDumpedOrdersKey = "__kahuna:placement",
+                           kDumpedScheduleKey = "__kahuna:setting:backup-schedule";
 // The work for a record beside its bytes, so that a page of small records takes no longer than others.
 constexpr size_t kDumpedRecordBytes = 64;
 
@@ -152,8 +152,8 @@ Result<DumpPage> decode_dump_page(std::string_view body) {
                   .partition = PartitionId(page.partition()),
                   .cluster = ClusterId(page.cluster()),
                   .read_bytes = page.read_bytes(),
-.replicas = page.replicas(),
-.backup_schedule = text_of(page.backup_schedule())};
+                  .replicas = page.replicas(),
+                  .backup_schedule = text_of(page.backup_schedule())};
 }
 
 Result<DumpPage::Records> DumpPage::records() const {

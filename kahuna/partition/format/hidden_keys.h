@@ -32,8 +32,8 @@ inline constexpr size_t kHiddenPrefixBytesMax = 64;
 // Types of records (record.h): a key that a flush of its database deletes, and page 0.
 inline constexpr uint8_t kFlushableType = 5, kDroppedTreeType = 6;
 
-// The `events` (schemas/keys.fbs) of an eviction. The Redis frontend defines all others.
-inline constexpr std::string_view kEvictedEvent = "\1";
+// The `events` (schemas/keys.fbs) of an eviction, and of import and undo. The Redis frontend defines all others.
+inline constexpr std::string_view kEvictedEvent = "\1", kRestoreEvent = "\x0b", kSetEvent = "\x0c";
 
 // The value of every collection begins so. No human-readable text does.
 inline constexpr std::string_view kCollectionBegin{"\xff\0kahuna ", 9};

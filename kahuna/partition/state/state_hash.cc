@@ -33,7 +33,8 @@ uint64_t hash_of_record(std::string_view position, const Head& head) {
 }  // namespace
 
 void StateMachine::State::digest_bookkeeping(Hash128& hash, size_t replies) const {
-  for (size_t i = operations.size() - std::min(replies, operations.size()); i < operations.size(); ++i) {
+  for (size_t i = operations.size() - std::min(replies, operations.size()); i < operations.size();
+       ++i) {
     const OperationRow& operation = operations[i];
     hash.add(operation.client);
     hash.add(operation.sequence);
@@ -66,10 +67,11 @@ Result<Hash128> StateMachine::digest() {
   State& state = *state_;
   Hash128 hash;
   const RecordScan all{.range = {state.descriptor.start, state.descriptor.end}};
-  RETURN_IF_ERROR(visit_records(state.engine, state.heads, all, [&](std::string_view position, const Head& head) {
-    if (head.revision.value() >= 0) add_record(hash, position, head);
-    return true;
-  }));
+  RETURN_IF_ERROR(visit_records(state.engine, state.heads, all,
+                                [&](std::string_view position, const Head& head) {
+                                  if (head.revision.value() >= 0) add_record(hash, position, head);
+                                  return true;
+                                }));
   state.digest_bookkeeping(hash, SIZE_MAX);
   return hash;
 }
@@ -80,7 +82,8 @@ std::unique_ptr<StateHash> StateHash::begin(StateMachine& machine) {
   auto hash = std::make_unique<StateHash>();
   const std::string& end = state.descriptor.end;
   hash->from_ = rows_from(engine::RowKind::kRecord, state.descriptor.start);
-  hash->to_ = end.empty() ? rows_from(engine::RowKind::kIntent, "") : rows_from(engine::RowKind::kRecord, end);
+  hash->to_ = end.empty() ? rows_from(engine::RowKind::kIntent, "")
+                          : rows_from(engine::RowKind::kRecord, end);
   hash->view_ = state.engine.view({{hash->from_, hash->to_}});
   Hash128 bookkeeping;
   state.digest_bookkeeping(bookkeeping, kHashedRepliesMax);
@@ -104,7 +107,8 @@ Result<size_t> StateHash::advance(size_t bytes) {
     last = position;
     const auto record = read_record_row(row, value);
     is_sound = record.has_value();
-    if (is_sound && !unsaved_.contains(position)) sum_ += hash_of_record(position, head_of(*record));
+    if (is_sound && !unsaved_.contains(position))
+      sum_ += hash_of_record(position, head_of(*record));
     return is_sound && read < bytes;
   }));
   if (!is_sound) return fail(ErrorCode::kDamaged, "a record is malformed");

@@ -31,7 +31,7 @@ class StateHash {
 
  private:
   std::unique_ptr<engine::View> view_;
-  std::string from_, to_;                     // the rows that are left
+  std::string from_, to_;                       // the rows that are left
   std::set<std::string, std::less<>> unsaved_;  // positions whose rows are outdated
   uint64_t sum_ = 0;
 };

@@ -9,8 +9,9 @@ namespace kahuna::gateway::redis {
 
 Result<> Cluster::is_upgraded(SemanticLevel level) const {
   if (service.view().level() >= level) return {};
-  return fail(level_refusal("this cluster does not know this command yet: it will once all of its members run a "
-              "version that does"));
+  return fail(level_refusal(
+      "this cluster does not know this command yet: it will once all of its members run a "
+      "version that does"));
 }
 
 Reply reply_of(const Error& error) {

@@ -73,6 +73,8 @@ constexpr EventType kEventTypes[] = {{},
                                      {"xgroup-destroy", 't'},
                                      {"xgroup-setid", 't'}};
 static_assert(kEventTypes[uint8_t{partition::kEvictedEvent[0]}].name == "evicted");
+static_assert(kEventTypes[uint8_t{partition::kRestoreEvent[0]}].name == "restore");
+static_assert(kEventTypes[uint8_t{partition::kSetEvent[0]}].name == "set");
 
 // Commands whose event has another name.
 constexpr std::pair<std::string_view, std::string_view> kRenamedEvents[] = {

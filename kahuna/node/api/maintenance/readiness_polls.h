@@ -10,7 +10,8 @@ namespace kahuna::node {
 class ReadinessPolls {
  public:
   // A script that waits for the start asks until its first success. A load balancer goes on.
-  static constexpr Duration kIntervalMin = Duration::millis(500), kIntervalMax = Duration::seconds(60);
+  static constexpr Duration kIntervalMin = Duration::millis(500),
+                            kIntervalMax = Duration::seconds(60);
 
   // A probe has found the node ready.
   void note(Time now) {

@@ -11,10 +11,13 @@
 namespace kahuna::node {
 namespace {
 
-uint64_t count_in(const text::Json& field) { return std::strtoull(field.text.c_str(), nullptr, 10); }
+uint64_t count_in(const text::Json& field) {
+  return std::strtoull(field.text.c_str(), nullptr, 10);
+}
 
 auto recency_of(const text::Json& replica) {
-  return std::tuple(count_in(replica["term"]), replica["role"].text == "leader", count_in(replica["commit"]));
+  return std::tuple(count_in(replica["term"]), replica["role"].text == "leader",
+                    count_in(replica["commit"]));
 }
 
 std::string partitions_text(size_t count) {
@@ -54,7 +57,8 @@ void Redundancy::add(const text::Json& status) {
     if (each.name == "stopping") unusable_[name] = "is stopping";
   }
   std::map<std::string, std::string> states;
-  for (const text::Json& member : status["members"].items) states[member["name"].text] = member["state"].text;
+  for (const text::Json& member : status["members"].items)
+    states[member["name"].text] = member["state"].text;
   for (const auto& [member, state] : states)
     if (!states_.contains(member) || state == "removed") states_[member] = state;
   for (const text::Json& replica : status["partitions"].items) {
@@ -63,7 +67,8 @@ void Redundancy::add(const text::Json& status) {
     // A replica that is being added or removed may not know the voters.
     const bool knows_voters = replica["role"].text == "leader" ||
                               (!replica["passing"].is_true() && !replica["voters"].items.empty());
-    if (knows_voters && (partition.report == nullptr || recency_of(*partition.report) < recency_of(replica)))
+    if (knows_voters &&
+        (partition.report == nullptr || recency_of(*partition.report) < recency_of(replica)))
       partition.report = &replica;
   }
 }
@@ -73,27 +78,31 @@ bool Redundancy::is_in_sync(const Partition& partition, const std::string& name)
   if (found == partition.replicas.end() || unusable_.contains(name)) return false;
   const text::Json &replica = *found->second, &leader = *partition.report;
   const uint64_t last = count_in(replica["last"]);
-  return !replica["installing"].is_true() && !replica["behind"].is_true() && count_in(replica["lost"]) == 0 &&
-         !replica["leader"].text.empty() && last >= count_in(leader["base"]) &&
-         last + kLagEntriesMax >= count_in(leader["commit"]);
+  return !replica["installing"].is_true() && !replica["behind"].is_true() &&
+         count_in(replica["lost"]) == 0 && !replica["leader"].text.empty() &&
+         last >= count_in(leader["base"]) && last + kLagEntriesMax >= count_in(leader["commit"]);
 }
 
-bool Redundancy::has_majority(const Partition& partition, const std::string& without, bool in_sync) const {
+bool Redundancy::has_majority(const Partition& partition, const std::string& without,
+                              bool in_sync) const {
   return std::ranges::all_of(kVoterLists, [&](const char* list) {
     const std::vector<text::Json>& voters = (*partition.report)[list].items;
     const auto usable = std::ranges::count_if(voters, [&](const text::Json& voter) {
-      return voter.text != without && (in_sync ? is_in_sync(partition, voter.text) : nodes_.contains(voter.text));
+      return voter.text != without &&
+             (in_sync ? is_in_sync(partition, voter.text) : nodes_.contains(voter.text));
     });
     return voters.empty() || 2 * static_cast<size_t>(usable) > voters.size();
   });
 }
 
-std::string Redundancy::obstacles(const std::vector<const Partition*>& partitions, const std::string& but) const {
+std::string Redundancy::obstacles(const std::vector<const Partition*>& partitions,
+                                  const std::string& but) const {
   std::set<std::string> names;
   for (const Partition* partition : partitions)
     for (const char* list : kVoterLists)
       for (const text::Json& voter : (*partition->report)[list].items)
-        if (voter.text != but && (!nodes_.contains(voter.text) || (partition->has_leader() && !is_in_sync(*partition, voter.text))))
+        if (voter.text != but && (!nodes_.contains(voter.text) ||
+                                  (partition->has_leader() && !is_in_sync(*partition, voter.text))))
           names.insert(voter.text);
   std::string all;
   for (const std::string& name : names) {
@@ -110,7 +119,8 @@ std::string Redundancy::obstacles(const std::vector<const Partition*>& partition
 Verdict Redundancy::check_name(const std::string& name) const {
   if (nodes_.empty()) return {Verdict::Kind::kNotYet, "no node that answers serves requests"};
   if (!states_.contains(name))
-    return {Verdict::Kind::kNoSuchMember, "no member is named '" + name + "'; 'kahuna members list' names them"};
+    return {Verdict::Kind::kNoSuchMember,
+            "no member is named '" + name + "'; 'kahuna members list' names them"};
   return {};
 }
 
@@ -119,7 +129,8 @@ Verdict Redundancy::can_stop(const std::string& name) const {
   std::vector<const Partition*> endangered;
   size_t too_small = 0;
   for (const auto& [id, partition] : partitions_) {
-    if (!partition.lists(name) || (partition.has_leader() && has_majority(partition, name, true))) continue;
+    if (!partition.lists(name) || (partition.has_leader() && has_majority(partition, name, true)))
+      continue;
     endangered.push_back(&partition);
     const text::Json& report = *partition.report;
     const bool is_settled = partition.has_leader() && report["leaving"].items.empty() &&
@@ -127,13 +138,16 @@ Verdict Redundancy::can_stop(const std::string& name) const {
     too_small += static_cast<size_t>(is_settled && report["voters"].items.size() < 3);
   }
   if (too_small > 0)
-    return {Verdict::Kind::kNever, "a stop of " + name + " stops " + partitions_text(too_small) +
-                                       " with fewer than three replicas; add nodes, and see 'kahuna partitions replicas'"};
+    return {Verdict::Kind::kNever,
+            "a stop of " + name + " stops " + partitions_text(too_small) +
+                " with fewer than three replicas; add nodes, and see 'kahuna partitions replicas'"};
   if (!endangered.empty())
-    return {Verdict::Kind::kNotYet, "a stop of " + name + " would leave " + partitions_text(endangered.size()) +
+    return {Verdict::Kind::kNotYet, "a stop of " + name + " would leave " +
+                                        partitions_text(endangered.size()) +
                                         " without a majority: " + obstacles(endangered, name)};
   if (unreported() > 0)
-    return {Verdict::Kind::kNotYet, "no node that answers reports " + partitions_text(unreported())};
+    return {Verdict::Kind::kNotYet,
+            "no node that answers reports " + partitions_text(unreported())};
   return {Verdict::Kind::kSafe, name + " can be stopped now"};
 }
 
@@ -145,27 +159,32 @@ Verdict Redundancy::can_remove(const std::string& name) const {
       if (other != name && state == "removed" && nodes_.contains(name) && partition.lists(other))
         return {Verdict::Kind::kNotYet, "the removal of " + other + " has not finished"};
     if (!partition.lists(name)) continue;
-    const bool is_whole = std::ranges::all_of((*partition.report)["voters"].items, [&](const text::Json& voter) {
-      return voter.text == name || is_in_sync(partition, voter.text);
-    });
+    const bool is_whole =
+        std::ranges::all_of((*partition.report)["voters"].items, [&](const text::Json& voter) {
+          return voter.text == name || is_in_sync(partition, voter.text);
+        });
     const bool is_safe = nodes_.contains(name) ? is_whole : has_majority(partition, name, true);
     if (!partition.has_leader() || !is_safe) endangered.push_back(&partition);
   }
   if (!endangered.empty())
-    return {Verdict::Kind::kNotYet,
-            name + " is needed by " + partitions_text(endangered.size()) + ": " + obstacles(endangered, name)};
+    return {Verdict::Kind::kNotYet, name + " is needed by " + partitions_text(endangered.size()) +
+                                        ": " + obstacles(endangered, name)};
   if (unreported() > 0)
-    return {Verdict::Kind::kNotYet, "no node that answers reports " + partitions_text(unreported())};
-  const bool is_last = std::ranges::none_of(states_, [&](const auto& each) { return each.first != name && each.second == "voter"; });
+    return {Verdict::Kind::kNotYet,
+            "no node that answers reports " + partitions_text(unreported())};
+  const bool is_last = std::ranges::none_of(
+      states_, [&](const auto& each) { return each.first != name && each.second == "voter"; });
   if (is_last) return {Verdict::Kind::kNever, name + " is the last member"};
   const std::string warning = removal_warning(name);
-  return {Verdict::Kind::kSafe, name + " can be removed now" + (warning.empty() ? "" : "; " + warning)};
+  return {Verdict::Kind::kSafe,
+          name + " can be removed now" + (warning.empty() ? "" : "; " + warning)};
 }
 
 size_t Redundancy::waiting_for(const std::string& name) const {
   if (nodes_.empty() || nodes_.contains(name)) return 0;
   return static_cast<size_t>(std::ranges::count_if(partitions_, [&](const auto& each) {
-    return each.second.lists(name) && !each.second.has_leader() && !has_majority(each.second, "", false);
+    return each.second.lists(name) && !each.second.has_leader() &&
+           !has_majority(each.second, "", false);
   }));
 }
 
@@ -179,11 +198,15 @@ std::vector<std::string> Redundancy::needed_removed_members() const {
 std::string Redundancy::removal_warning(const std::string& name) const {
   const auto member = states_.find(name);
   if (member == states_.end() || member->second != "voter") return "";
-  const auto left = static_cast<size_t>(std::ranges::count_if(states_, [](const auto& each) { return each.second == "voter"; })) - 1;
+  const auto left = static_cast<size_t>(std::ranges::count_if(
+                        states_, [](const auto& each) { return each.second == "voter"; })) -
+                    1;
   if (left == 0) return "";
-  if (left < 3) return "without it the cluster survives no failure, until it has three members again";
+  if (left < 3)
+    return "without it the cluster survives no failure, until it has three members again";
   if (left < factor_)
-    return "without it each partition has " + std::to_string(left) + " replicas instead of " + std::to_string(factor_);
+    return "without it each partition has " + std::to_string(left) + " replicas instead of " +
+           std::to_string(factor_);
   return "";
 }
 
@@ -203,7 +226,8 @@ std::string Redundancy::zone_warning() const {
       return 2 * static_cast<size_t>(inside) >= voters.size();
     });
     if (lost > 0)
-      all += (all.empty() ? "" : ", and ") + ("the loss of zone '" + zone + "' stops ") + std::to_string(lost) + " of " + partitions_text(count_);
+      all += (all.empty() ? "" : ", and ") + ("the loss of zone '" + zone + "' stops ") +
+             std::to_string(lost) + " of " + partitions_text(count_);
   }
   return all;
 }

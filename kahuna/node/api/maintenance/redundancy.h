@@ -54,7 +54,8 @@ class Redundancy {
   // Counts the voters in sync, or else all that answer.
   bool has_majority(const Partition& partition, const std::string& without, bool in_sync) const;
   // "n2 is down, n3 is behind", for the voters of these partitions.
-  std::string obstacles(const std::vector<const Partition*>& partitions, const std::string& but) const;
+  std::string obstacles(const std::vector<const Partition*>& partitions,
+                        const std::string& but) const;
   size_t unreported() const { return count_ - partitions_.size(); }
   Verdict check_name(const std::string& name) const;
 
