@@ -1,5 +1,14 @@
-# Three nodes in the current namespace. Set `image` to your copy of the image first (docs/install.md).
-
+# Three nodes in the current namespace. Name your copy of the image first (docs/kubernetes.md).
+# deploy/helm/generate writes this file from the chart.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: kahuna
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: "kahuna"}
+---
 # Gives each node a lasting name. Founders must find each other before any of them is ready.
 apiVersion: v1
 kind: Service
@@ -8,7 +17,7 @@ metadata:
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {app.kubernetes.io/name: kahuna}
+  selector: {app.kubernetes.io/name: "kahuna"}
   ports:
     - {name: native, port: 2073}
 ---
@@ -18,19 +27,10 @@ kind: Service
 metadata:
   name: kahuna
 spec:
-  selector: {app.kubernetes.io/name: kahuna}
+  selector: {app.kubernetes.io/name: "kahuna"}
   ports:
-    - {name: native, port: 2073}
     - {name: http, port: 8081}
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: kahuna
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: {app.kubernetes.io/name: kahuna}
+    - {name: native, port: 2073}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -39,25 +39,33 @@ metadata:
 spec:
   serviceName: kahuna-nodes
   replicas: 3  # further pods join the first three
-  # No node becomes ready alone. Updates still replace one pod at a time.
+  # No node becomes ready alone. Updates still replace one pod at a time, and wait until it has caught up.
   podManagementPolicy: Parallel
   minReadySeconds: 10
   selector:
-    matchLabels: {app.kubernetes.io/name: kahuna}
+    matchLabels: {app.kubernetes.io/name: "kahuna"}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: kahuna}
+      labels: {app.kubernetes.io/name: "kahuna"}
     spec:
       # Service links would add KAHUNA_* variables, the prefix of the server's settings.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 90
-      nodeSelector: {kubernetes.io/os: linux}
+      nodeSelector:
+        kubernetes.io/os: linux
       securityContext:
-        runAsNonRoot: true
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsNonRoot: true
+        seccompProfile:
+          type: RuntimeDefault
+      terminationGracePeriodSeconds: 150
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: "kahuna"}
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -65,20 +73,29 @@ spec:
               podAffinityTerm:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
-                  matchLabels: {app.kubernetes.io/name: kahuna}
+                  matchLabels: {app.kubernetes.io/name: "kahuna"}
       containers:
         - name: kahuna
-          image: kahuna:0.4.0
-          args: [server, --memory-mib=1024]  # as requested below
+          image: "kahuna:0.4.0"
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          args:
+            - server
+            - --memory-mib=1024
           env:
-            - name: KAHUNA_NAME
-              valueFrom:
-                fieldRef: {fieldPath: metadata.name}
             - name: NAMESPACE
               valueFrom:
                 fieldRef: {fieldPath: metadata.namespace}
             - name: DOMAIN
               value: kahuna-nodes.$(NAMESPACE).svc
+            - name: KAHUNA_NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+            - name: KAHUNA_ZONE
+              valueFrom:
+                fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
             - name: KAHUNA_FOUNDERS
               value: kahuna-0=kahuna-0.$(DOMAIN):2073,kahuna-1=kahuna-1.$(DOMAIN):2073,kahuna-2=kahuna-2.$(DOMAIN):2073
             - name: KAHUNA_JOIN
@@ -86,26 +103,27 @@ spec:
             - name: KAHUNA_ADVERTISE
               value: $(KAHUNA_NAME).$(DOMAIN):2073
           ports:
-            - {name: native, containerPort: 2073}
             - {name: http, containerPort: 8081}
+            - {name: native, containerPort: 2073}
           startupProbe:
-            httpGet: {path: /livez, port: http}
+            httpGet: {path: /livez, port: http, scheme: HTTP}
             periodSeconds: 5
             failureThreshold: 360
           livenessProbe:
-            httpGet: {path: /livez, port: http}
+            httpGet: {path: /livez, port: http, scheme: HTTP}
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: http}
+            httpGet: {path: /readyz, port: http, scheme: HTTP}
             periodSeconds: 5
             timeoutSeconds: 5
+          lifecycle:
+            # A pod waits up to a minute until the others can do without it. Kubernetes stops it in any case.
+            preStop:
+              exec:
+                command: [sh, -c, 'kahuna members can-stop "$KAHUNA_NAME" --wait 60s || true']
           resources:
-            requests: {cpu: 500m, memory: 1Gi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+            requests: {cpu: "500m", memory: 1024Mi}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kahuna}
   volumeClaimTemplates:

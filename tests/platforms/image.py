@@ -70,7 +70,8 @@ class ComposeService(Container):
         service = yaml.safe_load((SOURCE / "deploy/container/compose.yaml").read_text())["services"]["n1"]
         super().__init__(image, service["volumes"][0].partition(":")[2])
         self.server_words = image.words("ENTRYPOINT") + service["command"]
-        self.environment |= {name: value for name, value in service["environment"].items() if name != "KAHUNA_FOUNDERS"}
+        self.environment |= {name: value.replace("${COMPOSE_PROJECT_NAME:-kahuna}", "kahuna")
+                             for name, value in service["environment"].items() if name != "KAHUNA_FOUNDERS"}
         self.restrict(service["read_only"], service["cap_drop"], "no-new-privileges:true" not in service["security_opt"])
 
 

@@ -1,0 +1,7 @@
+apiVersion: v2
+name: kahuna
+description: A distributed key/value store with locks and sequences
+type: application
+version: 0.4.0
+appVersion: 0.4.0
+kubeVersion: ">=1.27.0-0"

@@ -1,0 +1,145 @@
+{{- define "kahuna.selector" -}}
+{app.kubernetes.io/name: {{ .Release.Name | quote }}}
+{{- end }}
+
+{{/* Empty without TLS. */}}
+{{- define "kahuna.tlsSecret" -}}
+{{ .Values.tls.secretName | default (ternary "" (print .Release.Name "-tls") (empty .Values.tls.issuerRef)) }}
+{{- end }}
+
+{{- define "kahuna.check" -}}
+{{- $tls := include "kahuna.tlsSecret" . }}
+{{- if or (lt (int .Values.replicas) 1) (gt (int .Values.replicas) 25) }}{{ fail "replicas must be 1 to 25" }}{{ end }}
+{{- if and .Values.users.rootPasswordSecret (or (not $tls) .Values.tls.optional) }}
+{{- fail "users need TLS: set tls.secretName or tls.issuerRef, and tls.optional=false" }}
+{{- end }}
+{{- if and .Values.tls.optional (not $tls) }}{{ fail "tls.optional needs tls.secretName or tls.issuerRef" }}{{ end }}
+{{- if and .Values.users.rootPasswordSecret .Values.monitoring.podMonitor (not .Values.monitoring.tokenSecret) }}
+{{- fail "with users, monitoring.podMonitor needs monitoring.tokenSecret" }}
+{{- end }}
+{{- range list .Values.backups.target .Values.restore.from }}
+{{- if and . (not (hasPrefix "s3://" .)) }}{{ fail "backups.target and restore.from are s3://BUCKET/PREFIX" }}{{ end }}
+{{- end }}
+{{- end }}
+
+{{- define "kahuna.ports" -}}
+{{- $ports := dict "native" 2073 "http" 8081 }}
+{{- if .Values.ports.redis }}{{ $_ := set $ports "redis" 6379 }}{{ end }}
+{{- if .Values.ports.etcd }}{{ $_ := set $ports "etcd" 2379 }}{{ end }}
+{{- toYaml $ports }}
+{{- end }}
+
+{{/* With these, `kahuna` in a pod calls the cluster as root. */}}
+{{- define "kahuna.clientEnv" -}}
+- name: NAMESPACE
+  valueFrom:
+    fieldRef: {fieldPath: metadata.namespace}
+- name: DOMAIN
+  value: {{ .Release.Name }}-nodes.$(NAMESPACE).svc
+{{- if include "kahuna.tlsSecret" . }}
+- {name: KAHUNA_TLS_CA, value: /etc/kahuna/tls/ca.crt}
+{{- end }}
+{{- if .Values.users.rootPasswordSecret }}
+- {name: KAHUNA_USER, value: root}
+- {name: KAHUNA_PASSWORD_FILE, value: /etc/kahuna/root/password}
+{{- end }}
+{{- end }}
+
+{{- define "kahuna.nodeEnv" -}}
+{{- $founders := list }}
+{{- range until (int (min 3 .Values.replicas)) }}
+{{- $founders = append $founders (printf "%s-%d=%s-%d.$(DOMAIN):2073" $.Release.Name . $.Release.Name .) }}
+{{- end -}}
+{{ include "kahuna.clientEnv" . }}
+- name: KAHUNA_NAME
+  valueFrom:
+    fieldRef: {fieldPath: metadata.name}
+- name: KAHUNA_ZONE
+  valueFrom:
+    fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
+- name: KAHUNA_FOUNDERS
+  value: {{ join "," $founders }}
+- name: KAHUNA_JOIN
+  value: founders
+- name: KAHUNA_ADVERTISE
+  value: $(KAHUNA_NAME).$(DOMAIN):2073
+{{- if include "kahuna.tlsSecret" . }}
+- name: KAHUNA_ENDPOINTS
+  value: $(KAHUNA_ADVERTISE)
+{{- end }}
+{{- end }}
+
+{{/* The Secrets, by their folders in /etc/kahuna. */}}
+{{- define "kahuna.secrets" -}}
+{{- $all := dict "tls" (include "kahuna.tlsSecret" .) "root" .Values.users.rootPasswordSecret "backup" .Values.backups.keySecret }}
+{{- range $name, $secret := $all }}{{ if $secret }}
+{{ $name }}: {{ $secret | quote }}
+{{- end }}{{ end }}
+{{- end }}
+
+{{- define "kahuna.mounts" -}}
+{{- range $name, $_ := include "kahuna.secrets" . | fromYaml }}
+- {name: {{ $name }}, mountPath: /etc/kahuna/{{ $name }}, readOnly: true}
+{{- end }}
+{{- end }}
+
+{{- define "kahuna.pod" -}}
+# Service links would add KAHUNA_* variables, the prefix of the server's settings.
+enableServiceLinks: false
+automountServiceAccountToken: false
+{{ pick .Values "nodeSelector" | toYaml }}
+securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
+{{- with .Values.tolerations }}
+tolerations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.imagePullSecrets }}
+imagePullSecrets: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with include "kahuna.secrets" . | fromYaml }}
+volumes:
+{{- range $name, $secret := . }}
+  - {name: {{ $name }}, secret: {secretName: {{ $secret | quote }}}}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "kahuna.container" -}}
+image: {{ .Values.image | quote }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+{{- with .Values.backups.credentialsSecret }}
+envFrom:
+  - secretRef: {name: {{ . | quote }}}
+{{- end }}
+{{- end }}
+
+{{/* A hook that runs `command` as a client. It takes a dict of root, name, hook and command. */}}
+{{- define "kahuna.job" -}}
+{{- $root := .root }}
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $root.Release.Name }}-{{ .name }}
+  annotations:
+    helm.sh/hook: {{ .hook }}
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  backoffLimit: 4
+  template:
+    spec:
+      restartPolicy: Never
+      {{- include "kahuna.pod" $root | nindent 6 }}
+      containers:
+        - name: {{ .name }}
+          {{- include "kahuna.container" $root | nindent 10 }}
+          command: {{ toJson .command }}
+          env:
+            {{- include "kahuna.clientEnv" $root | nindent 12 }}
+            - name: KAHUNA_ENDPOINTS
+              value: {{ $root.Release.Name }}-0.$(DOMAIN):2073
+          {{- with include "kahuna.mounts" $root }}
+          volumeMounts: {{- trim . | nindent 12 }}
+          {{- end }}
+{{- end }}
