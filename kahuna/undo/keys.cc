@@ -7,6 +7,7 @@
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/undo/collection.h"
 #include "kahuna/undo/undo.h"
+#include "runtime/hash.h"
 #include "runtime/probe.h"
 
 namespace kahuna::undo {
@@ -24,6 +25,16 @@ bool is_same(const StoredKey& past, const StoredKey& present) {
                                           *other.deadline < *one.deadline + kDeadlineTolerance);
 }
 
+// The key with a hash in place of its value and pages.
+StoredKey digest_of(const StoredKey& key) {
+  uint64_t hash = hash64(as_bytes(with_tree(key.record.value, 1)), 0);
+  for (const auto& [number, page] : key.pages) hash = hash64(as_bytes(page), hash + number);
+  StoredKey digest{key.record};
+  digest.record.value = std::to_string(hash);
+  digest.record.value.shrink_to_fit();
+  return digest;
+}
+
 class KeysUndo {
  public:
   KeysUndo(Suspend s, Job& job) : s_(s), job_(job) {}
@@ -37,10 +48,8 @@ class KeysUndo {
       ASSIGN_OR_RETURN(then, next_key(s_, past));
     }
     if (!then) RETURN_IF_ERROR(job_.accept_empty_past());
-    std::optional<StoredKey> now;
-    if (!job_.into) {
-      ASSIGN_OR_RETURN(now, next_key(s_, present));
-    }
+    if (job_.into) return copy(std::move(then), past, {all.range, job_.into});
+    ASSIGN_OR_RETURN(auto now, next_key(s_, present));
     while (then || now) {
       const bool takes_past = then && (!now || then->record.position <= now->record.position);
       const bool takes_present = now && (!then || now->record.position <= then->record.position);
@@ -57,6 +66,27 @@ class KeysUndo {
 
  private:
   Time time() const { return s_.fibers().clock().now(); }
+
+  // The keys of another prefix come in another order, so their digests wait in memory.
+  Result<> copy(std::optional<StoredKey> then, Cursor& past, const Selection& targets) {
+    std::map<std::string, StoredKey> digests;
+    for (Cursor present(job_.present, targets);;) {
+      ASSIGN_OR_RETURN(const auto now, next_key(s_, present));
+      if (!now) break;
+      if (now->record.is_alive) digests[partition::key_of(now->record.position)] = digest_of(*now);
+    }
+    while (then) {
+      if (then->record.is_alive) {
+        const auto found = digests.find(job_.target_of(partition::key_of(then->record.position)));
+        if (found != digests.end() && is_same(digest_of(*then), found->second))
+          ++job_.counts.equal;
+        else
+          RETURN_IF_ERROR(restore(*then, found == digests.end() ? Record() : found->second.record));
+      }
+      ASSIGN_OR_RETURN(then, next_key(s_, past));
+    }
+    return count_written([&] { return writer_.flush(s_); });
+  }
 
   Result<> compare(const StoredKey& past, const StoredKey& present) {
     if (past.record.is_alive) {
@@ -85,8 +115,9 @@ class KeysUndo {
                                  .value = with_tree(record.value, is_tree ? job_.client.draw() : 0),
                                  .from_redis = record.type == partition::kFlushableType};
     if (!MUTANT(undo_drops_the_deadline)) restored.deadline = record.deadline;
-    const bool overwrites = job_.overwrites || (is_tree ? MUTANT(undo_overwrites_a_later_collection)
-                                                        : MUTANT(undo_overwrites_a_later_write));
+    const bool overwrites = job_.overwrites ||
+                            (is_tree && MUTANT(undo_overwrites_a_later_collection)) ||
+                            (!is_tree && MUTANT(undo_overwrites_a_later_write));
     restored.if_absent = !overwrites && !present.is_alive;
     if (!overwrites && present.is_alive) restored.if_revision = present.revision;
     return record.lease != 0 && !is_tree ? put_leased(restored, record.lease)

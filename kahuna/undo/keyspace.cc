@@ -47,7 +47,7 @@ class KeyspaceUndo {
       return fail(ErrorCode::kNotFound,
                   "the keyspace '" + name_ + "' did not exist at that moment");
     if (!past_.has_keys()) RETURN_IF_ERROR(job_.accept_empty_past());
-    RETURN_IF_ERROR(present_.open(s_, job_.prefix));
+    RETURN_IF_ERROR(present_.open(s_, job_.into.value_or(job_.prefix)));
     stored_bytes_ = present_.status().bytes;
     job_.counts.creates_keyspace = present_.status().id == 0;
     if (job_.counts.creates_keyspace && !job_.is_dry) RETURN_IF_ERROR(create());
@@ -58,10 +58,11 @@ class KeyspaceUndo {
       job_.warnings.emplace_back(
           "the keyspace's revision is below the earlier one; restart its clients");
     RETURN_IF_ERROR(present_.visit(s_, [&](const Pair& pair) -> Result<> {
-      if (!job_.into) unmatched_[pair.key] = {pair.modified, hash_of(pair)};
+      unmatched_[pair.key] = {pair.modified, hash_of(pair)};
       return {};
     }));
     RETURN_IF_ERROR(past_.visit(s_, std::bind_front(&KeyspaceUndo::restore, this)));
+    if (job_.into) unmatched_.clear();
     for (const auto& [key, found] : unmatched_)
       if (job_.decide(Action::kDelete, key))
         RETURN_IF_ERROR(gather({Step::What::kDelete, {key}}, found.modified));

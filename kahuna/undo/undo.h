@@ -36,7 +36,7 @@ struct Job {
   Counts counts;
   std::vector<std::string> warnings;
   bool overwrites = false;  // UN2; a deletion still demands an unchanged key
-  // Set: the keys come back with this in place of `prefix`. No key is compared, and each must be absent.
+  // Set: the keys come back with this in place of `prefix`. They are compared with the keys there.
   std::optional<std::string> into = {};
   std::function<void(std::string_view key)> on_skipped = {};  // may be empty
 
@@ -50,6 +50,10 @@ struct Job {
        : action == Action::kReplace ? counts.changed
                                     : counts.added);
     if (action == Action::kDelete && !deletes_added) return false;
+    if (action == Action::kReplace && into && !overwrites) {
+      skip(key);
+      return false;
+    }
     if (on_action) on_action(action, key);
     return !is_dry;
   }

@@ -67,6 +67,7 @@ bool is_silent_peer(const Json& peer, const CalledNodes& nodes) {
                               }) &&
          std::ranges::any_of(nodes, [&](const RollCall::Node& node) {
            return !node.text && status_of(node.text.error().code) == kUnavailable &&
+                  node.text.error().reason != Reason::kTlsMismatch &&
                   to_string(node.address) == peer["address"].text;
          });
 }

@@ -164,7 +164,10 @@ Result<std::optional<node::BackupSchedule>> read_schedule(const ScheduleArgument
                            arguments.encrypts || arguments.ends_encryption;
   if (arguments.encrypts && arguments.ends_encryption)
     return fail(ErrorCode::kInvalid, "give --encrypt or --no-encrypt, not both");
-  if (sets ? arguments.every.empty() || arguments.keep.empty() : has_options)
+  if (sets && !arguments.every.empty() && arguments.keep.empty())
+    return fail(ErrorCode::kInvalid,
+                "--keep is missing; write 'backup schedule TARGET --every 1h --keep 7d'");
+  if (sets ? arguments.every.empty() : has_options)
     return fail(ErrorCode::kInvalid,
                 "write 'backup schedule TARGET --every 1h --keep 7d', 'backup schedule off', "
                 "'backup schedule resume' or 'backup schedule'");

@@ -190,8 +190,9 @@ bool examine_partitions(const Statuses& nodes, const std::set<std::string>& up,
                         Findings& findings) {
   std::map<std::string, const Json*> partitions;  // the leader's view, if there is a leader
   size_t count = 0;
-  std::set<std::string> with_room = up;
+  std::set<std::string> with_room = up, unheard = up;
   for (const auto& [number, node] : nodes) {
+    unheard.erase(node["name"].text);
     if (node["disk_full"].is_true()) with_room.erase(node["name"].text);
     count = std::max<size_t>(count, whole_number(node["cluster_partitions"]));
     for (const Json& each : node["partitions"].items)
@@ -211,7 +212,8 @@ bool examine_partitions(const Statuses& nodes, const std::set<std::string>& up,
     }
     if (alive < majority)
       ++stopped;
-    else if ((*partition)["role"].text != "leader")
+    else if ((*partition)["role"].text != "leader" &&
+             !unheard.contains((*partition)["leader"].text))
       ++leaderless;
     if (alive == majority || writable == majority) ++fragile;
   }
@@ -267,6 +269,9 @@ void examine_cluster(World& world, const ConnectOptions& connect, Findings& find
   for (const auto& [number, node] : nodes) examine_node(node, up, findings);
   for (const RollCall::Node& node : call.nodes) examine_relayed(world, connect, node, findings);
   examine_versions(nodes, findings);
+  // A member may refuse this client, as while TLS or users are turned on, and still vote.
+  for (const RollCall::Member& member : call.members)
+    if (member.is_up) up.insert(member.name);
   for (const std::string& name : call.hung_nodes()) up.erase(name);
   const WallTime now = world.host().clock->wall();
   for (const auto& [number, node] : nodes) examine_certificates(node, now, findings);

@@ -54,7 +54,11 @@ class Founder : public Verb {
       return fail(ErrorCode::kInvalid, "--skip-sequences must be 0..1000000000000");
     if (founders_.empty() && !name_.empty())
       founders_ = environment("KAHUNA_FOUNDERS").value_or("");
-    if (founders_.empty()) founders_ = (name_.empty() ? "n1" : name_) + "=127.0.0.1:2073";
+    if (founders_.empty() && !name_.empty())
+      return fail(
+          ErrorCode::kInvalid,
+          "--name needs the --founders with which the nodes will start, or KAHUNA_FOUNDERS");
+    if (founders_.empty()) founders_ = "n1=127.0.0.1:2073";
     ASSIGN_OR_RETURN(target_.founders, read_founders(founders_));
     if (!name_.empty()) {
       std::erase_if(target_.founders, [&](const auto& founder) { return founder.first != name_; });

@@ -143,9 +143,10 @@ class Undo final : public Verb {
 
  private:
   Result<> check_keys() {
-    if (!into_.empty() && (deletes_new_ || into_ == prefix_))
-      return fail(ErrorCode::kInvalid,
-                  "--into takes another prefix than the keys have, and no --delete-new");
+    if (!into_.empty() && deletes_new_)
+      return fail(ErrorCode::kInvalid, "--into deletes no key, so leave out --delete-new");
+    if (!into_.empty() && into_ == prefix_)
+      return fail(ErrorCode::kInvalid, "--into names the keys' own prefix; leave it out");
     described_ = fmt::format("undo {}{}{}{}{}{}", deletes_new_ ? "--delete-new " : "",
                              overwrites_ ? "--overwrite " : "",
                              keyspace_.empty() ? "" : "--keyspace " + keyspace_ + " ",

@@ -83,10 +83,9 @@ Result<std::string> check_removal(World& world, client::Client& client,
   const node::Redundancy redundancy(statuses);
   const size_t waiting = redundancy.waiting_for(name);
   if (waiting == 0) return redundancy.removal_warning(name);
-  const std::string need = fmt::format(
+  std::string need = fmt::format(
       "'{}' holds replicas of partitions that have no majority ({}); keep its directory, and start "
-      "it "
-      "again, or see 'Lost quorum' in docs/operations.md",
+      "it again, or see 'Lost quorum' in docs/operations.md",
       name, waiting);
   if (is_forced) return need;
   return fail(ErrorCode::kInvalid, need + "; --force records the removal all the same");

@@ -84,6 +84,9 @@ Result<std::vector<Scrubbed>> begin_all(World& world, client::Client& client,
   if (found.empty() && silent.empty())
     return fail(ErrorCode::kInvalid,
                 "no node that answers is named '" + name + "'; 'kahuna status' lists them");
+  if (found.empty())
+    for (Scrubbed& node : silent)
+      node.last.error().text += "; no node that answers is named '" + name + "'";
   if (found.empty() || name.empty())
     for (Scrubbed& node : silent) found.push_back(std::move(node));
   return found;

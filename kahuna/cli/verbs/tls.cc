@@ -17,6 +17,7 @@ namespace {
 struct TlsState {
   std::string name, mode;  // off, optional, required, or unknown
   uint64_t plain_connections = 0;
+  bool is_connected = false;  // to another member
 };
 
 Result<std::vector<TlsState>> survey_tls(World& world, const ConnectOptions& connect) {
@@ -29,6 +30,8 @@ Result<std::vector<TlsState>> survey_tls(World& world, const ConnectOptions& con
     TlsState& state = states.emplace_back(member.name, "unknown");
     for (const RollCall::Node& node : call.nodes) {
       const Json& status = node.status;
+      for (const Json& peer : status["peers"].items)
+        state.is_connected |= peer["name"].text == member.name && peer["connected"].is_true();
       if (status["node"].text != member.node) continue;
       state.plain_connections = whole_number(status["plain_connections"]);
       if (!status["tls"].text.empty()) state.mode = status["tls"].text;
@@ -39,7 +42,7 @@ Result<std::vector<TlsState>> survey_tls(World& world, const ConnectOptions& con
 
 Result<> check_requirement(const std::vector<TlsState>& states, bool is_forced) {
   for (const TlsState& each : states) {
-    if (each.mode == "off")
+    if (each.mode == "off" || (each.mode == "unknown" && each.is_connected))
       return fail(ErrorCode::kInvalid,
                   each.name + " has no TLS; restart it with its certificate and --tls-optional");
     if (is_forced) continue;

@@ -2,14 +2,14 @@
 
 #include "kahuna/gateway/operators/summary.h"
 #include "kahuna/node/api/maintenance/redundancy.h"
-#include "kahuna/text/typed.h"
 #include "kahuna/text/writer.h"
 #include "net/codec/http/url.h"
+#include "runtime/duration_text.h"
 
 namespace kahuna::gateway::operators {
 namespace {
 
-constexpr int64_t kWaitSecondsMax = 3600;
+constexpr Duration kMaintenanceWaitMax = Duration::seconds(3600);
 constexpr Duration kMaintenancePause = Duration::millis(500);
 
 void send_verdict(http::Response& response, int status, std::string_view reason) {
@@ -35,12 +35,12 @@ void Maintenance::serve(const http::Head& head, const std::shared_ptr<http::Resp
     return send_verdict(*response, 404, "the routes here are can-stop and can-remove");
   auto query = http::read_query(head.query);
   if (!query || query->size() > query->count("node") + query->count("wait"))
-    return send_verdict(*response, 400, "the parameters are node=NAME and wait=SECONDS");
+    return send_verdict(*response, 400, "the parameters are node=NAME and wait=TIME");
   query->try_emplace("wait", "0");
-  const Result<int64_t> wait = text::read_integer((*query)["wait"], 0, kWaitSecondsMax);
-  if (!wait) return send_verdict(*response, 400, "wait takes 0 to 3600 seconds");
-  ask_members(
-      {(*query)["node"], what == "can-remove", clock_.now() + Duration::seconds(*wait), response});
+  const std::optional<Duration> wait = parse_duration((*query)["wait"]);
+  if (!wait || *wait > kMaintenanceWaitMax)
+    return send_verdict(*response, 400, "wait takes a time of up to an hour, such as 30s or 10m");
+  ask_members({(*query)["node"], what == "can-remove", clock_.now() + *wait, response});
 }
 
 void Maintenance::ask_members(const Question& question) {

@@ -6,6 +6,7 @@
 
 #include "kahuna/node/api/frontend_api.h"
 #include "net/codec/http/exchange.h"
+#include "runtime/timer.h"
 
 namespace kahuna::gateway::operators {
 

@@ -160,7 +160,8 @@ Duration Admission::longest_wait(Duration timeout) const {
 void Admission::count_timeout() {
   ++figures_.timeouts;
   const Time now = host_.clock->now();
-  recovered_at_ = std::min(std::max(recovered_at_, now) + kTimeoutWeight, now + (kOverloadLead * 2));
+  recovered_at_ =
+      std::min(std::max(recovered_at_, now) + kTimeoutWeight, now + (kOverloadLead * 2));
 }
 
 void Admission::enqueue(Permit permit, Callback<void()> on_admitted, const OperationId& write) {

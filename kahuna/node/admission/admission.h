@@ -135,7 +135,7 @@ class Admission {
   Duration idle_latency_;  // smoothed, of writes on a nearly idle loop; 0: unknown
   Time shrunk_until_;      // a modest request has arrived behind a backlog
   Time paused_until_;      // the window admits nothing before
-  Time recovered_at_;  // each timeout in the queue delays it
+  Time recovered_at_;      // each timeout in the queue delays it
   Duration write_interval_;
   Time next_write_;                     // by that interval
   LazyDeque<CountedPtr<Flow>> spaced_;  // they have had their turn, and wait for that time

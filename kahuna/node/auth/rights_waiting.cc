@@ -139,7 +139,9 @@ void send_as(const std::shared_ptr<Caller>& caller, FrontendApi& service, Reques
     responder = make_counted<AuthorizedWatch>(Admitted{caller, service, request, responder, id});
   if (request.kind() == partition::kLock && partition::lock_wait_ms(request.command.body) > 0)
     responder = make_counted<AuthorizedLockWait>(Admitted{caller, service, request, responder, id});
-  if (request.kind() == kScriptRequest || request.kind() == kUsersRequest) request.caller = caller;
+  if (request.kind() == kScriptRequest || request.kind() == kUsersRequest ||
+      request.kind() == kAuditRequest)
+    request.caller = caller;
   if (request.kind() == kHoldRequest)
     request.command.value =
         HoldSender{caller->user(), caller->has(access::Right::kAdmin, "")}.encode();

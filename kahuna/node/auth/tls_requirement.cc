@@ -11,8 +11,12 @@ constexpr const char* kTlsMarker = "tls.required";
 }  // namespace
 
 Result<> TlsRequirement::open(Suspend s) {
-  if (!security_.plain) return {};
+  if (security_.tls && !security_.plain) return {};
   ASSIGN_OR_RETURN(is_marked_, has_marker(s, *host_.disk, kTlsMarker));
+  if (is_marked_ && !security_.tls)
+    return fail(
+        ErrorCode::kInvalid,
+        "this cluster requires TLS; start the node with --tls-cert, --tls-key and --tls-ca");
   if (is_marked_) security_.plain->forbid();
   return {};
 }
