@@ -119,6 +119,9 @@ kahuna_script_test(operations_stalled_disks operations/stalled_disks.py ${server
 kahuna_script_test(operations_schedule operations/schedule.py ${server} PACKAGES curl zstd COVERS kahuna/backup kahuna/gateway/backups)
 kahuna_script_test(backup_undo backup/undo.py ${server} PACKAGES etcd-client COVERS kahuna/undo kahuna/backup)
 kahuna_script_test(backup_rdb backup/rdb.py ${server} PACKAGES redis-server COVERS kahuna/rdb kahuna/importer kahuna/cli/data fuzz/corpus/rdb)
+kahuna_script_test(operations_routine operations/routine.py ${server} PACKAGES rocksdb-tools
+                   COVERS kahuna/node/api/maintenance kahuna/node/scrub kahuna/backup kahuna/cli/verbs)
+kahuna_script_test(operations_bulk operations/bulk.py ${server} COVERS kahuna/undo kahuna/importer kahuna/cli/import)
 kahuna_script_test(operations_clocks operations/clocks.py ${server} COVERS kahuna/node/cluster kahuna/backup kahuna/gateway/operators)
 kahuna_script_test(operations_copies operations/copies.py ${server} COVERS kahuna/node/cluster kahuna/node/peers)
 kahuna_script_test(operations_two_clusters operations/two_clusters.py ${server} COVERS kahuna/node/peers kahuna/cli/data)
@@ -126,7 +129,7 @@ kahuna_script_test(operations_port_forward operations/port_forward.py ${server} 
 kahuna_script_test(backup backup/stories.py ${server} PACKAGES curl openssl redis-tools etcd-client zstd COVERS kahuna/backup)
 kahuna_script_test(backup_buckets backup/buckets.py ${server} PACKAGES openssl COVERS kahuna/backup)
 kahuna_script_test(backup_credentials backup/credentials.py ${server} PACKAGES iproute2 COVERS kahuna/backup/s3)
-foreach(story rights certificates browsers entry)
+foreach(story rights certificates browsers entry transitions)
   kahuna_script_test(security_${story} security/${story}.py ${server} PACKAGES openssl curl
                      COVERS kahuna/access kahuna/node/auth docs/security.md)
 endforeach()
@@ -136,6 +139,7 @@ set(upgrade PACKAGES zstd COVERS schemas runtime/levels.h tests/etcd/caller.py)
 kahuna_script_test(released_mixed_ec29909 released/mixed_upgrade.py ${server} ec29909 5 ${upgrade})
 kahuna_script_test(released_mixed_57fcf90 released/mixed_upgrade.py ${server} 57fcf90 8 ${upgrade})
 kahuna_script_test(released_mixed_c04ad0b released/mixed_upgrade.py ${server} c04ad0b 11 --go-back ${upgrade})
+kahuna_script_test(released_routine released/routine.py ${server} PACKAGES zstd openssl COVERS kahuna/node/auth kahuna/node/peers)
 kahuna_script_test(released_loads released/loads_test.py ${server})
 
 set(packages_of_python ${pip} mypy)

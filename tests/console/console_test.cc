@@ -165,5 +165,26 @@ TEST(Progress, IsForTerminalsOnly) {
   EXPECT_EQ(::testing::internal::GetCapturedStderr(), "message\n");
 }
 
+TEST(TextDecoder, GivesTheSameTextForPiecesOfAnySize) {
+  const std::string lines =
+      "k\xc3\xa4y,\xf0\x9f\x8c\xba\r\n\r\r\n\xef\xbb\xbf\xe2\x82\xac\n\nend\r";
+  const std::string wide(
+      "\xff\xfe"
+      "a\0\r\0\n\0\x3c\xd8\x3a\xdf\r\0\n\0\n\0b\0\x3c\xd8\x3a\xdf",
+      24);
+  for (const std::string& file : {lines + lines, wide + wide.substr(2)}) {
+    for (size_t size = 1; size <= file.size(); ++size) {
+      text::TextDecoder decoder;
+      std::string all;
+      for (size_t at = 0; at < file.size(); at += size)
+        all += decoder.decode(file.substr(at, size), at + size >= file.size()).value();
+      EXPECT_EQ(all, text::decode_text(file).value()) << size;
+    }
+  }
+  text::TextDecoder decoder;
+  ASSERT_TRUE(decoder.decode("one\ntwo\nthree\nf", false));
+  EXPECT_TRUE(decoder.decode("our\xff", true).error().text.starts_with("line 4 "));
+}
+
 }  // namespace
 }  // namespace kahuna::console

@@ -52,5 +52,15 @@ TEST(HealthConditions, AreReadFromTheStatusOfAnyVersion) {
     EXPECT_EQ(conditions_json(conditions_in(*text::parse_json(status))), listed);
 }
 
+TEST(HealthConditions, ANodeThatCatchesUpIsReadyOnlyAsTheLastResort) {
+  EXPECT_EQ(condition_names({.replicas = 3, .behind = 1}), "catching_up!");
+  EXPECT_EQ(condition_names({.has_ready_peer = false, .replicas = 3, .behind = 1}), "catching_up");
+  EXPECT_EQ(
+      condition_names(
+          {.knew_all_leaders = false, .has_ready_peer = false, .replicas = 3, .leaderless = 1}),
+      "leaderless");
+  EXPECT_EQ(condition_names({.has_ready_peer = false, .is_stopping = true}), "stopping!");
+}
+
 }  // namespace
 }  // namespace kahuna::node

@@ -46,5 +46,15 @@ TEST_F(RefusedStreams, LeaveBandwidthToLaterOnes) {
   EXPECT_EQ(offered.size(), 3u);
 }
 
+TEST_F(RefusedStreams, AreNotPacedWhileAQuorumWaits) {
+  replica.apply(partition::set_command("key", std::string(5000, 'v'), 1));
+  is_awaited = true;
+  partition::Descriptor descriptor = partition::whole_space();
+  for (; descriptor.id <= PartitionId(2); descriptor.id = descriptor.id.next())
+    streams.want({descriptor});
+  host.advance(Duration::seconds(1));  // the rate would allow the second after 5 s
+  EXPECT_EQ(offered.size(), 2u);
+}
+
 }  // namespace
 }  // namespace kahuna::node
