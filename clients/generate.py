@@ -22,8 +22,11 @@ VERSION_COPIES = {
     "clients/typescript/src/index.ts": "VERSION = '",
     "deploy/container/Dockerfile": "kahuna[:-]",
     "deploy/container/compose.yaml": "image: kahuna:",
-    "deploy/kubernetes/kahuna.yaml": "image: kahuna:",
-    "docs/install.md": "-t kahuna:",
+    "deploy/helm/kahuna/Chart.yaml": "[vV]ersion: ",
+    "deploy/helm/kahuna/values.yaml": "image: kahuna:",
+    "deploy/kubernetes/kahuna.yaml": 'image: "kahuna:',
+    "docs/install.md": " kahuna:",
+    "docs/kubernetes.md": "/kahuna:",
     "kahuna/client/version.h": 'kVersion = "',
     "package.json": '"version": "',
 }

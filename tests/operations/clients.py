@@ -231,7 +231,7 @@ class Users(WithRedis):
     def test_a_new_user_does_not_see_the_slow_commands_of_a_deleted_one(self) -> None:
         self.done("limit", "set", "ada", "--requests=2", *self.root)
         ada = self.signed_in("ada")
-        until("a command is slow", lambda: ada("SET", "private", 1) and ada("SLOWLOG", "LEN"))
+        until("a command is slow", lambda: ada("SET", "private", 1) and "private" in str(ada("SLOWLOG", "GET", -1)))
         self.done("user", "delete", "ada", *self.root)
         self.done("user", "add", "ada", f"--new-password-file={self.place / 'password'}", *self.root)
         self.assertNotIn("private", str(self.signed_in("ada")("SLOWLOG", "GET", -1)))

@@ -101,7 +101,7 @@ class InDirectory(WithBackups):
         self.assertFalse(list(self.place.glob("refused/*")))
         self.assert_restores(str(target), f"--key-file={key}")
         self.assertRegex(self.done("quota", "list"), "ok +team/")
-        self.assertIn("there is no schedule", self.done("backup", "schedule"))
+        self.assertIn("the restore has paused it", self.done("backup", "schedule"))
 
     def kill_during_a_backup(self, target: pathlib.Path) -> Node | None:
         """Kills the node that has an unfinished file open. It is paused first, so that the backup cannot end meanwhile."""

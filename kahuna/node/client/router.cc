@@ -5,6 +5,7 @@
 #include "kahuna/node/api/clients/client_connection.h"
 #include "kahuna/node/client/late_refusal.h"
 #include "kahuna/node/client/unknown_outcome.h"
+#include "runtime/deadline.h"
 #include "runtime/probe.h"
 #include "runtime/reason.h"
 #include "runtime/retry_pause.h"
@@ -19,6 +20,12 @@ bool takes_a_place(const Request& request) {
 
 ClientConnection* connection_of(const std::shared_ptr<MemoryCharge>& charge) {
   return charge ? ClientConnection::of(charge->client()) : nullptr;
+}
+
+// The deadline whose waits end just after `end`, so that a client gets its own timeout and no other error.
+Time with_margin(Time end, Time now) {
+  const Duration left = std::max(end - now, Duration());
+  return end + Deadline::margin(left + Deadline::margin(left * 2)) + Duration::millis(1);
 }
 
 }  // namespace
@@ -54,7 +61,7 @@ void Router::send(Request request, Time deadline, Callback<void(Response&&)> don
   if (charge && charge->deadline() < deadline && request.command.operation.client != 0) {
     SOMETIMES(deadline_of_a_call_shortens_its_write);
     limits.outcome_until = std::max(limits.outcome_until, deadline);
-    deadline = charge->deadline();
+    deadline = std::min(deadline, with_margin(charge->deadline(), host_.clock->now()));
   }
   const uint64_t number = next_++;
   const bool has_queued = request.age > kNoWait && request.command.operation.client != 0;
