@@ -103,7 +103,7 @@ void a_pool_leaves_room_for_locks(Stage& s) {
   flood->is_over = true;
   s.measured(fmt::format("a lock takes {} us alone, and {} us beside the pool", alone.micros(),
                          beside.micros()));
-  s.must("a lock takes at most 10 times as long", beside <= alone * 10);
+  s.must("a lock takes at most 5 times as long", beside <= alone * 5);
   s.must("no write of the pool fails", flood->refused + flood->unknown == 0);
 }
 
@@ -169,12 +169,20 @@ constexpr std::string_view kSharedCluster =
     "append-bytes-max=262144,inflight-bytes-max=4194304,journal-pending-bytes=67108864,"
     "log-bytes-max=1073741824,operation-records-max=65536,request-timeout-ms=10000,"
     "request-memory-bytes=536870912,raft-pace-percent=100,timeouts-vary=off";
+// Each new segment costs syncs, so their size sets the disk's bandwidth, and the lock's time with it.
+constexpr std::string_view kPoolCluster =
+    "nodes=3,groups=1,rate=0,loops=1,loops-vary=off,engine=memory,small-window=off,"
+    "sessions-spare=0,requests-max=65536,disk.kind=old,disk.tail_per_million=0,"
+    "slow-disk-after-ms=0,net.ns_per_kib=800,net.window_bytes=4194304,value-bytes-max=200000,"
+    "append-bytes-max=262144,inflight-bytes-max=4194304,journal-pending-bytes=67108864,"
+    "log-bytes-max=1073741824,operation-records-max=65536,request-timeout-ms=10000,"
+    "request-memory-bytes=536870912,raft-pace-percent=100,timeouts-vary=off,segment-bytes=2097152";
 
 constexpr std::array kSharingScenarios{
     Scenario{"share-large-writes", "", "a lock stays quick beside a flood of large values",
              kSharedCluster, "", large_writes_leave_room_for_locks},
     Scenario{"share-pool", "", "a lock stays quick beside many connections with one write each",
-             kSharedCluster, "", a_pool_leaves_room_for_locks},
+             kPoolCluster, "", a_pool_leaves_room_for_locks},
     Scenario{"share-own-flood", "", "renewals overtake the backlog of their own connection",
              kSharedCluster, "", a_flooding_client_keeps_its_lock},
     Scenario{"share-replies", "", "a flood of small writes is slowed to the memory for replies",

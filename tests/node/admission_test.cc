@@ -92,9 +92,11 @@ TEST_F(AdmissionTest, KeepsABacklogOutsideTheWindowAndInItsOrder) {
   Flow& greedy = connect();
   for (uint32_t i = 0; i < 100; ++i)
     send(greedy, {.type = Type::kWrite, .work_us = 10, .bytes = i});
-  EXPECT_EQ(running_.size(), 3 + 40);  // its allowance, and the solo window
-  EXPECT_EQ(admission_.figures().queued, 57);
-  for (size_t i = 0; i < 100; ++i) EXPECT_EQ(end_first().demand.bytes, i);
+  EXPECT_EQ(running_.size(), 3 + 10);  // its allowance, and the window
+  EXPECT_EQ(admission_.figures().queued, 87);
+  for (size_t i = 0; i < 50; ++i) EXPECT_EQ(end_first().demand.bytes, i);
+  EXPECT_EQ(running_.size(), 40);  // the solo window has grown with the completed work
+  for (size_t i = 50; i < 100; ++i) EXPECT_EQ(end_first().demand.bytes, i);
   EXPECT_EQ(admission_.open_permits(), 0);
 }
 

@@ -36,6 +36,11 @@ uint64_t micros(Duration work) {
   return static_cast<uint64_t>(work.micros());
 }
 
+// Two slots are the time within which the work in the solo window should end.
+uint32_t slot_of(Time now) {
+  return static_cast<uint32_t>((now - Time()).millis() / 125);
+}
+
 bool is_read(Demand::Type type) {
   return type == Demand::Type::kPointRead || type == Demand::Type::kRangeRead;
 }
@@ -251,6 +256,8 @@ void Admission::note_wait(Permit permit, Wait wait) {
   }
   if (entry->state == State::kQueued || entry->state == State::kNew) entry->admitted = now;
   const bool has_worked = entry->state == State::kInWindow || entry->state == State::kInReserve;
+  if (is_ok && entry->state == State::kInWindow)
+    completed_.add(slot_of(now), room_for(entry->type, entry->is_step, entry->work_us));
   end_work(*entry);
   if (is_ok && has_worked) observe(*entry, now);
   if (is_ok && entry->type == Demand::Type::kPointRead)
@@ -308,8 +315,11 @@ uint64_t Admission::shared_window_us() const {
   modest_->note_bulk_load(now);
   if (poll_members && modest_->take_poll(now))
     host_.scheduler->post(alarm_.guard([this] { poll_members(); }));
-  return now >= shrunk_until_ && !modest_->is_active(now) &&
-         in_flight < micros(options_.solo_window + idle_latency_);
+  if (now < shrunk_until_ || modest_->is_active(now)) return false;
+  // Work counts processor time. A slow disk or link may need seconds for a whole solo window.
+  constexpr uint64_t kFirstPart = 8;
+  const uint64_t whole = micros(options_.solo_window + idle_latency_);
+  return in_flight < std::clamp(completed_.at(slot_of(now)), whole / kFirstPart, whole);
 }
 
 // A request that exceeds the window cannot be cut. A pause keeps the mean work in flight near the

@@ -144,6 +144,7 @@ class Admission {
   bool is_dispatch_due_ = false, is_stopped_ = false;
   AdmissionFigures figures_;
   Alarm alarm_{*host_.clock, [this] { dispatch(); }};
+  WorkInFlight completed_;  // from the window, lately; it bounds the solo window
 };
 
 }  // namespace kahuna::node
