@@ -75,14 +75,15 @@ class Restarts(WithNodes):
 class Redundancy(WithNodes):
     def test_a_member_that_partitions_need_is_removed_only_by_force_and_stays_named(self) -> None:
         with Cluster(PROGRAM, 5, flags=["--partitions", 10]) as cluster:
-            voters = next(each["voters"] for each in cluster.json("partitions")["partitions"] if len(each["voters"]) == 3)
+            def settled() -> list[list[str]]:
+                partitions = [each for each in cluster.json("partitions")["partitions"] if each["id"] > 0]
+                return [each["voters"] for each in partitions] if all(len(each["voters"]) == 3 and not each["moving"] for each in partitions) else []
+
+            voters = until("each partition has its three replicas", settled)[0]
             for node in cluster.nodes:
                 if node.name in voters[:2]:
                     node.stop()
             until("a quorum is lost", lambda: cluster.run("status", "--timeout=1", check=False).returncode == 3)
-            until("its leader has stepped down", lambda: any(
-                not each["leader"] for node in cluster.json("status", "--timeout=1", check=False)
-                for each in node.get("status", {}).get("partitions", [])))
             self.assertEqual(cluster.run("members", "can-remove", voters[0], "--timeout=1", check=False).returncode, 1)
             refused = cluster.run("members", "remove", voters[0], check=False)
             self.assertEqual(refused.returncode, 2)

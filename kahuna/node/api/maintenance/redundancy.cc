@@ -180,11 +180,25 @@ Verdict Redundancy::can_remove(const std::string& name) const {
           name + " can be removed now" + (warning.empty() ? "" : "; " + warning)};
 }
 
+// A leader steps down only some time after it has lost its followers.
+bool Redundancy::is_connected_to_majority(const Partition& partition) const {
+  std::set<std::string> reached;
+  for (const auto& [name, status] : nodes_) {
+    reached.insert(name);
+    for (const text::Json& peer : (*status)["peers"].items)
+      if (peer["connected"].is_true()) reached.insert(peer["name"].text);
+  }
+  const std::vector<text::Json>& voters = (*partition.report)["voters"].items;
+  const auto count = std::ranges::count_if(
+      voters, [&](const text::Json& voter) { return reached.contains(voter.text); });
+  return 2 * static_cast<size_t>(count) > voters.size();
+}
+
 size_t Redundancy::waiting_for(const std::string& name) const {
   if (nodes_.empty() || nodes_.contains(name)) return 0;
   return static_cast<size_t>(std::ranges::count_if(partitions_, [&](const auto& each) {
-    return each.second.lists(name) && !each.second.has_leader() &&
-           !has_majority(each.second, "", false);
+    return each.second.lists(name) && !has_majority(each.second, "", false) &&
+           !(each.second.has_leader() && is_connected_to_majority(each.second));
   }));
 }
 

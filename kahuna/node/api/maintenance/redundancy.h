@@ -50,6 +50,7 @@ class Redundancy {
   };
 
   void add(const text::Json& status);
+  bool is_connected_to_majority(const Partition& partition) const;
   bool is_in_sync(const Partition& partition, const std::string& name) const;
   // Counts the voters in sync, or else all that answer.
   bool has_majority(const Partition& partition, const std::string& without, bool in_sync) const;
