@@ -58,5 +58,8 @@ inline constexpr SemanticLevel kUniqueVersionsLevel{12};  // a version names one
 inline constexpr SemanticLevel kKeptRepliesLevel{12};     // replies stay by time, long ones too
 inline constexpr SemanticLevel kDueKeysLevel{12};         // no commit builds on an unread due key
 inline constexpr SemanticLevel kPackedHeadersLevel{12};   // in the journal
+inline constexpr SemanticLevel kFieldExpiryLevel{12};     // single fields of a Redis hash expire
+inline constexpr SemanticLevel kHeldKeysLevel{12};        // an import follows a Redis
+inline constexpr SemanticLevel kJoinedStringsLevel{12};   // strings below 1 MiB lie in pages
 
 }  // namespace kahuna

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 namespace kahuna {
 
@@ -29,6 +30,23 @@ inline uint64_t read_own_varint(const char*& at) {
     value |= (byte & 0x7f) << shift;
     if (byte < 0x80) return value;
   }
+}
+
+// Removes the number from the front of `in`. False: the bytes end too early.
+inline bool take_varint(std::string_view& in, uint64_t& number) {
+  if (!in.empty() && static_cast<uint8_t>(in.front()) < 0x80) [[likely]] {
+    number = static_cast<uint8_t>(in.front());
+    in.remove_prefix(1);
+    return true;
+  }
+  number = 0;
+  for (int shift = 0; shift < 64 && !in.empty(); shift += 7) {
+    const auto byte = static_cast<uint8_t>(in.front());
+    in.remove_prefix(1);
+    number |= uint64_t{byte & 0x7fU} << shift;
+    if (byte < 0x80) return true;
+  }
+  return false;
 }
 
 }  // namespace kahuna

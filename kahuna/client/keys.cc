@@ -57,6 +57,7 @@ Result<std::optional<Found>> found(Result<Reply> reply) {
   const keys::Details& about = **details;
   if (about.ttl_ms() > 0) found.ttl = Duration::millis(static_cast<int64_t>(about.ttl_ms()));
   found.lease = about.lease();
+  found.type = about.type();
   found.created = Timestamp(about.created_version());
   found.created_revision = Revision(about.created_revision());
   return found;

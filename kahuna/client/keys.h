@@ -49,6 +49,7 @@ struct Found {
   // The write that created the key.
   Timestamp created;
   Revision created_revision;
+  uint8_t type = 0;  // of its record; the last write of a Redis client leaves its own
 };
 void read(Client& client, std::string_view key, ReadOptions options,
           Callback<void(Result<std::optional<Found>>)> done);

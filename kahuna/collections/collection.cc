@@ -121,6 +121,8 @@ Result<Collection> Collection::open(Storage& storage, std::string_view key, Type
     collection.roots_ = std::move(header.roots);
     collection.size_ = header.size;
     collection.sequence_ = header.sequence;
+    if (type == Type::kHash && !header.tail.empty())
+      RETURN_IF_ERROR(collection.count_expired(header.tail));
   } else if (!value.empty()) {
     const std::string_view kept = collection.texts_.emplace_front(std::move(value));
     ASSIGN_OR_RETURN(collection.flat_, read_flat(type, kept));
@@ -214,14 +216,17 @@ Result<std::vector<Item>> Collection::items(const std::function<Result<>(size_t)
     RETURN_IF_ERROR(visit(0, size(), Direction::kForward, add));
   } else {
     std::vector<uint64_t> sequences;
+    uint64_t visited = 0;
     const auto add_entry = [&](const Entry& entry) -> Result<bool> {
-      if (all.size() == size_) return damaged();
-      ASSIGN_OR_RETURN(const Named named, read_named(type_, entry));
+      if (visited++ == size_) return damaged();
+      ASSIGN_OR_RETURN(Named named, read_named(type_, entry));
+      ASSIGN_OR_RETURN(const bool is_live, add_deadline(named.element));
+      if (!is_live) return true;
       sequences.push_back(named.sequence);
       return add(named.element);
     };
     RETURN_IF_ERROR(by_name().walk({}, Direction::kForward, add_entry));
-    if (all.size() != size_) return damaged();
+    if (all.size() != size()) return damaged();
     sort_by(sequences, all);
   }
   if (type_ == Type::kSet) sort_if_integers(all);
@@ -235,17 +240,28 @@ Result<std::optional<Element>> Collection::find(std::string_view name) {
     const auto found = std::ranges::find(flat_, name, &Element::name);
     return found == flat_.end() ? std::nullopt : std::optional(*found);
   }
+  Element field{.name = name};
+  ASSIGN_OR_RETURN(const bool is_live, add_deadline(field));
+  if (!is_live) return std::nullopt;
   const std::string key = name_key(name);
   ASSIGN_OR_RETURN(const Tree::Found found, by_name().find(key));
   if (!found.payload) return std::nullopt;
   ASSIGN_OR_RETURN(Named named, read_named(type_, {key, *found.payload}));
   named.element.name = name;
+  named.element.expires_ms = field.expires_ms;
   return named.element;
 }
 
 Result<bool> Collection::put(const Element& element) {
   RETURN_IF_ERROR(check_size(pages_.storage(), type_, element));
   ASSIGN_OR_RETURN(const bool is_flat, stays_flat(element.name.size() + element.value.size()));
+  if (type_ == Type::kHash && (element.expires_ms != 0 || has_deadlines())) {
+    if (is_flat) RETURN_IF_ERROR(make_tree());
+    RETURN_IF_ERROR(erase_if_expired(element.name));
+    RETURN_IF_ERROR(put_in_tree(element));
+    RETURN_IF_ERROR(set_deadline(element.name, element.expires_ms));
+    return true;
+  }
   if (!is_flat) return put_in_tree(element);
   auto place =
       type_ == Type::kList ? flat_.end() : std::ranges::find(flat_, element.name, &Element::name);
@@ -271,6 +287,7 @@ Result<bool> Collection::put_in_tree(const Element& element) {
   if (is_new) {
     old.sequence = sequence_++;
     ++size_;
+    ++added_;
   } else {
     ASSIGN_OR_RETURN(old, read_named(type_, {key, *found.payload}));
     if (is_same(type_, old.element, element)) return false;
@@ -293,6 +310,7 @@ Result<bool> Collection::erase(std::string_view name) {
   if (size_-- == 0) return damaged();
   RETURN_IF_ERROR(by_name().erase(name_key(name)));
   if (type_ == Type::kSortedSet) RETURN_IF_ERROR(by_rank().erase(score_key(found->score, name)));
+  if (found->expires_ms != 0) RETURN_IF_ERROR(deadlines().change(name, found->expires_ms, 0));
   return true;
 }
 
@@ -307,7 +325,7 @@ Result<uint64_t> Collection::scan(uint64_t cursor, uint64_t count, const Visit& 
   add_big_endian(from, cursor, kNameHashBytes);
   uint64_t next = 0, visited = 0;
   const auto visit_entry = [&](const Entry& entry) -> Result<bool> {
-    ASSIGN_OR_RETURN(const Named named, read_named(type_, entry));
+    ASSIGN_OR_RETURN(Named named, read_named(type_, entry));
     if (named.hash < cursor) return damaged();
     // A cursor cannot point between names of the same hash.
     if (visited++ >= std::max<uint64_t>(count, 1) && named.hash != cursor) {
@@ -315,7 +333,9 @@ Result<uint64_t> Collection::scan(uint64_t cursor, uint64_t count, const Visit& 
       return false;
     }
     cursor = named.hash;
-    return visit(named.element);
+    if (expired_ == 0) return visit(named.element);
+    ASSIGN_OR_RETURN(const bool is_live, add_deadline(named.element));
+    return is_live ? visit(named.element) : true;
   };
   RETURN_IF_ERROR(by_name().walk({.key = from}, Direction::kForward, visit_entry));
   return next;
@@ -402,6 +422,8 @@ Result<std::string> Collection::save() {
     return fail(level_refusal(
         "this cluster does not know lists, sets and sorted sets yet: it will once all of "
         "its members run a version that does"));
+  RETURN_IF_ERROR(erase_some_expired());
+  if (has_deadlines()) return save_tree();
   if (!is_flat_) {
     // A stored tree must shrink to half of the limit, so that it does not change form often.
     const uint64_t bytes_max = is_stored_tree ? kFlatBytesMax / 2 : 4 * kFlatBytesMax;
@@ -425,9 +447,14 @@ Result<std::string> Collection::save() {
 }
 
 Result<std::string> Collection::save_tree() {
+  std::string tail;
+  if (has_deadlines()) {
+    ASSIGN_OR_RETURN(const DeadlineSummary summary, deadlines().summarize(size_));
+    tail = summary.bytes();
+  }
   RETURN_IF_ERROR(pages_.flush());
-  return write_header(
-      {*pages_.tree(), type_, size_, pages_.next(), ++sequence_, std::move(roots_)});
+  return write_header({*pages_.tree(), type_, size_, pages_.next(), ++sequence_, std::move(roots_),
+                       std::move(tail)});
 }
 
 }  // namespace kahuna::collections

@@ -3,7 +3,9 @@
 //
 //   COL1 an operation on one element of a tree reads and writes O(log n) pages;
 //   COL2 nothing is written before save(), and a flat collection reads no page;
-//   COL3 values and pages may hold any bytes. Damage is an error with the code kInvalid.
+//   COL3 values and pages may hold any bytes. Damage is an error with the code kInvalid;
+//   COL4 a field whose deadline has passed (Storage::now_ms()) is absent for all calls but visit().
+//        Each save() removes some of these fields.
 #pragma once
 
 #include <array>
@@ -16,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "kahuna/collections/field_deadlines.h"
 #include "kahuna/collections/storage.h"
 #include "kahuna/collections/tree.h"
 
@@ -49,17 +52,19 @@ struct Element {
   std::string_view name;   // a field, a member, or an element of a list
   std::string_view value;  // of a hash's field
   double score = 0;        // in a sorted set; never NaN
+  int64_t expires_ms = 0;  // of a hash's field, since 1970; 0: never
 };
 
 // An element that owns its bytes.
 struct Item {
   std::string name, value;
   double score = 0;
+  int64_t expires_ms = 0;
 
   static Item of(const Element& from) {
-    return {std::string(from.name), std::string(from.value), from.score};
+    return {std::string(from.name), std::string(from.value), from.score, from.expires_ms};
   }
-  Element view() const { return {name, value, score}; }
+  Element view() const { return {name, value, score, expires_ms}; }
   friend bool operator==(const Item&, const Item&) = default;
 };
 
@@ -82,7 +87,9 @@ class Collection {
 
   Type type() const { return type_; }
   std::string_view key() const { return pages_.key(); }
-  uint64_t size() const { return is_flat_ ? flat_.size() : size_; }
+  uint64_t size() const { return is_flat_ ? flat_.size() : size_ - expired_; }
+  // The hash still stores fields that have expired.
+  bool has_expired_fields() const { return expired_ > 0; }
 
   // Returns false to end the visit. The element is valid during the call. The function may use
   // Storage and other collections, but not this one.
@@ -106,6 +113,10 @@ class Collection {
   // Visits about `count` elements, at least one, and returns the next cursor, which is below 2^48.
   // A scan begins and ends with 0. It meets each element that is there all the time.
   Result<uint64_t> scan(uint64_t cursor, uint64_t count, const Visit& visit);
+
+  // --- For hashes ---
+  // The field exists. 0 removes its deadline. kVersion without Storage::has_field_expiry().
+  Result<> set_deadline(std::string_view name, int64_t expires_ms);
 
   // --- For lists ---
   Result<> insert_at(uint64_t rank, std::string_view name);
@@ -141,6 +152,16 @@ class Collection {
   Result<> rebuild(std::initializer_list<std::pair<uint64_t, uint64_t>> kept);
   Result<bool> put_in_tree(const Element& element);
   Result<std::string> save_tree();
+  // collection_deadlines.cc
+  FieldDeadlines deadlines() { return {pages_, roots_[1]}; }
+  bool has_deadlines() const { return type_ == Type::kHash && roots_[1].leaf_bytes > 0; }
+  bool is_over(int64_t expires_ms) const { return expires_ms != 0 && expires_ms <= now_ms_; }
+  Result<> count_expired(std::string_view summary);
+  // False: the field has expired.
+  Result<bool> add_deadline(Element& element);
+  Result<> erase_field(std::string_view name, int64_t expires_ms);
+  Result<> erase_if_expired(std::string_view name);
+  Result<> erase_some_expired();
 
   Type type_;
   Pages pages_;
@@ -152,6 +173,9 @@ class Collection {
 
   std::array<Root, 2> roots_;
   uint64_t size_ = 0;
+  uint64_t expired_ = 0;  // of these, by now_ms_
+  uint64_t added_ = 0;    // since it was opened
+  int64_t now_ms_ = 0;    // 0: the hash had no deadlines when it was opened
   // Numbers the insertions into a hash or a set. Every save adds one, so that the value changes.
   uint64_t sequence_ = 0;
 };

@@ -22,21 +22,7 @@ inline void add_varint(std::string& out, uint64_t number) {
   append_varint(out, number);
 }
 
-inline bool take_varint(std::string_view& in, uint64_t& number) {
-  if (!in.empty() && static_cast<uint8_t>(in.front()) < 0x80) [[likely]] {
-    number = static_cast<uint8_t>(in.front());
-    in.remove_prefix(1);
-    return true;
-  }
-  number = 0;
-  for (int shift = 0; shift < 64 && !in.empty(); shift += 7) {
-    const auto byte = static_cast<uint8_t>(in.front());
-    in.remove_prefix(1);
-    number |= uint64_t{byte & 0x7fU} << shift;
-    if (byte < 0x80) return true;
-  }
-  return false;
-}
+using kahuna::take_varint;
 
 inline bool take_bytes(std::string_view& in, uint64_t size, std::string_view& bytes) {
   if (size > in.size()) return false;

@@ -44,8 +44,17 @@ bool take_flat(Type type, std::string_view& in, Element& element) {
          take_little_endian(in, kHashLengthBytes, size) && take_bytes(in, size, element.value);
 }
 
-size_t trees_of(Type type) {
-  return type == Type::kSortedSet || type == Type::kStream ? 2 : 1;
+// The type of a tree as it is stored.
+char stored_type(const Header& header) {
+  const bool has_deadlines = header.type == Type::kHash && !header.tail.empty();
+  return has_deadlines ? partition::kExpiringHashTree : static_cast<char>(header.type);
+}
+
+size_t trees_of(char stored) {
+  const Type type{static_cast<uint8_t>(stored)};
+  return type == Type::kSortedSet || type == Type::kStream || stored == partition::kExpiringHashTree
+             ? 2
+             : 1;
 }
 
 }  // namespace
@@ -116,10 +125,10 @@ std::string write_header(const Header& header) {
   out.reserve(96 + header.roots[0].node.size() + header.roots[1].node.size());
   out = partition::kTreeBegin;
   add_little_endian(out, header.tree, kTreeIdBytes);
-  out += static_cast<char>(header.type);
+  out += stored_type(header);
   for (const uint64_t number : {header.size, header.next_page, header.sequence})
     add_varint(out, number);
-  for (const Root& root : std::span(header.roots).first(trees_of(header.type))) {
+  for (const Root& root : std::span(header.roots).first(trees_of(stored_type(header)))) {
     add_varint(out, root.height);
     add_varint(out, root.leaf_bytes);
     add_string(out, root.node);
@@ -135,19 +144,22 @@ Result<Header> read_header(std::string_view value) {
   };
   std::string_view bytes;
   uint64_t type = 0;
+  const bool has_deadlines = partition::is_tree_of(partition::kExpiringHashTree, value);
   if (!take_bytes(value, partition::kTreeBegin.size(), bytes) ||
       !take_little_endian(value, kTreeIdBytes, header.tree) ||
-      !take_little_endian(value, 1, type) || type != static_cast<uint64_t>(header.type) ||
-      !take_count(header.size) || !take_count(header.next_page) || !take_count(header.sequence) ||
+      !take_little_endian(value, 1, type) ||
+      (type != static_cast<uint64_t>(header.type) && !has_deadlines) || !take_count(header.size) ||
+      !take_count(header.next_page) || !take_count(header.sequence) ||
       (header.size == 0 && header.type != Type::kStream) || header.next_page == 0)
     return damaged();
-  for (Root& root : std::span(header.roots).first(trees_of(header.type))) {
+  for (Root& root : std::span(header.roots).first(trees_of(static_cast<char>(type)))) {
     if (!take_varint(value, root.height) || !take_count(root.leaf_bytes) ||
         !take_string(value, bytes) || root.height > kHeightMax || bytes.size() > kRootBytesMax)
       return damaged();
     root.node = bytes;
   }
-  if (!value.empty() && header.type != Type::kStream) return damaged();
+  if (header.type != Type::kStream && value.size() != (has_deadlines ? DeadlineSummary::kBytes : 0))
+    return damaged();
   header.tail = value;
   return header;
 }

@@ -22,8 +22,10 @@ struct Header {
   uint64_t tree = 0;
   Type type = Type::kHash;
   uint64_t size = 0, next_page = 1, sequence = 0;
-  std::array<Root, 2> roots;  // the second is empty except in a sorted set or a stream
-  std::string tail = {};      // of a stream
+  // The second root and the tail are empty, except in a stream and in a hash whose fields expire. A
+  // sorted set has the second root.
+  std::array<Root, 2> roots;
+  std::string tail = {};
 };
 std::string write_header(const Header& header);
 Result<Header> read_header(std::string_view value);

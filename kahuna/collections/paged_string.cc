@@ -11,6 +11,9 @@
 namespace kahuna::collections {
 namespace {
 
+// A change of a part moves a longer string into pages.
+constexpr size_t kRewrittenStringBytesMax = size_t{64} << 10;
+
 std::string string_header(uint64_t tree, size_t size, size_t page_bytes, uint64_t sequence) {
   Header header{.tree = tree,
                 .type = Type::kString,
@@ -94,7 +97,10 @@ Result<std::string> StoredString::read(size_t offset, size_t count) {
 
 Result<> StoredString::write(size_t offset, std::string_view bytes) {
   const size_t end = offset + bytes.size();
-  if (end > kStoredBytesMax && storage_->has_large_values()) use_pages(kPartBytes);
+  const bool is_long = std::max(end, size()) > kRewrittenStringBytesMax;
+  if (end > kStoredBytesMax ? storage_->has_large_values()
+                            : is_long && storage_->has_joined_strings())
+    use_pages(kPartBytes);
   if (page_bytes_ == 0) {
     flat_.resize(std::max(flat_.size(), end));
     flat_.replace(offset, bytes.size(), bytes);

@@ -1,5 +1,6 @@
 // Strings of Redis. One of up to kStoredBytesMax is the value of its key. A longer one lies in
-// pages of equal size, and the value names them as a tree.
+// pages of equal size, and the value names them as a tree. So does one above 64 KiB after a change of
+// a part.
 //
 //   STR1 a read or write of a range touches only the pages of that range;
 //   STR2 nothing is written before save().

@@ -50,6 +50,12 @@ class Storage {
   virtual bool has_collections() const = 0;
   // False: an older member could not read strings and elements above 1 MiB.
   virtual bool has_large_values() const { return has_collections(); }
+  // False: an older member could not read a hash whose fields expire.
+  virtual bool has_field_expiry() const { return has_large_values(); }
+  // False: the clients of other protocols would read the header of a paged string below 1 MiB.
+  virtual bool has_joined_strings() const { return false; }
+  // Fields that expire by this time are absent. Constant during a command. 0: none is.
+  virtual int64_t now_ms() { return 0; }
   // For the ids of trees, and for commands that choose elements.
   virtual uint64_t random() = 0;
   // Counts estimated processor time. Every loop whose length a client controls calls it. May

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/client/keys.h"
+#include "kahuna/collections/key_expiry.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "runtime/probe.h"
 
@@ -29,7 +30,9 @@ std::string_view events_for(const StoredKey& key) {
 
 client::BatchedWrite write_of(StoredKey key, std::vector<client::BatchedWrite> companions,
                               Time now) {
-  const int64_t ttl_ms = key.deadline ? std::max<int64_t>((*key.deadline - now).millis(), 1) : 0;
+  std::optional<int64_t> own_ms;
+  if (key.deadline) own_ms = std::max<int64_t>((*key.deadline - now).millis(), 1);
+  const int64_t ttl_ms = key.is_held ? partition::held_ttl_ms(own_ms) : own_ms.value_or(0);
   std::string events(events_for(key));
   return {.key = std::move(key.name),
           .value = std::move(key.value),
@@ -43,6 +46,12 @@ client::BatchedWrite write_of(StoredKey key, std::vector<client::BatchedWrite> c
 }
 
 }  // namespace
+
+void StoredKey::expire_after(std::optional<int64_t> own_ms, Time now, int64_t now_ms) {
+  if (own_ms) own_ms = std::clamp<int64_t>(*own_ms, 1, partition::kOwnTtlMsMax);
+  const auto stored_ms = is_held ? own_ms : collections::stored_ttl(value, own_ms, now_ms);
+  if (stored_ms) deadline = now + Duration::millis(*stored_ms);
+}
 
 Result<> KeyWriter::add(Suspend s, StoredKey key, Pages& pages) {
   if (gathered_.empty()) first_open_ = key.name;
@@ -154,6 +163,7 @@ Result<bool> KeyWriter::holds(Suspend s, const client::BatchedWrite& write) {
 }
 
 Result<uint64_t> KeyWriter::send(Suspend s, Writes writes) {
+  if (options_.before_write) RETURN_IF_ERROR(options_.before_write());
   return await<Result<uint64_t>>(
       s, [&](auto on_done) { batches_->write(std::move(writes), std::move(on_done)); });
 }

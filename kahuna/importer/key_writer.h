@@ -28,6 +28,10 @@ struct StoredKey {
   bool if_absent = false, from_redis = false;
   std::optional<Revision> if_revision = {};
   bool deletes = false;  // with `if_revision`
+  bool is_held = false;  // (partition/format/held_keys.h); with `from_redis`
+
+  // Sets the deadline, also by that of a hash's fields. `now_ms` is `now` since 1970.
+  void expire_after(std::optional<int64_t> own_ms, Time now, int64_t now_ms);
 };
 
 struct WriteOptions {
@@ -38,6 +42,7 @@ struct WriteOptions {
   size_t gathered_keys = client::BatchWriter::kGatheredKeys;
   size_t gathered_bytes = client::BatchWriter::kGatheredBytes;
   std::function<void(std::string_view name)> on_skipped = {};  // may be empty
+  std::function<Result<>()> before_write = {};  // likewise; an error ends the writing
 };
 
 // It must not write after an error.

@@ -50,6 +50,7 @@ class PageStore final : public collections::Storage, public Pages {
   }
   bool has_collections() const override { return level_ >= kDatabasesLevel; }
   bool has_large_values() const override { return level_ >= kLargeValuesLevel; }
+  bool has_field_expiry() const override { return level_ >= kFieldExpiryLevel; }
   uint64_t random() override { return next_tree_++; }
 
   Result<Page> first_from(uint64_t number) override;

@@ -5,12 +5,44 @@
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/state/state_machine.h"
 #include "kahuna/rdb/builder.h"
+#include "kahuna/text/encoding.h"
+#include "kahuna/text/writer.h"
 #include "runtime/probe.h"
 
 namespace kahuna::importer {
 namespace {
 
-constexpr int64_t kImportedTtlMsMax = int64_t{100} * 365 * 86'400'000;
+// False: it has expired.
+Result<bool> pass_on(rdb::FileReader& file, const rdb::Record& record, const RdbJob& job,
+                     WallTime wall) {
+  const Time now = job.clock.now();
+  const int64_t now_ms = (wall - WallTime()).millis();
+  if (record.expires_ms <= now_ms && !job.holds_keys) return false;
+  const auto leave_out = [&](const Error& error) -> Result<bool> {
+    if (!rdb::is_unsupported(error)) return fail(error);
+    job.on_left_out(record, error.text);
+    return true;
+  };
+  const Result<std::string> name = stored_name(record);
+  if (!name) return leave_out(name.error());
+  job.pages.clear();
+  rdb::Builder builder(
+      job.pages, *name,
+      {job.holds_keys ? 0 : now_ms, record.expires_ms, job.persists_fields, job.unsaved_bytes_max});
+  RETURN_IF_ERROR(file.read_value(builder));
+  Result<std::optional<std::string>> value = builder.finish();
+  if (!value) return leave_out(value.error());
+  if (!*value) return false;
+  StoredKey key{.name = *name, .value = **std::move(value), .is_held = job.holds_keys};
+  const bool expires = record.expires_ms != rdb::kNever && !MUTANT(import_drops_the_expiry);
+  key.expire_after(
+      expires ? std::optional(std::max<int64_t>(record.expires_ms, 0) - now_ms) : std::nullopt, now,
+      now_ms);
+  RETURN_IF_ERROR(job.on_key(std::move(key)));
+  return true;
+}
+
+}  // namespace
 
 Result<std::string> stored_name(const rdb::Record& record) {
   using enum rdb::Record::Kind;
@@ -23,41 +55,22 @@ Result<std::string> stored_name(const rdb::Record& record) {
   return partition::database_key(static_cast<int>(record.database), record.name);
 }
 
-// False: it has expired.
-Result<bool> pass_on(rdb::FileReader& file, const rdb::Record& record, const RdbJob& job,
-                     WallTime wall) {
-  const Time now = job.clock.now();
-  const int64_t now_ms = (wall - WallTime()).millis();
-  if (record.expires_ms <= now_ms) return false;
-  const auto leave_out = [&](const Error& error) -> Result<bool> {
-    if (!rdb::is_unsupported(error)) return fail(error);
-    job.on_left_out(record, error.text);
-    return true;
-  };
-  const Result<std::string> name = stored_name(record);
-  if (!name) return leave_out(name.error());
-  job.pages.clear();
-  rdb::Builder builder(job.pages, *name,
-                       {now_ms, record.expires_ms, job.persists_fields, job.unsaved_bytes_max});
-  RETURN_IF_ERROR(file.read_value(builder));
-  Result<std::optional<std::string>> value = builder.finish();
-  if (!value) return leave_out(value.error());
-  if (!*value) return false;
-  StoredKey key{*name, **std::move(value), {}};
-  if (record.expires_ms != rdb::kNever && !MUTANT(import_drops_the_expiry))
-    key.deadline =
-        now + Duration::millis(std::min(record.expires_ms, now_ms + kImportedTtlMsMax) - now_ms);
-  RETURN_IF_ERROR(job.on_key(std::move(key)));
-  return true;
+std::string describe_key(std::string_view key, uint64_t database) {
+  return "key " + (text::is_utf8(key) ? text::quoted(key) : "0x" + text::to_hex(key)) +
+         " of database " + std::to_string(database);
 }
 
-}  // namespace
+std::string describe(const rdb::Record& record) {
+  using enum rdb::Record::Kind;
+  if (record.kind == kKey) return describe_key(record.name, record.database);
+  return (record.kind == kFunctions ? "library " : "data of module ") + text::quoted(record.name);
+}
 
-Result<RdbSummary> check_rdb(rdb::Source source) {
-  rdb::FileReader file(std::move(source));
+Result<RdbSummary> check_rdb(rdb::Source source, bool begins_a_log) {
+  rdb::FileReader file(std::move(source), begins_a_log);
   for (uint64_t keys = 0;;) {
     ASSIGN_OR_RETURN(const auto record, file.next());
-    if (!record) return RdbSummary{keys, file.has_checksum()};
+    if (!record) return RdbSummary{keys, file.has_checksum(), file.size(), file.stream_database()};
     if (record->kind == rdb::Record::Kind::kKey) ++keys;
   }
 }
@@ -65,7 +78,7 @@ Result<RdbSummary> check_rdb(rdb::Source source) {
 Result<uint64_t> read_rdb_keys(rdb::Source source, const RdbJob& job) {
   const Time began = job.clock.now();
   const WallTime wall = job.clock.wall();
-  rdb::FileReader file(std::move(source));
+  rdb::FileReader file(std::move(source), job.holds_keys);
   for (uint64_t expired = 0;;) {
     ASSIGN_OR_RETURN(const auto record, file.next());
     if (!record) return expired;

@@ -33,7 +33,11 @@ uint64_t count_open_files() {
 
 node::ProcessFigures measure_process() {
   static const double began = seconds_of(CLOCK_REALTIME);
-  node::ProcessFigures process{seconds_of(CLOCK_PROCESS_CPUTIME_ID), began};
+  rusage usage{};
+  getrusage(RUSAGE_SELF, &usage);
+  node::ProcessFigures process{seconds_of(CLOCK_PROCESS_CPUTIME_ID), began,
+                               static_cast<double>(usage.ru_stime.tv_sec) +
+                                   (static_cast<double>(usage.ru_stime.tv_usec) / 1e6)};
   std::ifstream("/proc/self/statm") >> process.virtual_bytes >> process.resident_bytes;
   const auto page_bytes = static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
   process.virtual_bytes *= page_bytes;

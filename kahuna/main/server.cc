@@ -74,7 +74,7 @@ cli::Machine this_machine() {
 gateway::http::Limits port_limits(const cli::ServerOptions& options,
                                   const Descriptors& descriptors) {
   const size_t ports = size_t{1} + options.http.has_value() + options.redis.has_value() +
-                       options.etcd.listen.has_value();
+                       options.redis_sentinel.has_value() + options.etcd.listen.has_value();
   gateway::http::Limits limits;
   limits.connections_max = descriptors.clients / ports;
   limits.refused_max = std::min(limits.refused_max, limits.connections_max / 8);
@@ -113,6 +113,18 @@ Address redis_address(const cli::ServerOptions& options, const cli::Advertised& 
   for (const auto& [name, address] : options.founders)
     if (name == options.name && !advertised.founder_entry_outdated) own = address;
   return {advertised.address.value_or(own).host, options.redis->port};
+}
+
+gateway::redis::SentinelOptions sentinel_options(const cli::ServerOptions& options,
+                                                 const cli::Advertised& advertised) {
+  gateway::redis::SentinelOptions result{options.redis_master_name,
+                                         redis_address(options, advertised)};
+  if (!options.redis_sentinel) return result;
+  result.own_advertise = *options.redis_sentinel;
+  if (options.redis_advertise || is_wildcard(result.own_advertise.host))
+    result.own_advertise.host = result.advertise.host;
+  result.own_advertise = options.redis_sentinel_advertise.value_or(result.own_advertise);
+  return result;
 }
 
 // On a small volume the logs and the events leave most of the room to the keys.
@@ -177,10 +189,14 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   if (options.http)
     result.fronts.push_back(
         protection.around_http(gateway::http::open_http(*options.http, protection.around(site), limits)));
-  if (options.redis)
-    result.fronts.push_back(protection.around_redis(gateway::redis::open_redis(
-        *options.redis, limits, {options.redis_master_name, redis_address(options, advertised)},
-        options.redis_leader_timeout, memory.redis_cache)));
+  if (options.redis) {
+    const gateway::redis::RedisPorts ports(sentinel_options(options, advertised),
+                                           options.redis_leader_timeout, memory.redis_cache);
+    result.fronts.push_back(protection.around_redis(ports.redis(*options.redis, limits)));
+    if (options.redis_sentinel)
+      result.fronts.push_back(
+          protection.around_redis(ports.sentinel(*options.redis_sentinel, limits)));
+  }
   if (options.etcd.listen)
     result.fronts.push_back(
         protection.around_etcd(etcd_front(options, limits, protection, log)));

@@ -15,7 +15,7 @@ namespace kahuna::rdb {
 struct BuildOptions {
   int64_t now_ms = 0;
   int64_t expires_ms = kNever;   // of the key
-  bool persists_fields = false;  // fields that would expire before their key lose that expiry
+  bool persists_fields = false;  // fields lose their deadlines
   size_t unsaved_bytes_max = SIZE_MAX;
 };
 

@@ -5,7 +5,6 @@
 #include <map>
 
 #include "kahuna/collections/encoding.h"
-#include "kahuna/collections/paged_string.h"
 #include "kahuna/rdb/format.h"
 #include "kahuna/rdb/input.h"
 
@@ -17,7 +16,7 @@ using collections::add_little_endian;
 using collections::StreamEntry;
 using collections::StreamId;
 
-constexpr uint64_t kPlainDumpVersion = 9, kStreamDumpVersion = 10;
+constexpr uint64_t kPlainDumpVersion = 9, kStreamDumpVersion = 10, kExpiringDumpVersion = 12;
 
 void put_length(std::string& out, uint64_t length) {
   if (length < 0x40) return add_big_endian(out, length, 1);
@@ -155,23 +154,35 @@ Encoding plain_encoding(collections::Type type) {
   }
 }
 
-}  // namespace
+// Redis stores each deadline as its distance from the earliest one, plus 1.
+void put_expiring_hash(std::string& out, std::span<const collections::Item> fields) {
+  int64_t earliest_ms = INT64_MAX;
+  for (const collections::Item& field : fields)
+    if (field.expires_ms != 0) earliest_ms = std::min(earliest_ms, field.expires_ms);
+  add_little_endian(out, static_cast<uint64_t>(earliest_ms), 8);
+  put_length(out, fields.size());
+  for (const collections::Item& field : fields) {
+    put_length(out, field.expires_ms == 0 ? 0 : field.expires_ms - earliest_ms + 1);
+    put_text(out, field.name);
+    put_text(out, field.value);
+  }
+}
 
-std::string write_dump(collections::Type type, std::span<const collections::Item> items) {
-  const Encoding encoding = plain_encoding(type);
-  std::string out(1, static_cast<char>(encoding));
+void put_items(std::string& out, Encoding encoding, std::span<const collections::Item> items) {
+  if (encoding == Encoding::kExpiringHash) return put_expiring_hash(out, items);
   if (encoding != Encoding::kString) put_length(out, items.size());
   for (const collections::Item& item : items) {
     put_text(out, item.name);
-    if (encoding == Encoding::kHash) put_text(out, item.value);
+    if (encoding == Encoding::kHash || encoding == Encoding::kValkeyExpiringHash)
+      put_text(out, item.value);
+    if (encoding == Encoding::kValkeyExpiringHash)
+      add_little_endian(out, item.expires_ms == 0 ? UINT64_MAX : item.expires_ms, 8);
     if (encoding == Encoding::kSortedSet)
       add_little_endian(out, std::bit_cast<uint64_t>(item.score), 8);
   }
-  return with_trailer(std::move(out), kPlainDumpVersion);
 }
 
-std::string write_dump(const collections::WholeStream& stream) {
-  std::string out(1, static_cast<char>(Encoding::kStreamWithCounts));
+void put_stream(std::string& out, const collections::WholeStream& stream) {
   const auto nodes = nodes_of(stream.entries);
   put_length(out, nodes.size());
   for (const auto node : nodes) put_node(out, node);
@@ -182,25 +193,50 @@ std::string write_dump(const collections::WholeStream& stream) {
   put_length(out, stream.history.entries_added);
   put_length(out, stream.groups.size());
   for (const collections::WholeGroup& group : stream.groups) put_group(out, group);
+}
+
+Encoding encoding_of(collections::Type type, std::span<const collections::Item> items,
+                     Dialect dialect) {
+  if (type == collections::Type::kStream) return Encoding::kStreamWithCounts;
+  if (std::ranges::none_of(items, &collections::Item::expires_ms)) return plain_encoding(type);
+  return dialect == Dialect::kValkey ? Encoding::kValkeyExpiringHash : Encoding::kExpiringHash;
+}
+
+}  // namespace
+
+void put_number(std::string& out, uint64_t number) {
+  put_length(out, number);
+}
+
+Encoding put_key(std::string& out, std::string_view name, const WholeValue& value,
+                 Dialect dialect) {
+  const Encoding encoding = encoding_of(value.type, value.items, dialect);
+  out += static_cast<char>(encoding);
+  put_text(out, name);
+  value.type == collections::Type::kStream ? put_stream(out, value.stream)
+                                           : put_items(out, encoding, value.items);
+  return encoding;
+}
+
+std::string write_dump(collections::Type type, std::span<const collections::Item> items) {
+  const Encoding encoding = encoding_of(type, items, Dialect::kRedis);
+  std::string out(1, static_cast<char>(encoding));
+  put_items(out, encoding, items);
+  return with_trailer(std::move(out), encoding == Encoding::kExpiringHash ? kExpiringDumpVersion
+                                                                          : kPlainDumpVersion);
+}
+
+std::string write_dump(const collections::WholeStream& stream) {
+  std::string out(1, static_cast<char>(Encoding::kStreamWithCounts));
+  put_stream(out, stream);
   return with_trailer(std::move(out), kStreamDumpVersion);
 }
 
 Result<std::string> dump_of(collections::Storage& storage, std::string_view key, std::string value,
                             const std::function<Result<>(size_t)>& reserve) {
-  const collections::Type type = collections::type_of(value);
-  if (type == collections::Type::kStream) {
-    ASSIGN_OR_RETURN(const auto stream, read_stream(storage, key, value, reserve));
-    return write_dump(stream);
-  }
-  std::vector<collections::Item> items;
-  if (type == collections::Type::kString) {
-    if (reserve) RETURN_IF_ERROR(reserve(collections::bytes_of(value)));
-    ASSIGN_OR_RETURN(items.emplace_back().name, read_string(storage, key, std::move(value)));
-  } else {
-    ASSIGN_OR_RETURN(auto all, collections::Collection::open(storage, key, type, std::move(value)));
-    ASSIGN_OR_RETURN(items, all.items(reserve));
-  }
-  return write_dump(type, items);
+  ASSIGN_OR_RETURN(const WholeValue whole, read_whole(storage, key, std::move(value), reserve));
+  return whole.type == collections::Type::kStream ? write_dump(whole.stream)
+                                                  : write_dump(whole.type, whole.items);
 }
 
 }  // namespace kahuna::rdb

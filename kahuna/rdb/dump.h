@@ -1,13 +1,21 @@
-// Writes the payload of DUMP. Redis 5 and later read it, and that of a stream Redis 7 and later.
+// Writes values, as the payload of DUMP and for files. Redis 5 and later read them. A stream needs
+// Redis 7, and a hash whose fields expire Redis 7.4.
 #pragma once
 
 #include <span>
 #include <string>
 
-#include "kahuna/collections/collection.h"
-#include "kahuna/collections/whole_stream.h"
+#include "kahuna/rdb/format.h"
+#include "kahuna/rdb/whole_value.h"
 
 namespace kahuna::rdb {
+
+// They differ in the hashes whose fields expire.
+enum class Dialect : uint8_t { kRedis, kValkey };
+
+// These two append to a file.
+void put_number(std::string& out, uint64_t number);
+Encoding put_key(std::string& out, std::string_view name, const WholeValue& value, Dialect dialect);
 
 // A string is the name of the only item.
 std::string write_dump(collections::Type type, std::span<const collections::Item> items);

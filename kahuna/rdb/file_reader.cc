@@ -45,7 +45,8 @@ std::optional<uint64_t> version_of(std::string_view start) {
   return std::nullopt;
 }
 
-FileReader::FileReader(Source source) : in_(std::move(source)) {
+FileReader::FileReader(Source source, bool begins_a_log)
+    : in_(std::move(source)), begins_a_log_(begins_a_log) {
   version_ = version_of(in_.take(kHeaderBytes)).value_or(0);
   in_.require(version_ > 0, "it does not begin like an RDB file");
 }
@@ -93,6 +94,8 @@ bool FileReader::read_part(Opcode opcode, Record& record) {
     case Opcode::kKeyMetadata: reader.skip_key_metadata(); break;
     case Opcode::kProperty: read_property(reader); break;
     case Opcode::kFrequency: in_.skip(1); break;
+    case Opcode::kFlashRecency:
+    case Opcode::kSlot:
     case Opcode::kIdleTime: in_.length(); break;
     case Opcode::kDatabaseSizes: in_.length(), in_.length(); break;
     case Opcode::kSlotSizes: in_.length(), in_.length(), in_.length(); break;
@@ -112,8 +115,10 @@ bool FileReader::read_part(Opcode opcode, Record& record) {
 }
 
 void FileReader::read_property(ValueReader& reader) {
-  const bool is_aof_base = reader.text() == "aof-base";
-  if (reader.text() == "1" && is_aof_base)
+  const std::string name = reader.text(), value = reader.text();
+  if (name == "repl-stream-db")
+    std::from_chars(value.data(), value.data() + value.size(), stream_database_);
+  if (name == "aof-base" && value == "1" && !begins_a_log_)
     in_.check(fail(ErrorCode::kInvalid,
                    "it is the base of an append-only directory, and lacks all writes since the "
                    "last rewrite; " +
@@ -133,10 +138,13 @@ void FileReader::read_end() {
   has_checksum_ = stated != 0;
   in_.require(!has_checksum_ || stated == computed || MUTANT(rdb_checksum_is_ignored),
               "its checksum is wrong");
-  // `redis-cli --rdb -` passes on the hexadecimal mark that ends a transfer to a replica.
+  size_ = in_.offset();
+  // `redis-cli --rdb -` passes on the hexadecimal mark that ends a transfer to a replica. Stores of
+  // blocks pad a file with zeros.
   constexpr size_t kMarkBytes = 40;
-  for (size_t count = 0; in_.has_more(); ++count)
-    if (count == kMarkBytes || std::isxdigit(in_.byte()) == 0)
+  for (size_t count = 0; !begins_a_log_ && in_.has_more(); ++count)
+    if (const uint8_t byte = in_.byte();
+        byte != 0 && (count >= kMarkBytes || std::isxdigit(byte) == 0))
       in_.check(fail(ErrorCode::kInvalid, "more data follows its end, as in an append-only file; " +
                                               std::string(kAppendOnlyAdvice)));
 }

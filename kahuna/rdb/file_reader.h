@@ -12,8 +12,7 @@ namespace kahuna::rdb {
 
 inline constexpr size_t kHeaderBytes = 9;
 inline constexpr std::string_view kAppendOnlyAdvice =
-    "import the file that 'redis-cli --rdb dump.rdb' writes. If that Redis has stopped, first run "
-    "'redis-server --appendonly yes' in a copy of its data directory";
+    "name the directory that has the manifest, or the path of a single append-only file";
 
 // The version in a file's first bytes. None: it is no RDB file.
 std::optional<uint64_t> version_of(std::string_view start);
@@ -30,7 +29,8 @@ struct Record {
 // kInvalid, without an offset: the file holds only a part of its server's data.
 class FileReader {
  public:
-  explicit FileReader(Source source);
+  // `begins_a_log`: commands may follow, in the same file or in others.
+  explicit FileReader(Source source, bool begins_a_log = false);
 
   // None: the file has ended, and is intact. Skips the previous value if it was not read.
   Result<std::optional<Record>> next();
@@ -38,6 +38,9 @@ class FileReader {
   Result<> read_value(Sink& sink);
   // After the end. False: the server wrote none.
   bool has_checksum() const { return has_checksum_; }
+  // Likewise: the bytes up to there, and the database in which the commands of a master go on.
+  uint64_t size() const { return size_; }
+  uint64_t stream_database() const { return stream_database_; }
 
  private:
   // True: `record` is complete.
@@ -48,7 +51,8 @@ class FileReader {
   Result<> status() const;
 
   Input in_;
-  uint64_t version_ = 0, database_ = 0;
+  const bool begins_a_log_;
+  uint64_t version_ = 0, database_ = 0, size_ = 0, stream_database_ = 0;
   std::optional<Encoding> unread_;
   Templates templates_;
   size_t template_bytes_ = 0;

@@ -47,6 +47,8 @@ enum class Encoding : uint8_t {
 };
 
 enum class Opcode : uint8_t {
+  kFlashRecency = 107,  // this one and the next are those of Redis Enterprise
+  kSlot = 121,
   kHashTemplate = 242,
   kKeyMetadata = 243,  // in Valkey: slots that are being imported
   kSlotSizes = 244,

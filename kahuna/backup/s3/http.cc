@@ -60,14 +60,6 @@ std::shared_ptr<CURL> borrow_handle() {
           }};
 }
 
-// The libcurl in our archive knows only Debian's path.
-std::string system_ca_bundle() {
-  for (const char* path : {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
-                           "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"})
-    if (::access(path, R_OK) == 0) return path;
-  return "";
-}
-
 struct Transfer {
   const HttpOptions& options;
   HttpResponse response = {};
@@ -146,6 +138,14 @@ CURLcode perform(const HttpRequest& request, Transfer& transfer) {
 
 }  // namespace
 
+// The libcurl in our archive knows only Debian's path.
+std::string system_ca_bundle() {
+  for (const char* path : {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
+                           "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"})
+    if (::access(path, R_OK) == 0) return path;
+  return "";
+}
+
 std::string HttpResponse::header(const std::string& name) const {
   const auto found = headers.find(name);
   return found == headers.end() ? "" : found->second;
@@ -162,8 +162,9 @@ Result<HttpResponse> send_http(const HttpRequest& request, const HttpOptions& op
   switch (code) {
     case CURLE_PEER_FAILED_VERIFICATION:
     case CURLE_SSL_CACERT_BADFILE:
-      return fail(ErrorCode::kIo,
-                  reason + "; install ca-certificates, or name the server's CA in AWS_CA_BUNDLE");
+      return fail(ErrorCode::kIo, reason +
+                                      "; install ca-certificates, or name the server's CA in " +
+                                      std::string(options.ca_setting));
     case CURLE_WRITE_ERROR:
       return fail(ErrorCode::kIo, "the response is too large; the server must support ranges");
     case CURLE_URL_MALFORMAT:

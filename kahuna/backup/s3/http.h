@@ -25,6 +25,7 @@ struct HttpOptions {
   const std::atomic<bool>* is_cancelled = nullptr;  // may be null
   Duration timeout = {};                            // zero: none while bytes flow
   bool may_use_proxy = true;
+  std::string_view ca_setting = "AWS_CA_BUNDLE";  // for messages
 };
 
 struct HttpResponse {
@@ -41,6 +42,8 @@ struct HttpResponse {
   }
 };
 
+// The file with the system's authorities; empty: there is none.
+std::string system_ca_bundle();
 // Succeeds with any status. Errors: kUnavailable if another attempt may succeed, otherwise kIo.
 Result<HttpResponse> send_http(const HttpRequest& request, const HttpOptions& options);
 // A line end in a value would add a header.

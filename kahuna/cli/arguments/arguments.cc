@@ -11,9 +11,9 @@ namespace kahuna::cli {
 namespace {
 
 // In the order of Takes.
-constexpr std::array<std::string_view, 11> kTypeNames{"TEXT",      "[TEXT]",  "INT",  "UINT",
-                                                      "MS",        "SECONDS", "PATH", "PATH|-",
-                                                      "PATH|S3|-", "NAME",    "BYTES"};
+constexpr std::array<std::string_view, 12> kTypeNames{"TEXT",       "[TEXT]",    "INT",  "UINT",
+                                                      "MS",         "SECONDS",   "PATH", "PATH|-",
+                                                      "PATH|URL|-", "PATH|S3|-", "NAME", "BYTES"};
 
 std::unexpected<Error> bad_argument(std::string why) {
   return fail(ErrorCode::kInvalid, std::move(why));
@@ -66,13 +66,21 @@ std::string_view name_of(Takes takes) {
   return kTypeNames[static_cast<size_t>(takes)];
 }
 
+bool is_import_url(std::string_view text) {
+  for (const char* scheme :
+       {"redis://", "rediss://", "valkey://", "valkeys://", "http://", "https://"})
+    if (text.starts_with(scheme)) return true;
+  return false;
+}
+
 Result<std::string> clean_argument(std::string_view typed, Takes takes) {
   using console::Setting;
   const std::string_view core = takes < Takes::kKey ? console::trimmed(typed) : typed;
   if (core.empty() && takes != Takes::kBytes && takes != Takes::kTextOrNone)
     return bad_argument("the value is empty; give one, or leave it out (is a variable unset?)");
   if (takes >= Takes::kKey || (takes >= Takes::kPathOrStream && core == "-") ||
-      (takes == Takes::kBackupPlace && core.starts_with("s3://")))
+      (takes == Takes::kBackupPlace && core.starts_with("s3://")) ||
+      (takes == Takes::kImportSource && is_import_url(core)))
     return std::string(core);
   if (takes >= Takes::kPath) return console::clean_setting(core, Setting::kPath);
   const bool is_text = takes <= Takes::kTextOrNone && !text::read_integer(core);

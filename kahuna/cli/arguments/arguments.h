@@ -23,6 +23,7 @@ enum class Takes : uint8_t {
   kSeconds,       // a count of seconds, or a duration with a unit
   kPath,          // on this machine
   kPathOrStream,  // ... or "-"
+  kImportSource,  // ... or the URL of a server
   kBackupPlace,   // ... or s3://BUCKET/PREFIX
   kKey,           // exact bytes, not empty
   kBytes          // exact bytes
@@ -30,6 +31,9 @@ enum class Takes : uint8_t {
 
 // The name that --help shows for the type.
 std::string_view name_of(Takes takes);
+
+// Of a Redis, or of a Kahuna for .NET.
+bool is_import_url(std::string_view text);
 
 // Returns the argument in its canonical form. kInvalid gives the reason, without the option's name.
 Result<std::string> clean_argument(std::string_view typed, Takes takes);

@@ -29,9 +29,20 @@ Result<std::string> text_in(const text::Json& json, bool is_base64) {
 }
 
 Result<Item> item_in(const text::Json& json, Type type, bool is_base64) {
-  if (has_pairs(type) && (json.kind != text::Json::Kind::kArray || json.items.size() != 2))
+  const bool has_deadline = type == Type::kHash && json.items.size() == 3;
+  if (has_pairs(type) &&
+      (json.kind != text::Json::Kind::kArray || (json.items.size() != 2 && !has_deadline)))
     return fail(ErrorCode::kInvalid, "the elements of a hash or a zset are arrays of two items");
   Item item;
+  if (has_deadline) {
+    const std::string& time = json.items[2].text;
+    const auto [end, error] =
+        std::from_chars(time.data(), time.data() + time.size(), item.expires_ms);
+    if (error != std::errc() || end != time.data() + time.size() || item.expires_ms <= 0 ||
+        item.expires_ms > collections::kFieldDeadlineMsMax)
+      return fail(ErrorCode::kInvalid,
+                  "the third item of a field is its end, in milliseconds since 1970");
+  }
   ASSIGN_OR_RETURN(item.name, text_in(has_pairs(type) ? json.items[0] : json, is_base64));
   if (type == Type::kHash) {
     ASSIGN_OR_RETURN(item.value, text_in(json.items[1], is_base64));
@@ -59,7 +70,10 @@ void add_elements(text::Object& out, const KeyEntry& entry) {
   };
   std::vector<std::string> items;
   for (const Item& item : entry.elements) {
-    if (entry.type == Type::kHash)
+    if (item.expires_ms != 0)
+      items.push_back(
+          text::list_of({quoted(item.name), quoted(item.value), std::to_string(item.expires_ms)}));
+    else if (entry.type == Type::kHash)
       items.push_back(text::list_of({quoted(item.name), quoted(item.value)}));
     else if (entry.type != Type::kSortedSet)
       items.push_back(quoted(item.name));

@@ -8,7 +8,6 @@
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
-#include <filesystem>
 #include <memory>
 
 #include "kahuna/console/files.h"
@@ -54,14 +53,6 @@ Result<> refuse_cut_header(const std::string& path, std::string_view start) {
 
 std::unexpected<Error> append_only_error(std::string_view what) {
   return fail(ErrorCode::kInvalid, fmt::format("it is {}; {}", what, rdb::kAppendOnlyAdvice));
-}
-
-Result<> refuse_append_only_directory(const std::string& path) {
-  std::error_code error;
-  for (std::filesystem::directory_iterator at(path, error), end; at != end; at.increment(error))
-    if (at->path().extension() == ".manifest" || at->path().filename() == "appendonlydir")
-      return append_only_error("a directory with append-only files of Redis");
-  return {};
 }
 
 }  // namespace
@@ -110,7 +101,6 @@ ImportFile::~ImportFile() {
 
 Result<> ImportFile::open(const std::string& path) {
   name_ = path == "-" ? "standard input" : path;
-  if (path != "-") RETURN_IF_ERROR(refuse_append_only_directory(path));
   ASSIGN_OR_RETURN(descriptor_, console::open_input(path));
   start_ = lseek(descriptor_, 0, SEEK_CUR);
   RETURN_IF_ERROR(console::read_up_to(descriptor_, name_, rdb::kHeaderBytes, head_));

@@ -5,6 +5,7 @@
 #include "kahuna/cli/data/direct.h"
 #include "kahuna/cli/data/import_caches.h"
 #include "kahuna/cli/data/redis_entries.h"
+#include "kahuna/collections/key_expiry.h"
 #include "kahuna/console/output.h"
 #include "kahuna/importer/rdb_keys.h"
 #include "kahuna/partition/format/hidden_keys.h"
@@ -12,11 +13,6 @@
 
 namespace kahuna::cli {
 namespace {
-
-std::string redis_key_text(std::string_view key, uint64_t database) {
-  return fmt::format("key {} of database {}",
-                     text::is_utf8(key) ? text::quoted(key) : "0x" + text::to_hex(key), database);
-}
 
 class RdbImport {
  public:
@@ -55,9 +51,15 @@ class RdbImport {
     importer::PageStore pages(kCurrentSemanticLevel, 0, &scratch_);
     return read_keys(pages, [&](importer::StoredKey key) -> Result<> {
       KeyEntry entry{std::move(key.name), std::move(key.value)};
-      if (key.deadline) entry.ttl_ms = (*key.deadline - world_.host().clock->now()).millis();
-      if (entry.value.starts_with(partition::kCollectionBegin))
-        RETURN_IF_ERROR(read_collection(pages, entry));
+      const Clock& clock = *world_.host().clock;
+      collections::TtlMs stored_ms;
+      if (key.deadline) stored_ms = (*key.deadline - clock.now()).millis();
+      entry.ttl_ms =
+          collections::own_expiry(entry.value, stored_ms, (clock.wall() - WallTime()).millis())
+              .ttl_ms.value_or(0);
+      ASSIGN_OR_RETURN(rdb::WholeValue whole,
+                       rdb::read_whole(pages, entry.key, std::exchange(entry.value, {})));
+      set_value(entry, std::move(whole));
       console::write(json_line(entry));
       return {};
     });
@@ -104,7 +106,8 @@ class RdbImport {
             fmt::format("the import stopped after {} of {} keys{}; each later key is whole or "
                         "unchanged, and you can run it again: {}",
                         writer.done(), total,
-                        key.empty() ? "" : ", at " + redis_key_text(key, database), cause.text)};
+                        key.empty() ? "" : ", at " + importer::describe_key(key, database),
+                        cause.text)};
   }
 
   void print_counts(uint64_t written, uint64_t skipped) const {
@@ -119,13 +122,8 @@ class RdbImport {
   }
 
   void report_left_out(const rdb::Record& record, std::string_view reason) {
-    using enum rdb::Record::Kind;
-    const std::string what = record.kind == kKey ? redis_key_text(record.name, record.database)
-                             : record.kind == kFunctions
-                                 ? "library " + text::quoted(record.name)
-                                 : "data of module " + text::quoted(record.name);
-    console::print_error("kahuna: left out {}: {}\n", what, reason);
-    if (record.kind == kKey) ++left_out_;
+    console::print_error("kahuna: left out {}: {}\n", importer::describe(record), reason);
+    if (record.kind == rdb::Record::Kind::kKey) ++left_out_;
   }
 
   World& world_;

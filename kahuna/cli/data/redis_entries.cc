@@ -1,7 +1,6 @@
 #include "kahuna/cli/data/redis_entries.h"
 
 #include <algorithm>
-#include <map>
 #include <utility>
 
 #include "kahuna/cli/data/direct.h"
@@ -15,39 +14,6 @@ namespace kahuna::cli {
 namespace {
 
 using collections::Collection;
-using collections::PageId;
-
-// The pages of a snapshot of the cluster.
-class LoadedPages final : public collections::Storage {
- public:
-  LoadedPages(World& world, client::Client& client, Timestamp at)
-      : world_(world), client_(client), at_(at) {}
-
-  Result<std::string_view> read_page(std::string_view key, PageId id) override {
-    if (pages_.contains(id)) return pages_[id];
-    // Neighbouring leaves often have neighbouring numbers.
-    constexpr uint64_t kPagesAtOnce = 32;
-    const uint64_t first = id.page - ((id.page - 1) % kPagesAtOnce);
-    const auto read = [&](size_t i, auto done) {
-      client::read(client_, partition::page_key(key, id.tree, first + i), {.at = at_}, done);
-    };
-    ASSIGN_OR_RETURN(auto found,
-                     ask_each<std::optional<client::Found>>(world_, kPagesAtOnce, read));
-    for (uint64_t number = first; std::optional<client::Found>& each : found)
-      pages_[{id.tree, number++}] = each ? std::move(each->value.value) : "";
-    return pages_[id];
-  }
-  void write_page(std::string_view, PageId, std::string) override {}
-  void remove_page(std::string_view, PageId) override {}
-  bool has_collections() const override { return true; }
-  uint64_t random() override { return 0; }
-
- private:
-  std::map<PageId, std::string> pages_;
-  World& world_;
-  client::Client& client_;
-  const Timestamp at_;
-};
 
 Result<std::string> build(importer::PageStore& storage, const KeyEntry& entry) {
   storage.clear();
@@ -64,33 +30,23 @@ Result<> add_entry(Suspend s, importer::KeyWriter& writer, importer::PageStore& 
                    const KeyEntry& entry) {
   importer::StoredKey key{.name = entry.key};
   ASSIGN_OR_RETURN(key.value, build(pages, entry));
-  if (entry.ttl_ms > 0)
-    key.deadline = s.fibers().clock().now() + Duration::millis(static_cast<int64_t>(entry.ttl_ms));
+  const Clock& clock = s.fibers().clock();
+  key.expire_after(
+      entry.ttl_ms > 0 ? std::optional(static_cast<int64_t>(entry.ttl_ms)) : std::nullopt,
+      clock.now(), (clock.wall() - WallTime()).millis());
   return writer.add(s, std::move(key), pages);
 }
 
 }  // namespace
 
-Result<> read_collection(World& world, client::Client& client, Timestamp at, KeyEntry& entry) {
-  LoadedPages storage(world, client, at);
-  return read_collection(storage, entry);
-}
-
-Result<> read_collection(collections::Storage& storage, KeyEntry& entry) {
-  entry.type = collections::type_of(entry.value);
-  if (entry.type == collections::Type::kString) {
-    ASSIGN_OR_RETURN(entry.value, read_string(storage, entry.key, std::exchange(entry.value, {})));
-    return {};
-  }
-  if (entry.type == collections::Type::kStream) {
-    ASSIGN_OR_RETURN(auto whole, read_stream(storage, entry.key, std::exchange(entry.value, {})));
-    entry.stream = std::make_shared<const collections::WholeStream>(std::move(whole));
-    return {};
-  }
-  ASSIGN_OR_RETURN(Collection all, Collection::open(storage, entry.key, entry.type,
-                                                    std::exchange(entry.value, {})));
-  ASSIGN_OR_RETURN(entry.elements, all.items());
-  return {};
+void set_value(KeyEntry& entry, rdb::WholeValue whole) {
+  entry.type = whole.type;
+  if (whole.type == collections::Type::kString)
+    entry.value = std::move(whole.items.at(0).name);
+  else if (whole.type == collections::Type::kStream)
+    entry.stream = std::make_shared<const collections::WholeStream>(std::move(whole.stream));
+  else
+    entry.elements = std::move(whole.items);
 }
 
 Result<SemanticLevel> cluster_level(World& world, client::Client& client) {

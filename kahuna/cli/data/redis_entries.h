@@ -4,13 +4,12 @@
 #include "kahuna/cli/calls/world.h"
 #include "kahuna/cli/data/entries.h"
 #include "kahuna/client/client.h"
+#include "kahuna/rdb/whole_value.h"
 #include "runtime/levels.h"
 
 namespace kahuna::cli {
 
-// Replaces the entry's stored value by the elements, or the long string, that it had at that time.
-Result<> read_collection(World& world, client::Client& client, Timestamp at, KeyEntry& entry);
-Result<> read_collection(collections::Storage& storage, KeyEntry& entry);
+void set_value(KeyEntry& entry, rdb::WholeValue whole);
 
 // It decides which forms of values an import may write.
 Result<SemanticLevel> cluster_level(World& world, client::Client& client);

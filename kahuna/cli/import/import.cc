@@ -9,8 +9,12 @@
 #include "kahuna/cli/data/rdb_import.h"
 #include "kahuna/cli/data/redis_entries.h"
 #include "kahuna/cli/data/verbs.h"
+#include "kahuna/cli/import/append_only.h"
 #include "kahuna/cli/import/duplicate_keys.h"
 #include "kahuna/cli/import/entry_file.h"
+#include "kahuna/cli/import/manifest.h"
+#include "kahuna/cli/import/redis_source.h"
+#include "kahuna/cli/import/servers.h"
 #include "kahuna/console/output.h"
 
 namespace kahuna::cli {
@@ -36,25 +40,55 @@ Result<> refuse_other_format(std::string_view bytes) {
 class Import final : public Verb {
  public:
   void declare(Syntax& syntax) override {
-    syntax.verb("import",
-                "write the keys of a file: JSON Lines, CSV, Redis' RDB, or a snapshot of etcd",
+    syntax.verb("import", "write the keys of a file, of a running Redis, or of a Kahuna for .NET",
                 Scope::kCluster);
-    syntax.argument("file", path_,
-                    "text, an RDB file or a snapshot, of any size; - reads standard input",
-                    Takes::kPathOrStream);
+    syntax.argument(
+        "file", path_,
+        "JSON Lines, CSV, Redis' RDB or append-only files, or a snapshot of etcd, of any "
+        "size; - reads standard input. Or a server: redis://, rediss://, http:// or https://",
+        Takes::kImportSource);
     syntax.option("--nx", if_absent_, "leave keys that have a value as they are");
     syntax.option("--evict", evicts_, "import more into a cache than its quota holds");
     syntax.option("--dry-run", is_dry_, "write nothing, and print the entries as JSON Lines");
     syntax.option("--persist-fields", persists_fields_,
-                  "RDB: import hashes whose fields expire; those fields then stay");
+                  "RDB: drop the expiries of single fields of hashes");
     syntax.option("--keyspace", keyspace_,
                   "write to this keyspace of etcd's clients; it is created if it is missing");
+    server_.declare(syntax);
   }
   Result<> check() override {
+    RETURN_IF_ERROR(server_.check(path_));
+    if (!is_import_url(path_)) {
+      ASSIGN_OR_RETURN(logs_, append_only_files(path_));
+    }
+    const bool replays = server_.is_of_redis() || !logs_.empty();
+    if ((replays || is_import_url(path_)) && (!keyspace_.empty() || evicts_ || persists_fields_))
+      return fail(ErrorCode::kInvalid,
+                  "this source takes no --keyspace, --evict or --persist-fields");
+    if ((replays && if_absent_) || (server_.is_of_redis() && is_dry_))
+      return fail(ErrorCode::kInvalid,
+                  "Redis' commands need all its keys, so --nx and --dry-run need an RDB file");
     return keyspace_.empty() ? Result<>() : check_keyspace_name("--keyspace", keyspace_);
   }
 
   int run(World& world, const ConnectOptions& connect) override {
+    if (is_import_url(path_)) return server_.run(world, connect, path_, if_absent_, is_dry_);
+    if (server_.verifies()) return verify(world, connect);
+    if (!logs_.empty()) return import_append_only(world, connect, logs_, is_dry_);
+    return import_file(world, connect);
+  }
+
+ private:
+  int verify(World& world, const ConnectOptions& connect) const {
+    ImportFile file;
+    const Result<> opened = logs_.empty() ? file.open(path_) : Result<>();
+    if (file.is_rdb()) return verify_rdb(world, connect, file);
+    return failed({ErrorCode::kInvalid,
+                   opened ? "--verify needs a Redis or an RDB file" : opened.error().text},
+                  connect);
+  }
+
+  int import_file(World& world, const ConnectOptions& connect) {
     ImportFile file;
     Result<> opened = file.open(path_);
     if (file.is_rdb() && keyspace_.empty())
@@ -72,7 +106,6 @@ class Import final : public Verb {
     return done ? kSuccess : failed(done.error(), connect);
   }
 
- private:
   int import_snapshot(World& world, const ConnectOptions& connect, const ImportFile& file,
                       std::string_view bytes) const {
     if (!is_dry_)
@@ -155,9 +188,11 @@ class Import final : public Verb {
     return {};
   }
 
+  ServerImport server_;
   std::string path_, keyspace_;
-  int64_t revision_ = 0;  // at which the file was exported
-  uint64_t count_ = 0;    // of its entries
+  std::vector<std::string> logs_;  // the source's append-only files
+  int64_t revision_ = 0;           // at which the file was exported
+  uint64_t count_ = 0;             // of its entries
   bool if_absent_ = false, is_dry_ = false, persists_fields_ = false, evicts_ = false;
 };
 

@@ -30,7 +30,7 @@ namespace kahuna::cli {
 namespace {
 
 constexpr uint16_t kPortStep = 10, kUsualPort = 2073, kHttpPort = 8081, kRedisPort = 2074;
-constexpr uint16_t kEtcdPort = 2379;
+constexpr uint16_t kEtcdPort = 2379, kSentinelPort = 2076;
 // Between the nodes' ports of one keyspace. So many keyspaces can have consecutive ports.
 constexpr size_t kKeyspacePortStep = 1000;
 constexpr size_t kFoundersMax = 9;  // further nodes join
@@ -44,7 +44,7 @@ struct LocalOptions {
   std::optional<uint16_t> base_port;  // 2073, or what the directory holds
   size_t loops = 0;                   // event loops of each node; 0: by its share of the machine
   std::string engine = "rocks", io = "uring";
-  bool etcd = false;
+  bool etcd = false, sentinel = false;
   std::string host = environment("KAHUNA_LOCAL_HOST").value_or("127.0.0.1");
 };
 
@@ -128,7 +128,7 @@ bool is_free(uint16_t port) {
 struct Child {
   std::string name;
   Address address;
-  std::optional<Address> http, redis, etcd;  // none: another process has its port
+  std::optional<Address> http, redis, sentinel, etcd;  // none: another process has its port
   std::string log;
   pid_t pid = 0;  // 0: not running
 };
@@ -145,6 +145,8 @@ class LocalCluster {
                            .http = door_address(i, kHttpPort, 2, "HTTP"),
                            .redis = door_address(i, kRedisPort, 1, "Redis' protocol"),
                            .log = options_.data + "/" + name + ".log"});
+      if (options_.sentinel && children_.back().redis)
+        children_.back().sentinel = door_address(i, kSentinelPort, 4, "as a Sentinel alone");
       if (options_.etcd) children_.back().etcd = door_address(i, kEtcdPort, 3, "etcd's protocol");
     }
   }
@@ -224,6 +226,7 @@ class LocalCluster {
       words.insert(words.end(), {"--memory-mib", std::to_string(memory_mib_of_a_node())});
     if (child.http) words.insert(words.end(), {"--http", bound(*child.http)});
     if (child.redis) words.insert(words.end(), {"--redis", bound(*child.redis)});
+    if (child.sentinel) words.insert(words.end(), {"--redis-sentinel", bound(*child.sentinel)});
     if (child.etcd)
       words.insert(words.end(), {"--etcd", bound(*child.etcd), "--etcd-port-offset",
                                  std::to_string((&child - children_.data()) * kKeyspacePortStep)});
@@ -331,15 +334,17 @@ class LocalCluster {
     for (const Child& child : children_) {
       endpoints += (endpoints.empty() ? "" : ",") + to_string(child.address);
     }
-    std::string http, redis, etcd;
+    std::string http, redis, sentinels, etcd;
     for (const Child& child : children_) {
       if (child.http) http += (http.empty() ? "http://" : " http://") + to_string(*child.http);
+      if (child.sentinel) sentinels += (sentinels.empty() ? "" : ",") + to_string(*child.sentinel);
       if (child.etcd) etcd += (etcd.empty() ? "http://" : ",http://") + to_string(*child.etcd);
       if (child.redis) redis += (redis.empty() ? "redis://" : " redis://") + to_string(*child.redis);
     }
     if (json_) {
       Object out;
       out.truth("ready", true).text("endpoints", endpoints).text("http", http).text("redis", redis);
+      if (options_.sentinel) out.text("sentinels", sentinels);
       print_json(options_.etcd ? out.text("etcd", etcd) : out);
     } else {
       std::string processes;
@@ -348,6 +353,7 @@ class LocalCluster {
       console::print("Process ids:{}\n", processes);
       if (!http.empty()) console::print("HTTP: {}\n", http);
       if (!redis.empty()) console::print("Redis: {}\n", redis);
+      if (!sentinels.empty()) console::print("Sentinels: {}\n", sentinels);
       if (!etcd.empty())
         console::print("etcd:\n  export ETCDCTL_ENDPOINTS={}\n  etcdctl put greeting aloha\n", etcd);
       const bool usual = plan_.base_port == kUsualPort;
@@ -395,6 +401,8 @@ class LocalVerb final : public Verb {
     syntax.choice("--host", options_.host, {"127.0.0.1", "0.0.0.0"},
                   "0.0.0.0 opens the ports to other machines, without TLS or users, as a container "
                   "needs it (KAHUNA_LOCAL_HOST)");
+    syntax.option("--sentinel", options_.sentinel,
+                  "open ports that are only Redis Sentinels, from 2076 on");
     syntax.option("--etcd", options_.etcd, "serve etcd's clients too, from port 2379 on");
     syntax.choice("--engine", options_.engine, {"rocks", "memory"},
                   "the storage engine; memory keeps only images on disk");

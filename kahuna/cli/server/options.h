@@ -29,6 +29,8 @@ struct ServerOptions {
   std::optional<Address> http;       // none: no listener for HTTP
   std::optional<Address> redis;      // none: no listener for Redis' protocol
   std::optional<Address> redis_advertise;
+  std::optional<Address> redis_sentinel,
+      redis_sentinel_advertise;  // a port that is only a Sentinel
   std::string redis_master_name = "mymaster";
   Duration redis_leader_timeout = Duration::millis(2'500);
   std::string data;

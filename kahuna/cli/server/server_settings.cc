@@ -32,6 +32,21 @@ Result<> join_unless_founder(ServerOptions& options) {
   return {};
 }
 
+Result<> read_sentinel(const RawServer& raw, ServerOptions& options) {
+  if (!raw.redis_sentinel.empty()) {
+    if (!options.redis) return fail(ErrorCode::kInvalid, "--redis-sentinel needs --redis");
+    ASSIGN_OR_RETURN(options.redis_sentinel,
+                     read_address("--redis-sentinel", raw.redis_sentinel, Port::kAny));
+  }
+  if (raw.redis_sentinel_advertise.empty()) return {};
+  ASSIGN_OR_RETURN(options.redis_sentinel_advertise,
+                   read_address("--redis-sentinel-advertise", raw.redis_sentinel_advertise));
+  if (options.redis_sentinel && !is_wildcard(options.redis_sentinel_advertise->host)) return {};
+  return fail(ErrorCode::kInvalid,
+              "--redis-sentinel-advertise must name a host that clients can reach, and needs "
+              "--redis-sentinel");
+}
+
 Result<> read_redis(const RawServer& raw, ServerOptions& options) {
   if (!raw.redis.empty()) {
     ASSIGN_OR_RETURN(options.redis, read_address("--redis", raw.redis, Port::kAny));
@@ -109,6 +124,7 @@ Result<> check_server(const RawServer& raw, ServerOptions& options) {
     ASSIGN_OR_RETURN(options.http, read_address("--http", raw.http, Port::kAny));
   }
   RETURN_IF_ERROR(read_redis(raw, options));
+  RETURN_IF_ERROR(read_sentinel(raw, options));
   RETURN_IF_ERROR(read_etcd(raw, options.etcd));
   if (options.data.empty()) {
     return fail(

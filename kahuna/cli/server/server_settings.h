@@ -9,6 +9,7 @@ namespace kahuna::cli {
 struct RawServer {
   std::string listen = "127.0.0.1:2073", advertise, http, redis, redis_advertise, etcd,
               etcd_advertise;
+  std::string redis_sentinel, redis_sentinel_advertise;
   std::string founders, join, cluster_id, balance = "on";
 };
 

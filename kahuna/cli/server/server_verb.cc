@@ -65,6 +65,12 @@ void ServerVerb::declare_listeners(Syntax& syntax) {
                 Takes::kTextOrNone);
   syntax.option("--redis-advertise", raw_.redis_advertise,
                 "HOST:PORT that Sentinel replies name for this node (none: that of --redis)");
+  syntax.option("--redis-sentinel", raw_.redis_sentinel,
+                "HOST:PORT that is only a Sentinel, for StackExchange.Redis and Lettuce (none: no "
+                "such port)",
+                Takes::kTextOrNone);
+  syntax.option("--redis-sentinel-advertise", raw_.redis_sentinel_advertise,
+                "HOST:PORT that Sentinel replies name for that port (none: its own)");
   syntax.option("--redis-master-name", options_.redis_master_name,
                 "the master name that Sentinel clients ask for");
   number(syntax, "--redis-leader-timeout-ms", options_.redis_leader_timeout, {1'000, 60'000},

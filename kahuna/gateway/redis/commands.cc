@@ -195,7 +195,7 @@ std::vector<Command> server_commands() {
       not_for_scripts(
           with(&Command::serves_at_start, scoped("config", -2, config, needs_to_configure))),
       not_for_scripts(scoped("sentinel", -2, sentinel, nullptr)),
-      not_for_scripts(local("role", 1, role)),
+      not_for_scripts(with(&Command::serves_at_start, scoped("role", 1, role, nullptr))),
       local("wait", 3, wait),
       with(&Command::serves_at_start, scoped("slowlog", -2, slowlog, needs_for_slowlog)),
       not_for_scripts(local("latency", -2, latency)),
@@ -223,13 +223,20 @@ std::vector<Command> server_commands() {
   };
 }
 
-}  // namespace
-
-Commands::Commands(const Clock& clock) {
+std::vector<Command> all_commands(const Clock& clock) {
   const auto now = [&clock] { return clock.wall().nanos() / 1'000'000; };
+  std::vector<Command> all;
   for (const std::vector<Command>& rows : {key_commands(clock), collection_commands(),
                                            streams::stream_commands(now), server_commands()})
-    rows_.insert(rows_.end(), rows.begin(), rows.end());
+    all.insert(all.end(), rows.begin(), rows.end());
+  return all;
+}
+
+}  // namespace
+
+Commands::Commands(const Clock& clock) : Commands(all_commands(clock)) {}
+
+Commands::Commands(std::vector<Command> rows) : rows_(std::move(rows)) {
   for (const Command& row : rows_) by_name_.emplace(row.name, &row);
 }
 

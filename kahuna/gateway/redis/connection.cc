@@ -23,7 +23,8 @@ constexpr size_t kRoomBytes = size_t{256} << 10;
 
 }  // namespace
 
-Connection::Connection(http::Transport& transport, ServerContext& context, bool is_refused)
+Connection::Connection(http::Transport& transport, ServerContext& context, bool is_refused,
+                       bool is_sentinel)
     : transport_(transport),
       context_(context),
       client_{.context = context,
@@ -34,6 +35,7 @@ Connection::Connection(http::Transport& transport, ServerContext& context, bool 
               .record = node::ClientConnection::of(transport.account().get())},
       input_(transport.account()),
       commands_(transport.account()) {
+  is_of_sentinel = is_sentinel;
   ++context_.port->clients;
   context_.clients[client_.id] = &client_;
   if (!is_refused) return;
@@ -66,6 +68,7 @@ void Connection::take(ByteView bytes) {
     if (!caller_) caller_ = presented_ ? presented_ : make_caller({});
     caller_->sign_in(account());
   }
+  context_.cluster.counters.received_bytes.add(bytes.size());
   reader_.add(bytes);
   advance();
   reader_.keep();
@@ -199,8 +202,8 @@ void Connection::add(Reader::Found found) {
       found == Reader::Found::kTooLarge || (found == Reader::Found::kRequest && !admitted);
   if (entry->is_dropped) {
     const Command* named = found == Reader::Found::kTooLarge
-                               ? context_.commands.find(reader_.refused_name())
-                               : context_.commands.find(Args(reader_.args()));
+                               ? known_commands().find(reader_.refused_name())
+                               : known_commands().find(Args(reader_.args()));
     if (named && named->sets_state) entry->state_command = named;
   }
   waiting_memory_ += entry->memory();
@@ -213,7 +216,7 @@ void Connection::add(Reader::Found found) {
 
 void Connection::validate(Entry& entry) const {
   const Args args = entry.args();
-  const Command* command = context_.commands.find(args);
+  const Command* command = known_commands().find(args);
   if (!command) {
     entry.refusal = "ERR unknown command '" + printable(args[0]) + "', with args beginning with: ";
     constexpr size_t kShownMax = 128;
@@ -355,8 +358,8 @@ void Connection::end_round(Outcomes outcomes) {
   std::vector<Reply> replies;
   while (replies.size() < answered) {
     const Entry& entry = *entries_[first_ + replies.size()];
-    std::optional<Reply> reply = read_response(*entry.command, entry.args(),
-                                               *outcomes[replies.size()], context_.cluster.random);
+    std::optional<Reply> reply =
+        read_response(*entry.command, entry.args(), *outcomes[replies.size()], context_.cluster);
     if (!reply) break;
     replies.push_back(*std::move(reply));
   }
@@ -372,6 +375,7 @@ void Connection::send_request(const CountedPtr<Entry>& entry) {
   node::Request request{.hides_versions = true, .inspects = entry->inspects};
   if (!make_request(entry->job(), context_.cluster.service.view().level(), request.command))
     return run_transaction(context_, entry);
+  request.takes_headers = !entry->command->fast_path;
   if (entry->command->writes) {
     entry->operation = context_.cluster.next_operation();
     request.command.operation = entry->operation;
@@ -420,7 +424,7 @@ void Connection::on_response(Entry& entry, node::Response&& response) {
     }
   }
   std::optional<Reply> reply =
-      read_response(*entry.command, entry.args(), response, context_.cluster.random);
+      read_response(*entry.command, entry.args(), response, context_.cluster);
   if (!reply) return run_transaction(context_, CountedPtr<Entry>(&entry));
   on_reply(entry, *reply);
 }
@@ -433,7 +437,7 @@ std::optional<Version> Connection::version_for_parts(const Entry& entry) const {
 size_t Connection::send(std::span<const Reply> replies) {
   context_.scratch.clear();
   for (const Reply& reply : replies) write(context_.scratch, reply, client_.version);
-  transport_.write(context_.scratch);
+  output(context_.scratch);
   const size_t bytes = context_.scratch.size();
   if (context_.scratch.capacity() > kRoomBytes) std::string().swap(context_.scratch);
   return bytes;
@@ -468,7 +472,7 @@ void Connection::on_replies(Entry& entry, std::span<const Reply> replies) {
 
 void Connection::retire() {
   for (; first_ < next_ && entries_[first_]->is_done; ++first_) {
-    transport_.write(entries_[first_]->written);
+    output(entries_[first_]->written);
     held_bytes_ -= entries_[first_]->written.size();
     release(std::move(entries_[first_]));
   }

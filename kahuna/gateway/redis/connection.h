@@ -33,7 +33,8 @@ namespace kahuna::gateway::redis {
 class Connection final : public http::Protocol, private Sender, private Subscriber {
  public:
   // `is_refused`: the client gets the error for too many connections.
-  Connection(http::Transport& transport, ServerContext& context, bool is_refused);
+  Connection(http::Transport& transport, ServerContext& context, bool is_refused,
+             bool is_sentinel = false);
   ~Connection() override;
 
   void take(ByteView bytes) override;
@@ -51,7 +52,11 @@ class Connection final : public http::Protocol, private Sender, private Subscrib
   void on_reply(Entry& entry, const Reply& reply) override { on_replies(entry, {&reply, 1}); }
   void on_replies(Entry& entry, std::span<const Reply> replies);
   std::optional<Version> version_for_parts(const Entry& entry) const override;
-  void send_part(std::string_view bytes) override { transport_.write(bytes); }
+  void send_part(std::string_view bytes) override { output(bytes); }
+  void output(std::string_view bytes) {
+    context_.cluster.counters.sent_bytes.add(bytes.size());
+    transport_.write(bytes);
+  }
   // Returns the bytes.
   size_t send(std::span<const Reply> replies);
   bool is_leaving() const override { return is_leaving_ || input_ended_; }
@@ -63,6 +68,10 @@ class Connection final : public http::Protocol, private Sender, private Subscrib
   bool is_overdue() const override;
   // Whether the budget has room for a command or reply of the usual size.
   bool has_room() const;
+
+  const Commands& known_commands() const {
+    return is_of_sentinel ? context_.sentinel_commands : context_.commands;
+  }
 
   void advance();
   // These return whether they made progress.

@@ -78,12 +78,15 @@ Reply hello(Args args, Client& client) {
   }
   client.version = version;
   client.set_name(name);
-  return {
-      .kind = Reply::Kind::kMap,
-      .items = {text("server"), text("redis"), text("version"), text(kRedisVersion), text("proto"),
-                Reply::integer(static_cast<int64_t>(version)), text("id"),
-                Reply::integer(static_cast<int64_t>(client.id)), text("mode"), text("standalone"),
-                text("role"), text("master"), text("modules"), Reply::list({})}};
+  const bool is_sentinel = client.subscriber->is_of_sentinel;
+  Reply reply{.kind = Reply::Kind::kMap,
+              .items = {text("server"), text("redis"), text("version"), text(kRedisVersion),
+                        text("proto"), Reply::integer(static_cast<int64_t>(version)), text("id"),
+                        Reply::integer(static_cast<int64_t>(client.id)), text("mode"),
+                        text(is_sentinel ? "sentinel" : "standalone")}};
+  if (!is_sentinel) reply.items.insert(reply.items.end(), {text("role"), text("master")});
+  reply.items.insert(reply.items.end(), {text("modules"), Reply::list({})});
+  return reply;
 }
 
 Reply auth(Args args, Client&) {

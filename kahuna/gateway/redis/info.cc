@@ -7,6 +7,7 @@
 
 #include "kahuna/gateway/redis/execution/context.h"
 #include "kahuna/gateway/redis/execution/listing.h"
+#include "kahuna/gateway/redis/info_text.h"
 #include "kahuna/gateway/redis/maxmemory.h"
 #include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/gateway/redis/sentinel/replies.h"
@@ -18,41 +19,14 @@ namespace {
 // Many clients send a plain INFO with each connection. It shows the numbers of this age.
 constexpr Duration kInfoAgeMax = Duration::seconds(1);
 
-class InfoText {
- public:
-  explicit InfoText(Args sections) : sections_(sections) {}
-
-  bool shows(std::string_view section, bool is_default = true) const {
-    return (sections_.empty() && is_default) || names(section) || names("all") ||
-           names("everything") || (is_default && names("default"));
-  }
-  bool names(std::string_view section) const {
-    return std::ranges::any_of(sections_, [&](auto arg) { return is_keyword(arg, section); });
-  }
-  // Lines count from here on if the section is wanted.
-  void section(std::string_view title, bool is_default = true) {
-    is_shown_ = shows(lower_case(title), is_default);
-    if (is_shown_) text_.append(text_.empty() ? "# " : "\r\n# ").append(title).append("\r\n");
-  }
-  void line(std::string_view name, std::string_view value) {
-    if (is_shown_) text_.append(name).append(":").append(value).append("\r\n");
-  }
-  void line(std::string_view name, uint64_t value) { line(name, std::to_string(value)); }
-  void bytes(const std::string& name, uint64_t value) {
-    line(name, value);
-    line(name + "_human", std::to_string(value >> 20) + "M");
-  }
-  Reply take() { return {.kind = Reply::Kind::kVerbatim, .text = "txt:" + text_}; }
-
- private:
-  Args sections_;
-  std::string text_;
-  bool is_shown_ = false;
-};
+node::Latencies all_endings(const node::Meter::Operation& command) {
+  node::Latencies all;
+  for (const node::Latencies& each : command.endings) all.add(each);
+  return all;
+}
 
 void measure_node(Suspend s, ServerContext& context) {
-  NodeFigures& figures = context.figures;
-  figures = await<NodeFigures>(s, [&](auto done) {
+  NodeFigures figures = await<NodeFigures>(s, [&](auto done) {
     context.cluster.service.collect_status(
         [done = std::move(done)](const node::NodeStatus& status) mutable {
           NodeFigures its{.memory_max = status.memory_bytes};
@@ -61,6 +35,7 @@ void measure_node(Suspend s, ServerContext& context) {
             its.memory +=
                 keys + operations + log + events + ephemeral + part.counters.store.cache_bytes;
             its.store_bytes += part.counters.store_bytes;
+            its.expired_keys += part.counters.expired_keys;
           }
           for (const node::Meter::Operation& each : status.operations)
             if (each.protocol == "redis") its.commands.push_back(each);
@@ -68,64 +43,75 @@ void measure_node(Suspend s, ServerContext& context) {
         });
   });
   figures.memory += context.cluster.service.budget()->used();
-  context.figures_until = context.cluster.host.clock->now() + kInfoAgeMax;
+  if (const auto& measure = context.cluster.service.frontend_options().measure_process)
+    figures.process = measure();
+  for (const node::Meter::Operation& each : figures.commands)
+    figures.command_count += all_endings(each).count();
+  const NodeFigures& before = context.figures;
+  figures.measured = context.cluster.host.clock->now();
+  const int64_t passed_ms = (figures.measured - std::max(before.measured, context.began)).millis();
+  figures.commands_per_second =
+      (figures.command_count - std::min(before.command_count, figures.command_count)) * 1000 /
+      static_cast<uint64_t>(std::max<int64_t>(passed_ms, 1));
+  context.port->memory_peak = std::max(context.port->memory_peak.load(), figures.memory);
+  context.figures_until = figures.measured + kInfoAgeMax;
+  context.figures = std::move(figures);
 }
 
-node::Latencies all_endings(const node::Meter::Operation& command) {
-  node::Latencies all;
-  for (const node::Latencies& each : command.endings) all.add(each);
-  return all;
+uint64_t sum_of_loops(const PortState& port, LoopCounter PortCounters::* counter) {
+  uint64_t sum = 0;
+  for (const PortCounters& each : port.counters) sum += (each.*counter).get();
+  return sum;
 }
 
-void add_server(InfoText& out, const ServerContext& context) {
-  const Clock& clock = context.cluster.service.view().agreed_clock();
-  const auto up = static_cast<uint64_t>((clock.now() - context.began).millis() / 1000);
-  out.section("Server");
-  out.line("redis_version", kRedisVersion);
-  out.line("redis_mode", "standalone");
-  out.line("server_name", "kahuna");
-  out.line("os", "Linux");
-  out.line("arch_bits", 64);
-  out.line("tcp_port", context.port->number);
-  out.line("server_time_usec", clock.wall().nanos() / 1000);
-  out.line("uptime_in_seconds", up);
-  out.line("uptime_in_days", up / (uint64_t{24} * 60 * 60));
-  out.section("Clients");
-  out.line("connected_clients", context.port->clients);
-  out.line("maxclients", context.limits.connections_max);
-  out.line("blocked_clients", context.port->blocked);
-}
-
-void add_figures(InfoText& out, const ServerContext& context, int database) {
+void add_memory(InfoText& out, const ServerContext& context, int database) {
   const NodeFigures& figures = context.figures;
-  const auto quotas = context.cluster.service.view().quotas().get();
-  const node::Quota quota = quota_of_database(*quotas, database);
+  const node::Quota quota =
+      quota_of_database(*context.cluster.service.view().quotas().get(), database);
+  const uint64_t used = quota.bytes_max > 0 ? quota.used_bytes : figures.memory;
+  const uint64_t resident = figures.process.resident_bytes;
   out.section("Memory");
-  out.bytes("used_memory", quota.bytes_max > 0 ? quota.used_bytes : figures.memory);
+  out.bytes("used_memory", used);
+  out.bytes("used_memory_rss", resident);
+  out.bytes("used_memory_peak", std::max(used, context.port->memory_peak.load()));
+  out.line("mem_fragmentation_ratio",
+           InfoText::decimal(static_cast<double>(resident) /
+                             static_cast<double>(std::max<uint64_t>(figures.memory, 1))));
   out.bytes("maxmemory", quota.bytes_max > 0 ? quota.bytes_max : figures.memory_max);
   out.line("maxmemory_policy", node::policy_name(quota.policy));
   out.line("number_of_cached_scripts", context.port->scripts.size());
   out.section("Persistence");
   out.line("loading", context.cluster.service.view().is_open() ? 0 : 1);
+  out.line("rdb_changes_since_last_save", 0);
   out.line("rdb_bgsave_in_progress", 0);
   out.line("aof_enabled", 1);
   out.line("aof_rewrite_in_progress", 0);
   out.line("aof_current_size", figures.store_bytes);
-  uint64_t commands = 0;
-  uint64_t errors = 0;
-  for (const node::Meter::Operation& each : figures.commands) {
-    commands += all_endings(each).count();
-    errors += all_endings(each).count() - each.endings[0].count();
-  }
+}
+
+void add_statistics(InfoText& out, const ServerContext& context) {
+  const NodeFigures& figures = context.figures;
+  uint64_t errors = figures.command_count;
+  for (const node::Meter::Operation& each : figures.commands) errors -= each.endings[0].count();
   out.section("Stats");
   out.line("total_connections_received", context.port->last_client);
-  out.line("total_commands_processed", commands);
+  out.line("total_commands_processed", figures.command_count);
+  out.line("instantaneous_ops_per_sec", figures.commands_per_second);
+  out.line("total_net_input_bytes", sum_of_loops(*context.port, &PortCounters::received_bytes));
+  out.line("total_net_output_bytes", sum_of_loops(*context.port, &PortCounters::sent_bytes));
   out.line("total_error_replies", errors);
   out.line("rejected_connections", context.port->refused_clients);
-  out.line("evicted_keys", quotas->evicted_keys());
-  out.section("Replication");
-  out.line("role", "master");
-  out.line("connected_slaves", 0);
+  out.line("expired_keys", figures.expired_keys);
+  out.line("evicted_keys", context.cluster.service.view().quotas().get()->evicted_keys());
+  out.line("keyspace_hits", sum_of_loops(*context.port, &PortCounters::hits));
+  out.line("keyspace_misses", sum_of_loops(*context.port, &PortCounters::misses));
+}
+
+void add_work(InfoText& out, const NodeFigures& figures) {
+  out.section("CPU");
+  out.line("used_cpu_sys", InfoText::decimal(figures.process.system_seconds));
+  out.line("used_cpu_user",
+           InfoText::decimal(figures.process.cpu_seconds - figures.process.system_seconds));
   out.section("Commandstats", /*is_default=*/false);
   for (const node::Meter::Operation& each : figures.commands) {
     const node::Latencies all = all_endings(each);
@@ -224,6 +210,26 @@ Result<Reply> config_get(Args args, Scope& scope) {
 
 }  // namespace
 
+void add_server(InfoText& out, const ServerContext& context, std::string_view mode) {
+  const Clock& clock = context.cluster.service.view().agreed_clock();
+  const auto up = static_cast<uint64_t>((clock.now() - context.began).millis() / 1000);
+  out.section("Server");
+  out.line("redis_version", kRedisVersion);
+  out.line("redis_mode", mode);
+  out.line("server_name", "kahuna");
+  out.line("os", "Linux");
+  out.line("arch_bits", 64);
+  out.line("run_id", run_id_of(context.cluster.service.view().self()));
+  out.line("tcp_port", context.port->number);
+  out.line("server_time_usec", clock.wall().nanos() / 1000);
+  out.line("uptime_in_seconds", up);
+  out.line("uptime_in_days", up / (uint64_t{24} * 60 * 60));
+  out.section("Clients");
+  out.line("connected_clients", context.port->clients);
+  out.line("maxclients", context.limits.connections_max);
+  out.line("blocked_clients", context.port->blocked);
+}
+
 void needs_to_inform(Args args, const NeedRight& need) {
   if (InfoText(args.subspan(1)).names("keyspace")) need(access::Right::kRead, "", true);
 }
@@ -239,11 +245,16 @@ Result<Reply> info(Args args, Scope& scope) {
   const Clock& clock = *context.cluster.host.clock;
   const bool is_open = context.cluster.service.view().is_open();
   InfoText out(args.subspan(1));
-  if (is_open && (out.shows("memory") || out.shows("stats") || out.shows("commandstats", false)) &&
+  if (is_open &&
+      (out.shows("memory") || out.shows("stats") || out.shows("cpu") ||
+       out.shows("commandstats", false)) &&
       (args.size() > 1 || clock.now() >= context.figures_until))
     measure_node(scope.s, context);
-  add_server(out, context);
-  add_figures(out, context, scope.database);
+  add_server(out, context, "standalone");
+  add_memory(out, context, scope.database);
+  add_statistics(out, context);
+  add_replication(out, scope);
+  add_work(out, context.figures);
   out.section("Keyspace");
   if (!is_open || !out.shows("keyspace") ||
       (scope.grants && access::right_on(*scope.grants, "") < access::Right::kRead))
@@ -272,15 +283,6 @@ Result<Reply> config(Args args, Scope& scope) {
   return other_subcommand(
       args, {"GET pattern [pattern ...]", "SET maxmemory bytes", "SET maxmemory-policy policy",
              "SET notify-keyspace-events classes"});
-}
-
-Result<Reply> sentinel(Args args, Scope& scope) {
-  RETURN_IF_ERROR(scope.context.cluster.is_upgraded(kNotificationsLevel));
-  return sentinel_reply(args, scope.context.sentinel.view(scope.s));
-}
-
-Reply role(Args, Client&) {
-  return Reply::list({Reply::bulk("master"), Reply::integer(0), Reply::list({})});
 }
 
 // A write is on a majority before its reply. Redis has no replicas here.

@@ -138,25 +138,27 @@ void Connection::subscribe(const CountedPtr<Entry>& entry) {
     return entry->reply(Reply::error("ERR a connection has at most " +
                                      std::to_string(kSubscriptionsMax) + " subscriptions"));
   if (const auto refusal = refuse_channels(entry->args().subspan(1))) return entry->reply(*refusal);
-  context_.cluster.spawn("redis subscribe", [this, entry,
-                                             &all = context_.subscriptions](Suspend s) {
-    const ChannelKind kind = channel_kind(*entry->command);
-    const bool is_pattern = kind == ChannelKind::kPattern;
-    const Args names = entry->args().subspan(1);
-    const Result<> prepared = all.prepare(s, std::ranges::any_of(names, [&](std::string_view name) {
-                                            return may_match_events(name, is_pattern);
-                                          }));
-    if (!entry->is_there()) return;
-    if (!prepared) return entry->reply(reply_of(prepared.error()));
-    std::vector<Reply> replies;
-    for (const std::string_view name : names) {
-      all.add(client_.id, *this, name, kind);
-      if (name == kSwitchChannel) context_.sentinel.wake();
-      replies.push_back(confirmation(*entry->command, Reply::bulk(std::string(name))));
-    }
-    monitor_subscriptions();
-    on_replies(*entry, replies);
-  });
+  context_.cluster.spawn(
+      "redis subscribe", [this, entry, &all = context_.subscriptions](Suspend s) {
+        const ChannelKind kind = channel_kind(*entry->command);
+        const bool is_pattern = kind == ChannelKind::kPattern;
+        const Args names = entry->args().subspan(1);
+        if (!entry->is_there()) return;
+        const auto wants_events = [&](std::string_view name) {
+          return !is_of_sentinel && may_match_events(name, is_pattern);
+        };
+        const Result<> prepared = all.prepare(s, std::ranges::any_of(names, wants_events));
+        if (!entry->is_there()) return;
+        if (!prepared) return entry->reply(reply_of(prepared.error()));
+        std::vector<Reply> replies;
+        for (const std::string_view name : names) {
+          all.add(client_.id, *this, name, kind);
+          if (name == kSwitchChannel || is_of_sentinel) context_.sentinel.wake();
+          replies.push_back(confirmation(*entry->command, Reply::bulk(std::string(name))));
+        }
+        monitor_subscriptions();
+        on_replies(*entry, replies);
+      });
 }
 
 void Connection::monitor_subscriptions() {
@@ -165,7 +167,8 @@ void Connection::monitor_subscriptions() {
     for (const ChannelKind kind : kChannelKinds) {
       std::vector<std::string_view> args{kSubscribeCommands[std::to_underlying(kind)]};
       args.insert(args.end(), names(kind).begin(), names(kind).end());
-      if (!check_permission(*caller, *context_.commands.find(args[0]), args)) return disconnect();
+      const Command* command = known_commands().find(args[0]);
+      if (command && !check_permission(*caller, *command, args)) return disconnect();
     }
   });
 }

@@ -120,6 +120,7 @@ bool Connection::signs_in(const CountedPtr<Entry>& entry) {
 }
 
 void Connection::authorize(Entry& entry) const {
+  entry.client = client_.id;
   entry.database = client_.database;
   entry.inspects = entry.command && client_.inspects(*entry.command);
   if (!caller_ || !entry.command) return;

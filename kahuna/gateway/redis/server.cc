@@ -5,6 +5,8 @@
 #include "kahuna/gateway/redis/clients.h"
 #include "kahuna/gateway/redis/connection.h"
 #include "kahuna/gateway/redis/execution/context.h"
+#include "kahuna/gateway/redis/execution/scope.h"
+#include "kahuna/gateway/redis/sentinel_port.h"
 #include "kahuna/gateway/server/server.h"
 
 namespace kahuna::gateway::redis {
@@ -20,6 +22,8 @@ void serve_other_nodes(const std::shared_ptr<ServerContext>& shared) {
       context->notices.serve(std::move(call));
     else if (call.request.kind() == node::kRedisWaitRequest)
       context->waiters.serve(std::move(call));
+    else if (call.request.kind() == node::kRedisFollowRequest)
+      context->follow.serve(std::move(call));
     else
       context->executor.serve(std::move(call));
   };
@@ -32,9 +36,11 @@ void serve_other_nodes(const std::shared_ptr<ServerContext>& shared) {
 
 ServerContext::ServerContext(Host& host, Fibers& fibers, node::FrontendApi& service,
                              const http::Limits& its_limits, std::shared_ptr<PortState> its_port)
-    : cluster(host, fibers, service, its_port->leader_timeout),
+    : cluster(host, fibers, service, its_port->leader_timeout,
+              its_port->counters.at(service.view().loop())),
       port(std::move(its_port)),
       commands(service.view().agreed_clock()),
+      sentinel_commands(sentinel_port_commands(commands)),
       seen(host.random("redis reads").next()),
       limits(its_limits),
       began(host.clock->now()) {
@@ -51,6 +57,11 @@ ServerContext::ServerContext(Host& host, Fibers& fibers, node::FrontendApi& serv
     for (const auto& [id, client] : clients) out.bytes += describe(*client);
   };
   notices.on(Notice::kClients, list_clients, &port->loops);
+  const auto close_misled = [this](Unpacker&, Packer&) {
+    for (const auto& [id, client] : clients)
+      if (client->has_seen_cut_off) client->subscriber->close();
+  };
+  notices.on(Notice::kMajorityIsBack, close_misled, &port->loops);
   serve_kills(*this);
 }
 
@@ -68,28 +79,44 @@ void ServerContext::close_clients() {
   for (const auto& [id, client] : clients) client->subscriber->close();
 }
 
-node::OpenFrontend open_redis(Address listen, http::Limits limits, SentinelOptions sentinel,
-                              Duration leader_timeout, size_t cache_bytes) {
-  const auto port = std::make_shared<PortState>(cache_bytes);
-  port->leader_timeout = leader_timeout;
-  if (sentinel.advertise.host.empty()) sentinel.advertise.host = listen.host;
-  port->sentinel.options = std::move(sentinel);
-  return [listen = std::move(listen), limits = http::for_all_loops(std::move(limits)), port](
-             Host& host, Fibers& fibers, node::FrontendApi& service) {
+Client* ServerContext::client_of(const Scope& scope) {
+  const auto found = clients.find(scope.client);
+  return found == clients.end() ? nullptr : found->second;
+}
+
+RedisPorts::RedisPorts(SentinelOptions sentinel, Duration leader_timeout, size_t cache_bytes)
+    : port_(std::make_shared<PortState>(cache_bytes)) {
+  port_->leader_timeout = leader_timeout;
+  port_->sentinel.options = std::move(sentinel);
+}
+
+node::OpenFrontend RedisPorts::open(Address listen, http::Limits limits, bool is_sentinel) const {
+  SentinelOptions& options = port_->sentinel.options;
+  Address& advertised = is_sentinel ? options.own_advertise : options.advertise;
+  if (advertised.host.empty()) advertised.host = listen.host;
+  return [listen = std::move(listen), limits = http::for_all_loops(std::move(limits)), port = port_,
+          is_sentinel,
+          &advertised](Host& host, Fibers& fibers,
+                       node::FrontendApi& service) -> Result<std::unique_ptr<node::Frontend>> {
+    std::weak_ptr<ServerContext>& of_loop = port->contexts.at(service.view().loop());
+    if (is_sentinel && of_loop.expired())
+      return fail(ErrorCode::kClosed, "the Redis port is closed");
     const auto factory = [&](const http::Limits& its) -> http::MakeProtocol {
-      const auto context = std::make_shared<ServerContext>(host, fibers, service, its, port);
+      const auto context = is_sentinel
+                               ? of_loop.lock()
+                               : std::make_shared<ServerContext>(host, fibers, service, its, port);
+      of_loop = context;
       context->cluster.owner = context;
       serve_other_nodes(context);
-      return [context](http::Transport& transport, std::string_view, bool is_refused) {
-        return std::make_unique<Connection>(transport, *context, is_refused);
+      return [context, is_sentinel](http::Transport& transport, std::string_view, bool is_refused) {
+        return std::make_unique<Connection>(transport, *context, is_refused, is_sentinel);
       };
     };
     auto opened = http::serve(host, listen, factory, http::charged_to(service, "redis", limits));
     if (opened && service.view().loop() == 0) {
-      port->number = (*opened)->address().port;
+      if (!is_sentinel) port->number = (*opened)->address().port;
       const std::scoped_lock lock(port->sentinel.mutex);
-      if (uint16_t& advertised = port->sentinel.options.advertise.port; advertised == 0)
-        advertised = port->number;
+      if (advertised.port == 0) advertised.port = (*opened)->address().port;
     }
     return http::on_every_loop(std::move(opened));
   };

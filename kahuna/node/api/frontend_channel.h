@@ -1,7 +1,7 @@
 // Requests between the frontends of two nodes.
 //
 // A request with a key reads the notice of that name. One without a key carries a call of a REST or gRPC session to the
-// node that holds the session. Redis frontends have four kinds of their own, and define their values.
+// node that holds the session. Redis frontends have five kinds of their own, and define their values.
 #pragma once
 
 #include <functional>
@@ -36,6 +36,10 @@ class FrontendChannel {
                     call.done({.error = {ErrorCode::kVersion, "this node has no Redis port"}});
                   }};
     handlers.add(kRedisRunRequest, redis);
+    Handler follow = redis;
+    follow.name = "redis-follow";
+    follow.level = kHeldKeysLevel;
+    handlers.add(kRedisFollowRequest, follow);
     redis.name = "redis-read";
     redis.effect = Effect::kControls;
     handlers.add(kRedisReadRequest, redis);

@@ -121,6 +121,7 @@ class Meter {
 
 struct ProcessFigures {
   double cpu_seconds = 0, start_seconds = 0;
+  double system_seconds = 0;  // the kernel's part of cpu_seconds
   uint64_t resident_bytes = 0, virtual_bytes = 0, open_files = 0, open_files_max = 0;
   uint64_t dropped_log_lines = 0;
 };

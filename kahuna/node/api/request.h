@@ -35,6 +35,9 @@ inline constexpr partition::CommandKind kRedisRunRequest =
                                             partition::kind_of(partition::RequestKind::RedisWait),
                                         kRedisNoticeRequest =
                                             partition::kind_of(partition::RequestKind::RedisNotice);
+// From an import to a Redis frontend (kahuna/follow/protocol.h).
+inline constexpr partition::CommandKind kRedisFollowRequest =
+    partition::kind_of(partition::RequestKind::RedisFollow);
 // For the placer (placer.h). Place: the key is the text of an admin command. The other two have bodies of
 // schemas/placement.fbs.
 inline constexpr partition::CommandKind kPlaceRequest =
@@ -94,6 +97,7 @@ struct Request {
   bool is_local = false;        // a read of this node's replica, however old its state is
   bool hides_versions = false;  // a read whose versions no client can use in a condition
   bool inspects = false;        // a read that leaves the order of eviction alone
+  bool takes_headers = false;   // a read whose sender reads the pages of strings itself
   bool reads_range = false;     // a keyspace's read that may return a whole page
 
   // Set on its way.

@@ -61,6 +61,7 @@ void ReadGroups::send_group(PartitionId partition, std::vector<Read> reads) {
   });
   request.at = reads.front().request.at;
   request.inspects = reads.front().request.inspects;
+  request.takes_headers = reads.front().request.takes_headers;
   request.partition = partition;
   request.own = request.regroups = request.hides_versions = true;
   const Time deadline = reads.front().deadline;

@@ -64,6 +64,7 @@ void RouterSender::ask(txn::Request request, Callback<void(Result<txn::Reply>)> 
   sent.ephemeral = ephemeral_;
   sent.hides_versions = true;
   sent.inspects = inspects;
+  sent.takes_headers = takes_headers;
   sent.own =
       !takes_numbers;  // a request of its own would not find the numbers that its leader holds
   auto on_response = [done = std::move(done)](Response&& response) mutable {

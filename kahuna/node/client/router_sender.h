@@ -42,7 +42,7 @@ class RouterSender final : public txn::RequestSender {
 
   std::shared_ptr<MemoryCharge> charge;  // for the responses; may be null
   RetryLimits limits;
-  bool inspects = false;  // as in Request
+  bool inspects = false, takes_headers = false;  // as in Request
 
  private:
   bool joins_a_group(const Request& request);

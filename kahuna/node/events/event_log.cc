@@ -4,6 +4,7 @@
 #include <ranges>
 #include <utility>
 
+#include "kahuna/partition/format/paged_strings.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/format/versions.h"
 #include "runtime/probe.h"
@@ -301,6 +302,7 @@ EventLog::Kept EventLog::collect(WatchQuery& query, PartitionId partition, const
     if (!matches(query, *next)) continue;
     found.events.emplace_back(partition, &*next);
     found.bytes += next->bytes;
+    if (const auto paged = partition::joinable_string(next->value)) found.bytes += paged->bytes;
   }
   if (last >= log.floor) position = std::max(position, last);
   if (gap == log.gaps.end()) return Kept::kAll;

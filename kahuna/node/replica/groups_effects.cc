@@ -21,6 +21,13 @@ void Groups::on_held_refused(Group& group, partition::CommandKind kind, const Er
 
 // --- applied entries ---
 
+// An expiry leaves the revision. So does an eviction, which comes before the deadline.
+static bool is_expiry_of_a_key(const partition::StateMachine::Changed& change,
+                               const partition::StateMachine& state) {
+  return change.was_alive && change.revision == change.revision_before && change.before &&
+         change.before < state.log_time() && partition::is_user_key(change.position);
+}
+
 void Groups::on_applied(Group& group, const raft::Entry& entry, const partition::Reply& reply,
                         const Applier::Before& before) {
   partition::StateMachine& state = group.state;
@@ -29,9 +36,11 @@ void Groups::on_applied(Group& group, const raft::Entry& entry, const partition:
   proposer_.observe({reply.stamp, reply.version});
   events_.add(group.id, entry.index, state);
   if (group.leads()) {
-    for (const auto& change : state.changed())
+    for (const auto& change : state.changed()) {
       if (change.value.starts_with(partition::kCollectionBegin))
         groups_.publish(CollectionWritten{partition::key_of(change.position)});
+      if (!change.alive && is_expiry_of_a_key(change, state)) ++groups_.counters().expired_keys;
+    }
     maintenance_.on_applied(group, entry.index);
     proposer_.note_versions(group, state.descriptor().generation != before.generation);
     if (!state.transactions().empty()) maintenance_.check_transactions_soon();

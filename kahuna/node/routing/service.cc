@@ -441,7 +441,8 @@ void Service::serve(Request& request, PartitionId id, Origin&& origin) {
                                .body = std::move(command.body),
                                .age = request.age,
                                .shows_versions = !request.hides_versions,
-                               .inspects = request.inspects}};
+                               .inspects = request.inspects,
+                               .takes_headers = request.takes_headers}};
     read.ephemeral = request.ephemeral;
     read.is_local = request.is_local;
     // A snapshot that this node has chosen may be younger than the confirmation.

@@ -8,6 +8,7 @@
 #include "kahuna/node/cluster/identity.h"
 #include "kahuna/node/loops/shards.h"
 #include "kahuna/node/peers/peers.h"
+#include "kahuna/node/services/joined_events.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/format/restored.h"
 #include "kahuna/partition/state/keyspaces.h"
@@ -231,6 +232,9 @@ void Watches::serve(Request&& request, Done done) {
     poll->round = wanted.id();
     return start_round(poll, position_map(wanted.parts()), wait);
   }
+  poll->done = [&service = service_, done = std::move(poll->done)](Response&& response) mutable {
+    join_events(service, std::move(response), std::move(done));
+  };
   const bool resumes = poll->query.from || !poll->query.positions.empty();
   const Result<bool> foreign = resumes ? is_foreign(poll->query) : false;
   if (!foreign) return poll->done({.error = foreign.error()});

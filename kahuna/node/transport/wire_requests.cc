@@ -8,7 +8,7 @@ namespace kahuna::node {
 namespace {
 
 constexpr uint8_t kIfExists = 1, kIfAbsent = 2, kIfValue = 4, kIfRevision = 8;
-constexpr uint8_t kInspects = 32;
+constexpr uint8_t kInspects = 32, kTakesHeaders = 64;
 
 using BytesOffset = flatbuffers::Offset<flatbuffers::Vector<uint8_t>>;
 
@@ -99,6 +99,7 @@ static constexpr uint8_t kHidesVersions = 16;  // of its flags
   request.again = r.again();
   request.hides_versions = (r.flags() & kHidesVersions) != 0;
   request.inspects = (r.flags() & kInspects) != 0;
+  request.takes_headers = (r.flags() & kTakesHeaders) != 0;
   request.confirmation = {};
   request.confirmed_at = request.at;
   if (const wire::Confirmation* by = r.confirmation(); by && request.forwarded)
@@ -127,7 +128,8 @@ static constexpr uint8_t kHidesVersions = 16;  // of its flags
   const int flags =
       (c.conditions.if_exists ? kIfExists : 0) | (c.conditions.if_absent ? kIfAbsent : 0) |
       (c.conditions.if_value ? kIfValue : 0) | (c.conditions.if_revision ? kIfRevision : 0) |
-      (request.hides_versions ? kHidesVersions : 0) | (request.inspects ? kInspects : 0);
+      (request.hides_versions ? kHidesVersions : 0) | (request.inspects ? kInspects : 0) |
+      (request.takes_headers ? kTakesHeaders : 0);
   b.Finish(wire::CreateRequest(
       b, id, wire::RequestKind(uint8_t(c.kind) | (request.ephemeral ? kEphemeralBit : 0)), key,
       value, c.operation.client, c.operation.sequence, c.operation.birth.value(), watermark.value(),

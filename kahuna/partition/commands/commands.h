@@ -29,6 +29,8 @@ uint64_t time_left(LogTime deadline, LogTime now);  // in milliseconds; 0: there
 // The details of a key in a Get's reply, beyond its fields; "" if there are none.
 std::string details_of(const Record& record, const StateMachine& state, const Query& query);
 Result<> validate_ttl(uint64_t ttl_ms);
+// Also accepts the time of a held key (format/held_keys.h).
+Result<> validate_ttl(uint64_t ttl_ms, bool is_of_redis, SemanticLevel level);
 
 // versions.cc
 Result<Answer> read_version(StateMachine& state, const Query& query);

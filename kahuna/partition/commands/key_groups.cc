@@ -45,7 +45,8 @@ Result<Answer> read_key_group(StateMachine& state, const Query& query) {
   Query one{.kind = kind_of(RequestKind::Read),
             .at = query.at,
             .now = query.now,
-            .body = make_body([](auto& builder) { return keys::CreateRead(builder); })};
+            .body = make_body([](auto& builder) { return keys::CreateRead(builder); }),
+            .takes_headers = query.takes_headers};
   std::vector<std::pair<uint32_t, Answer>> found;
   Answer answer;
   size_t bytes = 0;

@@ -2,9 +2,11 @@
 #include <algorithm>
 
 #include "kahuna/partition/commands/commands.h"
+#include "kahuna/partition/format/held_keys.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/lease.h"
 #include "kahuna/partition/state/change.h"
+#include "kahuna/partition/state/joined_strings.h"
 #include "runtime/probe.h"
 #include "runtime/reason_texts.h"
 #include "schemas/body.h"
@@ -15,17 +17,15 @@
 namespace kahuna::partition {
 namespace {
 
-bool conditions_hold(const CommandView& command, const Head& head) {
+Result<bool> conditions_hold(const CommandView& command, const Head& head, Change& change) {
   bool present = head.alive;
   if (MUTANT(nx_ignores_tombstone)) present = head.revision.value() >= 0;
   if (command.if_exists && !head.alive) return false;
   if (command.if_absent && present) return false;
-  if (command.if_value) {
-    // An empty comparand matches a missing key as well as an empty value.
-    std::string_view found = head.alive ? head.value : std::string_view();
-    if (*command.if_value != found) return false;
-  }
-  return !command.if_revision || *command.if_revision == head.revision;
+  if (command.if_revision && *command.if_revision != head.revision) return false;
+  // An empty comparand matches a missing key as well as an empty value.
+  if (!command.if_value) return true;
+  return has_text(change, command.key, head.alive ? head.value : "", *command.if_value);
 }
 
 Reply unchanged(Outcome outcome, const Head& found) {
@@ -41,7 +41,11 @@ Reply unchanged(Outcome outcome, const Head& found) {
 
 Result<Reply> put(const CommandView& command, Change& change, const keys::Put* options) {
   ASSIGN_OR_RETURN(const Head* found, current_record(change));
-  if (!conditions_hold(command, *found)) {
+  ASSIGN_OR_RETURN(const bool holds, conditions_hold(command, *found, change));
+  if (command.if_value) {  // reads of pages have ended the pointer's life
+    ASSIGN_OR_RETURN(found, change.newest(change.position()));
+  }
+  if (!holds) {
     SOMETIMES(partition_condition_fails);
     return unchanged(Outcome::kNotSet, *found);
   }
@@ -110,10 +114,15 @@ Result<> validate_ttl(uint64_t ttl_ms) {
   return fail(ErrorCode::kInvalid, "a key may live for 100 years at most, or for ever");
 }
 
+Result<> validate_ttl(uint64_t ttl_ms, bool is_of_redis, SemanticLevel level) {
+  const bool is_held = ttl_ms > uint64_t{kHeldMsMin} && ttl_ms <= uint64_t{kHeldForEverMs};
+  return is_held && is_of_redis && level >= kHeldKeysLevel ? Result<>() : validate_ttl(ttl_ms);
+}
+
 Result<> validate_put(const CommandView& command) {
   const auto options = Body<keys::Put>::read(command.body);
   if (!options) return fail(ErrorCode::kInvalid, "the options of this write are malformed");
-  return validate_ttl((*options)->ttl_ms());
+  return validate_ttl((*options)->ttl_ms(), (*options)->flushable(), command.level);
 }
 
 Result<> validate_delete(const CommandView& command) {
@@ -133,7 +142,11 @@ Result<Reply> apply_put(const CommandView& command, Change& change) {
 Result<Reply> apply_delete(const CommandView& command, Change& change) {
   ASSIGN_OR_RETURN(const Head* found, current_record(change));
   if (!found->alive) return unchanged(Outcome::kNotFound, *found);
-  if (!conditions_hold(command, *found)) {
+  ASSIGN_OR_RETURN(const bool holds, conditions_hold(command, *found, change));
+  if (command.if_value) {  // reads of pages have ended the pointer's life
+    ASSIGN_OR_RETURN(found, change.newest(change.position()));
+  }
+  if (!holds) {
     SOMETIMES(partition_condition_fails);
     return unchanged(Outcome::kNotSet, *found);
   }

@@ -70,7 +70,7 @@ Result<> validate_writes(const List<txn::Write>* writes, SemanticLevel level) {
     const bool is_page = !owner_of_page(view_of(write->key())).empty();
     if (!is_page && ++counted > kKeysMax) return too_many("writes");
     RETURN_IF_ERROR(validate_key(view_of(write->key()), level));
-    RETURN_IF_ERROR(validate_ttl(write->ttl_ms()));
+    RETURN_IF_ERROR(validate_ttl(write->ttl_ms(), write->flushable(), level));
     if (size_of(write->value()) > kValueBytesMax)
       return fail(ErrorCode::kTooLarge, "a value is too large");
     const Keeps keeps{write->keeps()};

@@ -55,4 +55,11 @@ std::string page_key(std::string_view key, uint64_t tree, uint64_t page);
 // The tree that a value names.
 std::optional<uint64_t> tree_of(std::string_view value);
 
+// The byte behind a tree's id (kahuna/collections/README.md).
+inline constexpr size_t kTreeTypeAt = kTreeBegin.size() + sizeof(uint64_t);
+inline constexpr char kStringTree = 0, kExpiringHashTree = 6;
+inline bool is_tree_of(char type, std::string_view value) {
+  return value.size() > kTreeTypeAt && value[kTreeTypeAt] == type && value.starts_with(kTreeBegin);
+}
+
 }  // namespace kahuna::partition

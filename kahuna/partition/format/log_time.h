@@ -24,6 +24,7 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "kahuna/partition/format/held_keys.h"
 #include "runtime/ids.h"
 #include "runtime/time.h"
 
@@ -31,6 +32,8 @@ namespace kahuna::partition {
 
 // `left_ms`: from the last stamp to the nearest deadline.
 constexpr uint64_t unstamped_ms_max(uint64_t left_ms) {
+  // The own deadline of a held key may be near.
+  if (is_held_ttl(static_cast<int64_t>(left_ms))) return 1000;
   return std::max<uint64_t>(1000, left_ms / 100);
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "kahuna/partition/format/held_keys.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/indexes/prefix_sizes.h"
 #include "runtime/probe.h"
@@ -46,6 +47,7 @@ bool Caches::Cache::covers(std::string_view position) const {
 
 bool Caches::Cache::may_take(std::string_view position, const Head& head) const {
   if (!is_evictable(position, head)) return false;
+  if (is_held_ttl(static_cast<int64_t>(head.fields.deadline.value()))) return false;
   if (bound.empty() && !is_of_redis(head.fields, head.value)) return false;  // CCH2
   return std::ranges::all_of(nested, [&](const Cache* each) {
     if (each->policy == EvictionPolicy::kAllKeysLru || !each->covers(position)) return true;

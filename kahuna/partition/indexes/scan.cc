@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "kahuna/partition/format/paged_strings.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/format/rows.h"
 #include "kahuna/partition/indexes/stored_records.h"
@@ -109,7 +110,7 @@ class PageBuilder {
     ++page_.count;
     if (request_.only == ScanRequest::Only::kCount) return true;
     const bool with_value = request_.only == ScanRequest::Only::kAll;
-    bytes_ += last_key_.size() + (with_value ? head.value.size() : 0);
+    bytes_ += last_key_.size() + (with_value ? joined_bytes(head.value) : 0);
     page_.items.push_back({last_key_, record_of(head)});
     if (!with_value) page_.items.back().record.value.clear();
     return true;

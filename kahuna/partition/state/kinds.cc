@@ -13,6 +13,8 @@
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/partition/state/dump.h"
 #include "kahuna/partition/state/eviction.h"
+#include "kahuna/partition/state/held_listing.h"
+#include "kahuna/partition/state/joined_strings.h"
 #include "kahuna/partition/state/keyspaces.h"
 #include "kahuna/partition/state/split_merge.h"
 #include "kahuna/partition/state/usage.h"
@@ -516,6 +518,17 @@ constexpr std::array kKinds{
          .reach = reach_of_walk<decode_usage_query>,
          .keys = KeyPlace::kNone,
          .counts_as_load = false},
+    Kind{.number = kListHeld,
+         .name = "list-held",
+         .permission = Permission::kAdmin,
+         .level = kHeldKeysLevel,
+         .read = read_held_keys,
+         .is_durable = true,
+         .checks_itself = true,
+         .is_of_nodes = true,
+         .reach = reach_of_walk<decode_held_query>,
+         .keys = KeyPlace::kNone,
+         .counts_as_load = false},
     Kind{.number = kEvict,
          .name = "evict",
          .permission = Permission::kAdmin,
@@ -590,9 +603,7 @@ Result<Answer> read_at_open_version(const Kind& kind, StateMachine& state, const
   return answer;
 }
 
-}  // namespace
-
-Result<Answer> read(StateMachine& state, const Query& query) {
+Result<Answer> read_stored(StateMachine& state, const Query& query) {
   const Kind* kind = find_kind(query.kind);
   CHECK(kind && kind->read);  // callers send only queries
   const Transactions& transactions = state.transactions();
@@ -613,6 +624,18 @@ Result<Answer> read(StateMachine& state, const Query& query) {
       return answer;
     }
   return query.open_version ? read_at_open_version(*kind, state, query) : kind->read(state, query);
+}
+
+}  // namespace
+
+Result<Answer> read(StateMachine& state, const Query& query) {
+  Result<Answer> answer = read_stored(state, query);
+  if (!answer || query.takes_headers) return answer;
+  if (!answer->page.items.empty() ||
+      (answer->record && is_tree_of(kStringTree, answer->record->value)))
+    if (Result<> joined = join_strings(state, query, *answer); !joined)
+      answer = fail(std::move(joined.error()));
+  return answer;
 }
 
 constexpr std::array<const Kind*, 256> kKindsByNumber = [] {

@@ -76,6 +76,7 @@ struct Query {
   Timestamp age;                    // of the transaction that reads; 0: there is none
   bool shows_versions = false;      // to a client (node/ordering/shown_versions.h)
   bool inspects = false;            // it leaves the order of eviction alone
+  bool takes_headers = false;       // of paged strings; otherwise joined_strings.h applies
   Timestamp last_intent = kLatest;  // the newest intent that its first wait was for
   Timestamp open_version;           // a shared version that later writes may still get; 0: none
 

@@ -4,6 +4,7 @@
 
 #include "runtime/level_refusal.h"
 #include "runtime/probe.h"
+#include "runtime/reason.h"
 
 namespace kahuna::gateway::redis {
 
@@ -18,6 +19,9 @@ Reply reply_of(const Error& error) {
   if (did_it_happen(error.code) == Happened::kUnknown &&
       !MUTANT(redis_denies_what_may_have_happened))
     return Reply::error("ERR outcome unknown: " + error.text);
+  // Libraries recognise a full Redis by these words.
+  if (error.code == ErrorCode::kTooLarge && error.reason == Reason::kQuota)
+    return Reply::error("OOM command not allowed when used memory > 'maxmemory': " + error.text);
   switch (error.code) {
     case ErrorCode::kUnauthenticated:
       return Reply::error("NOAUTH Authentication required: " + error.text);

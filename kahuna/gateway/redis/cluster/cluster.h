@@ -8,6 +8,7 @@
 // Runs on one loop, and lives as long as the port.
 #pragma once
 
+#include "kahuna/gateway/redis/cluster/counters.h"
 #include "kahuna/gateway/redis/protocol/limits.h"
 #include "kahuna/gateway/redis/protocol/reply.h"
 #include "kahuna/gateway/server/requests.h"
@@ -22,8 +23,11 @@ node::Ending ending_of(const Reply& reply);
 class Cluster : public Requests {
  public:
   // A command waits for a leader for `timeout`.
-  Cluster(Host& its_host, Fibers& its_fibers, node::FrontendApi& its_service, Duration timeout)
-      : Requests(its_host, its_fibers, its_service, "redis", timeout), leader_timeout_(timeout) {
+  Cluster(Host& its_host, Fibers& its_fibers, node::FrontendApi& its_service, Duration timeout,
+          PortCounters& its_counters)
+      : Requests(its_host, its_fibers, its_service, "redis", timeout),
+        counters(its_counters),
+        leader_timeout_(timeout) {
     router.wait_in_queues(timeout);
   }
 
@@ -37,6 +41,7 @@ class Cluster : public Requests {
                  [kept = owner.lock(), body = std::move(body)](Suspend s) mutable { body(s); });
   }
 
+  PortCounters& counters;     // of this loop
   std::weak_ptr<void> owner;  // of this object
   RandomStream random = host.random("redis choices");
 

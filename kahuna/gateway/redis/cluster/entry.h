@@ -146,6 +146,7 @@ class Entry final : public node::Responder {
   const Command* state_command = nullptr;
   bool is_dropped = false;  // the node had no room for its arguments
   // From the moment when it is authorized:
+  uint64_t client = 0;  // its id
   int database = 0;
   bool inspects = false;                         // as in Job
   bool has_turn = false;                         // its connection's WATCH holds a claim

@@ -32,6 +32,8 @@ enum class Notice : uint8_t {
   kCutOff = 13,
   kKeepOutcome = 15,
   kKill = 16,
+  kMajorityIsBack = 17,
+  kListed = 18,
   kCount
 };
 // The notice's own values follow.

@@ -4,9 +4,10 @@
 #include <optional>
 
 #include "kahuna/gateway/redis/cluster/unit.h"
-#include "runtime/random.h"
 
 namespace kahuna::gateway::redis {
+
+class Cluster;
 
 // A read of one key, which may share a round with others (read_round.h).
 bool is_single_read(const Command& command, Args args);
@@ -15,6 +16,6 @@ bool is_single_read(const Command& command, Args args);
 bool make_request(const Job& job, SemanticLevel level, partition::Command& request);
 // The reply for that response. None: the command needs a transaction.
 std::optional<Reply> read_response(const Command& command, Args args, node::Response& response,
-                                   RandomStream& random);
+                                   Cluster& cluster);
 
 }  // namespace kahuna::gateway::redis

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "kahuna/collections/collection.h"
+#include "kahuna/collections/key_expiry.h"
 #include "kahuna/collections/stream.h"
 #include "kahuna/gateway/redis/cluster/cluster.h"
 #include "kahuna/gateway/redis/protocol/limits.h"
@@ -69,6 +70,9 @@ Result<> TxnDatabase::note_found(std::string_view key, txn::Attempt::Seen&& its,
             .lacks_value = drops && size > 0});
   if (its.exists) found.seen = {.exists = true, .value = std::move(its.value.value), .ttl_ms = {}};
   if (its.exists && its.ttl > Duration()) found.seen.ttl_ms = its.ttl.millis();
+  if (its.exists &&
+      (holds_keys_ || collections::needs_translation(found.seen.value, found.seen.ttl_ms)))
+    translate_found(key, found);
   if (reads_ > kReadsWithoutSnapshotMax && !attempt_.snapshot()) {
     is_overtaken_ = true;
     return fail(ErrorCode::kTimeout, "the transaction reads too many keys without a snapshot");
@@ -170,6 +174,8 @@ Result<Database::Seen> TxnDatabase::read(std::string_view key, bool needs_value)
     progress_.count(0, 0, cluster_.host.clock->now() - sent);
     RETURN_IF_ERROR(note_found(key, std::move(seen), needs_value));
   }
+  if (counts_lookups_)
+    ++(!slot.removes && (slot.value || slot.found->seen.exists) ? lookups_.hits : lookups_.misses);
   if (slot.removes) return Seen();
   Seen seen =
       slot.value ? Seen{.exists = true, .value = *slot.value, .ttl_ms = {}} : slot.found->seen;
@@ -357,6 +363,7 @@ Result<> TxnDatabase::finish(size_t other_bytes) {
   for (auto& [key, slot] : slots_) {
     if (slot.found) commit.add(key.size());
     if (!slot.is_written()) continue;
+    translate_written(key, slot);
     const size_t size = slot.value ? slot.value->size() : 0;
     if (size > partition::kValueBytesMax)
       return fail(ErrorCode::kTooLarge,

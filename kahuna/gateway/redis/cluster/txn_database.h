@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "kahuna/gateway/redis/cluster/attempt_progress.h"
+#include "kahuna/gateway/redis/cluster/counters.h"
 #include "kahuna/gateway/redis/cluster/reconnaissance.h"
 #include "kahuna/gateway/redis/cluster/txn_events.h"
 #include "kahuna/gateway/redis/cluster/unit.h"
@@ -54,6 +55,12 @@ class TxnDatabase final : public Database {
   // After a void run: discards its writes, and fetches what it has skipped. If that fails, the
   // later runs skip nothing, so only a key that a command needs can fail it.
   void rewind();
+
+  // Before the first read. The written keys are held, and keys that are not held read as absent.
+  void hold_keys() { holds_keys_ = true; }
+  // The reads of the command count as hits and misses.
+  void count_lookups(bool counts) { counts_lookups_ = counts; }
+  const Lookups& lookups() const { return lookups_; }
 
   AttemptProgress& progress() { return progress_; }
   // It has failed because its deadline is fixed.
@@ -100,6 +107,10 @@ class TxnDatabase final : public Database {
   void remove_page(std::string_view key, collections::PageId id) override;
   bool has_collections() const override;
   bool has_large_values() const override;
+  bool has_field_expiry() const override;
+  bool has_joined_strings() const override;
+  bool holds_keys() const override { return holds_keys_; }
+  int64_t now_ms() override;
   uint64_t random() override;
   Result<> spend(Duration work) override;
   Duration work() const { return pacer_.done() - run_.earlier_work; }
@@ -126,6 +137,7 @@ class TxnDatabase final : public Database {
     bool flushable = false;
     bool lacks_value = false;  // of a string
     bool is_guess = false;     // its read was skipped
+    bool loses_ttl = false;    // a write must not keep its stored time to live
   };
   struct Page {
     std::optional<std::string> stored, written;  // empty: there is no such page
@@ -173,6 +185,10 @@ class TxnDatabase final : public Database {
   Result<> note_found(std::string_view key, txn::Attempt::Seen&& seen, bool keeps_value);
   Slot& slot_of(std::string_view key);
   Slot& slot_to_write(std::string_view key);
+  // txn_expiry.cc
+  void translate_found(std::string_view key, Found& found);
+  void translate_written(std::string_view key, Slot& slot);
+
   void write_value(std::string_view key, const Slot& slot);
   void set_value(Slot& slot, std::string_view value);
   // The page, and the siblings that are worth the same round trip.
@@ -214,7 +230,10 @@ class TxnDatabase final : public Database {
   size_t bytes_ = 0, dropped_bytes_ = 0;  // read
   size_t page_bytes_ = 0;                 // read since forget_read_pages()
   size_t reads_ = 0, writes_ = 0, refused_bytes_ = 0;
+  int64_t now_ms_ = 0;  // 0: no command has needed it
+  Lookups lookups_;
   bool is_overtaken_ = false, needs_more_time_ = false;
+  bool holds_keys_ = false, counts_lookups_ = false;
 };
 
 // One numbered database of another Database.
@@ -259,6 +278,10 @@ class NumberedDatabase final : public Database {
   }
   bool has_collections() const override { return all_.has_collections(); }
   bool has_large_values() const override { return all_.has_large_values(); }
+  bool has_field_expiry() const override { return all_.has_field_expiry(); }
+  bool has_joined_strings() const override { return all_.has_joined_strings(); }
+  bool holds_keys() const override { return all_.holds_keys(); }
+  int64_t now_ms() override { return all_.now_ms(); }
   uint64_t random() override { return all_.random(); }
   Result<> spend(Duration work) override { return all_.spend(work); }
 

@@ -79,6 +79,7 @@ void TxnDatabase::rewind() {
   writes_ = reserved_ = refused_bytes_ = 0;
   unadmitted_.clear();
   events_ = {};
+  lookups_ = {};
   charge_.set(run_.charge + read_charge() - run_.read_charge);
   progress_.forget_work();
   progress_.count(reads_, bytes_ + page_bytes_);

@@ -15,6 +15,7 @@ namespace kahuna::gateway::redis {
 class Commands {
  public:
   explicit Commands(const Clock& clock);  // the clock outlives it
+  explicit Commands(std::vector<Command> rows);
   Commands(const Commands&) = delete;
   Commands& operator=(const Commands&) = delete;
   // Case does not matter. Null: there is none.
@@ -78,9 +79,9 @@ Result<Reply> getbit(Args args, Database& db);
 Result<Reply> setbit(Args args, Database& db);
 Result<Reply> bitcount(Args args, Database& db);
 Result<Reply> bitpos(Args args, Database& db);
-Result<Reply> bitop(Args args, Database& db);
 
-// --- bitfield.cc and lcs.cc ---
+// --- bitop.cc, bitfield.cc and lcs.cc ---
+Result<Reply> bitop(Args args, Database& db);
 Result<Reply> bitfield(Args args, Database& db);  // BITFIELD_RO, too
 Result<Reply> lcs(Args args, Database& db);
 
@@ -119,7 +120,7 @@ void needs_to_configure(Args args, const NeedRight& need);
 Result<Reply> info(Args args, Scope& scope);
 Result<Reply> config(Args args, Scope& scope);
 Result<Reply> sentinel(Args args, Scope& scope);
-Reply role(Args args, Client& client);
+Result<Reply> role(Args args, Scope& scope);
 Reply wait(Args args, Client& client);
 Reply latency(Args args, Client& client);
 Reply module(Args args, Client& client);

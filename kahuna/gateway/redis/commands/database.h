@@ -18,6 +18,7 @@ class Database : public collections::Storage {
     bool exists = false;
     std::string value;
     std::optional<int64_t> ttl_ms;  // the time that is left; none: the key does not expire
+    bool is_held = false;           // (partition/format/held_keys.h), also if it reads as absent
   };
 
   // Sees the earlier writes of this Database. Errors are the cluster's, and end the command.
@@ -39,7 +40,9 @@ class Database : public collections::Storage {
   // Its value stays as it is.
   virtual void expire(std::string_view key, std::optional<int64_t> ttl_ms) = 0;
   virtual void remove(std::string_view key) = 0;
-  // Adds a keyspace notification to a write of the key. Only streams need it (events.h).
+  // The commands are those of a followed Redis, so a time to live that is over removes no key.
+  virtual bool holds_keys() const { return false; }
+  // Adds a keyspace notification to a write of the key, for events that events.h cannot derive.
   virtual void notify(std::string_view /*key*/, std::string_view /*event*/) {}
 
   // Its number, and the keys of all databases under their prefixes (partition/format/hidden_keys.h).

@@ -71,7 +71,11 @@ constexpr EventType kEventTypes[] = {{},
                                      {"xgroup-createconsumer", 't'},
                                      {"xgroup-delconsumer", 't'},
                                      {"xgroup-destroy", 't'},
-                                     {"xgroup-setid", 't'}};
+                                     {"xgroup-setid", 't'},
+                                     {"hexpire", 'h'},
+                                     {"hpersist", 'h'},
+                                     {"hexpired", 'h'},
+                                     {"pfadd", '$'}};
 static_assert(kEventTypes[uint8_t{partition::kEvictedEvent[0]}].name == "evicted");
 static_assert(kEventTypes[uint8_t{partition::kRestoreEvent[0]}].name == "restore");
 static_assert(kEventTypes[uint8_t{partition::kSetEvent[0]}].name == "set");
@@ -86,7 +90,8 @@ constexpr std::pair<std::string_view, std::string_view> kRenamedEvents[] = {
     {"copy", "copy_to"},     {"lpushx", "lpush"},       {"rpushx", "rpush"},
     {"blpop", "lpop"},       {"brpop", "rpop"},         {"sort", "sortstore"},
     {"hmset", "hset"},       {"hsetnx", "hset"},        {"hgetdel", "hdel"},
-    {"zincrby", "zincr"},    {"bzpopmin", "zpopmin"},   {"bzpopmax", "zpopmax"}};
+    {"zincrby", "zincr"},    {"bzpopmin", "zpopmin"},   {"bzpopmax", "zpopmax"},
+    {"pfmerge", "pfadd"}};
 
 bool zadd_increments(Args args) {
   for (const std::string_view option : args.subspan(2)) {
@@ -116,7 +121,8 @@ std::string events_of_value(const Command& command, Args args, std::string_view 
     return event_code(is_keyword(args[end_of_keys(command, args)], "min") ? "zpopmin" : "zpopmax");
   if (name == "smove") return event_code(key == args[1] ? "srem" : "sadd");
   if (name == "zadd" && zadd_increments(args)) return event_code("zincr");
-  if (name.starts_with('x')) return "";  // commands on streams call Database::notify()
+  // The commands on streams and on the expiry of fields call Database::notify().
+  if (name.starts_with('x') || name == "hexpire" || name == "hpersist") return "";
   for (const auto& [its, event] : kRenamedEvents)
     if (its == name) return event_code(event);
   return event_code(name);
@@ -141,8 +147,10 @@ std::string events_of(const Command& command, Args args, std::string_view key, K
   switch (change) {
     case KeyChange::kValue: return own;
     case KeyChange::kValueAndExpiry: return type.name == "set" ? own + event_code("expire") : own;
-    case KeyChange::kExpiry: return type.name == "restore" ? "" : event_code("expire");
-    case KeyChange::kNoExpiry: return event_code("persist");
+    // The end of a hold leaves the key's own time as it is.
+    case KeyChange::kExpiry:
+      return type.name == "restore" || command.name == "follow" ? "" : event_code("expire");
+    case KeyChange::kNoExpiry: return command.name == "follow" ? "" : event_code("persist");
     case KeyChange::kRemoval: break;
   }
   if (type.name == "rename_to") return event_code("rename_from");

@@ -106,7 +106,7 @@ int64_t Expiry::left(int64_t now_ms) const {
 }
 
 void set_expiry(Database& db, std::string_view key, int64_t ttl_ms) {
-  if (ttl_ms <= 0) return db.remove(key);
+  if (ttl_ms <= 0 && !db.holds_keys()) return db.remove(key);
   db.expire(key, ttl_ms);
 }
 

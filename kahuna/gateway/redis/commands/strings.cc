@@ -101,7 +101,7 @@ Reply value_or_nil(Database::Seen&& seen) {
 
 void put_until(Database& db, std::string_view key, std::string_view value,
                std::optional<int64_t> ttl_ms) {
-  if (ttl_ms && *ttl_ms <= 0) return db.remove(key);
+  if (ttl_ms && *ttl_ms <= 0 && !db.holds_keys()) return db.remove(key);
   db.put(key, StoredText(db, key, value), ttl_ms);
 }
 

@@ -175,31 +175,4 @@ Result<Reply> bitpos(Args args, Database& db) {
   return Reply::integer(*bit == 0 && args.size() < 5 && bits.begin < bits.end ? bits.end : -1);
 }
 
-Result<Reply> bitop(Args args, Database& db) {
-  const std::string verb = lower_case(args[1]);
-  if (verb != "and" && verb != "or" && verb != "xor" && verb != "not") return syntax_error();
-  if (verb == "not" && args.size() != 4)
-    return Reply::error("ERR BITOP NOT must be called with a single source key.");
-  std::string result;
-  for (size_t i = 3; i < args.size(); ++i) {
-    ASSIGN_OR_RETURN(Text found, lookup_text(db, args[i]));
-    if (found.refusal) return *found.refusal;
-    std::string& value = found.seen.value;
-    RETURN_IF_ERROR(db.reserve(value.size() - std::min(result.size(), value.size())));
-    RETURN_IF_ERROR(db.spend(collections::work_of_bytes(result.size())));
-    result.resize(std::max(result.size(), value.size()), verb == "not" ? '\xff' : '\0');
-    value.resize(result.size());
-    if (verb == "and" && i > 3)
-      std::ranges::transform(result, value, result.begin(), std::bit_and<char>());
-    else if (verb == "or")
-      std::ranges::transform(result, value, result.begin(), std::bit_or<char>());
-    else
-      std::ranges::transform(result, value, result.begin(), std::bit_xor<char>());
-  }
-  if (auto refusal = refuse_text(result)) return *std::move(refusal);
-  result.empty() ? db.remove(args[2])
-                 : db.put(args[2], StoredText(db, args[2], result), std::nullopt);
-  return Reply::integer(std::ssize(result));
-}
-
 }  // namespace kahuna::gateway::redis

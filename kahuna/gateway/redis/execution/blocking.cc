@@ -68,7 +68,7 @@ class BlockedCommand {
     std::vector<std::string_view> args(entry_.args().begin(), entry_.args().begin() + ids_at);
     args.insert(args.end(), ids->begin(), ids->end());
     std::optional<Reply> reply = try_once(args, Ticket());
-    while (!reply && await_turn()) {
+    while (!reply && await_entries()) {
       std::vector<Poll*> turns;
       for (auto& [key, its] : state_->polls)
         if (std::exchange(its.has_turn, false)) turns.push_back(&its);
@@ -227,11 +227,19 @@ class BlockedCommand {
         });
   }
 
-  std::optional<size_t> await_turn() {
+  // No write announces that a pending entry has become idle, so a read with CLAIM also polls.
+  bool await_entries() {
+    if (!read_->claim_idle_ms) return await_turn().has_value();
+    const Time next =
+        now() + Duration::millis(std::clamp<int64_t>(*read_->claim_idle_ms / 4, 25, 1000));
+    return await_turn(next) || (now() < until_ && !entry_.is_leaving() && !refusal_);
+  }
+
+  std::optional<size_t> await_turn(Time until = Time::max()) {
     SOMETIMES(redis_client_blocks);
-    while (!entry_.is_leaving() && !refusal_) {
+    while (!entry_.is_leaving() && !refusal_ && now() < until) {
       Poll* first = nullptr;
-      Time wake = until_;
+      Time wake = std::min(until_, until);
       bool is_new = false;  // a first request is open, and may find an element at once
       for (auto& [key, its] : state_->polls) {
         const bool pauses = now() < its.pauses_until;

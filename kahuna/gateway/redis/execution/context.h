@@ -16,6 +16,7 @@
 #include "kahuna/gateway/redis/cluster/waiters.h"
 #include "kahuna/gateway/redis/commands/commands.h"
 #include "kahuna/gateway/redis/execution/executor.h"
+#include "kahuna/gateway/redis/execution/follow_server.h"
 #include "kahuna/gateway/redis/execution/pipeline_conflicts.h"
 #include "kahuna/gateway/redis/execution/text_cache.h"
 #include "kahuna/gateway/redis/execution/watch_turns.h"
@@ -23,7 +24,9 @@
 #include "kahuna/gateway/redis/protocol/writer.h"
 #include "kahuna/gateway/redis/pubsub/publisher.h"
 #include "kahuna/gateway/redis/pubsub/subscriptions.h"
+#include "kahuna/gateway/redis/sentinel/majority_check.h"
 #include "kahuna/gateway/redis/sentinel/monitor.h"
+#include "kahuna/gateway/redis/sentinel/questions.h"
 #include "kahuna/node/api/clients/client_connection.h"
 
 namespace kahuna::gateway::redis {
@@ -47,16 +50,24 @@ struct PortState {
   TextCache<uint64_t> outcomes;                   // receipt_notes.h
   Notices::Loops loops = 0, subscribed_loops = 0;
   std::atomic<size_t> clients = 0, blocked = 0;
+  std::atomic<uint64_t> memory_peak = 0;  // as far as INFO has seen it
   std::atomic<uint64_t> last_client = 0, refused_clients = 0;
   std::atomic<uint16_t> number = 0;
   SentinelState sentinel;
   WatchTurns turns;
   Duration leader_timeout = kRequestTimeout;
+  std::atomic<bool> is_cut_off = false;  // majority_check.h
+  std::array<PortCounters, kLoopsMax> counters;
+  // For the Sentinel's own port. Each loop uses only its own.
+  std::array<std::weak_ptr<ServerContext>, kLoopsMax> contexts;
 };
 
 // For INFO.
 struct NodeFigures {
-  uint64_t memory = 0, memory_max = 0, store_bytes = 0;
+  uint64_t memory = 0, memory_max = 0, store_bytes = 0, expired_keys = 0;
+  uint64_t command_count = 0, commands_per_second = 0;  // since the start, and the last figures
+  Time measured;
+  node::ProcessFigures process;
   std::vector<node::Meter::Operation> commands;
 };
 
@@ -69,10 +80,12 @@ struct ServerContext : std::enable_shared_from_this<ServerContext> {
   // Counts a command for the node's operators. Null: it is refused.
   node::Meter::Begun begin(const Command* command);
   void close_clients();
+  // Of this loop. A script has none.
+  Client* client_of(const Scope& scope);
 
   Cluster cluster;
   const std::shared_ptr<PortState> port;
-  Commands commands;
+  Commands commands, sentinel_commands;
   SeenStates seen;
   PipelineConflicts pipeline_conflicts;
   const http::Limits& limits;
@@ -88,8 +101,10 @@ struct ServerContext : std::enable_shared_from_this<ServerContext> {
                            subscriptions,
                            {port->sentinel, port->loops, port->subscribed_loops, port->clients,
                             [this] { close_clients(); }}};
+  MajorityCheck majority{cluster, notices, port->is_cut_off};
+  FollowServer follow{*this, *cluster.host.clock};
   std::vector<std::unique_ptr<lua::Interpreter>> interpreters;  // idle ones
-  std::map<uint64_t, const Client*> clients;                    // by id
+  std::map<uint64_t, Client*> clients;                          // by id
 
   // The last numbers of INFO, and their ends.
   NodeFigures figures;
@@ -115,6 +130,8 @@ struct Client {
   const Command* last_command = nullptr;
   Subscriber* subscriber = nullptr;
   node::ClientConnection* record = nullptr;  // null: a script
+  bool has_seen_cut_off = false;             // the node has called itself a replica for that reason
+  SentinelQuestions questions = {};
 
   bool inspects(const Command& command) const {
     return command.inspects || (is_no_touch && command.name != "touch");

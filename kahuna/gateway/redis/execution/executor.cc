@@ -169,14 +169,18 @@ Result<> send_messages(Suspend s, ServerContext& context, const Unit& unit, Outc
 
 }  // namespace
 
-Result<Replies> submit(Suspend s, ServerContext& context, const Unit& unit, std::string_view key) {
-  // EXPIREAT needs the members' time of day, which a node knows once another one has answered.
+Result<> await_time_of_day(Suspend s, ServerContext& context) {
   node::FrontendApi& service = context.cluster.service;
   if (!service.view().agreed_clock().is_set() &&
       service.leader_of(node::kMetaPartition) != service.view().self()) {
     node::Response now = context.cluster.call(s, {.command = {.kind = node::kTimestampRequest}});
     if (!now.ok()) return fail(std::move(now.error));
   }
+  return {};
+}
+
+Result<Replies> submit(Suspend s, ServerContext& context, const Unit& unit, std::string_view key) {
+  RETURN_IF_ERROR(await_time_of_day(s, context));
   ASSIGN_OR_RETURN(Outcome outcome, run_unit_at_leader(s, context, unit, key));
   if (outcome.messages.empty()) return std::move(outcome.replies);
   RETURN_IF_ERROR(send_messages(s, context, unit, outcome));

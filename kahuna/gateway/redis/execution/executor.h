@@ -17,6 +17,9 @@
 
 namespace kahuna::gateway::redis {
 
+// EXPIREAT needs the members' time of day, which a node knows once another one has answered.
+Result<> await_time_of_day(Suspend s, ServerContext& context);
+
 // Runs a unit at the right place, and publishes its messages. `key` takes the place of its first key.
 Result<Replies> submit(Suspend s, ServerContext& context, const Unit& unit,
                        std::string_view key = {});

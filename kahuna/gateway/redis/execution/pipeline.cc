@@ -73,7 +73,7 @@ class Run {
 
  private:
   std::optional<Reply> reply_to(const Entry& entry, node::Response& response) {
-    return read_response(*entry.command, entry.args(), response, context_.cluster.random);
+    return read_response(*entry.command, entry.args(), response, context_.cluster);
   }
 
   // For keys of one partition, the common anchor would add a second one to the commit.

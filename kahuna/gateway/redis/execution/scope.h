@@ -22,6 +22,7 @@ struct Scope {
   bool delays_others = false;                // other clients' units wait for this transaction
   bool is_slow = false;                      // set by a unit that has ended for that reason
   Duration earlier_work = {};                // of the units ahead of it in the transaction
+  uint64_t client = 0;                       // outside of a transaction: the id of its Client
 };
 
 // Runs a command that has `run` or `run_in_scope` inside the scope's transaction.

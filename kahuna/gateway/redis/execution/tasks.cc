@@ -45,8 +45,11 @@ void run_in_scope(ServerContext& context, CountedPtr<Entry> entry) {
   context.cluster.spawn("redis scope", [&context, entry = std::move(entry)](Suspend s) {
     s.set_charge(entry->make_charge());
     s.charge()->set_abandoned_check([entry] { return entry->is_abandoned(); });
-    Scope scope{
-        .s = s, .context = context, .database = entry->database, .grants = entry->grants.get()};
+    Scope scope{.s = s,
+                .context = context,
+                .database = entry->database,
+                .grants = entry->grants.get(),
+                .client = entry->client};
     const Result<Reply> reply = entry->command->run_in_scope(entry->args(), scope);
     const bool is_abandoned = s.charge()->is_abandoned();
     s.set_charge(nullptr);

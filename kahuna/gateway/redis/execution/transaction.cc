@@ -60,8 +60,10 @@ class SharedRun {
     open_ = batch_.units<Execution>();
     batch_.sender().inspects =
         std::ranges::all_of(open_, [](const Execution* each) { return inspects(each->unit); });
+    batch_.sender().takes_headers = true;
     MemoryCharge& charge = *batch_.sender().charge;
     TxnDatabase db(s_, cluster_, batch_.sender(), *attempt, charge, new_progress());
+    if (open_.front()->unit.holds_keys) db.hold_keys();
     Result<End> end = try_once(*attempt, db);
     const bool is_large = db.progress().is_large();
     if (!end && !batch_.is_shared()) {
@@ -291,6 +293,8 @@ class SharedRun {
     if (!committed && !MUTANT(redis_overlooks_a_conflict)) return End::kConflict;
     if (open_.front()->unit.is_pipeline && batch_.is_queued())
       context_.pipeline_conflicts.on_commit(batch_.conflicts() > 0, cluster_.host.clock->now());
+    cluster_.counters.hits.add(db.lookups().hits);
+    cluster_.counters.misses.add(db.lookups().misses);
     for (size_t i = 0; i < open_.size(); ++i) {
       outcomes[i].contended = batch_.contended_key_of(*open_[i]);
       open_[i]->done(std::move(outcomes[i]));
@@ -317,6 +321,7 @@ Result<Reply> run_inside(const Command& command, Args args, Scope& scope) {
   RETURN_IF_ERROR(scope.txn->spend(kArgumentWork * std::ssize(args)));
   scope.txn->events().begin(command, args,
                             command.writes && scope.context.event_setting.needs_events());
+  scope.txn->count_lookups(command.run && !command.writes);
   if (!command.run) return command.run_in_scope(args, scope);
   if (scope.database == 0) return command.run(args, *scope.txn);
   NumberedDatabase db(*scope.txn, scope.database);

@@ -104,8 +104,9 @@ void Subscriptions::add(uint64_t id, Subscriber& subscriber, std::string_view na
   if (!subscriber.by_kind[std::to_underlying(kind)].emplace(name).second) return;
   ++subscriber.count;
   subscriber.name_bytes += name.size();
-  table(kind)[std::string(name)][id] = &subscriber;
-  if (may_match_events(name, kind == ChannelKind::kPattern)) ++events_.subscriptions;
+  table(kind, subscriber.is_of_sentinel)[std::string(name)][id] = &subscriber;
+  if (!subscriber.is_of_sentinel && may_match_events(name, kind == ChannelKind::kPattern))
+    ++events_.subscriptions;
 }
 
 void Subscriptions::remove(uint64_t id, Subscriber& subscriber, const std::string& name,
@@ -113,10 +114,12 @@ void Subscriptions::remove(uint64_t id, Subscriber& subscriber, const std::strin
   if (subscriber.by_kind[std::to_underlying(kind)].erase(name) == 0) return;
   --subscriber.count;
   subscriber.name_bytes -= name.size();
-  const auto found = table(kind).find(name);
+  Table& its = table(kind, subscriber.is_of_sentinel);
+  const auto found = its.find(name);
   found->second.erase(id);
-  if (found->second.empty()) table(kind).erase(found);
-  if (may_match_events(name, kind == ChannelKind::kPattern)) --events_.subscriptions;
+  if (found->second.empty()) its.erase(found);
+  if (!subscriber.is_of_sentinel && may_match_events(name, kind == ChannelKind::kPattern))
+    --events_.subscriptions;
 }
 
 void Subscriptions::remove_all(uint64_t id, Subscriber& subscriber) {
@@ -126,14 +129,21 @@ void Subscriptions::remove_all(uint64_t id, Subscriber& subscriber) {
 }
 
 std::vector<Subscriptions::Receivers> Subscriptions::receivers_of(std::string_view channel) {
+  std::vector<Receivers> receivers;
+  add_receivers(channel, /*of_sentinel=*/false, receivers);
+  if (channel == kSwitchChannel) add_receivers(channel, /*of_sentinel=*/true, receivers);
+  return receivers;
+}
+
+void Subscriptions::add_receivers(std::string_view channel, bool of_sentinel,
+                                  std::vector<Receivers>& receivers) {
   const bool is_shard = channel.starts_with(kShardPrefix);
   if (is_shard) channel.remove_prefix(kShardPrefix.size());
-  std::vector<Receivers> receivers;
-  const Table& exact = table(is_shard ? ChannelKind::kShard : ChannelKind::kPlain);
+  const Table& exact = table(is_shard ? ChannelKind::kShard : ChannelKind::kPlain, of_sentinel);
   if (const auto found = exact.find(channel); found != exact.end())
     receivers.push_back({found->second, {is_shard ? "smessage" : "message", channel}});
-  if (is_shard && !MUTANT(redis_pattern_gets_shard_messages)) return receivers;
-  for (const auto& [pattern, subscribers] : table(ChannelKind::kPattern)) {
+  if (is_shard && !MUTANT(redis_pattern_gets_shard_messages)) return;
+  for (const auto& [pattern, subscribers] : table(ChannelKind::kPattern, of_sentinel)) {
     const Result<bool> is_wanted = fits_in_time(pattern, channel);
     if (!is_wanted) {
       // These subscribers may miss the message.
@@ -142,7 +152,6 @@ std::vector<Subscriptions::Receivers> Subscriptions::receivers_of(std::string_vi
       receivers.push_back({subscribers, {"pmessage", pattern, channel}});
     }
   }
-  return receivers;
 }
 
 int64_t Subscriptions::deliver(std::string_view channel, std::string_view text) {
@@ -215,7 +224,7 @@ void Subscriptions::drop_partial(Source& source) {
 // The notice has a ChannelKind, and a pattern or names. The answer has each
 // matching name with its subscribers.
 void Subscriptions::on_channels(Unpacker& in, Packer& out) const {
-  const Table& table = tables_[in.number() % tables_.size()];
+  const Table& table = tables_[in.number() % std::size(kChannelKinds)];
   if (in.number() != 0) {
     const std::string_view pattern = in.text();
     for (const auto& [name, subscribers] : table)

@@ -34,6 +34,8 @@ class Subscriber {
   const Names& names(ChannelKind kind) const { return by_kind[std::to_underlying(kind)]; }
   size_t subscriptions() const { return count; }
 
+  bool is_of_sentinel = false;  // it gets only the Sentinel's events, whatever its names are
+
   // Subscriptions writes these.
   std::array<Names, std::size(kChannelKinds)> by_kind;
   size_t count = 0, name_bytes = 0;
@@ -75,7 +77,10 @@ class Subscriptions {
     std::vector<std::string_view> items;
   };
 
-  Table& table(ChannelKind kind) { return tables_[std::to_underlying(kind)]; }
+  Table& table(ChannelKind kind, bool of_sentinel = false) {
+    return tables_[std::to_underlying(kind) + (of_sentinel ? std::size(kChannelKinds) : 0)];
+  }
+  void add_receivers(std::string_view channel, bool of_sentinel, std::vector<Receivers>& receivers);
   std::vector<Receivers> receivers_of(std::string_view channel);
   // Reads the head of a batch. Null: it is outdated.
   Source* begin_batch(bool names_nodes, Unpacker& in);
@@ -87,7 +92,7 @@ class Subscriptions {
 
   Cluster& cluster_;
   Notices::Loops& loops_;  // those with subscribers
-  std::array<Table, std::size(kChannelKinds)> tables_;
+  std::array<Table, 2 * std::size(kChannelKinds)> tables_;
   KeyEvents events_;
   std::map<std::pair<uint64_t, uint64_t>, Source> sources_;  // by node and loop
   size_t preparing_ = 0;

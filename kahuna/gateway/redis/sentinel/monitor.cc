@@ -39,14 +39,21 @@ SentinelMonitor::SentinelMonitor(Cluster& cluster, Notices& notices, Subscriptio
   const auto on_probe = [this](Unpacker& in, Packer& out) {
     if (cluster_.service.view().is_closed()) return;
     if (in.number() != 0) wake();
-    const Address own = options().advertise;
-    out.text(own.host).number(own.port);
+    const SentinelOptions own = options();
+    out.text(own.advertise.host).number(own.advertise.port);
+    // Each loop adds its answer, and older nodes read only the first address.
+    const Address& sentinel = own.own_advertise.port != 0 ? own.own_advertise : own.advertise;
+    out.text(sentinel.host).number(sentinel.port);
   };
   const auto on_switch = [&subscriptions](Unpacker& in, Packer&) {
     subscriptions.deliver(kSwitchChannel, in.text());
   };
   notices.on(Notice::kProbe, on_probe, &port_.loops);
   notices.on(Notice::kSwitch, on_switch, &port_.subscribed_loops);
+  notices.on(Notice::kListed, [this](Unpacker&, Packer&) {
+    const std::scoped_lock lock(port_.state.mutex);
+    port_.state.was_listed = true;
+  });
   notices.on(Notice::kCutOff, [this](Unpacker&, Packer&) { port_.close_clients(); }, &port_.loops);
 }
 
@@ -82,6 +89,23 @@ SentinelView SentinelMonitor::view(Suspend s) {
       return {state.options.name, node.self(), is_known ? state.master : NodeId(), state.serving,
               members};
   }
+}
+
+void SentinelMonitor::notify_replicas(Suspend s, const SentinelView& view) {
+  std::vector<NodeId> nodes;
+  for (const auto& [node, ports] : view.serving) nodes.push_back(node);
+  notices_.ask(s, nodes, make_notice(Notice::kListed).bytes);
+}
+
+std::optional<Address> SentinelMonitor::master_of_replica(Suspend s) {
+  {
+    const std::scoped_lock lock(port_.state.mutex);
+    if (!port_.state.was_listed) return std::nullopt;
+  }
+  const Result<Master> master = read_master(s);
+  if (!master || !master->node || master->node == cluster_.service.view().self())
+    return std::nullopt;
+  return master->address;
 }
 
 void SentinelMonitor::monitor(Suspend s) {
@@ -228,7 +252,12 @@ void SentinelMonitor::probe_others(NodeId master) {
 std::optional<Address> SentinelMonitor::take_probe(NodeId node, const node::Response& response) {
   Unpacker in(response.value);
   const std::scoped_lock lock(port_.state.mutex);
-  if (response.ok() && !in.is_at_end()) return port_.state.serving[node] = unpack_address(in);
+  if (response.ok() && !in.is_at_end()) {
+    NodePorts& ports = port_.state.serving[node];
+    ports.redis = unpack_address(in);
+    ports.sentinel = in.is_at_end() ? ports.redis : unpack_address(in);
+    return ports.redis;
+  }
   port_.state.serving.erase(node);
   return std::nullopt;
 }

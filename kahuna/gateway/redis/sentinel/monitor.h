@@ -9,7 +9,9 @@
 //        ask a Sentinel only when they connect;
 //   SEN4 one loop of a node monitors, and only while clients depend on it;
 //   SEN5 if the cluster has a gathering node (kahuna/placement/gathering.h), it becomes the master
-//        when it answers. Meta's leader replaces a silent master then, as the likely next one.
+//        when it answers. Meta's leader replaces a silent master then, as the likely next one;
+//   SEN6 a node that a Sentinel has listed as a replica answers ROLE so, while another node is the
+//        master. Any other node answers as a master, for the clients that use no Sentinel.
 #pragma once
 
 #include <functional>
@@ -25,10 +27,14 @@ namespace kahuna::gateway::redis {
 
 inline constexpr Duration kMasterDownAfter = Duration::seconds(1);
 
+struct NodePorts {
+  Address redis, sentinel;  // the same, if the Sentinel has no port of its own
+};
+
 struct SentinelView {
   std::string name;
-  NodeId self, master;                // the master is in `serving`; none: SEN2
-  std::map<NodeId, Address> serving;  // Redis ports that have answered their last probe
+  NodeId self, master;                  // the master is in `serving`; none: SEN2
+  std::map<NodeId, NodePorts> serving;  // the nodes that have answered their last probe
   size_t members = 0;
 };
 
@@ -36,11 +42,12 @@ struct SentinelView {
 struct SentinelState {
   std::mutex mutex;
   SentinelOptions options;
-  std::map<NodeId, Address> serving;
+  std::map<NodeId, NodePorts> serving;
   NodeId master;
   Time confirmed;  // the master, or else the start of monitoring
   Time wanted_until;
   bool is_monitoring = false;
+  bool was_listed = false;  // SEN6
 };
 
 // Each loop has one.
@@ -58,6 +65,11 @@ class SentinelMonitor {
   void wake();
   // Waits for a failover that is under way.
   SentinelView view(Suspend s);
+  SentinelOptions options() const;
+  // SEN6. Precedes a reply that lists the replicas of the view.
+  void notify_replicas(Suspend s, const SentinelView& view);
+  // None: this node answers as a master.
+  std::optional<Address> master_of_replica(Suspend s);
 
  private:
   struct Master {
@@ -77,7 +89,6 @@ class SentinelMonitor {
   };
 
   Time now() const { return cluster_.host.clock->now(); }
-  SentinelOptions options() const;
   void monitor(Suspend s);
   // False: monitoring has ended.
   bool continues(const Period& period);

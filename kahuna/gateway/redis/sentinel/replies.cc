@@ -11,14 +11,9 @@ namespace {
 
 using InstanceFields = std::vector<std::pair<std::string, std::string>>;
 
-// 40 digits, as in Redis.
-std::string run_id_of(NodeId node) {
-  return std::string(24, '0') + hex_digits(node.value(), 16);
-}
-
 Reply describe_instance(const SentinelView& view, NodeId node, std::string name,
-                        InstanceFields fields) {
-  const Address& address = view.serving.at(node);
+                        InstanceFields fields, Address NodePorts::* port = &NodePorts::redis) {
+  const Address& address = view.serving.at(node).*port;
   fields.insert(fields.begin(), {{"name", std::move(name)},
                                  {"ip", address.host},
                                  {"port", std::to_string(address.port)},
@@ -42,10 +37,10 @@ Reply describe_master(const SentinelView& view) {
 Reply list_replicas(const SentinelView& view) {
   Reply list = Reply::list({});
   if (!view.master) return list;
-  const Address& master = view.serving.at(view.master);
-  for (const auto& [node, address] : view.serving)
+  const Address& master = view.serving.at(view.master).redis;
+  for (const auto& [node, ports] : view.serving)
     if (node != view.master)
-      list.items.push_back(describe_instance(view, node, to_string(address),
+      list.items.push_back(describe_instance(view, node, to_string(ports.redis),
                                              {{"flags", "slave"},
                                               {"master-link-status", "ok"},
                                               {"master-host", master.host},
@@ -55,9 +50,10 @@ Reply list_replicas(const SentinelView& view) {
 
 Reply list_sentinels(const SentinelView& view) {
   Reply list = Reply::list({});
-  for (const auto& [node, address] : view.serving)
+  for (const auto& [node, ports] : view.serving)
     if (node != view.self)
-      list.items.push_back(describe_instance(view, node, run_id_of(node), {{"flags", "sentinel"}}));
+      list.items.push_back(describe_instance(view, node, run_id_of(node), {{"flags", "sentinel"}},
+                                             &NodePorts::sentinel));
   return list;
 }
 
@@ -74,6 +70,10 @@ std::optional<Reply> reply_about_master(std::string_view verb, const SentinelVie
 
 }  // namespace
 
+std::string run_id_of(NodeId node) {
+  return std::string(24, '0') + hex_digits(node.value(), 16);
+}
+
 // Without a master, the replies are those that make clients ask their next Sentinel.
 Reply sentinel_reply(Args args, const SentinelView& view) {
   const std::string verb = lower_case(args[1]);
@@ -82,7 +82,7 @@ Reply sentinel_reply(Args args, const SentinelView& view) {
     return view.master ? Reply::list({describe_master(view)}) : Reply::list({});
   if (args.size() == 3 && verb == "get-master-addr-by-name") {
     if (!view.master || args[2] != view.name) return {.kind = Reply::Kind::kNilList};
-    const Address& master = view.serving.at(view.master);
+    const Address& master = view.serving.at(view.master).redis;
     return Reply::list({Reply::bulk(master.host), Reply::bulk(std::to_string(master.port))});
   }
   if (std::optional<Reply> reply = reply_about_master(verb, view); reply && args.size() == 3) {

@@ -5,6 +5,8 @@
 
 namespace kahuna::gateway::redis {
 
+// 40 digits, as in Redis.
+std::string run_id_of(NodeId node);
 Reply sentinel_reply(Args args, const SentinelView& view);
 
 }  // namespace kahuna::gateway::redis

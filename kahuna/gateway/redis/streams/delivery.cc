@@ -66,6 +66,26 @@ Result<Reply> Delivery::read_again(StreamId after, uint64_t count) {
   return Reply::list(std::move(entries));
 }
 
+Result<Reply> Delivery::claim_idle(int64_t idle_ms_min, uint64_t count) {
+  const int64_t delivered_ms_max = idle_ms_min > 0 ? now_ - idle_ms_min : INT64_MAX;
+  ASSIGN_OR_RETURN(auto idle,
+                   list_pending(db_, stream_, group_, {.delivered_ms_max = delivered_ms_max}));
+  std::ranges::stable_sort(idle, {}, &PendingEntry::delivered_ms);
+  std::vector<Reply> entries;
+  for (const PendingEntry& each : idle) {
+    if (entries.size() == count) break;
+    ASSIGN_OR_RETURN(const bool is_present, stream_.contains(each.id));
+    if (!is_present) continue;
+    ASSIGN_OR_RETURN(
+        Reply entry,
+        claim({.id = each.id, .delivered_ms = now_, .deliveries = each.deliveries + 1}, false));
+    entry.items.push_back(Reply::integer(idle_ms(each.delivered_ms, now_)));
+    entry.items.push_back(count_reply(each.deliveries));
+    entries.push_back(std::move(entry));
+  }
+  return Reply::list(std::move(entries));
+}
+
 Result<bool> Delivery::keep_if_present(StreamId id) {
   ASSIGN_OR_RETURN(const bool is_present, stream_.contains(id));
   if (is_present) return true;

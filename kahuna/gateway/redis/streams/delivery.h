@@ -16,6 +16,9 @@ class Delivery {
   // The consumer's own pending entries.
   Result<Reply> read_again(StreamId after, uint64_t count);
 
+  // The pending entries of any consumer that have been idle for so long, the oldest delivery first.
+  Result<Reply> claim_idle(int64_t idle_ms_min, uint64_t count);
+
   // False: the stream no longer has the entry, which is then no longer pending.
   Result<bool> keep_if_present(StreamId id);
   // Makes the entry this consumer's, and returns it or its id.

@@ -1,5 +1,5 @@
 // Commands that add, list and remove entries.
-#include "kahuna/gateway/redis/streams/access.h"
+#include "kahuna/gateway/redis/streams/references.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::redis::streams {
@@ -11,6 +11,7 @@ constexpr uint64_t kBlockEntries = 100, kBlockBytes = 4096, kTrimmedEntriesDefau
 struct Trim {
   std::optional<uint64_t> length_max, limit;
   std::optional<StreamId> id_min;
+  std::optional<Removal> removal;
   bool is_approximate = false;
 
   bool is_set() const { return length_max || id_min; }
@@ -63,6 +64,8 @@ Result<AddOptions> parse_add_options(Args args, bool adds) {
       i += taken;
     } else if (has_next && is_keyword(args[i], "limit")) {
       ASSIGN_OR_RETURN(trim.limit, parse_trim_count(args[++i], "LIMIT"));
+    } else if (const auto removal = removal_named(args[i]); removal && !trim.removal) {
+      trim.removal = removal;
     } else if (!adds) {
       return refuse_syntax();
     } else if (is_keyword(args[i], "nomkstream")) {
@@ -82,6 +85,25 @@ Result<AddOptions> parse_add_options(Args args, bool adds) {
   return options;
 }
 
+// Removes up to `count` entries one by one, since each may be pending in a group.
+Result<uint64_t> trim_released(Stream& stream, const Trim& trim, Removal removal, uint64_t count) {
+  ASSIGN_OR_RETURN(References references, References::open(stream, removal));
+  std::vector<StreamId> released;
+  const auto release = [&](StreamId id, Stream::Fields) -> Result<bool> {
+    if (released.size() == count || (trim.id_min && id >= *trim.id_min)) return false;
+    ASSIGN_OR_RETURN(const bool is_released, references.release(id));
+    if (is_released) released.push_back(id);
+    return true;
+  };
+  RETURN_IF_ERROR(
+      stream.visit({.last = references.last_releasable()}, Direction::kForward, release));
+  // Only a deletion counts towards the highest deleted id.
+  const collections::StreamHistory history = stream.history();
+  for (const StreamId id : released) RETURN_IF_ERROR(stream.erase(id));
+  stream.set_history(history);
+  return released.size();
+}
+
 Result<uint64_t> apply_trim(Stream& stream, const Trim& trim) {
   uint64_t count = stream.size() - std::min(stream.size(), trim.length_max.value_or(kNoLimit));
   if (trim.id_min) {
@@ -94,6 +116,9 @@ Result<uint64_t> apply_trim(Stream& stream, const Trim& trim) {
       count -= count % std::clamp<uint64_t>(kBlockBytes / entry_bytes, 1, kBlockEntries);
     }
   }
+  if (const Removal removal = trim.removal.value_or(Removal::kKeepsPending);
+      count > 0 && removal != Removal::kKeepsPending)
+    return trim_released(stream, trim, removal, count);
   RETURN_IF_ERROR(stream.erase_oldest(count));
   return count;
 }

@@ -12,6 +12,13 @@ Result<int64_t> parse_block_ms(std::string_view text) {
   return *ms;
 }
 
+Result<int64_t> parse_claim_idle_ms(std::string_view text) {
+  const std::optional<int64_t> ms = read_integer(text);
+  if (!ms) return refuse("min-idle-time is not an integer or out of range");
+  if (*ms < 0) return refuse("min-idle-time must be a positive integer");
+  return *ms;
+}
+
 std::unexpected<Error> refuse_group_option(const std::string& option) {
   return refuse("The " + option +
                 " option is only supported by XREADGROUP. You called XREAD instead.");
@@ -46,12 +53,26 @@ Result<Reply> read_alone(Database& db, Stream& stream, const Read& read, std::st
   return first ? entries_reply(db, stream, {*first}, read.count) : Reply::list({});
 }
 
+// With CLAIM each entry also has its idle time and its earlier deliveries.
+Result<Reply> read_undelivered(Delivery& delivery, const Read& read) {
+  if (!read.claim_idle_ms) return delivery.read_new(read.count, read.is_acknowledged);
+  ASSIGN_OR_RETURN(Reply entries, delivery.claim_idle(*read.claim_idle_ms, read.count));
+  if (entries.items.size() == read.count) return entries;
+  ASSIGN_OR_RETURN(Reply fresh,
+                   delivery.read_new(read.count - entries.items.size(), read.is_acknowledged));
+  for (Reply& entry : fresh.items) {
+    entry.items.insert(entry.items.end(), 2, count_reply(0));
+    entries.items.push_back(std::move(entry));
+  }
+  return entries;
+}
+
 Result<Reply> read_in_group(Database& db, Stream& stream, const Read& read, std::string_view id,
                             Now now) {
   ASSIGN_OR_RETURN(Group group, find_group(stream, *read.group));
   ASSIGN_OR_RETURN(Delivery delivery,
                    Delivery::begin(db, stream, std::move(group), read.consumer, now));
-  ASSIGN_OR_RETURN(Reply entries, id == ">" ? delivery.read_new(read.count, read.is_acknowledged)
+  ASSIGN_OR_RETURN(Reply entries, id == ">" ? read_undelivered(delivery, read)
                                             : delivery.read_again(*StreamId::read(id), read.count));
   RETURN_IF_ERROR(delivery.finish());
   return entries;
@@ -77,6 +98,9 @@ Result<Read> parse_read(Args args) {
       if (!has_group) return refuse_group_option("GROUP");
       read.group = args[++i];
       read.consumer = args[++i];
+    } else if (left > 0 && is_keyword(args[i], "claim")) {
+      if (!has_group) return refuse_group_option("CLAIM");
+      ASSIGN_OR_RETURN(read.claim_idle_ms, parse_claim_idle_ms(args[++i]));
     } else if (is_keyword(args[i], "noack")) {
       if (!has_group) return refuse_group_option("NOACK");
       read.is_acknowledged = true;

@@ -13,7 +13,8 @@ struct Read {
   Args keys, ids;  // the last arguments
   std::optional<std::string_view> group;
   std::string_view consumer;
-  std::optional<int64_t> block_ms;  // 0: for ever
+  std::optional<int64_t> block_ms;       // 0: for ever
+  std::optional<int64_t> claim_idle_ms;  // pending entries of this age come first
   uint64_t count = UINT64_MAX;
   bool is_acknowledged = false;
 };

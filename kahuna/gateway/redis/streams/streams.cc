@@ -34,6 +34,8 @@ std::vector<Command> stream_commands(const std::function<Now()>& now) {
       row("xadd", -5, kWrites, xadd),
       row("xtrim", -4, kWrites, xtrim),
       row("xdel", -3, kWrites, xdel),
+      row("xdelex", -5, kWrites, xdelex),
+      row("xackdel", -6, kWrites, xackdel),
       row("xsetid", -3, kWrites, xsetid),
       row("xlen", 2, kReads, xlen),
       row("xrange", -4, kReads, xrange),

@@ -19,6 +19,10 @@ Result<Reply> xsetid(Args args, Database& db, Now now);
 Result<Reply> xlen(Args args, Database& db, Now now);
 Result<Reply> xrange(Args args, Database& db, Now now);  // XREVRANGE, too
 
+// --- deletions.cc ---
+Result<Reply> xdelex(Args args, Database& db, Now now);
+Result<Reply> xackdel(Args args, Database& db, Now now);
+
 // --- pending.cc ---
 Result<Reply> xack(Args args, Database& db, Now now);
 Result<Reply> xpending(Args args, Database& db, Now now);

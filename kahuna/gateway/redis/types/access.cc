@@ -29,6 +29,7 @@ Result<Collection> open_key(Database& db, std::string_view key, Type type, Type 
 }
 
 Result<> store(Database& db, Collection& collection) {
+  if (collection.has_expired_fields()) db.notify(collection.key(), "hexpired");
   ASSIGN_OR_RETURN(const std::string value, within_limits(collection.save()));
   if (!value.empty())
     db.replace(collection.key(), value);
@@ -83,13 +84,19 @@ Result<Items> random_items(Database& db, Collection& collection, int64_t count) 
     items.push_back(Item::of(element));
     return true;
   };
+  // Ranks would also count the fields that have expired.
+  ASSIGN_OR_RETURN(const Items live,
+                   collection.has_expired_fields() ? all_items(db, collection) : Items());
   std::set<uint64_t> chosen;
   for (uint64_t i = 0; i < wanted; ++i) {
     // Floyd's algorithm draws distinct ranks.
     const uint64_t end = count < 0 ? size : size - wanted + i + 1;
     uint64_t rank = db.random() % end;
     if (count > 0 && !chosen.insert(rank).second) rank = *chosen.insert(end - 1).first;
-    RETURN_IF_ERROR(collection.visit(rank, 1, Direction::kForward, add));
+    if (!live.empty())
+      RETURN_IF_ERROR(add(live[rank].view()));
+    else
+      RETURN_IF_ERROR(collection.visit(rank, 1, Direction::kForward, add));
   }
   return items;
 }

@@ -79,7 +79,7 @@ Result<Reply> restore_value(Args args, Database& db, int64_t now_ms) {
     return Reply::error("BUSYKEY Target key name already exists.");
   ASSIGN_OR_RETURN(const int64_t ttl_ms, parse_integer(args[2]));
   if (ttl_ms < 0) return refuse("Invalid TTL value, must be >= 0");
-  ASSIGN_OR_RETURN(const std::string value, build_from_dump(db, args[1], args[3], {now_ms}));
+  ASSIGN_OR_RETURN(const std::string value, build_from_dump(db, args[1], args[3], {db.now_ms()}));
   db.put(args[1], value, std::nullopt);
   // Expiry bounds the time that is left until a moment.
   if (ttl_ms > 0)

@@ -4,14 +4,17 @@
 #include "kahuna/gateway/redis/commands/commands.h"
 #include "kahuna/gateway/redis/protocol/text.h"
 #include "kahuna/gateway/redis/types/access.h"
+#include "kahuna/gateway/redis/types/field_arguments.h"
 #include "kahuna/gateway/redis/types/rows.h"
 
 namespace kahuna::gateway::redis::types {
 namespace {
 
-Result<> store_field(Database& db, Collection& hash, std::string_view field,
-                     std::string_view value) {
-  RETURN_IF_ERROR(within_limits(hash.put({field, value})));
+// The field keeps the deadline of `before`.
+Result<> store_field(Database& db, Collection& hash, std::string_view field, std::string_view value,
+                     const std::optional<Element>& before) {
+  RETURN_IF_ERROR(within_limits(
+      hash.put({.name = field, .value = value, .expires_ms = before ? before->expires_ms : 0})));
   return store(db, hash);
 }
 
@@ -30,7 +33,7 @@ Result<Reply> hset(Args args, Database& db) {
 Result<Reply> hsetnx(Args args, Database& db) {
   ASSIGN_OR_RETURN(Collection hash, open_key(db, args[1], Type::kHash));
   ASSIGN_OR_RETURN(const std::optional<Element> found, hash.find(args[2]));
-  if (!found) RETURN_IF_ERROR(store_field(db, hash, args[2], args[3]));
+  if (!found) RETURN_IF_ERROR(store_field(db, hash, args[2], args[3], found));
   return count_reply(found ? 0 : 1);
 }
 
@@ -54,7 +57,7 @@ Result<Reply> hincrby(Args args, Database& db) {
   int64_t sum = 0;
   if (__builtin_add_overflow(*before, amount, &sum))
     return refuse("increment or decrement would overflow");
-  RETURN_IF_ERROR(store_field(db, hash, args[2], std::to_string(sum)));
+  RETURN_IF_ERROR(store_field(db, hash, args[2], std::to_string(sum), found));
   return Reply::integer(sum);
 }
 
@@ -68,21 +71,16 @@ Result<Reply> hincrbyfloat(Args args, Database& db) {
   if (!before) return refuse("hash value is not a float");
   if (!std::isfinite(*before + *amount)) return refuse("increment would produce NaN or Infinity");
   const std::string sum = float_text(*before + *amount);
-  RETURN_IF_ERROR(store_field(db, hash, args[2], sum));
+  RETURN_IF_ERROR(store_field(db, hash, args[2], sum, found));
   return Reply::bulk(sum);
 }
 
 Result<Reply> hgetdel(Args args, Database& db) {
   ASSIGN_OR_RETURN(Collection hash, open_key(db, args[1], Type::kHash));
-  if (!is_keyword(args[2], "fields"))
-    return refuse("Mandatory argument FIELDS is missing or not at the right position");
-  ASSIGN_OR_RETURN(const uint64_t count,
-                   parse_at_least(1, args[3], "Number of fields must be a positive integer"));
-  if (count != args.size() - 4)
-    return refuse("The `numfields` parameter must match the number of arguments");
+  ASSIGN_OR_RETURN(const Args fields, parse_fields(args));
   const uint64_t before = hash.size();
   std::vector<Reply> values;
-  for (const std::string_view field : args.subspan(4)) {
+  for (const std::string_view field : fields) {
     ASSIGN_OR_RETURN(const std::optional<Element> found, hash.find(field));
     values.push_back(found ? bulk_reply(found->value) : Reply::nil());
     RETURN_IF_ERROR(reserve_element(db, values.back().text.size()));

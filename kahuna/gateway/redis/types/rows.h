@@ -27,6 +27,8 @@ struct Row {
 
 std::span<const Row> common_rows();
 std::span<const Row> hash_rows();
+std::span<const Row> field_expiry_rows();
+std::span<const Row> hyperloglog_rows();
 std::span<const Row> list_rows();
 std::span<const Row> set_rows();
 std::span<const Row> sorted_set_rows();

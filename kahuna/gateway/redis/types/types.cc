@@ -13,8 +13,9 @@ Result<Reply> with_refusal_as_reply(Result<Reply> reply) {
 std::vector<Command> collection_commands() {
   using namespace types;
   std::vector<Command> commands;
-  for (const auto rows : {common_rows(), hash_rows(), list_rows(), set_rows(), sorted_set_rows(),
-                          range_rows(), algebra_rows(), sort_rows()}) {
+  for (const auto rows :
+       {common_rows(), hash_rows(), list_rows(), set_rows(), sorted_set_rows(), range_rows(),
+        algebra_rows(), sort_rows(), field_expiry_rows(), hyperloglog_rows()}) {
     for (const Row& row : rows) {
       const auto run = [run_row = row.run](Args args, Database& db) {
         return with_refusal_as_reply(run_row(args, db));

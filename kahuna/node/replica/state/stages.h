@@ -44,6 +44,7 @@ struct LoopCounters {
   };
   Memory memory;                              // in bytes
   uint64_t key_hits = 0, key_misses = 0;      // of the cache of keys
+  uint64_t expired_keys = 0;                  // by the leaders here
   uint64_t disk_fetches = 0, disk_waits = 0;  // replica/disk/disk_reads.h
 };
 

@@ -1,0 +1,183 @@
+#include "kahuna/cli/import/dotnet.h"
+
+#include <set>
+
+#include "kahuna/cli/data/direct.h"
+#include "kahuna/cli/data/redis_entries.h"
+#include "kahuna/cli/import/dotnet_source.h"
+#include "kahuna/client/sequences.h"
+#include "kahuna/console/output.h"
+#include "kahuna/console/progress.h"
+#include "kahuna/partition/state/state_machine.h"
+
+namespace kahuna::cli {
+namespace {
+
+constexpr std::string_view kDotnetSequences = "__kahuna:sequences:";
+
+class DotnetImport {
+ public:
+  DotnetImport(World& world, const ConnectOptions& connect, const DotnetImportOptions& options,
+               DotnetSource source)
+      : world_(world), connect_(connect), options_(options), source_(std::move(source)) {}
+
+  Result<> run() {
+    if (!options_.is_dry) {
+      client_ = make_client(world_, connect_);
+      RETURN_IF_ERROR(cluster_level(world_, *client_));
+      announce_to_audit_log(world_, *client_, "import from " + options_.url);
+    }
+    has_cluster_ = true;
+    for (const std::string& prefix : options_.prefixes) {
+      ASSIGN_OR_RETURN(const uint64_t count, each_page(prefix, &DotnetImport::copy_keys));
+      if (count == 0)
+        console::print_error("kahuna: warning: no key begins with {}\n", text::quoted(prefix));
+    }
+    if (options_.copies_sequences)
+      RETURN_IF_ERROR(each_page(std::string(kDotnetSequences), &DotnetImport::copy_sequences));
+    return {};
+  }
+
+  int report(const Result<>& done) const {
+    console::hide_progress();
+    if (!done && !has_cluster_) return failed(done.error(), connect_);
+    if (!done) {
+      report_error(
+          {done.error().code, fmt::format("the import stopped after {} keys, and you can run "
+                                          "it again: {}",
+                                          written_, done.error().text)},
+          connect_.json);
+      return status_of(done.error().code);
+    }
+    if (connect_.json && !options_.is_dry)
+      print_json(Object()
+                     .number("written", written_)
+                     .number("skipped", skipped_)
+                     .number("sequences", sequences_)
+                     .number("left_out", left_out_));
+    else if (!options_.is_dry)
+      console::print("{} written, {} skipped, {} sequences, {} left out\n", written_, skipped_,
+                     sequences_, left_out_);
+    return left_out_ > 0 ? kNegative : kSuccess;
+  }
+
+ private:
+  using Copy = Result<> (DotnetImport::*)(std::vector<std::string> names);
+
+  // A key may come twice, from one prefix or from two. Returns the number of listed keys.
+  Result<uint64_t> each_page(const std::string& prefix, Copy copy) {
+    DotnetSource::Page page;
+    uint64_t count = 0;
+    do {
+      ASSIGN_OR_RETURN(page, source_.list(prefix, page.cursor));
+      count += page.keys.size();
+      std::erase_if(page.keys, [&](const std::string& key) { return !copied_.insert(key).second; });
+      RETURN_IF_ERROR((this->*copy)(std::move(page.keys)));
+      if (!options_.is_dry) console::show_progress(fmt::format("{} keys written", written_));
+    } while (!page.cursor.empty());
+    return count;
+  }
+
+  void leave_out(const std::string& what, const std::string& reason) {
+    ++left_out_;
+    console::print_error("kahuna: left out {}: {}\n", what, reason);
+  }
+
+  Result<> copy_keys(std::vector<std::string> names) {
+    std::erase_if(names, [&](const std::string& name) {
+      if (name.starts_with(partition::kReservedPrefix)) return copied_.erase(name) > 0;
+      const Result<> valid = partition::validate_key(name);
+      if (!valid) leave_out("key " + text::quoted(name), valid.error().text);
+      return !valid;
+    });
+    ASSIGN_OR_RETURN(auto found, source_.read(names));
+    catch_up(world_);
+    const int64_t now_ms = (world_.host().clock->wall() - WallTime()).millis();
+    std::vector<KeyEntry> entries;
+    for (size_t i = 0; std::optional<DotnetSource::Key>& key : found) {
+      const std::string& name = names[i++];
+      if (!key || (key->expires_ms != 0 && key->expires_ms <= now_ms)) continue;
+      if (key->value.size() > partition::kValueBytesMax)
+        leave_out("key " + text::quoted(name), "its value has more than 1 MiB");
+      else
+        entries.push_back(
+            {name, std::move(key->value),
+             static_cast<uint64_t>(key->expires_ms == 0 ? 0 : key->expires_ms - now_ms)});
+    }
+    if (options_.is_dry) {
+      for (const KeyEntry& entry : entries) console::write(json_line(entry));
+      return {};
+    }
+    ASSIGN_OR_RETURN(const size_t count,
+                     write_entries(world_, *client_, entries, options_.if_absent));
+    written_ += count;
+    skipped_ += entries.size() - count;
+    return {};
+  }
+
+  Result<> copy_sequences(
+      std::vector<std::string> keys) {  // NOLINT(performance-unnecessary-value-param)
+    for (const std::string& key : keys) {
+      const std::string name = key.substr(std::min(key.size(), kDotnetSequences.size()));
+      ASSIGN_OR_RETURN(const auto sequence, source_.read_sequence(name));
+      if (!sequence) continue;
+      if (options_.is_dry) {
+        console::print_error("kahuna: sequence {} would go on after {}\n", text::quoted(name),
+                             sequence->current);
+        continue;
+      }
+      const Result<> copied = copy_sequence(name, *sequence);
+      if (!copied && copied.error().code != ErrorCode::kInvalid) return copied;
+      if (!copied) leave_out("sequence " + text::quoted(name), copied.error().text);
+      sequences_ += copied ? 1 : 0;
+    }
+    return {};
+  }
+
+  // A sequence that exists here moves only forward, so that no number is given out twice.
+  Result<> copy_sequence(const std::string& name, const DotnetSource::Sequence& from) {
+    const bool is_exhausted = from.increment > static_cast<__int128>(from.max) - from.current;
+    const int64_t next = is_exhausted ? from.max : from.current + from.increment;
+    const client::SequenceOptions wanted{.start = next,
+                                         .increment = from.increment,
+                                         .min = std::min(from.initial, next),
+                                         .max = from.max,
+                                         .gapless = true};
+    ASSIGN_OR_RETURN(const bool is_new,
+                     ask<bool>(world_, *client_, client::create_sequence, name, wanted));
+    if (!is_new) {
+      ASSIGN_OR_RETURN(const auto own, ask<std::optional<client::SequenceInfo>>(
+                                           world_, *client_, client::show_sequence, name));
+      if (!own || own->increment != from.increment)
+        return fail(ErrorCode::kInvalid,
+                    "this cluster has a sequence of that name with another increment");
+      if (options_.if_absent || own->exhausted || own->next > next) return {};
+      RETURN_IF_ERROR(ask<bool>(world_, *client_, client::alter_sequence, name,
+                                client::SequenceChange{.max = from.max, .next = next}));
+    }
+    if (is_exhausted)
+      RETURN_IF_ERROR(ask<std::optional<client::Numbers>>(world_, *client_, client::next_numbers,
+                                                          name, uint64_t{1}, std::string_view()));
+    return {};
+  }
+
+  World& world_;
+  const ConnectOptions& connect_;
+  const DotnetImportOptions& options_;
+  const DotnetSource source_;
+  std::shared_ptr<client::Client> client_;
+  std::set<std::string> copied_;
+  bool has_cluster_ = false;
+  uint64_t written_ = 0, skipped_ = 0, sequences_ = 0, left_out_ = 0;
+};
+
+}  // namespace
+
+int import_dotnet(World& world, const ConnectOptions& connect, const DotnetImportOptions& options) {
+  Result<DotnetSource> source = DotnetSource::open(options.url, options.ca_bundle);
+  if (!source) return failed(source.error(), connect);
+  DotnetImport import(world, connect, options, *std::move(source));
+  return import.report(import.run());
+}
+
+}  // namespace kahuna::cli

@@ -1,0 +1,20 @@
+// Copies keys and sequences from a running Kahuna for .NET, through its REST routes.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "kahuna/cli/calls/calls.h"
+
+namespace kahuna::cli {
+
+struct DotnetImportOptions {
+  std::string url, ca_bundle;  // the second may be empty
+  std::vector<std::string> prefixes;
+  bool copies_sequences = false, if_absent = false, is_dry = false;
+};
+
+// Returns the exit status, which is kNegative if a key or a sequence is left out.
+int import_dotnet(World& world, const ConnectOptions& connect, const DotnetImportOptions& options);
+
+}  // namespace kahuna::cli

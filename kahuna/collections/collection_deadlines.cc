@@ -1,0 +1,62 @@
+// The part of a Collection for hashes whose fields expire (COL4). Such a hash is never flat.
+#include "kahuna/collections/collection.h"
+#include "kahuna/collections/encoding.h"
+#include "kahuna/collections/format.h"
+#include "runtime/level_refusal.h"
+#include "runtime/probe.h"
+
+namespace kahuna::collections {
+
+Result<> Collection::count_expired(std::string_view summary) {
+  now_ms_ = pages_.storage().now_ms();
+  if (!is_over(DeadlineSummary::read(summary).first_ms)) return {};
+  SOMETIMES(hash_has_expired_fields);
+  ASSIGN_OR_RETURN(expired_, deadlines().count_through(now_ms_));
+  if (expired_ > size_) return damaged();
+  return {};
+}
+
+Result<bool> Collection::add_deadline(Element& element) {
+  if (!has_deadlines()) return true;
+  ASSIGN_OR_RETURN(element.expires_ms, deadlines().find(element.name));
+  return !is_over(element.expires_ms);
+}
+
+Result<> Collection::set_deadline(std::string_view name, int64_t expires_ms) {
+  if (expires_ms == 0 && !has_deadlines()) return {};
+  if (!pages_.storage().has_field_expiry())
+    return fail(level_refusal(
+        "this cluster does not know the expiry of fields yet: it will once all of its members run "
+        "a version that does"));
+  if (is_flat_) RETURN_IF_ERROR(make_tree());
+  ASSIGN_OR_RETURN(const int64_t before, deadlines().find(name));
+  expires_ms = std::clamp<int64_t>(expires_ms, 0, kFieldDeadlineMsMax);
+  expired_ += is_over(expires_ms) ? 1 : 0;
+  return deadlines().change(name, before, expires_ms);
+}
+
+Result<> Collection::erase_field(std::string_view name, int64_t expires_ms) {
+  if (size_-- == 0 || (is_over(expires_ms) && expired_-- == 0)) return damaged();
+  RETURN_IF_ERROR(by_name().erase(name_key(name)));
+  return deadlines().change(name, expires_ms, 0);
+}
+
+Result<> Collection::erase_if_expired(std::string_view name) {
+  if (expired_ == 0) return {};
+  ASSIGN_OR_RETURN(const int64_t expires_ms, deadlines().find(name));
+  return is_over(expires_ms) ? erase_field(name, expires_ms) : Result<>();
+}
+
+// The bound keeps a small write small. It grows with the fields that the command has added, so that
+// the expired ones cannot pile up.
+Result<> Collection::erase_some_expired() {
+  constexpr uint64_t kErasedMin = 32;
+  for (uint64_t left = kErasedMin + (2 * added_); left > 0 && expired_ > 0; --left) {
+    ASSIGN_OR_RETURN(const auto first, deadlines().at(0));
+    if (!is_over(first.at_ms)) return damaged();
+    RETURN_IF_ERROR(erase_field(first.name, first.at_ms));
+  }
+  return {};
+}
+
+}  // namespace kahuna::collections

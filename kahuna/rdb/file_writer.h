@@ -1,0 +1,36 @@
+// Writes an RDB file in pieces.
+//
+// The header precedes the keys, so it cannot depend on them. It names the oldest version, and a server
+// refuses the file only if it meets a type that it lacks.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "kahuna/rdb/dump.h"
+
+namespace kahuna::rdb {
+
+class FileWriter {
+ public:
+  explicit FileWriter(Dialect dialect);
+
+  // The keys of one database follow each other. `expires_ms` may be kNever.
+  void add(uint64_t database, std::string_view name, const WholeValue& value, int64_t expires_ms);
+  // The bytes since the last call.
+  std::string take();
+  // Likewise, with the file's end.
+  std::string finish();
+
+  // These two decide which servers load the file.
+  uint64_t streams() const { return streams_; }
+  uint64_t expiring_hashes() const { return expiring_hashes_; }
+
+ private:
+  const Dialect dialect_;
+  std::string bytes_;
+  std::optional<uint64_t> database_;
+  uint64_t checksum_ = 0, streams_ = 0, expiring_hashes_ = 0;
+};
+
+}  // namespace kahuna::rdb
