@@ -25,6 +25,9 @@ constexpr std::pair<std::string_view, std::string_view> kExemptProbes[] = {
      "frame_follows_a_connection_to_its_loop"},
     {"one turn of a loop must exceed its bound; frame-loss loses the same messages",
      "shard_left_out_messages"},
+    {"the source must write megabytes at once, or `--verify` must run; tests/backup/follow.py does",
+     "followed_batch_is_refused followed_commands_were_uploaded "
+     "comparison_meets_the_import_at_an_offset"},
     {"RocksDB must compact on a thread of its own", "rocks_engine_sweep_follows_a_compaction"},
     {"lost entries must meet two elections; the random tests of tests/raft reach it",
      "raft_discards_what_no_quorum_had raft_drops_an_overruled_end "

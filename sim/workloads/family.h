@@ -35,6 +35,7 @@ class Issuer {
   // A client whose keys are ephemeral.
   virtual client::Client& ephemeral_client() = 0;
   virtual Host& host() = 0;
+  virtual const std::string& host_name() const = 0;
   // For connections of a family's own: the native addresses of all nodes, and the client's settings.
   virtual const std::vector<Address>& endpoints() const = 0;
   virtual const client::Options& client_options() const = 0;

@@ -230,6 +230,7 @@ class ClientDriver::Impl final : public Issuer {
     return *ephemeral_client_;
   }
   Host& host() override { return host_; }
+  const std::string& host_name() const override { return name_; }
   const std::vector<Address>& endpoints() const override { return endpoints_; }
   const client::Options& client_options() const override { return options_; }
   RandomStream& draws() override { return draws_; }

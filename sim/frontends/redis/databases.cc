@@ -4,10 +4,8 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <array>
 #include <set>
 
-#include "sim/frontends/redis/model/model.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim::redis {
@@ -23,19 +21,18 @@ constexpr ScanStyle kMemberStyles[] = {
     {"SADD all", " {}", "SREM all", "SSCAN all", "SCARD all", "SPOP all 9"},
     {"ZADD all", " 7 {}", "ZREM all", "ZSCAN all", "ZCARD all", "ZRANDMEMBER all 9"}};
 
-class DatabaseRound {
+class DatabaseRound : public Round {
  public:
-  DatabaseRound(Suspend s, Caller& caller, uint64_t arrival, RandomStream& random, int database)
-      : s_(s), caller_(caller), arrival_(arrival), random_(random), database_(database) {}
+  using Round::Round;
 
   void run() {
-    const bool has_keys = random_.chance(1, 2);
-    if (!has_keys) style_ = kMemberStyles[random_.below(std::size(kMemberStyles))];
+    const bool has_keys = random().chance(1, 2);
+    if (!has_keys) style_ = kMemberStyles[random().below(std::size(kMemberStyles))];
     // A listing has pages of 1,000 keys, and a collection of up to 128 members is scanned at once.
-    const bool is_large = has_keys && random_.chance(1, 4) &&
-                          std::exchange(caller_.transcript().affords_many_keys, false);
-    size_ = is_large ? 1100 : has_keys ? random_.between(8, 80) : random_.between(110, 300);
-    separator_ = is_large || random_.chance(1, 2) ? '/' : '-';
+    const bool is_large = has_keys && random().chance(1, 4) &&
+                          std::exchange(caller().transcript().affords_many_keys, false);
+    size_ = is_large ? 1100 : has_keys ? random().between(8, 80) : random().between(110, 300);
+    separator_ = is_large || random().chance(1, 2) ? '/' : '-';
     expect("FLUSHDB", "OK");
     for (uint64_t first = 0; first < size_; first += kBatch) {
       Names batch;
@@ -46,7 +43,7 @@ class DatabaseRound {
     has_keys ? list_keys() : list_members();
     draw();
     expect(std::string(style_.count), std::to_string(names_.size()));
-    expect(is_large || random_.chance(1, 2) ? "FLUSHDB" : "MULTI;SET new 1;FLUSHDB;EXEC", "");
+    expect(is_large || random().chance(1, 2) ? "FLUSHDB" : "MULTI;SET new 1;FLUSHDB;EXEC", "");
     expect("DBSIZE", "0");
   }
 
@@ -55,66 +52,21 @@ class DatabaseRound {
     expect(fmt::format("MSET {} 1 {}1 1", native, own), "OK");
     for (const char* write : {"SET {}2 1", "INCR {}3", "RPUSH {}4 a"})
       expect(fmt::format(fmt::runtime(write), own), "");
-    const auto written = await<Result<client::WriteReply>>(
-        s_, [&](auto done) { caller_.issuer.client().set(native, "2", {}, std::move(done)); });
-    has_unknown_write = false;  // only a flush affects other keys
+    const auto written = await<Result<client::WriteReply>>(suspend(), [&](auto done) {
+      caller().issuer.client().set(native, "2", {}, std::move(done));
+    });
+    forget_unknown_write();  // only a flush affects other keys
     if (!written) return;
-    expect(random_.chance(1, 4) ? "MULTI;FLUSHDB;EXEC" : "FLUSHDB", "");
+    expect(random().chance(1, 4) ? "MULTI;FLUSHDB;EXEC" : "FLUSHDB", "");
     expect(fmt::format("EXISTS {0}1 {0}2 {0}3 {0}4", own), "0");
     expect("GET " + native, "2");
   }
 
-  bool has_unknown_write = false;
-
  private:
   using Names = std::set<std::string>;
-  using Texts = std::vector<std::string>;
   static constexpr uint64_t kBatch = 160;
 
   std::string name(uint64_t number) const { return fmt::format("k{}{:04}", separator_, number); }
-
-  // Sends commands, separated by ";", through any node until one serves them. Returns the items of
-  // the last reply. After a failure the round sends and checks nothing more.
-  Texts call(const std::string& text) {
-    constexpr int kAttemptsMax = 4;
-    std::vector<Command> commands;
-    for (const std::string& each : split_list(text, ';')) commands.push_back(command_of(each));
-    const bool writes = text.contains("FLUSH") || text.starts_with("SPOP") ||
-                        std::ranges::any_of(commands, is_write);
-    for (int attempt = 0; attempt < kAttemptsMax && !has_ended_; ++attempt) {
-      if (caller_.pool.is_stopped()) break;
-      last_call_ = caller_.begin(kDatabaseRoundKey, arrival_, writes);
-      last_text_ = text;
-      last_reply_ = caller_.send(s_, commands, random_, database_);
-      if (caller_.end(last_call_, last_reply_)) {
-        Texts texts;
-        for (const Value& item : flatten(last_reply_))
-          texts.push_back(item.type == Value::Type::kBulk ? item.text : describe(item));
-        return texts;
-      }
-      has_ended_ = has_unknown_write = writes && !last_call_.is_refused();
-      // Only nodes that are down or cut off may know a cursor.
-      require(!is_command_error(last_reply_) || last_reply_.text.starts_with("EXECABORT") ||
-                  last_reply_.text == "ERR invalid cursor",
-              "no such error");
-      s_.sleep_until(s_.fibers().clock().now() + Duration::millis(300));
-    }
-    has_ended_ = true;
-    return {};
-  }
-
-  void require(bool holds, std::string_view rule) {
-    if (holds || std::exchange(has_ended_, true)) return;
-    caller_.transcript().wrong_replies.push_back(
-        fmt::format("{:.100} in #{} answers {:.300}; expected: {:.300}", last_text_,
-                    last_call_.operation, describe(last_reply_), rule));
-  }
-
-  // `items` are separated by blanks. Empty: later commands check the effect.
-  void expect(const std::string& text, const std::string& items) {
-    const Texts reply = call(text);
-    require(items.empty() || reply == command_of(items), items);
-  }
 
   void add(const Names& names) {
     std::string text(style_.add);
@@ -126,8 +78,8 @@ class DatabaseRound {
   // RD1. The writes also hit the name at which the cursor of a SCAN stands.
   void scan() {
     constexpr int kPagesMax = 200, kPagesWithWrites = 3;
-    const bool has_type = style_.scan == "SCAN" && size_ < kBatch && random_.chance(1, 2);
-    const uint64_t count = size_ / random_.between(2, 4);
+    const bool has_type = style_.scan == "SCAN" && size_ < kBatch && random().chance(1, 2);
+    const uint64_t count = size_ / random().between(2, 4);
     const size_t step = style_.entry.contains('7') ? 2 : 1;
     Names missing = names_, seen;
     std::string cursor = "0";
@@ -135,7 +87,7 @@ class DatabaseRound {
       const Texts reply = call(fmt::format("{} {} COUNT {}{}", style_.scan, cursor, count,
                                            has_type ? " TYPE string" : ""));
       require(!reply.empty() && page < kPagesMax, "a scan that ends");
-      if (has_ended_) return;
+      if (has_ended()) return;
       cursor = reply[0];
       for (size_t i = 1; i < reply.size(); i += step) {
         require(names_.contains(reply[i]) && seen.insert(reply[i]).second, "no " + reply[i]);
@@ -144,8 +96,8 @@ class DatabaseRound {
       if (page >= kPagesWithWrites || missing.empty()) continue;
       Names added, removed{*missing.begin()};
       for (uint64_t left = std::min<uint64_t>(size_ / 8, 12); left > 0; --left) {
-        added.insert(name((2 * random_.below(size_)) + 1));
-        removed.insert(name(random_.below(2 * size_)));
+        added.insert(name((2 * random().below(size_)) + 1));
+        removed.insert(name(random().below(2 * size_)));
       }
       call(fmt::format("{} {}", style_.remove, fmt::join(removed, " ")));
       for (const std::string& each : removed) names_.erase(each), missing.erase(each);
@@ -155,7 +107,7 @@ class DatabaseRound {
   }
 
   void list_keys() {
-    if (has_ended_) return;
+    if (has_ended()) return;
     expect("KEYS *", fmt::format("{}", fmt::join(names_, " ")));
     const std::string first = *names_.begin(), last = *names_.rbegin();
     expect(fmt::format("MULTI;RPUSH list {1} none {0};SORT list BY * ALPHA GET *;DBSIZE;"
@@ -168,7 +120,7 @@ class DatabaseRound {
 
   void list_members() {
     if (style_.scan != "ZSCAN all") return;
-    const std::string low = name(random_.below(size_)), high = name(size_ + random_.below(size_));
+    const std::string low = name(random().below(size_)), high = name(size_ + random().below(size_));
     const auto first = names_.upper_bound(low), end = names_.upper_bound(high);
     expect(fmt::format("ZRANGEBYLEX all ({} [{}", low, high),
            fmt::format("{}", fmt::join(first, end, " ")));
@@ -185,32 +137,16 @@ class DatabaseRound {
     expect("SORT all ALPHA", fmt::format("{}", fmt::join(names_, " ")));
   }
 
-  Suspend s_;
-  Caller& caller_;
-  const uint64_t arrival_;
-  RandomStream& random_;
-  const int database_;
   ScanStyle style_ = kKeyStyle;
   uint64_t size_ = 0;     // before the scan
   char separator_ = '/';  // with it, all keys share a bucket
   Names names_;           // the keys or members that exist
-  bool has_ended_ = false;
-  Call last_call_;
-  std::string last_text_;
-  Value last_reply_;
 };
 
 }  // namespace
 
 void run_database_round(Suspend s, Caller& caller, uint64_t arrival, RandomStream& random) {
-  std::set<int>& taken = caller.transcript().taken_databases;
-  int database = 1;
-  while (taken.contains(database)) ++database;
-  if (database == kSpareDatabase) return;
-  taken.insert(database);
-  DatabaseRound round(s, caller, arrival, random, database);
-  round.run();
-  if (!round.has_unknown_write) taken.erase(database);
+  run_round<DatabaseRound>(s, caller, arrival, random);
 }
 
 bool awaits_first_flush(const Caller& caller) {
@@ -222,11 +158,11 @@ bool awaits_first_flush(const Caller& caller) {
 
 void run_first_flush(Suspend s, Caller& caller, uint64_t arrival, RandomStream& random) {
   if (!caller.transcript().taken_databases.insert(0).second) return;
-  DatabaseRound round(s, caller, arrival, random, 0);
+  DatabaseRound round({s, &caller, arrival, &random, 0});
   caller.issuer.state().flush_has_begun = true;
   round.flush_beside_native_keys();
-  caller.issuer.state().flush_has_ended = !round.has_unknown_write;
-  caller.transcript().flushes_first = round.has_unknown_write;
+  caller.issuer.state().flush_has_ended = !round.has_unknown_write();
+  caller.transcript().flushes_first = round.has_unknown_write();
 }
 
 }  // namespace kahuna::sim::redis

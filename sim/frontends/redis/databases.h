@@ -8,11 +8,9 @@
 //       workloads then notice a lost key.
 #pragma once
 
-#include "sim/frontends/redis/caller.h"
+#include "sim/frontends/redis/round.h"
 
 namespace kahuna::sim::redis {
-
-inline constexpr std::string_view kDatabaseRoundKey = "redis-database";
 
 void run_database_round(Suspend s, Caller& caller, uint64_t arrival, RandomStream& random);
 

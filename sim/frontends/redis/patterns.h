@@ -77,6 +77,7 @@ inline constexpr std::string_view kFurtherPatterns[][6] = {
 inline constexpr std::string_view kSubstringPatterns[] = {
     "GETRANGE|GETRANGE|SUBSTR $b|$S $i $i", "BITCOUNT $b $i $i _|BYTE|BIT", "BITPOS $b $B _|$i",
     "BITPOS $b $B $i $i _|BYTE|BIT", "BITOP NOT $b $b", "BITOP AND|OR|XOR $b $b _|$8,$9",
+    "BITOP DIFF|DIFF1|ANDOR|ONE $b $b $8 _|$9",
     "BITFIELD $b _|OVERFLOW,WRAP|OVERFLOW,SAT|OVERFLOW,FAIL INCRBY $t $o|#1 $I|-200 _|GET,$t,$o",
     "BITFIELD $b _|SET,i5,$o,-17 OVERFLOW WRAP|SAT|FAIL SET $t $o|#2 $s|70000",
     "BITFIELD_RO $b GET $t $o|#1", "LCS $b|$S $b|$S _|LEN",
@@ -137,7 +138,9 @@ inline constexpr std::string_view kStreamPatterns[] = {
     "XCLAIM $C $g $c 0 $j $j _|IDLE,2000000 _|RETRYCOUNT,$s _|FORCE _|JUSTID _|LASTID,$j",
     "XAUTOCLAIM $C $g $c 0 -|$J _|COUNT,1|COUNT,3 _|JUSTID", "XPENDING $C $g",
     "XPENDING $C $g -|$J +|$J 2|99 _|$c", "XINFO STREAM $C _|FULL|FULL,COUNT,2", "XINFO GROUPS $C",
-    "XINFO CONSUMERS $C $g"};
+    "XINFO CONSUMERS $C $g", "XDELEX $C _|KEEPREF|DELREF|ACKED IDS 2 $j $j",
+    "XACKDEL $C $g _|KEEPREF|DELREF|ACKED IDS 2 $j $j",
+    "XTRIM $C MAXLEN,0|MAXLEN,4|MINID,$j KEEPREF|DELREF|ACKED"};
 inline constexpr std::string_view kRareStreamPatterns[] = {
     "XADD $7 * f $m", "XTRIM $C MAXLEN,~,0|MAXLEN,~,2|MINID,~,$j _|LIMIT,0|LIMIT,3",
     "XCLAIM $C $g $c $y $j $j $j _|FORCE _|JUSTID",

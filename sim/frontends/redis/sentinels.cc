@@ -1,5 +1,6 @@
 #include "sim/frontends/redis/sentinels.h"
 
+#include <algorithm>
 #include <array>
 #include <set>
 
@@ -26,6 +27,16 @@ std::set<std::string> named_masters(Suspend s, Caller& caller, RandomStream& ran
   return masters;
 }
 
+// A node that calls itself a replica names another node, and a healed one is not cut off.
+bool have_healed_roles(Suspend s, Caller& caller, RandomStream& random) {
+  Pool unstopped(caller.issuer);
+  return std::ranges::none_of(std::vector(caller.issuer.endpoints()), [&](const Address& node) {
+    const std::vector<Value> replies =
+        unstopped.open(node.host, random)->call(s, std::array{Command{"DBSIZE"}, Command{"ROLE"}});
+    return replies[0].type == Value::Type::kInteger && item_of(replies[1], 1).text == node.host;
+  });
+}
+
 }  // namespace
 
 void ask_sentinel(Suspend s, Caller& caller, uint64_t arrival, RandomStream& random) {
@@ -42,9 +53,12 @@ void check_healed_sentinels(Suspend s, Caller& caller, Issuer::Done done) {
   RandomStream random = caller.issuer.host().random("redis-sentinels", call.operation);
   for (int attempt = 1;; ++attempt) {
     const std::set<std::string> masters = named_masters(s, caller, random);
-    if (masters.size() <= 1 && !masters.contains(describe(Value::nil()))) break;
+    if (masters.size() <= 1 && !masters.contains(describe(Value::nil())) &&
+        have_healed_roles(s, caller, random))
+      break;
     if (attempt == kAttemptsMax) {
-      caller.reject(call, master_query(), Value::status("no common master after healing"));
+      caller.reject(call, master_query(),
+                    Value::status("no common master, or a wrong role, after healing"));
       break;
     }
     s.sleep_until(s.fibers().clock().now() + Duration::seconds(1));

@@ -134,7 +134,9 @@ struct Transcript {
   uint64_t events = 0, elements = 0, queue_rounds = 0, private_rounds = 0, publishers = 0;
   bool has_limiter_script = false;  // a SCRIPT LOAD of it was acknowledged
   bool flushes_first = false;       // see awaits_first_flush()
-  bool affords_many_keys = false, affords_many_pages = false;  // each once in a run
+  // Each once in a run.
+  bool affords_many_keys = false, affords_many_pages = false, affords_bitmap = false;
+  bool affords_move = true;  // likewise
   std::set<int> taken_databases;
 };
 

@@ -10,12 +10,14 @@
 #include "sim/frontends/redis/draws.h"
 #include "sim/frontends/redis/limiter.h"
 #include "sim/frontends/redis/lists.h"
+#include "sim/frontends/redis/moves.h"
 #include "sim/frontends/redis/queue_checker.h"
 #include "sim/frontends/redis/queues.h"
 #include "sim/frontends/redis/sentinels.h"
 #include "sim/frontends/redis/sessions.h"
 #include "sim/frontends/redis/stream_checker.h"
 #include "sim/frontends/redis/streams.h"
+#include "sim/frontends/redis/values.h"
 #include "sim/workloads/arrivals.h"
 #include "sim/workloads/workload.h"
 
@@ -35,6 +37,9 @@ class RedisGenerator final : public Generator {
       if ((percent < 42 || awaits_first_flush(caller_)) && skips_private_round(random)) return;
       if (percent < 6 && !issuer_.state().workload.may_lack(kDatabasesLevel))
         return run_database_round(s, caller_, arrival, random);
+      if (percent < 14 && !issuer_.state().workload.may_lack(kHeldKeysLevel))
+        return percent < 10 ? run_value_round(s, caller_, arrival, random)
+                            : moves_.round(s, arrival, random);
       if (percent < 42 || awaits_first_flush(caller_))
         return sessions_.send_pipelines(s, arrival, random);
       if (RandomStream its = random.split("streams", 0); its.chance(1, 6))
@@ -78,6 +83,7 @@ class RedisGenerator final : public Generator {
   }
   void release_client() override {
     fibers_.cancel_all();
+    moves_.cancel();
     pool_.close_idle();
   }
   void stop() override { pool_.stop(); }
@@ -96,6 +102,7 @@ class RedisGenerator final : public Generator {
   Queues queues_{caller_};
   Streams streams_{caller_};
   Channels channels_{caller_};
+  Moves moves_{caller_};
   Lists lists_{issuer_, pool_};
   uint64_t starts_ = 0;  // of nodes
   Fibers fibers_;        // last, since its fibers use the other members
@@ -149,7 +156,8 @@ void prepare(const Spec& spec, WorkloadState& state, const FaultSet& faults,
       spec.stream("redis-queues").below(Queues::kStyles) * Queues::kRoundsPerEra;
   transcript->flushes_first = spec.stream("redis-flush").chance(2, 3);
   // The small tables of a simulated RocksDB make a large store slow.
-  transcript->affords_many_keys = transcript->affords_many_pages = !uses_rocks;
+  transcript->affords_many_keys = transcript->affords_many_pages = transcript->affords_bitmap =
+      !uses_rocks;
   state.history.attach(transcript);
 }
 

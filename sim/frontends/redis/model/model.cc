@@ -457,7 +457,7 @@ const Definition* definition_of(const std::string& name) {
       {" SMOVE ", 4, kSet, true, &E::transfer},
       {" SORT ", 2, kAnyType, true, &E::sort},
       {" SORT_RO ", 2, kAnyType, false, &E::sort},
-      {" XADD XTRIM XDEL XSETID ", 3, kAnyType, true, &E::stream},
+      {" XADD XTRIM XDEL XDELEX XACKDEL XSETID ", 3, kAnyType, true, &E::stream},
       {" XGROUP XREADGROUP XACK XCLAIM XAUTOCLAIM ", 4, kAnyType, true, &E::stream},
       {" XLEN XRANGE XREVRANGE XREAD XPENDING XINFO ", 2, kAnyType, false, &E::stream},
       {" EVAL_RO ", 3, kAnyType, false, &E::eval},

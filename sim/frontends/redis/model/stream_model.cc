@@ -52,6 +52,7 @@ class StreamEdit {
     if (name == "XADD") return add();
     if (name == "XTRIM") return Value::integer(trim());
     if (name == "XDEL") return erase();
+    if (name == "XDELEX" || name == "XACKDEL") return erase_by_references();
     if (name == "XSETID") return set_id();
     if (name == "XACK") return acknowledge(stream_, words_);
     if (name == "XGROUP") return change_group(stream_, words_, moment_.wall);
@@ -116,8 +117,41 @@ class StreamEdit {
     if (words_.has("MINID"))
       count = std::distance(entries.begin(), entries.lower_bound(entry_id_of(words_[place])));
     if (words_.has("~")) count = approximate(std::min(count, words_.limit_after("LIMIT")));
-    entries.erase(entries.begin(), std::next(entries.begin(), count));
-    return count;
+    int64_t removed = 0;
+    for (auto entry = entries.begin(); entry != entries.end() && removed < count;) {
+      const EntryId id = entry++->first;
+      if (words_.has("MINID") && id >= entry_id_of(words_[place])) break;
+      if (may_remove(id)) removed += int64_t(entries.erase(id));
+    }
+    return removed;
+  }
+
+  // Applies DELREF and ACKED.
+  bool may_remove(EntryId id) {
+    for (auto& [name, group] : stream_.groups) {
+      if (words_.has("DELREF")) group.pending.erase(id);
+      if (words_.has("ACKED") && (id > group.last_delivered || group.pending.contains(id)))
+        return false;
+    }
+    return true;
+  }
+
+  Value erase_by_references() {
+    Value results = Value::list({});
+    for (const std::string& word : words_.from(words_.place_of("IDS") + 2))
+      results.items.push_back(Value::integer(erase_entry(entry_id_of(word))));
+    return results;
+  }
+
+  int64_t erase_entry(EntryId id) {
+    const bool acknowledges = words_[0] == "XACKDEL";
+    if (acknowledges &&
+        (!stream_.groups.contains(words_[2]) || stream_.groups[words_[2]].pending.erase(id) == 0))
+      return -1;
+    if (!may_remove(id)) return 2;
+    if (stream_.entries.erase(id) == 0) return acknowledges ? 1 : -1;
+    stream_.max_deleted = std::max(stream_.max_deleted, id);
+    return 1;
   }
 
   // "~" spares less than one block, which has 100 entries or 4 KiB.

@@ -140,6 +140,27 @@ std::vector<CommonRun> common_runs(const std::string& left, const std::string& r
   return runs;
 }
 
+// The operations of BITOP that count the sources with a bit.
+std::string select_bits(const Store& store, const Command& command) {
+  std::string first = string_at(store, command[3]);
+  std::vector<std::string> others;
+  for (const std::string& key : std::span(command).subspan(4))
+    first.resize(std::max(first.size(), others.emplace_back(string_at(store, key)).size()));
+  std::string result(first.size(), '\0');
+  for (size_t bit = 0; bit < 8 * first.size(); ++bit) {
+    const auto has = [&](const std::string& text) {
+      return bit / 8 < text.size() && (text[bit / 8] >> bit % 8 & 1) != 0;
+    };
+    const int64_t count = std::ranges::count_if(others, has);
+    const std::string& verb = command[1];
+    if (verb == "ONE"    ? count + has(first) == 1
+        : verb == "DIFF" ? has(first) && count == 0
+                         : has(first) == (verb == "ANDOR") && count > 0)
+      result[bit / 8] = char(result[bit / 8] | 1 << bit % 8);
+  }
+  return result;
+}
+
 }  // namespace
 
 Value apply_to_substring(Store& store, const Command& command) {
@@ -151,14 +172,17 @@ Value combine_bits(Store& store, const Command& command) {
   std::string left = string_at(store, command[3]);
   if (verb == "NOT")
     for (char& byte : left) byte = char(~byte);
-  for (const std::string& key : std::span(command).subspan(4)) {
-    std::string right = string_at(store, key);
-    left.resize(std::max(left.size(), right.size()));
-    right.resize(left.size());
-    std::ranges::transform(left, right, left.begin(), [&](char a, char b) {
-      return char(verb == "AND" ? a & b : verb == "OR" ? a | b : a ^ b);
-    });
-  }
+  if (verb == "ONE" || verb == "ANDOR" || verb.starts_with("DIFF"))
+    left = select_bits(store, command);
+  else
+    for (const std::string& key : std::span(command).subspan(4)) {
+      std::string right = string_at(store, key);
+      left.resize(std::max(left.size(), right.size()));
+      right.resize(left.size());
+      std::ranges::transform(left, right, left.begin(), [&](char a, char b) {
+        return char(verb == "AND" ? a & b : verb == "OR" ? a | b : a ^ b);
+      });
+    }
   store.erase(command[2]);
   if (!left.empty()) store.write(command[2]).text = left;
   return Value::integer(std::ssize(left));
