@@ -1,10 +1,10 @@
-// The commands of hashes, lists, sets, sorted sets and streams against arbitrary arguments.
+// The commands of hashes, lists, sets, sorted sets, streams and HyperLogLogs against arbitrary arguments.
 //
 // Input: one command a line, with spaces between its words. The word `*N` stands for 2N numbers,
 // and `#N` for a text of 16N bytes, where N is a byte. The test checks:
 // 1. Only the limit of memory makes a command fail without a reply.
 // 2. A command that only reads, or that replies with an error, changes no key.
-// 3. In the end every key is a sound stream, or a readable collection that is not empty.
+// 3. In the end every key is a sound stream or HyperLogLog, or a readable collection that is not empty.
 #include <algorithm>
 #include <map>
 #include <ranges>
@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "kahuna/collections/collection.h"
+#include "kahuna/collections/hyperloglog.h"
 #include "kahuna/collections/whole_stream.h"
 #include "kahuna/gateway/redis/streams/streams.h"
 #include "kahuna/gateway/redis/types/types.h"
@@ -52,11 +53,13 @@ struct BoundedDatabase final : Database {
   }
   bool has_collections() const override { return true; }
   uint64_t random() override { return ++draws; }
+  int64_t now_ms() override { return time_ms; }
 
   std::map<std::string, std::string> values;
   std::map<std::pair<std::string, collections::PageId>, std::string> pages;
   size_t reserved = 0;
   uint64_t draws = 0;
+  int64_t time_ms = 5000;
 };
 
 std::vector<std::string> words_of(std::string_view line) {
@@ -88,6 +91,7 @@ void execute(std::string_view line, BoundedDatabase& db) {
   if (command == kCommands.end() || !command->takes(arguments.size())) return;
   const auto before = db.values;
   db.reserved = 0;
+  db.time_ms += 500;
   const Result<Reply> reply =
       command->run(std::vector<std::string_view>(arguments.begin(), arguments.end()), db);
   CHECK(reply || db.reserved > kReservedBytesMax);
@@ -98,7 +102,12 @@ void check(std::string_view text) {
   BoundedDatabase db;
   for (const auto line : std::views::split(text, '\n') | std::views::take(kCommandsMax))
     execute({line.begin(), line.end()}, db);
+  db.time_ms = 0;  // no field has expired
   for (const auto& [key, value] : db.values) {
+    if (collections::type_of(value) == collections::Type::kString) {
+      CHECK(collections::HyperLogLog::read(value));
+      continue;
+    }
     if (collections::type_of(value) == collections::Type::kStream) {
       const auto whole = collections::read_stream(db, key, value);
       CHECK(whole && check_stream(*whole) && whole->entries.size() == collections::size_of(value));

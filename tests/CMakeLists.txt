@@ -103,8 +103,9 @@ kahuna_script_test(redis gateway/resp.py ${server} ${redis})
 kahuna_script_test(redis_random gateway/redis_random.py ${server} PACKAGES redis-server ${redis})
 kahuna_script_test(redis_messages gateway/redis_messages.py ${server} PACKAGES redis-server ${redis})
 kahuna_script_test(redis_failures gateway/redis_failures.py ${server} ${redis})
+kahuna_script_test(redis_ports gateway/redis_ports.py ${server} ${redis})
 kahuna_script_test(redis_clients redis_clients/run.py ${server} ${scratch}/redis-clients --quick LABELS gateway TIMEOUT 1800
-                   PACKAGES redis-tools ${pip} npm default-jdk-headless maven ruby-sidekiq)
+                   PACKAGES redis-tools ${pip} npm default-jdk-headless maven ruby-sidekiq php-cli php-predis)
 
 foreach(story recorded statements failures keyspaces edges operating)
   kahuna_script_test(etcd_${story} etcd/${story}.py ${server} PACKAGES etcd-client curl openssl COVERS kahuna/gateway/etcd kahuna/keyspace)
@@ -118,6 +119,8 @@ kahuna_script_test(operations_full_disks operations/full_disks.py ${server} COVE
 kahuna_script_test(operations_stalled_disks operations/stalled_disks.py ${server} COVERS kahuna/node/replica kahuna/engine)
 kahuna_script_test(operations_schedule operations/schedule.py ${server} PACKAGES curl zstd COVERS kahuna/backup kahuna/gateway/backups)
 kahuna_script_test(backup_undo backup/undo.py ${server} PACKAGES etcd-client COVERS kahuna/undo kahuna/backup)
+kahuna_script_test(backup_follow backup/follow.py ${server} PACKAGES redis-server openssl COVERS kahuna/follow kahuna/cli/import kahuna/gateway/redis)
+kahuna_script_test(backup_dotnet backup/dotnet.py ${server} COVERS kahuna/cli/import)
 kahuna_script_test(backup_rdb backup/rdb.py ${server} PACKAGES redis-server COVERS kahuna/rdb kahuna/importer kahuna/cli/data fuzz/corpus/rdb)
 kahuna_script_test(operations_routine operations/routine.py ${server} PACKAGES rocksdb-tools
                    COVERS kahuna/node/api/maintenance kahuna/node/scrub kahuna/backup kahuna/cli/verbs)

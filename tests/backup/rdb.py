@@ -13,6 +13,7 @@ import pathlib
 import re
 import subprocess
 import sys
+import time
 import unittest
 from typing import Any
 
@@ -23,6 +24,7 @@ from harness.resp import Client, ErrorReply
 from operations.servers import PROGRAM
 
 CORPUS = pathlib.Path(__file__).resolve().parents[2] / "fuzz/corpus/rdb"
+SERVER = os.environ.get("REDIS_SERVER", "redis-server")
 MIB = 1 << 20
 FAR_MS = 4_000_000_000_000
 LONG = "long" * 20
@@ -84,7 +86,7 @@ class Rdb(unittest.TestCase):
         cls.cluster = cls.enterClassContext(Cluster(PROGRAM, 1, protocols=["redis"], flags=["--partitions", 4]))
 
     def setUp(self) -> None:
-        _, port = self.enterContext(redis_server("--databases", 17, program=os.environ.get("REDIS_SERVER", "redis-server")))
+        _, port = self.enterContext(redis_server("--databases", 17, program=SERVER))
         self.redis = self.enterContext(Client(port))
         self.node = self.enterContext(Client(self.cluster.ports("redis")[0]))
         self.node("FLUSHALL")
@@ -117,8 +119,7 @@ class Rdb(unittest.TestCase):
     def test_files_of_other_versions(self) -> None:
         if name := os.environ.get("RECORD"):
             self.record(name)
-        hashes = {"new-hash", "new-wide-hash"}
-        left_out = {"redis-6.2": set(), "redis-7.2": set(), "redis-8.8": hashes | {"new-vectors", "new-array"}, "valkey-9.1": hashes}
+        left_out = {"redis-6.2": set(), "redis-7.2": set(), "redis-8.8": {"new-vectors", "new-array"}, "valkey-9.1": set()}
         for name, keys in left_out.items():
             with self.subTest(name):
                 self.node("FLUSHALL")
@@ -128,8 +129,11 @@ class Rdb(unittest.TestCase):
                 self.expect_same_data()
                 self.assertAlmostEqual(self.node("PEXPIRETIME", "text"), FAR_MS, delta=600_000)
                 self.assertEqual(self.node("XAUTOCLAIM", "new-stream", "g", "bob", 0, 0, "JUSTID")[1], [b"1-1"])
-                self.load(CORPUS / f"{name}.rdb", "--persist-fields", status=1 if keys - hashes else 0)
-                self.assertEqual(self.node("HGET", "new-wide-hash", "a"), LONG.encode() if keys else None)
+                has_fields = name in ("redis-8.8", "valkey-9.1")
+                self.assertEqual(self.node("HPEXPIRETIME", "new-hash", "FIELDS", 1, "a"), [FAR_MS if has_fields else -2])
+                self.load(CORPUS / f"{name}.rdb", "--persist-fields", status=1 if keys else 0)
+                self.assertEqual(self.node("HGET", "new-wide-hash", "a"), LONG.encode() if has_fields else None)
+                self.assertEqual(self.node("HTTL", "new-hash", "FIELDS", 1, "a"), [-1 if has_fields else -2])
 
     def test_large_values_through_a_pipe(self) -> None:
         self.redis("SET", "large", os.urandom(4096) * 4096)
@@ -174,20 +178,82 @@ class Rdb(unittest.TestCase):
         for packed in bz2.compress(b"x"), lzma.compress(b"x"), b"\x04\x22\x4d\x18", b"7z\xbc\xaf\x27\x1c":
             self.assertIn("unpack it first", self.load(packed, status=2))
 
-    def test_each_part_of_an_append_only_directory_is_refused(self) -> None:
-        folder = self.save().parent
-        self.redis("CONFIG", "SET", "appendonly", "yes", "appendfsync", "always", "aof-timestamp-enabled", "yes")
+    def append_only(self, has_preamble: str = "yes") -> pathlib.Path:
+        self.redis("CONFIG", "SET", "aof-use-rdb-preamble", has_preamble, "appendonly", "yes", "appendfsync", "always",
+                   "aof-timestamp-enabled", "yes")
         until("the rewrite ends", lambda: b"aof_rewrite_in_progress:0\r\naof_rewrite_scheduled:0" in self.redis("INFO"))
-        base, changes, manifest = sorted(folder.glob("appendonlydir/*"))
-        refusals = [self.load(path, status=2) for path in (folder, base.parent, base, changes, manifest)]
+        return self.save().parent
+
+    def test_each_part_of_an_append_only_directory_is_refused(self) -> None:
+        base, changes, manifest = sorted(self.append_only().glob("appendonlydir/*"))
+        refusals = [self.load(path, status=2) for path in (base, changes)]
         self.redis("SET", "later", 1)
         for piped in gzip.compress(base.read_bytes()), changes.read_bytes(), b"*1\r\n$5\r\nMULTI\r\n", manifest.read_bytes():
             refusals.append(self.load(piped, status=2))
         for refusal in refusals:
-            self.assertRegex(refusal, "append-only.*redis-cli --rdb")
+            self.assertRegex(refusal, "append-only.*name the directory")
         self.assertEqual(state(self.node), {})
-        self.load(self.save())
+
+    def test_append_only_files_are_replayed(self) -> None:
+        folder = self.append_only()
+        for command in commands_in("SET renewed 1 PX 300; PEXPIRE renewed 900000; SET ended 1 PX 1; MULTI; INCR byte; DEL set; EXEC"):
+            self.redis(*command)
+        time.sleep(0.4)
+        base, changes, manifest = sorted(folder.glob("appendonlydir/*"))
+        single = folder / "single/appendonly.aof"
+        single.parent.mkdir()
+        single.write_bytes(base.read_bytes() + changes.read_bytes() + b"*1\r\n$5\r\nMULTI\r\n*2\r\n$3\r\nDEL\r\n$4\r\nlist\r\n*1\r")
+        for path in folder, base.parent, manifest, single:
+            self.node("FLUSHALL")
+            self.assertEqual("is dropped" in self.load(path), path == single)
+            self.expect_same_data()
+        self.node("FLUSHALL")
+        single.write_bytes(base.read_bytes() + b"damage\n" + changes.read_bytes())
+        self.assertIn("nothing was imported", self.load(single, status=2))
+        base.unlink()
+        self.assertIn(base.name, self.load(folder, status=2))
+        self.assertEqual(state(self.node), {})
+
+    def test_a_base_of_commands_is_replayed(self) -> None:
+        self.redis("XGROUP", "DELCONSUMER", "stream", "g", "ann")  # Redis replays no pending entry that is deleted
+        self.load(self.append_only(has_preamble="no"))
         self.expect_same_data()
+
+    def test_exports_of_managed_services(self) -> None:
+        file = self.save().read_bytes()
+        self.load(file + bytes(-len(file) % 512 + 512))
+        self.expect_same_data()
+        for opcode in b"\x6b\x40\x50", b"\x79\x5d\xcd":
+            self.assertIn('"key":"k"', self.load(b"REDIS0012\xfe\x00" + opcode + b"\x00\x01k\x01v\xff" + bytes(8), "--dry-run"))
+
+    def test_redis_loads_an_export(self) -> None:
+        self.redis("EVAL", """for i = 1, 3000 do redis.call('zadd', 'zset', i % 77, i) redis.call('set', i, i) redis.call('pfadd', 'log', i)
+            redis.call('xadd', 'stream', '*', 'n', i) end redis.call('setrange', 'large', 3000000, 'x')""", 0)
+        self.load(self.save())
+        self.assertIn(" 0 different", self.load(self.save(), "--verify"))
+        self.node("HPEXPIREAT", "hash", FAR_MS, "FIELDS", 1, "a")
+        self.assertIn('the element "a" differs', self.load(self.save(), "--verify", status=1))
+        info = self.redis("INFO", "server")
+        keeps_fields = b"valkey_version:9" in info or b"redis_version:8" in info
+        file = self.cluster.directory / "back.rdb"
+        file.write_bytes(self.cluster.run("export", "--format", "valkey" if b"valkey_version:9" in info else "rdb",
+                                          *([] if keeps_fields else ["--persist-fields"]), input=b"").stdout)
+        with (redis_server("--dir", file.parent, "--dbfilename", file.name, program=SERVER) as (_, port), Client(port) as loaded):
+            until("Redis has loaded the file", lambda: loaded.record("PING") == "+PONG")
+            self.assertEqual(state(loaded), state(self.redis))
+            if keeps_fields:
+                self.assertEqual(loaded("HPEXPIRETIME", "hash", "FIELDS", 2, "a", "b"), [FAR_MS, -1])
+
+    def test_the_expiry_of_fields_survives_each_export(self) -> None:
+        self.node("HSETEX", "h", "PXAT", FAR_MS, "FIELDS", 2, "a", 1, "b", 2)
+        self.node("HSETEX", "h", "PX", 1, "FIELDS", 1, "gone", 1)
+        time.sleep(0.1)
+        dump = self.node("DUMP", "h")
+        files = [self.cluster.run("export", "--format", name, input=b"").stdout for name in ("jsonl", "csv", "rdb", "valkey")]
+        for file in [*files, None]:
+            self.node("DEL", "h")
+            self.load(file) if file else self.node("RESTORE", "h", 0, dump)
+            self.assertEqual((self.node("HPEXPIRETIME", "h", "FIELDS", 3, "a", "b", "gone"), self.node("TTL", "h")), ([FAR_MS, FAR_MS, -2], -1))
 
     def test_get_warns_of_a_header(self) -> None:
         for size in 1, 2 * MIB:

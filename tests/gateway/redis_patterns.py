@@ -7,7 +7,7 @@ many keys.
 import random
 
 Command = list[str]  # a character is a byte
-KINDS = ("str", "hash", "list", "set", "zset", "stream")
+KINDS = ("str", "hash", "list", "set", "zset", "stream", "log")
 WHEN, SIDE, STORE = "[ NX | XX | GT | LT ]", "( LEFT | RIGHT )", "[ AGGREGATE ( SUM | MIN | MAX ) ]"
 LIMIT, EXPIRY = "[ LIMIT index index ]", "EX seconds | PX millis | EXAT at | PXAT atmillis"
 PLAIN = f"""
@@ -48,6 +48,7 @@ ZADD lexical {{ 0 member }}; ZADD lexical < 0 many >; ( ZLEXCOUNT | ZREMRANGEBYL
 SORT ( list | zset ) BY ( hash:*->c | nothing ) {LIMIT} [ DESC ] [ GET # ] [ GET str:* ] [ GET hash:*->b ] [ STORE list ]
 LCS str str [ LEN | IDX [ MINMATCHLEN count ] [ WITHMATCHLEN ] ]; BITFIELD_RO str {{ GET field offset }}
 BITFIELD str {{ [ OVERFLOW ( WRAP | SAT | FAIL ) ] ( GET field offset | ( SET | INCRBY ) field ( offset | #2 ) index ) }}
+PFADD log [ {{ member }} ]; PFADD log < many >; PFCOUNT {{ log }}; PFMERGE log [ {{ log }} ]
 PING [ value ]; ECHO value; PUBLISH letter value
 """.replace("\n", ";")
 TRIM = "( MAXLEN [ = ] length | MINID [ = ] id )"
@@ -66,10 +67,24 @@ XCLAIM stream group consumer ( 0 | 9000000 ) {{ id }} [ IDLE 9900000 | TIME 5 ] 
 XAUTOCLAIM stream group consumer ( 0 | 9000000 ) edge [ COUNT count ] [ JUSTID ]
 XINFO ( STREAM stream [ FULL [ COUNT index ] ] | GROUPS stream | CONSUMERS stream group )
 """.replace("\n", ";")
+FIELDS, IDS = "FIELDS ( 1 member | 2 member member | 3 letter letter letter )", "IDS ( 1 id | 3 id id id )"
+REMOVAL = "( KEEPREF | DELREF | ACKED )"
+FIELD_EXPIRY = f"""
+HEXPIRE hash ( seconds | seconds | 0 ) {WHEN} {FIELDS}; HPEXPIRE hash millis {FIELDS} {WHEN}; HEXPIREAT hash ( at | at | 1 ) {WHEN} {FIELDS}
+HPEXPIREAT hash atmillis {WHEN} {FIELDS}; ( HPERSIST | HTTL | HPTTL | HEXPIRETIME | HPEXPIRETIME ) hash {FIELDS}
+HGETEX hash [ {EXPIRY} | PERSIST | PXAT 1 ] {FIELDS}
+HSETEX hash [ FNX | FXX ] [ {EXPIRY} | KEEPTTL | EX 0 ] FIELDS ( 1 member value | 2 letter int letter int )
+""".replace("\n", ";")
+REFERENCES = f"""
+XDELEX stream [ {REMOVAL} ] {IDS}; XACKDEL stream group [ {REMOVAL} ] {IDS}; XTRIM stream {TRIM} {REMOVAL}
+XADD stream {REMOVAL} {TRIM} newid letter int; BITOP ( DIFF | DIFF1 | ANDOR | ONE ) str {{ str }}
+XREADGROUP GROUP group consumer [ NOACK ] CLAIM ( 0 | 9000000 ) STREAMS stream ( undelivered | undelivered | 0 )
+""".replace("\n", ";")
 SINCE = {
     (7, 2): "( ZRANK | ZREVRANK ) zset member WITHSCORE; XGROUP CREATECONSUMER stream group consumer; XSETID stream id",
     (8, 0): "HGETDEL hash FIELDS ( 1 member | 2 member member )",
     (8, 4): "SET str value ( IFEQ | IFNE ) int [ GET ]; DELEX str [ ( IFEQ | IFNE ) int ]; XREAD STREAMS stream +",
+    (8, 6): f"{FIELD_EXPIRY}; {FIELD_EXPIRY}; {REFERENCES}; {REFERENCES}",  # earlier versions word their errors differently
 }
 BLOCKING = f"""( BLPOP | BRPOP ) {{ list }} timeout; BRPOPLPUSH list list timeout; BLMOVE list list {SIDE} {SIDE} timeout
 ; BLMPOP timeout keys:list {SIDE} [ COUNT count ]; ( BZPOPMIN | BZPOPMAX ) {{ zset }} timeout
@@ -104,8 +119,10 @@ SCRIPTS = {
 }
 UNORDERED = {"SMEMBERS", "SUNION", "SINTER", "SDIFF", "KEYS", "HKEYS", "HVALS", "HGETALL"}
 TIMES = {"TTL": 1, "EXPIRETIME": 1, "PTTL": 1000, "PEXPIRETIME": 1000}  # units in a second
-UNSCRIPTED = {*UNORDERED, *TIMES, "XINFO", "XPENDING"}
-UNWATCHED = {"XGROUP", "XREADGROUP", "XACK", "XCLAIM", "XAUTOCLAIM", "XSETID"}  # only Kahuna's WATCH sees their changes
+TIMES |= {"H" + name: units for name, units in TIMES.items()}
+UNSCRIPTED = {*UNORDERED, *TIMES, "XINFO", "XPENDING", "CLAIM"}
+# Only Kahuna's WATCH sees their changes, and only Redis' that of PFCOUNT.
+UNWATCHED = {"XGROUP", "XREADGROUP", "XACK", "XACKDEL", "XDELEX", "XCLAIM", "XAUTOCLAIM", "XSETID", "PFCOUNT"}
 REFUSED_OTHERWISE_IN_7 = {"BITCOUNT", "BITPOS", "ZRANK", "ZREVRANK", "XSETID"}
 CLOSING = {"[": "]", "(": ")", "{": "}", "<": ">"}
 
@@ -137,7 +154,9 @@ class Draws:
         pick, below = self.random.choice, self.random.randrange
         match name:
             case "key":
-                return f"{pick(KINDS)}:{below(3)}"
+                return f"{pick(KINDS[:-1])}:{below(3)}"
+            case "log":  # a string command would show the count that only Redis caches there
+                return f"log:{below(3)}" if below(25) else self.word(pick(["hash", "list"]))
             case _ if name in KINDS:
                 return self.word("key") if below(25) == 0 else f"{name}:{below(3)}"
             case "letter":
@@ -263,6 +282,6 @@ class Draws:
             command = command if has_bad_subcommand(spoiled := self.spoiled(command)) else spoiled
         if command[0].startswith("Z") and not self.has_negative_offsets:
             command = [word.lstrip("-") if before == "LIMIT" else word for before, word in zip(["", *command], command)]
-        if chance < 0.19 and command[0] not in UNSCRIPTED and len(command) < 1000:
+        if chance < 0.19 and UNSCRIPTED.isdisjoint(command) and "PFCOUNT" not in command and len(command) < 1000:
             return [self.random.choice(["EVAL"] * 9 + ["EVAL_RO"]), self.random.choice(WRAPPERS), "0"] + command
         return command

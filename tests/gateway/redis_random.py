@@ -52,6 +52,8 @@ class Comparison:
             if command[0] not in UNORDERED or command[1] == "small":
                 return kind, items
             return kind, [x for pair in sorted(pairs(items)) for x in pair] if command[0] == "HGETALL" else sorted(items)
+        if kind == "$" and value and value.startswith("HYLL"):
+            return kind, value[:8] + value[16:]  # without the cached count
         if kind == "$" and value and "ALPHA" in command:
             return kind, value.partition("\0")[0]  # Redis compares no further, and leaves the order of such elements open
         if kind in "$," and value and (value == "-0" or (self.version < (7, 2) and "." in value)):
@@ -59,6 +61,8 @@ class Comparison:
         return reply
 
     def same(self, command: Command, want: Reply, got: Reply) -> bool:
+        if command[0] in TIMES and want[0] == got[0] == "*" and len(want[1]) == len(got[1]):
+            return all(self.same(command, *each) for each in zip(want[1], got[1]))
         if command[0] in TIMES and want[0] == got[0] == ":" and min(int(want[1]), int(got[1])) >= 0:
             return abs(int(want[1]) - int(got[1])) <= SECONDS_APART_MAX * TIMES[command[0]]
         if got[0] == "-" and "too long for LCS" in got[1]:  # a stated limit

@@ -34,11 +34,24 @@ def infos(what: str, reply: Reply, version: tuple[int, ...]) -> Reply:
     return reply[0], [row for row in rows if what == "groups" or version >= IDLE_CONSUMERS_SINCE or (":", "0") not in row[1]]
 
 
+def without_idle_times(reply: Reply) -> Reply:
+    """Of XREADGROUP with CLAIM. Entries of one millisecond have no order."""
+    kind, items = reply
+    if not isinstance(items, list):
+        return reply
+    if len(items) == 4 and items[2][0] == ":":
+        return kind, [*items[:2], items[3]]
+    items = [without_idle_times(item) for item in items]
+    return kind, sorted(items, key=str) if all(item[0] == "*" and len(item[1] or []) == 3 for item in items) else items
+
+
 def comparable(command: Command, reply: Reply, version: tuple[int, ...]) -> Reply:
     if reply[0] == "-" and "ERR Unbalanced" in reply[1] and version < COUNTS_SINCE:
         return "-", "ERR Unbalanced"
     if not isinstance(reply[1], list):
         return reply
+    if "CLAIM" in command:
+        return without_idle_times(reply)
     if command[0] == "XINFO":
         return info(reply, version) if command[1] == "STREAM" else infos(command[1].lower(), reply, version)
     return without_times(reply) if command[0] == "XPENDING" and len(command) > 3 else reply

@@ -21,7 +21,7 @@ class Cluster:
     `with` starts all nodes and waits until they serve. Its end closes the cluster, and raises ProcessError if a node
     has ended by itself.
 
-    protocols: any of "http", "redis" and "etcd". Each node also has a "native" port.
+    protocols: any of "http", "redis", "redis-sentinel" and "etcd". Each node also has a "native" port.
     flags: for each node.
     client_flags: for each `run`, such as a certificate or a user.
     directory: holds NAME/ and NAME.log of each node, and stays. The default is a temporary one.

@@ -13,7 +13,7 @@ class Node(Process):
                  flags: Iterable[object] = ()) -> None:
         super().__init__(name=name, log_file=directory / f"{name}.log")
         self.program, self.data, self.flags = program, directory / name, list(flags)
-        self.ports = dict(ports)  # of "native", and any of "http", "redis" and "etcd"
+        self.ports = dict(ports)  # of "native", and any of "http", "redis", "redis-sentinel" and "etcd"
         self.peer_address = self.address()  # in --founders and --join; a proxy may listen there
         self.founders: list[Node] = []  # of its cluster; the node joins them unless it is one of them
         self.wrapper: list[object] = []  # stands before the program, such as ["taskset", "-c", 0]

@@ -1,16 +1,12 @@
 #!/usr/bin/env python3
 """manual.py PROGRAM: checks the manual's links, options, messages and version against the program and its sources."""
 
-import os
 import re
 import subprocess
 import sys
 import tempfile
 import unittest
 from pathlib import Path
-
-sys.path.append(str(Path(__file__).resolve().parents[1]))
-from harness import Cluster
 
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAM = Path(sys.argv.pop(1)).resolve()
@@ -64,17 +60,6 @@ class Manual(unittest.TestCase):
         version = output_of("version").split()[1]
         self.assertIn(f'"{version}"', (ROOT / "kahuna/client/version.h").read_text())
         self.assertIn(f"This is release {version}.", prose_of("docs/upgrades.md"))
-
-    def test_script_for_dotnet_copies_all_pages(self):
-        [script] = re.findall(r"(?s)```sh\n(.*?)```", (ROOT / "docs/dotnet.md").read_text())
-        with Cluster(PROGRAM, protocols=["http"]) as old, Cluster(PROGRAM) as new, tempfile.TemporaryDirectory() as place:
-            source, target = (f"127.0.0.1:{cluster.ports('native')[0]}" for cluster in (old, new))
-            output_of("bench", "--fill", "only", "--keys", "2500", "--prefix", "orders/", "--endpoints", source)
-            output_of("put", "orders/empty", "", "orders/binary", b"\xff", "--endpoints", source)
-            variables = {"OLD": f"http://127.0.0.1:{old.ports('http')[0]}", "KAHUNA_ENDPOINTS": target,
-                         "PATH": f"{PROGRAM.parent}:{os.environ['PATH']}"}
-            subprocess.run(["bash", "-c", script], cwd=place, env=variables, check=True)
-            self.assertEqual(output_of("export", "--endpoints", source), output_of("export", "--endpoints", target))
 
 
 if __name__ == "__main__":

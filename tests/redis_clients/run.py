@@ -72,6 +72,11 @@ def sidekiq(_: pathlib.Path) -> Words:
     return ["ruby", HERE / "ruby/sidekiq_jobs.rb"]
 
 
+def predis(_: pathlib.Path) -> Words:
+    need("php")
+    return ["php", HERE / "php/failover.php"]
+
+
 def java(program: str) -> Prepare:
     def prepare(folder: pathlib.Path) -> Words:
         need("java", "javac")
@@ -113,7 +118,7 @@ CLIENTS = {
     "asynq": go("asynq"),
 }
 SENTINEL_CLIENTS = {"Sentinel redis-py": python("python/sentinel_counter.py"), "Sentinel ioredis": node("failover.js"),
-                    "Sentinel go-redis": go("failover"), "Sentinel Jedis": java("Failover")}
+                    "Sentinel go-redis": go("failover"), "Sentinel Jedis": java("Failover"), "Sentinel Predis": predis}
 SURVIVORS = "BullMQ", "asynq"
 
 

@@ -16,8 +16,7 @@ func main() {
 	for _, port := range os.Args[2:] {
 		sentinels = append(sentinels, net.JoinHostPort(os.Args[1], port))
 	}
-	client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: sentinels,
-		ReadTimeout: 3 * time.Second, MaxRetries: -1})
+	client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: sentinels})
 	for range time.Tick(20 * time.Millisecond) {
 		if count, err := client.Incr(context.Background(), "go-redis").Result(); err != nil {
 			fmt.Println(err)
