@@ -1,5 +1,5 @@
 // One turn of `bench/run jobs`: load.js FOLDER SETTINGS. FOLDER has node_modules, and SETTINGS is JSON.
-// Producers add jobs for `seconds`, and the turn ends when the workers have finished them all.
+// Producers add jobs for `seconds` or until SIGTERM, at most `rate` a second if it is set. The turn ends when the workers have finished them all.
 // Prints a report with the fields of `kahuna bench --json`.
 'use strict';
 const { createRequire } = require('node:module');
@@ -12,7 +12,8 @@ const QUEUE = 'bench', BODY = 'x'.repeat(100), POLL_MS = 5, ERRORS_MAX = 5;
 
 const counts = { added: 0, refused: 0, completed: 0, failed: 0 };
 const addTimesUs = [], errors = new Set();
-let began = performance.now(), progressed = began;
+let began = performance.now(), progressed = began, isStopped = false;
+process.on('SIGTERM', () => isStopped = true);
 
 const backlog = () => counts.added - counts.completed - counts.failed;
 
@@ -27,8 +28,8 @@ function count(outcome, error) {
 }
 
 async function produce(queue, end) {
-  while (performance.now() < end) {
-    if (backlog() >= settings.backlog_max) {
+  while (performance.now() < end && !isStopped) {
+    if (backlog() >= settings.backlog_max || counts.added > settings.rate * (performance.now() - began) / 1000) {
       await sleep(POLL_MS);
       continue;
     }
