@@ -4,6 +4,7 @@
 // 2. The offsets rise, and each step unpacks to as many commands as it counts.
 // 3. A message that decodes is the same after it was encoded again.
 #include <string>
+#include <utility>
 
 #include "kahuna/follow/steps.h"
 #include "runtime/check.h"

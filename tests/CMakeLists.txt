@@ -143,6 +143,7 @@ kahuna_script_test(released_mixed_ec29909 released/mixed_upgrade.py ${server} ec
 kahuna_script_test(released_mixed_57fcf90 released/mixed_upgrade.py ${server} 57fcf90 8 ${upgrade})
 kahuna_script_test(released_mixed_c04ad0b released/mixed_upgrade.py ${server} c04ad0b 11 --go-back ${upgrade})
 kahuna_script_test(released_routine released/routine.py ${server} PACKAGES zstd openssl COVERS kahuna/node/auth kahuna/node/peers)
+kahuna_script_test(released_redis released/redis_features.py ${server} PACKAGES zstd redis-server COVERS kahuna/collections kahuna/follow)
 kahuna_script_test(released_loads released/loads_test.py ${server})
 
 set(packages_of_python ${pip} mypy)

@@ -179,6 +179,19 @@ void Collection::clear() {
   *this = Collection(pages_.storage(), key(), type_);
 }
 
+Result<bool> Collection::visit_unless_expired(uint64_t rank, const Visit& visit) {
+  bool is_live = false;
+  const auto visit_entry = [&](const Entry& entry) -> Result<bool> {
+    ASSIGN_OR_RETURN(Named named, read_named(type_, entry));
+    RETURN_IF_ERROR(pages_.storage().spend(work_of_bytes(named.element.name.size())));
+    ASSIGN_OR_RETURN(is_live, add_deadline(named.element));
+    if (is_live) RETURN_IF_ERROR(visit(named.element));
+    return false;
+  };
+  RETURN_IF_ERROR(by_rank().walk({.rank = rank}, Direction::kForward, std::cref(visit_entry)));
+  return is_live;
+}
+
 Result<> Collection::visit(uint64_t first, uint64_t count, Direction direction,
                            const Visit& visit) {
   if (count == 0) return {};

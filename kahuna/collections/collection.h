@@ -88,8 +88,8 @@ class Collection {
   Type type() const { return type_; }
   std::string_view key() const { return pages_.key(); }
   uint64_t size() const { return is_flat_ ? flat_.size() : size_ - expired_; }
-  // The hash still stores fields that have expired.
-  bool has_expired_fields() const { return expired_ > 0; }
+  // Those that the hash still stores.
+  uint64_t expired_fields() const { return expired_; }
 
   // Returns false to end the visit. The element is valid during the call. The function may use
   // Storage and other collections, but not this one.
@@ -117,6 +117,8 @@ class Collection {
   // --- For hashes ---
   // The field exists. 0 removes its deadline. kVersion without Storage::has_field_expiry().
   Result<> set_deadline(std::string_view name, int64_t expires_ms);
+  // Some field has expired, and the rank counts those, too. False: its field is one of them.
+  Result<bool> visit_unless_expired(uint64_t rank, const Visit& visit);
 
   // --- For lists ---
   Result<> insert_at(uint64_t rank, std::string_view name);

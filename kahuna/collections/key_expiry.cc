@@ -22,8 +22,10 @@ OwnExpiry own_expiry(std::string_view value, TtlMs stored_ms, int64_t now_ms) {
   const std::optional<DeadlineSummary> fields = deadlines_in(value);
   if (own.is_held)
     own.ttl_ms = partition::own_ttl_ms(stored_ms.value_or(0));
-  else if (fields)
-    own.ttl_ms = fields->key_ms == 0 ? std::nullopt : TtlMs(fields->key_ms - now_ms);
+  else if (fields && fields->last_ms != 0)
+    own.ttl_ms = fields->key_ms == 0 || !stored_ms
+                     ? std::nullopt
+                     : TtlMs(*stored_ms + std::max<int64_t>(fields->key_ms - fields->last_ms, 0));
   own.is_emptied = fields && fields->last_ms != 0 && fields->last_ms <= now_ms;
   own.is_due = own.ttl_ms && *own.ttl_ms <= 0;
   if (own.is_due) own.ttl_ms = 1;

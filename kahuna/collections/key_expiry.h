@@ -4,7 +4,8 @@
 //
 //   KEX1 the stored time of such a hash ends with its last field at the latest. So its partition
 //        removes the key, and no listing shows an empty hash;
-//   KEX2 its value has the key's own deadline. Each write sets the stored time again.
+//   KEX2 its value tells by how much the key's own time outlasts the stored one. So that time runs
+//        like any other, also through an outage. Each write sets both again.
 #pragma once
 
 #include <optional>

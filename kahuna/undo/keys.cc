@@ -4,6 +4,7 @@
 
 #include "kahuna/client/leases.h"
 #include "kahuna/importer/key_writer.h"
+#include "kahuna/partition/format/held_keys.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/undo/collection.h"
 #include "kahuna/undo/undo.h"
@@ -67,6 +68,21 @@ class KeysUndo {
  private:
   Time time() const { return s_.fibers().clock().now(); }
 
+  // An import followed the key at that time (partition/format/held_keys.h).
+  bool is_held(const Record& record) const {
+    return record.deadline && partition::is_held_ttl((*record.deadline - time()).millis());
+  }
+  // The key as a cut-over leaves it.
+  StoredKey released(StoredKey key) const {
+    Record& record = key.record;
+    const auto own_ms = partition::own_ttl_ms((record.deadline.value_or(Time()) - time()).millis());
+    importer::StoredKey written{.value = std::move(record.value)};
+    written.expire_after(own_ms, time(), (s_.fibers().clock().wall() - WallTime()).millis());
+    record.value = std::move(written.value);
+    record.deadline = own_ms && *own_ms <= 0 ? time() : written.deadline;
+    return key;
+  }
+
   // The keys of another prefix come in another order, so their digests wait in memory.
   Result<> copy(std::optional<StoredKey> then, Cursor& past, const Selection& targets) {
     std::map<std::string, StoredKey> digests;
@@ -77,6 +93,7 @@ class KeysUndo {
     }
     while (then) {
       if (then->record.is_alive) {
+        if (is_held(then->record)) then = released(*std::move(then));
         const auto found = digests.find(job_.target_of(partition::key_of(then->record.position)));
         if (found != digests.end() && is_same(digest_of(*then), found->second))
           ++job_.counts.equal;
@@ -90,6 +107,7 @@ class KeysUndo {
 
   Result<> compare(const StoredKey& past, const StoredKey& present) {
     if (past.record.is_alive) {
+      if (is_held(past.record) && !is_same(past, present)) return compare(released(past), present);
       if (!is_same(past, present) || MUTANT(undo_writes_equal_keys))
         return restore(past, present.record);
       ++job_.counts.equal;

@@ -111,6 +111,33 @@ class OneNode(unittest.TestCase):
         self.assertEqual(self.node("GET", "bits"), bitmap)
         self.assertEqual(base64.b64decode(self.cluster.json("get", "bits")["value_base64"]), bitmap)
 
+    def test_scripts_and_transactions_have_the_bytes_of_a_string_in_pages(self) -> None:
+        self.node("SET", "a/log", text := "x" * 100_000)
+        self.node("APPEND", "a/log", "y")
+        self.cluster.run("run", "-", input="let log = get `a/log` set `a/copy` log")
+        self.assertEqual(self.node("GET", "a/copy"), self.node("GET", "a/log"))
+        result = self.cluster.json("txn", input=f'value("a/log") = "{text}y"\n\nget a/log\n')
+        self.assertEqual([each["value"] for each in result["results"]], [text + "y"])
+
+    def test_keepttl_keeps_the_time_of_the_key_and_not_of_a_field(self) -> None:
+        for before, after in ([], []), (["MULTI"], ["EXEC"]):
+            for key, seconds in ("for-ever", -1), ("timed", 9000):
+                self.node("DEL", key)
+                self.node("HSETEX", key, "EX", 100, "FIELDS", 1, "a", 1)
+                if seconds > 0:
+                    self.node("EXPIRE", key, seconds)
+                for command in filter(None, [before, ["SET", key, "x", "KEEPTTL"], after]):
+                    self.node(*command)
+                self.assertAlmostEqual(self.node("TTL", key), seconds, delta=max(seconds / 10, 0))
+
+    def test_random_fields_have_not_expired(self) -> None:
+        self.node("HSET", "h", *range(400))
+        self.node("HPEXPIRE", "h", 100, "FIELDS", 50, *range(0, 100, 2))
+        until("the fields expire", lambda: self.node("HLEN", "h") == 150)
+        for count in 20, -20, 140:
+            fields = list(map(int, self.node("HRANDFIELD", "h", count)))
+            self.assertEqual((min(fields) >= 100, len(set(fields) if count > 0 else fields)), (True, abs(count)))
+
     def test_a_watch_has_the_bytes_of_a_string_in_pages(self) -> None:
         text = "x" * 100_000
         with kahuna.Client(self.cluster.addresses()) as client, client.watch("log") as events:

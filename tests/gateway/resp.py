@@ -4,8 +4,8 @@
     resp.py KAHUNA [FIRST_PORT]          KAHUNA is the program
     resp.py --server HOST:PORT           a server that runs already, with an empty store
 
-vectors/redis.jsonl has what a Redis has answered, and vectors/redis_own.jsonl what it would answer in a later version, or
-not at all. A command is a line: {"send": ["SET", "a", "1"], "reply": "+OK"}. Replies are written as "+text",
+vectors/redis.jsonl has what a Redis has answered, vectors/redis_8.jsonl what Redis 8.8 has, and vectors/redis_own.jsonl
+what it would answer in a later version, or not at all. A command is a line: {"send": ["SET", "a", "1"], "reply": "+OK"}. Replies are written as "+text",
 "-ERR text", numbers, {"bulk": "text"}, null and lists. "wait_ms" is waited before; "on": 2 is a second connection, to
 another node; "about": 5 allows a number that far off; "order": false takes a list in any order; "any" takes whatever comes,
 but no error. Where this product answers otherwise on purpose, "ours" has the reply and "why" the reason.
@@ -39,7 +39,7 @@ def same(want, got, about=0):
 def replay(addresses):
     """How many replies differ."""
     connections, wrong, count = {}, 0, 0
-    files = [f"{HERE}/vectors/redis.jsonl", f"{HERE}/vectors/redis_own.jsonl"]
+    files = [f"{HERE}/vectors/{name}.jsonl" for name in ("redis", "redis_8", "redis_own")]
     for text in (text for file in files for text in open(file, encoding="utf-8")):
         line = json.loads(text)
         time.sleep(line.get("wait_ms", 0) / 1000)

@@ -28,7 +28,8 @@ class EventJoin : public std::enable_shared_from_this<EventJoin> {
     while (values_.size() < events_->events()->size()) {
       const watch::Event& event = *events_->events()->Get(values_.size());
       const auto paged = partition::joinable_string(values_.emplace_back(view_of(event.value())));
-      if (!paged || (bytes_ += paged->bytes) > kJoinedEventBytesMax) continue;
+      bytes_ += paged ? paged->bytes : 0;
+      if (!paged || bytes_ > kJoinedEventBytesMax) continue;
       Request read{.command = {.kind = partition::kind_of(wire::RequestKind::Read),
                                .key = std::string(view_of(event.key()))}};
       read.command.body =

@@ -25,6 +25,9 @@ inline uint32_t limit_of(const Query& query) {
 Result<const Head*> current_record(Change& change);
 // The type of a key's record after a write (hidden_keys.h).
 uint8_t type_written(bool flushable, const Change& change);
+// The stored deadline of such a hash is not its own (collections/key_expiry.h).
+bool has_expiring_fields(const Head& head, const Change& change);
+Reply refuse_expiring_fields(const Head& head);
 uint64_t time_left(LogTime deadline, LogTime now);  // in milliseconds; 0: there is no deadline
 // The details of a key in a Get's reply, beyond its fields; "" if there are none.
 std::string details_of(const Record& record, const StateMachine& state, const Query& query);

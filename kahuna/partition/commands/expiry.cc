@@ -27,12 +27,7 @@ Result<Reply> apply_extend(const CommandView& command, Change& change) {
   Reply reply{
       .outcome = Outcome::kNotFound, .revision = found->revision, .version = found->version};
   if (!found->alive) return reply;
-  if (is_tree_of(kExpiringHashTree, found->value) && change.level() >= kFieldExpiryLevel) {
-    reply.outcome = Outcome::kUnfit;
-    reply.body =
-        "the key is a hash whose fields expire; change its time to live with Redis' EXPIRE";
-    return reply;
-  }
+  if (has_expiring_fields(*found, change)) return refuse_expiring_fields(*found);
   const auto body = Body<keys::Extend>::read(command.body);
   const uint64_t ttl_ms = (*body)->ttl_ms();
   if ((*body)->events()) change.note_events(change.position(), view_of((*body)->events()));

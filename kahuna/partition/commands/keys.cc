@@ -51,6 +51,7 @@ Result<Reply> put(const CommandView& command, Change& change, const keys::Put* o
   }
   Fields fields{.type = type_written(options && options->flushable(), change)};
   const bool keeps_ttl = (options && options->keep_ttl()) || MUTANT(overwrite_keeps_the_deadline);
+  if (keeps_ttl && has_expiring_fields(*found, change)) return refuse_expiring_fields(*found);
   if (keeps_ttl && found->alive && !MUTANT(keep_ttl_ignored))
     fields.deadline = found->fields.deadline;
   if (options && options->lease() != 0) {
@@ -97,6 +98,19 @@ Result<const Head*> current_record(Change& change) {
   SOMETIMES(write_expires_its_key);
   change.remove(change.position(), *found, /*expired=*/true);
   return change.newest(change.position());
+}
+
+bool has_expiring_fields(const Head& head, const Change& change) {
+  return head.alive && is_tree_of(kExpiringHashTree, head.value) &&
+         change.level() >= kFieldExpiryLevel;
+}
+
+Reply refuse_expiring_fields(const Head& head) {
+  Reply reply = unchanged(Outcome::kUnfit, head);
+  reply.body =
+      "the key is a hash whose fields expire; only Redis' commands can change or keep its time to "
+      "live";
+  return reply;
 }
 
 uint8_t type_written(bool flushable, const Change& change) {

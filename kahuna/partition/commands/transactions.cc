@@ -11,8 +11,10 @@
 #include "kahuna/partition/format/fence.h"
 #include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/format/notes.h"
+#include "kahuna/partition/format/paged_strings.h"
 #include "kahuna/partition/state/change.h"
 #include "kahuna/partition/state/due_keys.h"
+#include "kahuna/partition/state/joined_strings.h"
 #include "kahuna/partition/state/pages.h"
 #include "kahuna/partition/state/steps.h"
 #include "runtime/check.h"
@@ -214,7 +216,10 @@ Result<std::vector<StepResult>> carry_out(const List<txn::Step>* steps, Change& 
                                   written.contains(position)));
       for (Timestamp* version : {&results.back().version, &results.back().created.version})
         *version = change.shown(*version);
-      if (found->alive) change.note_read(position);
+      if (!found->alive) continue;
+      change.note_read(position);
+      ASSIGN_OR_RETURN(auto text, joined_text(change, view_of(step->key()), results.back().value));
+      if (text) results.back().value = *std::move(text);
       continue;
     }
     written.insert(position);
@@ -226,6 +231,13 @@ Result<std::vector<StepResult>> carry_out(const List<txn::Step>* steps, Change& 
   return results;
 }
 
+Result<bool> holds_with_pages(const txn::Condition& condition, const Head& found, Change& change) {
+  const bool is_met = holds(condition, found);
+  if (!found.alive || Condition::Of(condition.of()) != Condition::Of::kValue) return is_met;
+  ASSIGN_OR_RETURN(const auto text, joined_text(change, view_of(condition.key()), found.value));
+  return text ? holds_for_value(condition, *text) : is_met;
+}
+
 // The size of the results of its gets.
 Result<size_t> result_bytes(const List<txn::Step>* steps, Change& change) {
   size_t bytes = 0;
@@ -233,7 +245,8 @@ Result<size_t> result_bytes(const List<txn::Step>* steps, Change& change) {
     if (Step::What(step->what()) == Step::What::kPut) bytes += size_of(step->value());
     if (Step::What(step->what()) != Step::What::kGet) continue;
     ASSIGN_OR_RETURN(const Head* found, change.newest(position_of(view_of(step->key()))));
-    bytes += found->value.size();
+    bytes +=
+        change.level() < kJoinedStringsLevel ? found->value.size() : joined_bytes(found->value);
   }
   return bytes;
 }
@@ -558,7 +571,8 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
     if (auto usable = check_usable(*condition, *found);
         !usable && change.level() >= kUniqueVersionsLevel)
       return refuse_for_good(std::move(usable.error().text), change);
-    held = (held || MUTANT(only_the_last_condition_counts)) && holds(*condition, *found);
+    ASSIGN_OR_RETURN(const bool is_met, holds_with_pages(*condition, *found, change));
+    held = (held || MUTANT(only_the_last_condition_counts)) && is_met;
   }
   const auto* steps = held ? transaction.then() : transaction.otherwise();
   ASSIGN_OR_RETURN(const size_t bytes, result_bytes(steps, change));

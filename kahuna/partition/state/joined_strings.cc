@@ -53,18 +53,26 @@ Result<> join_strings(StateMachine& state, const Query& query, Answer& answer) {
   return {};
 }
 
-Result<bool> has_text(Change& change, std::string_view key, std::string_view value,
-                      std::string_view text) {
+Result<std::optional<std::string>> joined_text(Change& change, std::string_view key,
+                                               std::string_view value) {
   const std::optional<PagedString> paged = joinable_string(value);
-  if (!paged || change.level() < kJoinedStringsLevel) return value == text;
-  if (text.size() != paged->bytes) return false;
-  for (uint64_t number = 1; number <= paged->pages; ++number) {
+  if (!paged || change.level() < kJoinedStringsLevel) return std::nullopt;
+  std::string text;
+  for (uint64_t number = 1; number <= paged->pages && text.size() < paged->bytes; ++number) {
     ASSIGN_OR_RETURN(const Head* page,
                      change.newest(position_of(page_key(key, paged->tree, number))));
-    if (!page->alive || !text.starts_with(page->value)) return false;
-    text.remove_prefix(page->value.size());
+    if (page->alive) text += page->value;
   }
-  return text.empty();
+  if (text.size() != paged->bytes) return std::nullopt;
+  return text;
+}
+
+Result<bool> has_text(Change& change, std::string_view key, std::string_view value,
+                      std::string_view text) {
+  const bool is_equal = value == text;
+  if (joined_bytes(value) != text.size()) return is_equal && change.level() < kJoinedStringsLevel;
+  ASSIGN_OR_RETURN(const std::optional<std::string> joined, joined_text(change, key, value));
+  return joined ? *joined == text : is_equal;
 }
 
 }  // namespace kahuna::partition

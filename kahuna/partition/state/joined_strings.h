@@ -11,6 +11,10 @@ namespace kahuna::partition {
 // its pages are no longer kept.
 Result<> join_strings(StateMachine& state, const Query& query, Answer& answer);
 
+// The bytes that `value` of that key stands for, in a command. None: it stands for itself. The call may
+// end the life of pointers to heads.
+Result<std::optional<std::string>> joined_text(Change& change, std::string_view key,
+                                               std::string_view value);
 // Whether `value`, which is that of the command's key, stands for this text.
 Result<bool> has_text(Change& change, std::string_view key, std::string_view value,
                       std::string_view text);

@@ -42,11 +42,15 @@ bool holds(const txn::Condition& condition, const Head& found) {
   const auto relation = Condition::Relation(condition.relation());
   if (Condition::Of(condition.of()) != Condition::Of::kValue)
     return compare(number_in(condition, found), condition.number(), relation);
+  return found.alive && holds_for_value(condition, found.value);
+}
+
+bool holds_for_value(const txn::Condition& condition, std::string_view found) {
   const Bytes* value = condition.value();
   const std::string_view wanted =
       value ? std::string_view(reinterpret_cast<const char*>(value->data()), value->size())
             : std::string_view();
-  return found.alive && compare(found.value, wanted, relation);
+  return compare(found, wanted, Condition::Relation(condition.relation()));
 }
 
 Result<> check_usable(const txn::Condition& condition, const Head& found) {

@@ -29,6 +29,8 @@ struct Step {
 };
 
 bool holds(const txn::Condition& condition, const Head& found);
+// For a condition on the value of a key that exists.
+bool holds_for_value(const txn::Condition& condition, std::string_view found);
 // kInvalid: the condition names an unusable version (format/versions.h).
 Result<> check_usable(const txn::Condition& condition, const Head& found);
 

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "kahuna/collections/collection.h"
+#include "kahuna/collections/key_expiry.h"
 #include "kahuna/gateway/redis/commands/commands.h"
 #include "kahuna/gateway/redis/commands/expiry.h"
 #include "kahuna/gateway/redis/commands/values.h"
@@ -52,6 +53,8 @@ struct SetOptions {
   std::optional<Expiry> expiry;
 
   bool has_condition() const { return if_absent || if_exists || comparison; }
+  // The stored time to live is not always the one that KEEPTTL keeps (collections/key_expiry.h).
+  bool needs_key() const { return has_condition() || keeps_expiry; }
   bool allow(const Database::Seen& found) const {
     if (!found.exists) return !if_exists && (!comparison || !comparison->wants_same);
     return !if_absent && (!comparison || comparison->holds(found.value));
@@ -129,6 +132,7 @@ bool encode_get(Args args, partition::Command& command) {
 std::optional<Reply> decode_get(Args, node::Response& response) {
   if (response.answer != node::Answer::kFound) return Reply::nil();
   if (!is_marked(response.value)) return Reply::bulk(std::move(response.value));
+  if (collections::has_field_deadlines(response.value)) return std::nullopt;  // all may be over
   return is_collection(response.value) ? std::optional(wrong_type()) : std::nullopt;
 }
 
@@ -288,7 +292,7 @@ Result<Reply> set(Args args, Database& db, Now now) {
     ASSIGN_OR_RETURN(Text found, lookup_text(db, key));
     if (found.refusal) return *std::move(found.refusal);
     seen = std::move(found.seen);
-  } else if (options.has_condition()) {
+  } else if (options.needs_key()) {
     ASSIGN_OR_RETURN(seen, db.lookup(key));
   }
   if (seen.exists && options.comparison)
@@ -384,7 +388,7 @@ Result<Reply> msetex(Args args, Database& db, Now now) {
   if (options.gets || options.comparison) return syntax_error();
   for (size_t i = 2; i < end; i += 2) {
     if (auto refusal = refuse_text(args[i + 1])) return *std::move(refusal);
-    if (!options.has_condition()) continue;
+    if (!options.needs_key()) continue;
     ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(args[i]));
     if (!options.allow(seen)) return Reply::integer(0);
   }

@@ -2,7 +2,9 @@
 
 #include "kahuna/gateway/redis/execution/context.h"
 #include "kahuna/gateway/redis/execution/follow_unit.h"
+#include "kahuna/gateway/redis/execution/listing.h"
 #include "kahuna/gateway/redis/execution/transaction.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/state/held_listing.h"
 #include "runtime/probe.h"
 
@@ -30,6 +32,18 @@ Result<partition::HeldPage> list_held_keys(Suspend s, Cluster& cluster, const st
   std::optional<partition::HeldPage> page = partition::decode_held_page(response.body);
   if (!page) return fail(ErrorCode::kVersion, "a node's listing is malformed");
   return *std::move(page);
+}
+
+// The index of held keys has all databases, so the flush of a small one lists its own keys.
+Result<partition::HeldPage> list_database(Scope scope, const follow::Request& request) {
+  constexpr uint32_t kPageKeys = 1000;
+  std::optional<partition::HeldQuery> query = partition::decode_held_query(request.walk);
+  if (!query || request.database >= partition::kDatabases) return malformed_follow_request();
+  ASSIGN_OR_RETURN(NamePage names, list_page(scope, partition::database_key(request.database, ""),
+                                             query->after.position, kPageKeys));
+  query->after.position = std::move(names.next);
+  if (query->after.position.empty()) query.reset();
+  return partition::HeldPage{std::move(names.keys), std::move(query)};
 }
 
 Result<follow::Response> run_follow_unit(Suspend s, ServerContext& context, FollowUnit& unit) {
@@ -100,7 +114,9 @@ Result<follow::Response> FollowServer::respond(Suspend s, const follow::Request&
     unit.add_commands(*std::move(commands));
     return run_follow_unit(s, context_, unit);
   }
-  ASSIGN_OR_RETURN(const partition::HeldPage page, list_held_keys(s, cluster, request.walk));
+  ASSIGN_OR_RETURN(const partition::HeldPage page, request.database > 0
+                                                       ? list_database({s, context_}, request)
+                                                       : list_held_keys(s, cluster, request.walk));
   unit.add_held_keys(page.keys);
   ASSIGN_OR_RETURN(follow::Response response, run_follow_unit(s, context_, unit));
   if (page.next) response.walk = partition::encode_held_query(*page.next);

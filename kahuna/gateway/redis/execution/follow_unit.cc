@@ -16,11 +16,6 @@ std::string loss_of(Args args, uint64_t database, std::string_view reason) {
   return follow::describe_loss(args[0], args.size() > 1 ? args[1] : "", database, reason);
 }
 
-// Such a write must read whether its key is held.
-bool keeps_ttl(const follow::PackedCommand& command) {
-  return std::ranges::any_of(command.args, [](auto arg) { return is_keyword(arg, "keepttl"); });
-}
-
 }  // namespace
 
 FollowUnit::FollowUnit(const Commands& commands, const follow::Request& request, int64_t now_ms)
@@ -52,10 +47,9 @@ std::string FollowUnit::refusal_of(const Command* command,
   return refuse_keys(*command, packed.args);
 }
 
-const Command& FollowUnit::counting_losses(const Command& command, bool may_be_blind) {
+const Command& FollowUnit::counting_losses(const Command& command) {
   const auto [place, is_new] = wrapped_.try_emplace(&command, command);
   if (!is_new) return place->second;
-  place->second.may_be_blind = command.may_be_blind && may_be_blind;
   place->second.run = [this, &command](Args args, Database& db) {
     Result<Reply> reply = command.run(args, db);
     if (reply && reply->kind == Reply::Kind::kError)
@@ -67,13 +61,12 @@ const Command& FollowUnit::counting_losses(const Command& command, bool may_be_b
 
 void FollowUnit::add_commands(std::vector<follow::PackedCommand> commands) {
   commands_ = std::move(commands);
-  const bool may_be_blind = std::ranges::none_of(commands_, keeps_ttl);
   for (const follow::PackedCommand& each : commands_) {
     const Command* command = known_.find(each.args[0]);
     if (const std::string refusal = refusal_of(command, each); !refusal.empty())
       refused_.push_back(loss_of(each.args, each.database, refusal));
     else if (command->writes)  // PFCOUNT changes only a cache
-      unit_.jobs.push_back({.command = &counting_losses(*command, may_be_blind),
+      unit_.jobs.push_back({.command = &counting_losses(*command),
                             .args = each.args,
                             .database = static_cast<int>(each.database)});
   }

@@ -36,7 +36,7 @@ class FollowUnit {
   Result<Reply> end_holds(Args args, Database& db);
   // Empty: the command can run.
   std::string refusal_of(const Command* command, const follow::PackedCommand& packed) const;
-  const Command& counting_losses(const Command& command, bool may_be_blind);
+  const Command& counting_losses(const Command& command);
 
   const Commands& known_;
   const follow::Request& request_;

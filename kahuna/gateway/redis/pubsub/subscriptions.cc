@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/gateway/redis/protocol/text.h"
+#include "kahuna/gateway/redis/pubsub/publisher.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"

@@ -67,15 +67,24 @@ Result<Reply> Delivery::read_again(StreamId after, uint64_t count) {
 }
 
 Result<Reply> Delivery::claim_idle(int64_t idle_ms_min, uint64_t count) {
-  const int64_t delivered_ms_max = idle_ms_min > 0 ? now_ - idle_ms_min : INT64_MAX;
-  ASSIGN_OR_RETURN(auto idle,
-                   list_pending(db_, stream_, group_, {.delivered_ms_max = delivered_ms_max}));
+  // No index has the order of idle times, so it holds among so many first idle entries.
+  constexpr uint64_t kSortedMin = 1000;
+  PendingQuery query{.count = std::max(count, kSortedMin),
+                     .delivered_ms_max = idle_ms_min > 0 ? now_ - idle_ms_min : INT64_MAX};
+  std::vector<PendingEntry> idle;
+  for (std::optional<StreamId> from = StreamId(); from && idle.size() < count;) {
+    query.range.first = *from;
+    ASSIGN_OR_RETURN(auto page, list_pending(db_, stream_, group_, query));
+    from = page.size() == query.count ? page.back().id.next() : std::nullopt;
+    for (PendingEntry& each : page) {
+      ASSIGN_OR_RETURN(const bool is_present, stream_.contains(each.id));
+      if (is_present) idle.push_back(std::move(each));
+    }
+  }
   std::ranges::stable_sort(idle, {}, &PendingEntry::delivered_ms);
   std::vector<Reply> entries;
   for (const PendingEntry& each : idle) {
     if (entries.size() == count) break;
-    ASSIGN_OR_RETURN(const bool is_present, stream_.contains(each.id));
-    if (!is_present) continue;
     ASSIGN_OR_RETURN(
         Reply entry,
         claim({.id = each.id, .delivered_ms = now_, .deliveries = each.deliveries + 1}, false));

@@ -29,7 +29,7 @@ Result<Collection> open_key(Database& db, std::string_view key, Type type, Type 
 }
 
 Result<> store(Database& db, Collection& collection) {
-  if (collection.has_expired_fields()) db.notify(collection.key(), "hexpired");
+  if (collection.expired_fields() > 0) db.notify(collection.key(), "hexpired");
   ASSIGN_OR_RETURN(const std::string value, within_limits(collection.save()));
   if (!value.empty())
     db.replace(collection.key(), value);
@@ -84,10 +84,17 @@ Result<Items> random_items(Database& db, Collection& collection, int64_t count) 
     items.push_back(Item::of(element));
     return true;
   };
-  // Ranks would also count the fields that have expired.
-  ASSIGN_OR_RETURN(const Items live,
-                   collection.has_expired_fields() ? all_items(db, collection) : Items());
   std::set<uint64_t> chosen;
+  // Ranks also count the fields that have expired. While most draws succeed, it draws again.
+  const uint64_t expired = collection.expired_fields();
+  if (expired > 0 && expired + wanted < size / 2) {
+    while (items.size() < wanted)
+      if (const uint64_t rank = db.random() % (size + expired);
+          count < 0 || chosen.insert(rank).second)
+        RETURN_IF_ERROR(collection.visit_unless_expired(rank, add));
+    return items;
+  }
+  ASSIGN_OR_RETURN(const Items live, expired > 0 ? all_items(db, collection) : Items());
   for (uint64_t i = 0; i < wanted; ++i) {
     // Floyd's algorithm draws distinct ranks.
     const uint64_t end = count < 0 ? size : size - wanted + i + 1;

@@ -5,6 +5,7 @@
 
 #include "kahuna/node/scripting/turn/script_answer.h"
 #include "kahuna/partition/format/notes.h"
+#include "kahuna/partition/format/paged_strings.h"
 #include "kahuna/partition/format/position.h"
 #include "kahuna/partition/indexes/transactions.h"
 #include "kahuna/partition/state/due_keys.h"
@@ -62,6 +63,7 @@ class TurnStore final : public script::Store {
       return Seen();
     }
     ASSIGN_OR_RETURN(const auto record, state_.get(key));
+    if (record && lies_in_pages(*record)) return too_long();
     int64_t revision = -1;
     if (!record) {
       ASSIGN_OR_RETURN(const auto gone, state_.seen(position, kLatest));
@@ -91,6 +93,7 @@ class TurnStore final : public script::Store {
       ASSIGN_OR_RETURN(partition::ScanPage page, state_.scan(bucket, cursor, kTurnPageMax));
       budget_.count(kScannedKeyWork * std::ssize(page.items));
       for (partition::ScanItem& item : page.items) {
+        if (lies_in_pages(item.record)) return too_long();
         taken += item.key.size() + item.record.value.size();
         sum = partition::add_to_sum(sum, item.key, item.record.revision.value(),
                                     has_identities ? state_.identity(item.key, item.record) : 0);
@@ -138,6 +141,10 @@ class TurnStore final : public script::Store {
   std::unexpected<Error> too_long() {
     too_long_ = true;
     return fail(ErrorCode::kOverloaded, "too long for one turn");
+  }
+  // The reads of a fiber join them. Ephemeral keys have none.
+  bool lies_in_pages(const partition::Record& record) const {
+    return records_reads_ && partition::joinable_string(record.value);
   }
   Seen seen(const partition::Record& record) const {
     const LogTime deadline = record.fields.deadline;
