@@ -49,7 +49,8 @@ std::string cause_of(const State& state, const Position& source, Samples& sample
   const auto applied =
       std::ranges::upper_bound(samples, state.position.offset, {}, &Samples::value_type::second);
   if (applied != samples.end() && samples.back().first - applied->first > quiet / 4)
-    return "the import lags behind the source; check that 'kahuna import --follow' is running";
+    return "the import lags behind the source; check that 'kahuna import --follow' runs, and what "
+           "it prints";
   const bool is_quiet = applied != samples.begin() && applied[-1].first - first_time >= quiet;
   return is_quiet ? "" : "clients still write to the source";
 }

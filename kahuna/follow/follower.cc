@@ -46,9 +46,22 @@ Result<> Follower::run() {
     if (!is_superseded(error) && (owner_ == 0 || !needs_new_connection(error))) return fail(error);
     if (!is_superseded(error)) target_.sleep(kReconnectPause);
     ASSIGN_OR_RETURN(found, target_.read());
-    if (found.owner == owner_ && is_cut_over(found)) return {};
+    if (found.owner == owner_ && is_cut_over(found)) return await_release();
     // Its predecessor may change the state until it has taken over.
     if (owner_ != 0 ? found.owner != owner_ : is_cut_over(found)) return superseded();
+  }
+}
+
+// The cut-over may be interrupted. Until it has finished, keys go on expiring in time.
+Result<> Follower::await_release() {
+  constexpr int64_t kDueMs = 2000;
+  progress_ = {.stage = Progress::Stage::kReleasing};
+  for (;; target_.sleep(kIdlePoll)) {
+    ASSIGN_OR_RETURN(const State state, target_.read());
+    if (state.phase != Phase::kReleasing) return {};
+    if (auto done = target_.release_held_keys(kDueMs, progress_.done);
+        !done && !is_superseded(done.error()))
+      return done;
   }
 }
 
@@ -70,6 +83,11 @@ Result<> Follower::follow_once(State found) {
                       (found.source.empty() ? "a file" : found.source) +
                       ", which a snapshot of this source would remove; cut that import over first, "
                       "or add --resync");
+    if (may_resume && sync.position.replication_id != found.position.replication_id)
+      return fail(ErrorCode::kInvalid,
+                  "the source has restarted or is another server, so it may lack keys that this "
+                  "cluster has. Add --resync to replace them with its snapshot, or keep them with "
+                  "--cut-over --force");
     if (may_resume)
       options_.on_warning(
           "the source no longer has the commands from the last offset on, so the import loads a "
@@ -96,6 +114,8 @@ Result<> Follower::check_source() {
   if (!fields) return link_->is_open() ? Result<>() : fail(fields.error());
   if ((*fields)["redis_mode"] == "sentinel" || (*fields)["server_mode"] == "sentinel")
     return fail(ErrorCode::kInvalid, "the source is a Sentinel; name its master");
+  if ((*fields)["role"] == "slave")
+    options_.on_warning("the source is a replica; --cut-over needs the URL of its master");
   if ((*fields)["cluster_enabled"] == "1")
     options_.on_warning(
         "the source is a node of a Redis Cluster, and the import follows only the slots of that "

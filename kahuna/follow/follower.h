@@ -23,7 +23,14 @@ struct FollowOptions {
 };
 
 struct Progress {
-  enum class Stage : uint8_t { kConnecting, kReceiving, kClearing, kLoading, kStreaming };
+  enum class Stage : uint8_t {
+    kConnecting,
+    kReceiving,
+    kClearing,
+    kLoading,
+    kStreaming,
+    kReleasing
+  };
   Stage stage = Stage::kConnecting;
   uint64_t done = 0, all = 0;  // of the stage: bytes, keys or commands; `all` is 0 if unknown
   // Of the commands that have arrived and are not applied: their bytes, and the age of the first.
@@ -46,7 +53,7 @@ class Follower {
   Follower(Host& host, Target& target, const FollowOptions& options, Scratches files)
       : host_(host), target_(target), options_(options), files_(files) {}
 
-  // Succeeds when a cut-over has begun. The source and the cluster must answer at first.
+  // Succeeds when a cut-over has finished. The source and the cluster must answer at first.
   Result<> run();
   // At any time, from the same loop.
   Progress progress();
@@ -54,6 +61,7 @@ class Follower {
  private:
   Result<> follow_once(State found);
   Result<> check_source();
+  Result<> await_release();
   Result<> load_snapshot(const State& found, Position position);
   Result<> apply_stream(const Position& from);
 

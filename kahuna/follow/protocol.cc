@@ -66,7 +66,7 @@ bool is_expected(const State& state, const Request& request) {
     case Verb::kCutOver:
       return is_same_run && state.position.last_write == expected.position.last_write &&
              state.loss_count == expected.loss_count;
-    case Verb::kRelease:
+    case Verb::kRelease: return state.phase >= Phase::kReleasing;
     case Verb::kFinish: return state.phase == Phase::kReleasing;
     default: return false;
   }

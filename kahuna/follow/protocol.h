@@ -4,7 +4,8 @@
 //   FOL1 a request takes effect only if the state is the one that it expects. The commit of commands
 //        also moves the offset. So no command is applied twice, and a request may be sent again;
 //   FOL2 an importer draws a new owner when it begins, and for each snapshot. So neither an earlier
-//        importer nor a late request changes a key;
+//        importer nor a late request applies a command. The writes of a snapshot check the owner only
+//        before they are sent, so one batch of a running predecessor may still arrive;
 //   FOL3 the commit that passes over a command also counts it as a loss;
 //   FOL4 until kReleasing, the held keys (partition/format/held_keys.h) are exactly those of the
 //        source. The import overwrites other keys only if the source has their names.

@@ -36,6 +36,8 @@ Error SourceLink::about_source(ErrorCode code, const std::string& text) const {
 }
 
 Error SourceLink::refusal(const std::string& command, std::string_view reply) const {
+  // The reply to an unknown command repeats its arguments.
+  if (command == "AUTH") reply = reply.substr(0, reply.find(','));
   const std::string said =
       "has refused " + command + " (" + text::printable(reply.substr(1, 200)) + ")";
   const auto begins = [&](std::string_view code) { return reply.substr(1).starts_with(code); };

@@ -1,5 +1,6 @@
 #include "kahuna/rdb/file_writer.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "kahuna/collections/encoding.h"
@@ -20,6 +21,10 @@ void FileWriter::add(uint64_t database, std::string_view name, const WholeValue&
   const Encoding encoding = put_key(bytes_, name, value, dialect_);
   if (encoding == Encoding::kStreamWithCounts) ++streams_;
   if (encoding == Encoding::kExpiringHash) ++expiring_hashes_;
+  const auto is_disputed = [](const collections::StreamEntry& entry) {
+    return std::ranges::count(entry.fields, kDisputedFieldBytes, &std::string::size) > 0;
+  };
+  if (std::ranges::any_of(value.stream.entries, is_disputed)) disputed_keys_.emplace_back(name);
 }
 
 std::string FileWriter::take() {

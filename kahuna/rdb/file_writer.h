@@ -6,10 +6,13 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "kahuna/rdb/dump.h"
 
 namespace kahuna::rdb {
+
+inline constexpr size_t kDisputedFieldBytes = 16'378;
 
 class FileWriter {
  public:
@@ -25,10 +28,13 @@ class FileWriter {
   // These two decide which servers load the file.
   uint64_t streams() const { return streams_; }
   uint64_t expiring_hashes() const { return expiring_hashes_; }
+  // Streams that Redis 8.8 and Valkey 9.1 cannot read: they encode one size of a field differently.
+  const std::vector<std::string>& disputed_keys() const { return disputed_keys_; }
 
  private:
   const Dialect dialect_;
   std::string bytes_;
+  std::vector<std::string> disputed_keys_;
   std::optional<uint64_t> database_;
   uint64_t checksum_ = 0, streams_ = 0, expiring_hashes_ = 0;
 };

@@ -3,6 +3,7 @@
 
 import http.server
 import json
+import os
 import pathlib
 import sys
 import threading
@@ -52,16 +53,16 @@ class Dotnet(unittest.TestCase):
     def test_all_pages_of_a_prefix_arrive_with_their_times_to_live(self) -> None:
         old = self.enterContext(Cluster(PROGRAM, 1, protocols=["http"], flags=["--partitions", 2]))
         url = f"http://127.0.0.1:{old.ports('http')[0]}"
-        old.run("bench", "--fill", "only", "--keys", 2500, "--prefix", "orders/")
-        old.run("put", "orders/empty", "", "orders/binary", os_text(b"\xff"))
+        old.run("bench", "--fill", "only", "--keys", 4500, "--prefix", "orders/")
+        old.run("put", "orders/empty", "", "orders/binary", os.fsdecode(b"\xff"))
         exported = old.run("export").stdout
-        old.run("put", "other/a", 1)
+        old.run("put", "other/a", 1, "sessions/deep/b", 1, "user:1", 1)
         old.run("put", "sessions/a", 1, "--ttl", "1h")
-        self.assertEqual(self.new.run("import", url, "orders/", "--dry-run").stdout.count("\n"), 2502)
-        self.assertIn("2502 written", self.new.run("import", url, "orders/").stdout)
+        self.assertEqual(self.new.run("import", url, "orders/", "--dry-run").stdout.count("\n"), 4502)
+        self.assertIn("4502 written", self.new.run("import", url, "orders/").stdout)
         self.assertEqual(self.new.run("export").stdout, exported)
-        done = self.new.run("import", url, "sessions/", "orders/", "none/", "--nx")
-        self.assertIn("1 written, 2502 skipped", done.stdout)
+        done = self.new.run("import", url, "sessions/", "orders/", "user:", "none/", "--nx")
+        self.assertIn("3 written, 4502 skipped", done.stdout)
         self.assertIn('no key begins with "none/"', done.stderr)
         self.assertAlmostEqual(self.new.json("get", "sessions/a")["ttl_ms"], 3_600_000, delta=300_000)
 
@@ -75,10 +76,6 @@ class Dotnet(unittest.TestCase):
             self.assertIn("2 sequences", self.new.run("import", f"http://127.0.0.1:{source.server_port}", "--sequences").stdout)
             self.assertEqual(self.new.run("seq", "next", "orders").stdout.strip(), number)
             self.assertNotEqual(self.new.run("seq", "next", "full", check=False).returncode, 0)
-
-
-def os_text(data: bytes) -> str:
-    return data.decode(errors="surrogateescape")
 
 
 if __name__ == "__main__":

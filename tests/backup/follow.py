@@ -193,6 +193,48 @@ class Follow(unittest.TestCase):
         self.assertIn('"further" of database 0: Redis lacks it', found)
         self.assertNotIn("native", found)
 
+    def test_an_undo_to_the_time_of_the_move_holds_no_key(self) -> None:
+        self.redis("SET", "timed", 1, "EX", 5000)
+        self.follow()
+        version = self.cluster.json("put", "native", 1)["version"]
+        self.kahuna_import("--cut-over")
+        self.node("DEL", "timed", "list")
+        self.cluster.run("undo", "--db", 0, "--as-of", version)
+        self.assertLess(self.cluster.json("get", "timed")["ttl_ms"], 5_100_000)
+        self.assertNotIn("ttl_ms", self.cluster.json("get", "list"))
+
+    def test_a_flush_of_one_database_removes_its_followed_keys(self) -> None:
+        with Client(self.port) as source, Client(self.cluster.ports("redis")[0]) as node:
+            for client in source, node:
+                client("SELECT", 9)
+            source("EVAL", "for i = 1, 2500 do redis.call('set', i, i) end", 0)
+            node("SET", "own", 1)
+            self.follow()
+            source("FLUSHDB")
+            self.catch_up()
+            self.assertEqual(node("KEYS", "*"), [b"own"])
+        self.assertIn(" 0 different", self.kahuna_import("--verify"))
+
+    def test_a_source_that_returns_empty_removes_no_key(self) -> None:
+        importer, count = self.follow(), self.redis("DBSIZE")
+        self.server.restart()
+        self.assertEqual(importer.wait(), 2)
+        self.assertIn("--cut-over --force", importer.log())
+        self.kahuna_import("--cut-over", "--force")
+        self.assertEqual(self.node("DBSIZE"), count)
+        self.url = "redis://127.0.0.1:1"
+        self.assertIn("the last import was from", self.kahuna_import("--cut-over", status=2))
+
+    def test_keys_expire_after_an_interrupted_cut_over(self) -> None:
+        self.redis("EVAL", "for i = 1, 30000 do redis.call('set', i, 1, 'ex', 5000) end", 0)
+        importer = self.follow()
+        self.redis("SET", "soon", 1, "EX", 5)
+        with Process(*self.cluster.command("import", self.url, "--cut-over"), name="cut-over") as cut_over:
+            cut_over.await_log("start the writers")
+        until("the key expires", lambda: not self.node("EXISTS", "soon"))
+        self.kahuna_import("--cut-over")
+        self.assertEqual(importer.wait(), 0)
+
     def test_a_second_importer_ends_the_first(self) -> None:
         with self.transfers():
             first, _ = self.follow(), self.follow()

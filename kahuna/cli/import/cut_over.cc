@@ -37,6 +37,14 @@ int cut_over(World& world, const ConnectOptions& connect, const follow::SourceOp
     const follow::Phase phase = found.state.phase;
     if (phase == follow::Phase::kNone)
       return fail(ErrorCode::kInvalid, "no import has begun; run 'kahuna import --follow' first");
+    if (phase >= follow::Phase::kReleasing && !is_forced &&
+        found.state.source != to_string(source.address))
+      return fail(
+          ErrorCode::kInvalid,
+          "the last import was from " +
+              (found.state.source.empty() ? "a file" : text::printable(found.state.source)) +
+              ", and is cut over; name that source to finish it, or follow this one with --resync "
+              "first");
     if (phase < follow::Phase::kReleasing)
       RETURN_IF_ERROR(is_forced ? follow::force_cut_over(target)
                                 : begin_checked(world, target, session, source, options));

@@ -8,6 +8,7 @@
 #include "kahuna/client/sequences.h"
 #include "kahuna/console/output.h"
 #include "kahuna/console/progress.h"
+#include "kahuna/partition/format/hidden_keys.h"
 #include "kahuna/partition/state/state_machine.h"
 
 namespace kahuna::cli {
@@ -28,11 +29,7 @@ class DotnetImport {
       announce_to_audit_log(world_, *client_, "import from " + options_.url);
     }
     has_cluster_ = true;
-    for (const std::string& prefix : options_.prefixes) {
-      ASSIGN_OR_RETURN(const uint64_t count, each_page(prefix, &DotnetImport::copy_keys));
-      if (count == 0)
-        console::print_error("kahuna: warning: no key begins with {}\n", text::quoted(prefix));
-    }
+    for (const std::string& prefix : options_.prefixes) RETURN_IF_ERROR(copy_prefix(prefix));
     if (options_.copies_sequences)
       RETURN_IF_ERROR(each_page(std::string(kDotnetSequences), &DotnetImport::copy_sequences));
     return {};
@@ -64,18 +61,40 @@ class DotnetImport {
  private:
   using Copy = Result<> (DotnetImport::*)(std::vector<std::string> names);
 
-  // A key may come twice, from one prefix or from two. Returns the number of listed keys.
-  Result<uint64_t> each_page(const std::string& prefix, Copy copy) {
+  Result<> copy_prefix(const std::string& prefix) {
+    ASSIGN_OR_RETURN(std::vector<std::string> keys, source_.scan(prefix));
+    const std::string shown = text::quoted(prefix);
+    if (keys.empty()) console::print_error("kahuna: warning: no key begins with {}\n", shown);
+    std::set<std::string> buckets;
+    if (keys.size() >= DotnetSource::kScannedKeysMax) {
+      for (const std::string& key : keys) buckets.insert(key.substr(0, key.rfind('/') + 1));
+      if (prefix.ends_with('/')) buckets.insert(prefix);
+      if (std::erase_if(buckets, [&](const auto& each) { return !each.starts_with(prefix); }) > 0)
+        leave_out("further keys that begin with " + shown,
+                  "the source lists only 4,096 of them; name longer prefixes, or a whole bucket "
+                  "with its '/'");
+      console::print_error(
+          "kahuna: warning: the source names only the buckets of the first 4,096 keys of {}; add "
+          "any deeper bucket as a prefix\n",
+          shown);
+    }
+    std::erase_if(keys, [&](const std::string& key) { return !copied_.insert(key).second; });
+    RETURN_IF_ERROR(copy_keys(std::move(keys)));
+    for (const std::string& bucket : buckets)
+      RETURN_IF_ERROR(each_page(bucket, &DotnetImport::copy_keys));
+    return {};
+  }
+
+  // A key may come twice, from one prefix or from two.
+  Result<> each_page(const std::string& prefix, Copy copy) {
     DotnetSource::Page page;
-    uint64_t count = 0;
     do {
       ASSIGN_OR_RETURN(page, source_.list(prefix, page.cursor));
-      count += page.keys.size();
       std::erase_if(page.keys, [&](const std::string& key) { return !copied_.insert(key).second; });
       RETURN_IF_ERROR((this->*copy)(std::move(page.keys)));
       if (!options_.is_dry) console::show_progress(fmt::format("{} keys written", written_));
     } while (!page.cursor.empty());
-    return count;
+    return {};
   }
 
   void leave_out(const std::string& what, const std::string& reason) {
@@ -99,6 +118,9 @@ class DotnetImport {
       if (!key || (key->expires_ms != 0 && key->expires_ms <= now_ms)) continue;
       if (key->value.size() > partition::kValueBytesMax)
         leave_out("key " + text::quoted(name), "its value has more than 1 MiB");
+      else if (partition::tree_of(key->value))
+        leave_out("key " + text::quoted(name),
+                  "it is a large value of Redis; use 'kahuna export' there");
       else
         entries.push_back(
             {name, std::move(key->value),

@@ -39,8 +39,9 @@ Result<DotnetSource> DotnetSource::open(const std::string& url, const std::strin
 
 std::unexpected<Error> DotnetSource::strange(const std::string& route,
                                              const std::string& what) const {
-  return fail(ErrorCode::kInvalid, fmt::format("{}{} {}; the URL must be that of a Kahuna for .NET",
-                                               url_.text(), route, text::printable(what)));
+  return fail(ErrorCode::kInvalid,
+              fmt::format("{} at {} {}; the URL must be that of a Kahuna for .NET", route,
+                          url_.text(), text::printable(what)));
 }
 
 Result<text::Json> DotnetSource::post(const std::string& route, const std::string& body,
@@ -82,6 +83,20 @@ Result<DotnetSource::Page> DotnetSource::list(const std::string& prefix,
   if (json["hasMore"].is_true() && (page.cursor.empty() || page.cursor == cursor))
     return strange(route, "has more keys, and no cursor for them");
   return page;
+}
+
+Result<std::vector<std::string>> DotnetSource::scan(const std::string& prefix) const {
+  const std::string route = "/v1/kv/scan-all-by-prefix";
+  ASSIGN_OR_RETURN(
+      const text::Json json,
+      post(route, text::Object().text("prefixKey", prefix).number("durability", kPersistent).take(),
+           kKeyRetry));
+  if (json["type"].text != kKeyFound && json["type"].text != kKeyMissing)
+    return strange(
+        route, "refuses the prefix " + text::quoted(prefix) + " with type " + json["type"].text);
+  std::vector<std::string> keys;
+  for (const text::Json& item : json["items"].items) keys.push_back(item["key"].text);
+  return keys;
 }
 
 Result<std::optional<DotnetSource::Key>> DotnetSource::read_one(const std::string& key) const {

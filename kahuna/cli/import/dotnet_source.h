@@ -20,6 +20,10 @@ class DotnetSource {
   };
   Result<Page> list(const std::string& prefix, const std::string& cursor) const;
 
+  // The first kScannedKeysMax keys with the prefix, from all buckets. list() pages only one bucket.
+  static constexpr size_t kScannedKeysMax = 4096;
+  Result<std::vector<std::string>> scan(const std::string& prefix) const;
+
   struct Key {
     std::string value;
     int64_t expires_ms = 0;  // since 1970; 0: never

@@ -10,7 +10,8 @@ namespace {
 
 using Stage = follow::Progress::Stage;
 
-constexpr std::array kStageNames{"connecting", "receiving", "clearing", "loading", "following"};
+constexpr std::array kStageNames{"connecting", "receiving", "clearing",
+                                 "loading",    "following", "releasing"};
 
 std::string verdict_of(const follow::Progress& now) {
   if (now.is_safe()) return "the cut-over is safe";
@@ -24,6 +25,8 @@ std::string verdict_of(const follow::Progress& now) {
 std::string progress_line(const follow::Progress& now) {
   if (!now.trouble.empty()) return "trying again: " + text::printable(now.trouble);
   switch (now.stage) {
+    case Stage::kReleasing:
+      return "cut over: waiting for --cut-over to finish; if it was interrupted, run it again";
     case Stage::kConnecting: return "waiting for the source";
     case Stage::kReceiving: return "receiving the snapshot: " + placement::bytes_text(now.done);
     case Stage::kClearing:

@@ -67,7 +67,8 @@ class Import final : public Verb {
                   "this source takes no --keyspace, --evict or --persist-fields");
     if ((replays && if_absent_) || (server_.is_of_redis() && is_dry_))
       return fail(ErrorCode::kInvalid,
-                  "Redis' commands need all its keys, so --nx and --dry-run need an RDB file");
+                  if_absent_ ? "Redis' commands need all its keys, so --nx needs an RDB file"
+                             : "--dry-run needs a file");
     return keyspace_.empty() ? Result<>() : check_keyspace_name("--keyspace", keyspace_);
   }
 

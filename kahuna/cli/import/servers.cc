@@ -36,6 +36,7 @@ Result<> ServerImport::check(const std::string& source) {
   if (!is_redis && (follows_ || cuts_over_ || (verifies_ && is_dotnet)))
     return refuse("--follow, --cut-over and --verify need a Redis, such as redis://HOST:6379");
   if (cuts_over_ && verifies_) return refuse("run --verify first, and then --cut-over");
+  if (cuts_over_ && follows_) return refuse("leave --follow running, and run --cut-over beside it");
   if (resyncs_ && (!follows_ || cuts_over_ || verifies_)) return refuse("--resync is for --follow");
   if ((accepts_losses_ || is_forced_) && !cuts_over_)
     return refuse("--accept-losses and --force are for --cut-over");

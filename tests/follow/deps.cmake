@@ -1,0 +1,1 @@
+set(deps kahuna_follow kahuna_runtime fmt::fmt)
