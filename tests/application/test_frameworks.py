@@ -68,9 +68,9 @@ def test_a_default_argument_is_not_replaced_by_the_client():
 def test_a_missing_command_of_redis_fails_the_test():
     def work():
         with suppress(redis.RedisError):
-            redis.Redis().pfadd("visitors", "ada")
+            redis.Redis().geopos("shops", "ada")
 
-    assert "work-1 sends the Redis command PFADD" in failure_of(run_alone(work), faults=False)
+    assert "work-1 sends the Redis command GEOPOS" in failure_of(run_alone(work), faults=False)
 
 
 def test_an_event_loop_from_before_the_test_is_refused():

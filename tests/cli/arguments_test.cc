@@ -34,10 +34,19 @@ void expect_refusal(const Line& words, const std::string& why) {
 }
 
 TEST(Arguments, EveryOptionRefusesAnEmptyValueUnlessItIsListedHere) {
-  const std::set<std::string> may_be_empty{
-      "put --if-value", "delete --if-value", "scan --cursor",  "scan --from",
-      "scan --to",      "list --from",       "bench --prefix", "server --http",
-      "server --redis", "server --etcd",     "server --zone",  "server --without-tls"};
+  const std::set<std::string> may_be_empty{"put --if-value",
+                                           "delete --if-value",
+                                           "scan --cursor",
+                                           "scan --from",
+                                           "scan --to",
+                                           "list --from",
+                                           "bench --prefix",
+                                           "server --http",
+                                           "server --redis",
+                                           "server --etcd",
+                                           "server --zone",
+                                           "server --without-tls",
+                                           "server --redis-sentinel"};
   size_t tried = 0;
   for (const VerbInfo& verb : list_verbs()) {
     for (const std::string& flag : verb.flags) {

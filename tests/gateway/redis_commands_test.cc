@@ -154,9 +154,13 @@ TEST_F(RedisCommands, FindsKeysAmongTheArguments) {
 TEST_F(RedisCommands, EachCommandThatWritesAValueHasAnEvent) {
   constexpr std::string_view kWithoutValue =
       " del unlink delex getdel getex pexpire expireat pexpireat ";
+  // Like the commands of streams, these call Database::notify().
+  constexpr std::string_view kOfFields =
+      " hexpire hpexpire hexpireat hpexpireat hpersist hgetex hsetex ";
   const std::vector<std::string_view> args(8, "1");
   for (const Command& command : commands_.all()) {
     if (!command.writes || !command.run || command.name.starts_with('x') ||
+        kOfFields.contains(" " + std::string(command.name) + " ") ||
         kWithoutValue.contains(" " + std::string(command.name) + " "))
       continue;
     EXPECT_NE(events_of(command, args, "1", KeyChange::kValue), "") << command.name;

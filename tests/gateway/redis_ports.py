@@ -130,6 +130,14 @@ class OneNode(unittest.TestCase):
                     self.node(*command)
                 self.assertAlmostEqual(self.node("TTL", key), seconds, delta=max(seconds / 10, 0))
 
+    def test_commands_on_the_deadlines_of_fields_notify(self) -> None:
+        self.node("CONFIG", "SET", "notify-keyspace-events", "Kh")
+        with Client(self.cluster.ports("redis")[0]) as subscriber:
+            subscriber("SUBSCRIBE", "__keyspace@0__:h")
+            for command in "HSETEX h EX 100 FIELDS 2 a 1 b 2", "HPERSIST h FIELDS 1 a", "HEXPIRE h 100 FIELDS 1 a", "HGETEX h PXAT 1 FIELDS 1 a":
+                self.node(*command.split())
+            self.assertEqual([subscriber.reply()[2] for _ in range(5)], [b"hset", b"hexpire", b"hpersist", b"hexpire", b"hdel"])
+
     def test_random_fields_have_not_expired(self) -> None:
         self.node("HSET", "h", *range(400))
         self.node("HPEXPIRE", "h", 100, "FIELDS", 50, *range(0, 100, 2))

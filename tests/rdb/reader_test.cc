@@ -79,12 +79,15 @@ TEST(RdbReader, RefusesEveryCutAndEveryChangedByte) {
   }
 }
 
-TEST(RdbBuilder, KeepsAHashOnlyIfNoFieldWouldOutliveItsExpiry) {
+TEST(RdbBuilder, KeepsTheDeadlinesOfFieldsFromTheirLevelOn) {
   const std::string hash = "\30\1k\144\0\0\0\0\0\0\0\2\0\1a\1v\1\1b\1v"s;  // b expires at 100
   const std::string both = dumped(Type::kHash, {{"a", "v"}, {"b", "v"}});
-  EXPECT_EQ(first_value(hash, {.now_ms = 99}), "single fields of the hash expire");
+  EXPECT_EQ(first_value(hash, {.now_ms = 99}),
+            dumped(Type::kHash, {{"a", "v"}, {"b", "v", 0, 100}}));
+  EXPECT_EQ(first_value(hash, {.now_ms = 99}, kLargeValuesLevel),
+            "single fields of the hash expire, which needs level 12");
   EXPECT_EQ(first_value(hash, {.now_ms = 100}), dumped(Type::kHash, {{"a", "v"}}));
-  EXPECT_EQ(first_value(hash, {.expires_ms = 100}), both);
+  EXPECT_EQ(first_value(hash, {.expires_ms = 100}, kLargeValuesLevel), both);
   EXPECT_EQ(first_value(hash, {.persists_fields = true}), both);
 }
 

@@ -38,6 +38,21 @@ TEST(RedisWorkload, SendsEveryCommandOfTheServer) {
       "flushall",   // would delete the keys of all other checkers
       "flushdb",    // databases.h sends it, in a database of its own
       "randomkey",  // likewise
+      // values.h sends these.
+      "hexpire",
+      "hpexpire",
+      "hexpireat",
+      "hpexpireat",
+      "hpersist",
+      "httl",
+      "hpttl",
+      "hexpiretime",
+      "hpexpiretime",
+      "hgetex",
+      "hsetex",
+      "pfadd",
+      "pfcount",
+      "pfmerge",
   };
   const std::set<std::string> drawn = drawn_command_names();
   const ManualLoop clock;

@@ -44,6 +44,7 @@ class ValueRound : public Round {
       const std::string field = fmt::format("f{}", i);
       expect_ttl("HPTTL h FIELDS 1 " + field, has_deadline_[field] ? kLongMs : -1);
     }
+    check_other_units();
     expect(fmt::format("HPEXPIRE h {} FIELDS 2 f0 f1", random().between(1, 600)), "1 1");
     has_deadline_.erase("f0");
     has_deadline_.erase("f1");
@@ -72,6 +73,16 @@ class ValueRound : public Round {
         expect("HPEXPIRE h " + time + " NX" + fields, has_deadline ? "0" : "1");
         has_deadline = true;
     }
+  }
+
+  void check_other_units() {
+    expect("HEXPIREAT h 4000000000 FIELDS 1 f0", "1");
+    expect("HPEXPIRETIME h FIELDS 1 f0", "4000000000000");
+    expect("HPEXPIREAT h 3900000000000 FIELDS 1 f0", "1");
+    expect("HEXPIRETIME h FIELDS 1 f0", "3900000000");
+    expect(fmt::format("HEXPIRE h {} FIELDS 1 f0", kLongMs / 1000), "1");
+    const int64_t left_ms = 1000 * number_of("HTTL h FIELDS 1 f0");
+    require(std::abs(left_ms - kLongMs) < 2 * kWallErrorMs, "the time of HEXPIRE");
   }
 
   int64_t number_of(const std::string& text) {

@@ -10,7 +10,7 @@
 #include "sim/frontends/redis/draws.h"
 #include "sim/frontends/redis/limiter.h"
 #include "sim/frontends/redis/lists.h"
-#include "sim/frontends/redis/moves.h"
+#include "sim/frontends/redis/move/moves.h"
 #include "sim/frontends/redis/queue_checker.h"
 #include "sim/frontends/redis/queues.h"
 #include "sim/frontends/redis/sentinels.h"

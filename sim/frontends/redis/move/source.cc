@@ -1,4 +1,4 @@
-#include "sim/frontends/redis/source.h"
+#include "sim/frontends/redis/move/source.h"
 
 #include <fmt/core.h>
 

@@ -1,4 +1,4 @@
-#include "sim/frontends/redis/moves.h"
+#include "sim/frontends/redis/move/moves.h"
 
 #include <fmt/core.h>
 

@@ -8,7 +8,7 @@
 
 #include "runtime/timer.h"
 #include "sim/frontends/redis/caller.h"
-#include "sim/frontends/redis/source.h"
+#include "sim/frontends/redis/move/source.h"
 
 namespace kahuna::sim::redis {
 
