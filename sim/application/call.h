@@ -37,6 +37,7 @@ struct TimelineEntry {
   uint64_t epoch = 0;  // changes with the machine's process, and where entries are left out
   CallRequest request;
   CallResult result;
+  std::string place;       // the application's line, such as "views.py:12"; it may be empty
   bool is_folded = false;  // the request's text is the whole line, with the count and the span
 
   // "renewal: EXPIRE x 10 -> 1"

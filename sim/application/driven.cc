@@ -7,12 +7,16 @@
 
 #include "kahuna/text/encoding.h"
 #include "sim/application/driver_link.h"
+#include "sim/application/process_link.h"
 #include "sim/application/wire_calls.h"
 
 namespace kahuna::sim {
 namespace {
 
-constexpr uint64_t kDriverProtocol = 1;
+// A revision only adds commands, so earlier drivers go on working.
+constexpr uint64_t kDriverProtocol = 1, kDriverRevision = 1;
+constexpr Duration kConnectTimeout = Duration::seconds(127);  // as on Linux
+constexpr size_t kServerSocketsMax = 20'000;                  // each takes a port of its machine
 
 // The data command of Redis that the replies refuse as unknown, or "". An application that catches
 // the error would skip the code under test. Libraries only probe for the other unknown commands.
@@ -38,7 +42,8 @@ class Driven final : public Application {
     RETURN_IF_ERROR(link_.connect(path_));
     std::string payload = std::to_string(simulation.world().seed());
     for (const Address& node : simulation.nodes()) payload += " " + node.host;
-    return link_.send({.verb = "begin", .id = kDriverProtocol, .payload = payload});
+    return link_.send(
+        {.verb = "begin", .machine = kDriverRevision, .id = kDriverProtocol, .payload = payload});
   }
   void on_start(Machine& machine) override { exchange(machine, "start"); }
   void destroy(Machine& machine) override {
@@ -54,15 +59,22 @@ class Driven final : public Application {
 
  private:
   struct Socket final : StreamHandler {
-    Socket(Driven& driven, Machine& machine, uint64_t id, const Address& address)
-        : driven(driven),
-          machine(machine),
-          id(id),
-          calls(driven.simulation_->timeline(), driven.redis_, machine, address) {}
+    Socket(Driven& driven, Machine& machine, uint64_t id, WireCalls calls)
+        : driven(driven), machine(machine), id(id), calls(std::move(calls)) {}
+    void open(std::unique_ptr<Stream> opened, ProcessLink::End end, std::string_view event) {
+      calls.on_connected();
+      stream = link ? link_stream(link, end, std::move(opened)) : std::move(opened);
+      stream->set_handler(this);
+      stream->allow_half_close([this] {
+        calls.on_lost();
+        driven.exchange(machine, "ended", id);
+      });
+      driven.exchange(machine, event, id);
+    }
     // The driver may close the socket, so the exchange comes last.
     void on_data(ByteView bytes) override {
       calls.on_data(as_text(bytes));
-      if (const std::string name = missing_redis_command(as_text(bytes)); !name.empty())
+      if (const std::string name = missing_redis_command(as_text(bytes)); !name.empty() && !link)
         driven.simulation_->fail(
             fmt::format("unsupported: {} sends the Redis command {}, which Kahuna lacks; replace "
                         "it in the test",
@@ -80,6 +92,10 @@ class Driven final : public Application {
     const uint64_t id;
     WireCalls calls;
     std::unique_ptr<Stream> stream;  // null while it connects
+    // These are for a connection to a server of the application.
+    std::shared_ptr<ProcessLink> link;
+    bool is_of_server = false;
+    std::unique_ptr<Listener> listener;  // at the server's end
   };
   struct DrivenProcess {
     std::map<uint64_t, Socket> sockets;
@@ -105,15 +121,22 @@ class Driven final : public Application {
     outcome_ = link_.send({verb, machine.number(), id, now.nanos(), clock.monotonic(now).nanos(),
                            clock.wall(now).nanos(), payload});
     if (outcome_) outcome_ = obey(machine);
+    simulation_->timeline().set_place({});
     if (!outcome_) world.stop();
   }
 
   Result<> obey(Machine& machine) {
     while (true) {
       ASSIGN_OR_RETURN(const DriverCommand command, link_.receive());
+      if (command.verb == "at") {  // stacks may differ between two runs that behave the same
+        simulation_->timeline().set_place(command.payload);
+        continue;
+      }
       const uint64_t seed = hash64(as_bytes(command.verb), command.id << 32 ^ command.number);
-      simulation_->world().trace().fold_extra(
-          command.verb == "fail" ? seed : hash64(as_bytes(command.payload), seed));
+      simulation_->world().trace().fold_extra(command.verb == "fail" ||
+                                                      is_response(machine, command)
+                                                  ? seed
+                                                  : hash64(as_bytes(command.payload), seed));
       if (command.verb != "idle") {
         RETURN_IF_ERROR(execute(machine, command));
         continue;
@@ -121,6 +144,13 @@ class Driven final : public Application {
       if (machine.is_running()) idle(machine, command.number, command.id == 0);
       return {};
     }
+  }
+
+  // A server's error page may show an address in memory. Its effect shows in the client's commands.
+  bool is_response(const Machine& machine, const DriverCommand& command) {
+    const auto& sockets = processes_[machine.number()].sockets;
+    const auto found = sockets.find(command.id);
+    return command.verb == "send" && found != sockets.end() && found->second.is_of_server;
   }
 
   void idle(Machine& machine, uint64_t deadline_ns, bool is_step) {
@@ -162,12 +192,20 @@ class Driven final : public Application {
     const std::string& verb = command.verb;
     DrivenProcess& process = processes_[machine.number()];
     if (verb == "connect") return connect(machine, command);
-    if (verb == "send" || verb == "close") return use_socket(process, command);
+    if (verb == "link") return connect_to_server(machine, command);
+    if (verb == "send" || verb == "shutdown" || verb == "close")
+      return use_socket(process, command);
     if (verb == "return") return end_call(process, command);
     if (verb == "call") {
-      process.calls[command.id] = simulation_->timeline().begin(machine, command.payload);
-    } else if (verb == "point") {
-      machine.will_wait(text::printable(command.payload.substr(0, Timeline::kTextBytesMax)));
+      Timeline& timeline = simulation_->timeline();
+      const CallEffect effect = command.number == 1 ? CallEffect::kWrite : CallEffect::kNone;
+      process.calls[command.id] =
+          command.number == 0
+              ? timeline.begin(machine, command.payload)
+              : timeline.begin(machine, {.text = command.payload, .effect = effect});
+    } else if (verb == "point" || verb == "step") {
+      std::string name = text::printable(command.payload.substr(0, Timeline::kTextBytesMax));
+      verb == "point" ? machine.will_wait(std::move(name)) : machine.will_call(std::move(name));
     } else if (verb == "exit" && machine.number() != 0) {
       process.has_exited = true;
       simulation_->exit(machine, command.number != 0);
@@ -215,29 +253,65 @@ class Driven final : public Application {
     return {};
   }
 
+  Result<Socket*> add_socket(Machine& machine, uint64_t id, WireCalls calls,
+                             const DriverCommand& command) {
+    const auto [socket, is_new] =
+        processes_[machine.number()].sockets.try_emplace(id, *this, machine, id, std::move(calls));
+    if (!is_new) return refuse(command, "the id is in use");
+    return &socket->second;
+  }
+
   Result<> connect(Machine& machine, const DriverCommand& command) {
-    constexpr Duration kConnectTimeout = Duration::seconds(127);  // as on Linux
     ASSIGN_OR_RETURN(const Address address, parse_address(command.payload));
+    WireCalls calls(simulation_->timeline(), redis_, machine, address);
+    RETURN_IF_ERROR(add_socket(machine, command.id, std::move(calls), command));
+    dial(machine, command.id, address);
+    return {};
+  }
+
+  // The server's end listens on a port of its own, so the accepted stream needs no name.
+  Result<> connect_to_server(Machine& machine, const DriverCommand& command) {
+    if (command.number >= simulation_->machines() || command.number == machine.number() ||
+        !simulation_->machine(command.number).is_running())
+      return refuse(command, "NUMBER is another machine that runs a process");
+    Machine& server = simulation_->machine(command.number);
+    if (processes_[server.number()].sockets.size() >= kServerSocketsMax)
+      return refuse(command, fmt::format("{} has {} connections; close some", server.name(),
+                                         kServerSocketsMax));
+    Timeline& timeline = simulation_->timeline();
+    WireCalls calls(timeline, machine, text::printable(command.payload));
+    ASSIGN_OR_RETURN(Socket * near, add_socket(machine, command.id, std::move(calls), command));
+    ASSIGN_OR_RETURN(Socket * far,
+                     add_socket(server, command.id + 1, WireCalls(timeline), command));
+    far->is_of_server = true;
+    near->link = far->link = std::make_shared<ProcessLink>();
+    ASSIGN_OR_RETURN(far->listener, server.host().network->listen(
+                                        {server.name(), 0}, [far](std::unique_ptr<Stream> stream) {
+                                          accept(*far, std::move(stream));
+                                        }));
+    dial(machine, command.id, far->listener->address());
+    return {};
+  }
+
+  // The driver may close the socket at once, which must not destroy the listener inside its call.
+  static void accept(Socket& socket, std::unique_ptr<Stream> stream) {
+    socket.machine.host().scheduler->defer([listener = std::move(socket.listener)] {});
+    socket.open(std::move(stream), ProcessLink::kServer, "accepted");
+  }
+
+  void dial(Machine& machine, uint64_t id, const Address& address) {
     DrivenProcess& process = processes_[machine.number()];
-    const uint64_t id = command.id;
-    if (!process.sockets.try_emplace(id, *this, machine, id, address).second)
-      return refuse(command, "the id is in use");
     process.waits_for_socket = true;
     machine.host().network->connect(
         address, kConnectTimeout,
         [this, &machine, &process, id](Result<std::unique_ptr<Stream>> stream) {
           const auto socket = process.sockets.find(id);
           if (socket == process.sockets.end()) return;
-          if (!stream) {
-            socket->second.calls.on_refused(stream.error());
-            return exchange(machine, "refused", id, stream.error().text);
-          }
-          socket->second.calls.on_connected();
-          socket->second.stream = std::move(*stream);
-          socket->second.stream->set_handler(&socket->second);
-          exchange(machine, "connected", id);
+          if (stream)
+            return socket->second.open(std::move(*stream), ProcessLink::kClient, "connected");
+          socket->second.calls.on_refused(stream.error());
+          exchange(machine, "refused", id, stream.error().text);
         });
-    return {};
   }
 
   Result<> use_socket(DrivenProcess& process, const DriverCommand& command) {
@@ -250,12 +324,18 @@ class Driven final : public Application {
       return {};
     }
     if (!socket.stream) return refuse(command, "the socket is not connected");
+    if (command.verb == "shutdown") {
+      socket.stream->end_writing();
+      return {};
+    }
     if (command.number > simulation_->machines())
       return refuse(command, "NUMBER is 0, or a machine's number plus 1");
     process.waits_for_socket = true;
     const Machine& caller =
         command.number == 0 ? socket.machine : simulation_->machine(command.number - 1);
     const WireOutput output = socket.calls.on_send(caller, command.payload);
+    if (output.is_step && socket.link && !socket.is_of_server)
+      socket.machine.will_call("its request");
     if (output.is_step)
       socket.stream->write(as_bytes(output.bytes));
     else

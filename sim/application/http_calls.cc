@@ -10,7 +10,8 @@ namespace {
 
 class HttpCalls final : public WireProtocol {
  public:
-  explicit HttpCalls(Timeline& timeline) : timeline_(timeline) {}
+  HttpCalls(Timeline& timeline, std::string server)
+      : timeline_(timeline), server_(std::move(server)) {}
 
   WireOutput on_send(const Machine& caller, std::string_view bytes) override {
     WireOutput output{std::string(bytes)};
@@ -21,7 +22,7 @@ class HttpCalls final : public WireProtocol {
       if (!next || !*next) break;
       const Event& event = **next;
       if (event.kind == Event::Kind::kHead)
-        partial_ = Sent{{event.head.method, event.head.path, event.head.query}};
+        partial_ = Sent{{event.head.method, server_ + event.head.path, event.head.query}};
       if (!partial_) continue;
       partial_->caller = &caller;
       partial_->request.body += event.body;
@@ -57,7 +58,7 @@ class HttpCalls final : public WireProtocol {
   }
 
   std::vector<Waiting> on_end(bool is_lost) override {
-    if (is_lost && !sent_.empty() && responses_.ends_at_close()) {
+    if (!sent_.empty() && (is_lost || !sent_.front().is_answered) && responses_.ends_at_close()) {
       show_response();
       sent_.pop_front();
     }
@@ -106,6 +107,7 @@ class HttpCalls final : public WireProtocol {
   }
 
   Timeline& timeline_;
+  const std::string server_;
   gateway::http::H1Reader requests_;
   HttpResponseReader responses_;
   std::optional<Sent> partial_;  // its body is not whole yet
@@ -116,8 +118,8 @@ class HttpCalls final : public WireProtocol {
 
 }  // namespace
 
-std::unique_ptr<WireProtocol> http_calls(Timeline& timeline) {
-  return std::make_unique<HttpCalls>(timeline);
+std::unique_ptr<WireProtocol> http_calls(Timeline& timeline, std::string server) {
+  return std::make_unique<HttpCalls>(timeline, std::move(server));
 }
 
 }  // namespace kahuna::sim

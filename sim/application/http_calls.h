@@ -9,6 +9,7 @@
 
 namespace kahuna::sim {
 
-std::unique_ptr<WireProtocol> http_calls(Timeline& timeline);
+// `server` stands before each path. It is empty for a node, whose paths have their known meanings.
+std::unique_ptr<WireProtocol> http_calls(Timeline& timeline, std::string server = {});
 
 }  // namespace kahuna::sim

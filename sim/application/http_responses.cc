@@ -1,5 +1,6 @@
 #include "sim/application/http_responses.h"
 
+#include <cctype>
 #include <charconv>
 #include <utility>
 
@@ -55,14 +56,17 @@ HttpResponseReader::Found HttpResponseReader::on_line(std::string_view line, boo
   return Found::kNothing;
 }
 
-void HttpResponseReader::on_header(std::string_view line) {
-  constexpr std::string_view kLength = "content-length: ";
+void HttpResponseReader::on_header(std::string_view header) {
+  constexpr std::string_view kLength = "content-length:";
+  std::string line;  // in lower case, and without blanks
+  for (const unsigned char letter : header)
+    if (std::isspace(letter) == 0) line += static_cast<char>(std::tolower(letter));
   if (line.starts_with(kLength)) {
     after_headers_ = State::kLength;
     left_ = parse_number(line.substr(kLength.size())).value_or(0);
   }
-  if (line == "transfer-encoding: chunked") after_headers_ = State::kChunkSize;
-  response_.is_event_stream |= line.starts_with("content-type: text/event-stream");
+  if (line == "transfer-encoding:chunked") after_headers_ = State::kChunkSize;
+  response_.is_event_stream |= line.starts_with("content-type:text/event-stream");
 }
 
 }  // namespace kahuna::sim

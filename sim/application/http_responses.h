@@ -38,7 +38,7 @@ class HttpResponseReader {
     kTrailers
   };
   Found on_line(std::string_view line, bool is_head_request);
-  void on_header(std::string_view line);
+  void on_header(std::string_view header);
 
   HttpResponse response_;
   std::string line_;

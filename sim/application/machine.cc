@@ -40,6 +40,11 @@ class Machine::HeldStream final : public Stream, private StreamHandler {
   Address peer() const override { return peer_; }
 
   void lose_reply() { loses_reply_ = true; }
+  void lose_request() {
+    held_.clear();
+    loses_request_ = true;
+  }
+  bool has_lost_request() const { return loses_request_ && stream_ && handler_ && !is_closed_; }
   bool is_half_open() const {
     return stream_ && handler_ && !is_closed_ && !machine_.world_.network().live_peer(*stream_);
   }
@@ -70,7 +75,7 @@ class Machine::HeldStream final : public Stream, private StreamHandler {
   const Address peer_;
   StreamHandler* handler_ = nullptr;
   std::string held_, released_;
-  bool has_handshake_, loses_reply_ = false, is_closed_ = false;
+  bool has_handshake_, loses_reply_ = false, loses_request_ = false, is_closed_ = false;
 };
 
 void set_application_epoch(World& world, NodeHandle machine) {
@@ -111,10 +116,20 @@ void Machine::lose_replies() {
   for (HeldStream* stream : written_) stream->lose_reply();
 }
 
+void Machine::lose_requests() {
+  for (HeldStream* stream : written_) stream->lose_request();
+  release();
+  reset_streams(&HeldStream::has_lost_request);
+}
+
 void Machine::close_half_open_streams() {
+  reset_streams(&HeldStream::is_half_open);
+}
+
+void Machine::reset_streams(bool (HeldStream::*is_chosen)() const) {
   // A handler may destroy any stream.
   while (is_running()) {
-    const auto found = std::ranges::find_if(streams_, &HeldStream::is_half_open);
+    const auto found = std::ranges::find_if(streams_, is_chosen);
     if (found == streams_.end()) return;
     world_.in_turn(handle_, [stream = *found] { stream->reset(); });
   }
@@ -126,6 +141,11 @@ void Machine::will_wait(std::string point) {
   await_end_of_turn();
 }
 
+void Machine::will_call(std::string next) {
+  step_.next = std::move(next);
+  will_wait();
+}
+
 void Machine::write_handshake(Stream& stream, ByteView bytes) {
   const bool was_step = is_step_, has_sent = step_.sends;
   stream.write(bytes);
@@ -135,7 +155,10 @@ void Machine::write_handshake(Stream& stream, ByteView bytes) {
 
 Result<std::unique_ptr<Listener>> Machine::listen(
     const Address& address, Callback<void(std::unique_ptr<Stream>)> on_accept) {
-  return world_.host(handle_).network->listen(address, std::move(on_accept));
+  return world_.host(handle_).network->listen(
+      address, [this, on_accept = std::move(on_accept)](std::unique_ptr<Stream> stream) mutable {
+        on_accept(std::make_unique<HeldStream>(*this, std::move(stream), false));
+      });
 }
 
 void Machine::connect(const Address& address, Duration timeout,

@@ -29,6 +29,7 @@ struct MachineOptions {
 struct MachineStep {
   bool sends = false;
   std::string point;  // empty unless the process has marked this place
+  std::string next;   // empty unless the process calls something else than the cluster
 };
 
 class Machine final : private Network {
@@ -53,11 +54,15 @@ class Machine final : private Network {
   void release();
   // The streams that hold bytes will break in place of their next data.
   void lose_replies();
+  // The streams that hold bytes break now, and those bytes never leave.
+  void lose_requests();
   // Closes the streams whose peer has gone without notice, as TCP's keepalive does in the end.
   void close_half_open_streams();
 
   // These run inside a turn of the process.
   void will_wait(std::string point = {});
+  // The step belongs to this call: an SQL statement, or a request to the application's server.
+  void will_call(std::string next);
   // Writes to a stream of this machine, and makes no step of it.
   void write_handshake(Stream& stream, ByteView bytes);
 
@@ -68,6 +73,7 @@ class Machine final : private Network {
       const Address& address, Callback<void(std::unique_ptr<Stream>)> on_accept) override;
   void connect(const Address& address, Duration timeout,
                Callback<void(Result<std::unique_ptr<Stream>>)> done) override;
+  void reset_streams(bool (HeldStream::*is_chosen)() const);
   void await_end_of_turn();
   void end_turn();
   void flush();

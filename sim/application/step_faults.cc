@@ -64,12 +64,14 @@ uint64_t interest(size_t kind, const MachineStep& step, bool has_advanced, uint6
   if (kind != kAppCut && kind != kAppReset && kind != kNodes)
     return !has_advanced ? 12 : step.sends ? 100 : 200;
   if (!step.sends) return 25;
+  // A test makes few requests to other services, and a lost reply is their usual fault.
+  if (!step.next.empty() && kind != kNodes) return 300;
   return has_advanced || index == 1 ? 100 : 35;
 }
 
 std::string place_of(const MachineStep& step, bool is_before) {
   if (!step.point.empty()) return fmt::format("at the point '{}'", step.point);
-  if (!step.sends) return "while it waits";
+  if (!step.sends) return step.next.empty() ? "while it waits" : "before " + step.next;
   return is_before ? "before its request leaves" : "after its request has left";
 }
 
@@ -246,6 +248,11 @@ std::string StepFaults::cut(Aim& aim) {
 
 std::string StepFaults::reset(Aim& aim) {
   if (!aim.step.sends) return {};
+  if (aim.random.chance(1, 4)) {
+    keeps_holding_ = true;  // the process runs on, and its next step may hold bytes again
+    aim.machine.lose_requests();
+    return fmt::format("the connection of {} breaks before its request leaves", aim.machine.name());
+  }
   aim.machine.lose_replies();
   return fmt::format("the connection of {} breaks before the reply", aim.machine.name());
 }

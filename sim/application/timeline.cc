@@ -30,7 +30,8 @@ std::string line_at(TrueTime at, std::string_view subject, std::string_view text
 }
 
 Recording::Call recorded(const TimelineEntry& entry) {
-  return {entry.from, entry.to, entry.machine, entry.result.outcome, entry.text()};
+  return {entry.from, entry.to, entry.machine, entry.result.outcome,
+          entry.text() + (entry.place.empty() ? "" : "  (" + entry.place + ")")};
 }
 
 }  // namespace
@@ -48,13 +49,22 @@ TimelineEntry* Timeline::find_open(uint64_t number) {
   return kept != entries_.end() && open_.contains(number) ? &kept->second : nullptr;
 }
 
+void Timeline::set_place(std::string_view place) {
+  place_ = one_line(place);
+}
+
 uint64_t Timeline::begin(const Machine& machine, CallRequest request) {
   const bool is_work = !machine.options().is_spared && request.role == CallRequest::Role::kWork;
   work_.attempts += is_work;
   work_.unknown += is_work;
+  if (is_work) {
+    const uint64_t previous = std::exchange(last_calls_[machine.number()], work_.attempts);
+    ++interleaved_.attempts;
+    interleaved_.successes += previous != 0 && previous + 1 != work_.attempts;
+  }
   const uint64_t number = added_;
   open_[number] = {machine.number(), is_work, request.role == CallRequest::Role::kHandshake};
-  add(machine, std::move(request));
+  add(machine, std::move(request)).place = place_;
   return number;
 }
 
@@ -143,7 +153,7 @@ std::vector<TimelineEntry> Timeline::entries() const {
 
 void Timeline::write_to(RunReport& report, bool folds) const {
   constexpr size_t kAtEachEndMax = 10'000;
-  report.work = {work_};
+  report.work = {work_, interleaved_};
   const std::vector<TimelineEntry> all = folds ? fold_repeats(entries()) : entries();
   for (size_t i = 0; i < all.size(); ++i)
     if (i < kAtEachEndMax || all.size() - i <= kAtEachEndMax)

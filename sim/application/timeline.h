@@ -20,6 +20,8 @@ class Timeline {
   explicit Timeline(World& world) : world_(world) {}
 
   TrueTime now() const { return world_.now(); }
+  // The calls that begin from now on come from this line of the application. Empty: unknown.
+  void set_place(std::string_view place);
   // Returns the call's number. The methods that take it ignore a call that has ended.
   uint64_t begin(const Machine& machine, CallRequest request);
   // Corrects the request's effect, when the reply shows more.
@@ -36,7 +38,8 @@ class Timeline {
   void abandon(const Machine& machine);
   // Counts the machine's notes and successful calls, except those that repeat a recent one.
   uint64_t new_results(const Machine& machine) const;
-  // Calls of spared machines do not count as work. People read folded calls (folding.h), and the
+  // Calls of spared machines do not count as work. A call is interleaved if another process has
+  // begun one since the previous call of its own. People read folded calls (folding.h), and the
   // comparison of two runs needs single ones.
   void write_to(RunReport& report, bool folds) const;
   // The faults in plain words, and then the last calls, notes and faults in the order of time.
@@ -63,7 +66,9 @@ class Timeline {
   std::map<size_t, Results> results_;  // by machine
   std::map<size_t, uint64_t> epochs_;  // by machine
   uint64_t added_ = 0;
-  Work work_{"calls"};
+  std::string place_;
+  std::map<size_t, uint64_t> last_calls_;  // by machine: work_.attempts after its last call
+  Work work_{"calls"}, interleaved_{"interleaved"};
 };
 
 // "  0.412031  ada  get('x') -> 'y' [1.2 ms]"; times count from `report.faults_from`.

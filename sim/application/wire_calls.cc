@@ -15,10 +15,19 @@ WireCalls::WireCalls(Timeline& timeline, RedisKnowledge& redis, const Machine& o
   if (address.port == kNativePort) return;
   protocol_ =
       address.port == kRedisPort ? redis_calls(timeline, redis, owner) : http_calls(timeline);
-  const CallRequest request{.text = "connect " + to_string(address),
+  begin_connect(owner, to_string(address));
+}
+
+WireCalls::WireCalls(Timeline& timeline, const Machine& owner, const std::string& server)
+    : timeline_(timeline), protocol_(http_calls(timeline, server)) {
+  begin_connect(owner, server);
+}
+
+void WireCalls::begin_connect(const Machine& owner, const std::string& server) {
+  const CallRequest request{.text = "connect " + server,
                             .effect = CallEffect::kNone,
                             .role = CallRequest::Role::kHandshake};
-  connect_ = WireProtocol::Waiting{timeline.begin(owner, request), timeline.now(), true};
+  connect_ = WireProtocol::Waiting{timeline_.begin(owner, request), timeline_.now(), true};
 }
 
 void WireCalls::on_connected() {

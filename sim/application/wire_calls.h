@@ -20,6 +20,10 @@ class WireCalls {
   // The references outlive it. All connections of a run share `redis`.
   WireCalls(Timeline& timeline, RedisKnowledge& redis, const Machine& owner,
             const Address& address);
+  // For a connection to a server of the application, such as "localhost:9000".
+  WireCalls(Timeline& timeline, const Machine& owner, const std::string& server);
+  // Records nothing, as for the server's end of that connection.
+  explicit WireCalls(Timeline& timeline) : timeline_(timeline) {}
 
   void on_connected();
   void on_refused(const Error& reason);
@@ -33,10 +37,11 @@ class WireCalls {
 
  private:
   enum class Ending : uint8_t { kLost, kClosed, kProcessEnded };
+  void begin_connect(const Machine& owner, const std::string& server);
   void end(Ending ending);
 
   Timeline& timeline_;
-  std::unique_ptr<WireProtocol> protocol_;  // null for the native port
+  std::unique_ptr<WireProtocol> protocol_;  // null: nothing is recorded
   std::optional<WireProtocol::Waiting> connect_;
   bool is_lost_ = false;
 };

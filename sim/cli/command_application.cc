@@ -88,7 +88,7 @@ class Search {
     simulated_s_ += report.simulated_s;
     for (const FaultCount& fault : report.faults) faults_[fault.kind] += fault.fired;
     for (const Work& work : report.work) {
-      Work& sum = work.workload == "calls" ? calls_ : processes_;
+      Work& sum = work_[work.workload];
       sum.attempts += work.attempts;
       sum.successes += work.successes;
       sum.unknown += work.unknown;
@@ -129,21 +129,27 @@ class Search {
         "in a text; a clock or random numbers in native code.\n");
   }
 
-  int print_summary() const {
+  int print_summary() {
+    const Work &calls = work_["calls"], &processes = work_["processes"];
     std::string faults;
-    for (const auto& [name, count] : faults_)
+    uint64_t struck = 0;
+    for (const auto& [name, count] : faults_) {
       faults += fmt::format("{}{} {}", faults.empty() ? "" : ", ", count, name);
+      struck += count;
+    }
     console::print(
         "{} seeds in {:.1f} s, {:.0f} s simulated. Calls: {} succeeded, {} failed, {} unknown.\n"
-        "Processes: {} returned, {} ended by an error, {} crashed.\nFaults: {}.\n",
-        seeds_, pace_.elapsed().count(), simulated_s_, calls_.successes,
-        calls_.attempts - calls_.successes - calls_.unknown, calls_.unknown, processes_.successes,
-        processes_.attempts - processes_.successes - processes_.unknown, processes_.unknown,
-        faults.empty() ? "none" : faults);
-    if (calls_.successes > 0) return kExitPass;
+        "Processes: {} returned, {} ended by an error, {} crashed.\nFaults: {}.\n"
+        "Covered: {} seeds, {} faults and {} interleaved steps among {} steps.\n",
+        seeds_, pace_.elapsed().count(), simulated_s_, calls.successes,
+        calls.attempts - calls.successes - calls.unknown, calls.unknown, processes.successes,
+        processes.attempts - processes.successes - processes.unknown, processes.unknown,
+        faults.empty() ? "none" : faults, seeds_, struck, work_["interleaved"].successes,
+        calls.attempts);
+    if (calls.successes > 0) return kExitPass;
     console::print(
         "No call of a spawned process has succeeded, so the test shows nothing. Spawn processes "
-        "that use the cluster, and run them.\n");
+        "that use the cluster, SQLite or a server of the test, and run them.\n");
     return kExitUnknown;
   }
 
@@ -160,7 +166,7 @@ class Search {
   std::optional<std::pair<uint64_t, ChildReport>> failed_;  // the lowest seed
   uint64_t seeds_ = 0;
   double simulated_s_ = 0;
-  Work calls_, processes_;
+  std::map<std::string, Work> work_;  // by kind
   std::map<std::string, uint64_t> faults_;
   console::Pace pace_{std::chrono::seconds(1)};
 };

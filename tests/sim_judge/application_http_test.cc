@@ -25,6 +25,26 @@ struct ApplicationHttp : TimelineTest {
   WireCalls port = connect(kEtcdPort);
 };
 
+TEST_F(ApplicationHttp, AnApplicationsServerShowsItsNameAndItsPathsHaveNoKnownMeaning) {
+  WireCalls bank(timeline, ada, "bank:80");
+  bank.on_connected();
+  timeline.set_place("pay.py:7");
+  bank.on_send(ada, request("POST /v3/charges", "x") + request("GET /version") + request("GET /"));
+  bank.on_data("HTTP/1.1 201 Created\r\nContent-Length:0\r\n\r\n");
+  bank.on_data("HTTP/1.1 200 OK\r\nTransfer-Encoding: Chunked\r\n\r\n" + chunk("1") + chunk(""));
+  bank.on_data("HTTP/1.0 200 OK\r\n\r\n");
+  bank.on_close();
+  EXPECT_EQ(lines(), (Lines{"POST bank:80/v3/charges x -> 201 Created  (pay.py:7)",
+                            "GET bank:80/version -> 200 OK 1  (pay.py:7)",
+                            "GET bank:80/ -> 200 OK  (pay.py:7)"}));
+}
+
+TEST_F(ApplicationHttp, ACallIsInterleavedIfAnotherProcessHasCalledSinceItsLastOne) {
+  for (const Machine* caller : {&ada, &ada, &bob, &ada, &ada, &bob})
+    port.on_send(*caller, request("GET /a"));
+  EXPECT_EQ(report().work.at(1).successes, 2);
+}
+
 TEST_F(ApplicationHttp, EachRequestGetsItsResponseHoweverTheBytesAreSplit) {
   const std::string sent = request("PUT /a?b=1", "x") + request("HEAD /a") + request("GET /a");
   const std::string replies = "HTTP/1.1 100 Continue\r\n\r\n" + response("", "409 Conflict") +
