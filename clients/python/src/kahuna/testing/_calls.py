@@ -22,6 +22,7 @@ from .._sequences import Sequence
 from .._transactions import Transaction
 from .._values import Entry
 from .._watches import Watch
+from ._callers import current_caller
 from ._kernel import local
 
 __tracebackhide__ = True
@@ -67,6 +68,7 @@ def _recorded(text: str) -> Iterator[list[str]]:
             thread.machine.hidden_calls.append(f"{text.strip()} -> {''.join(result)}")
         return
     number = thread.kernel.new_id()
+    thread.kernel.locate(thread.machine, current_caller().place)
     thread.machine.command("call", number, 0, text)
     try:
         yield result

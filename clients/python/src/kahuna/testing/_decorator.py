@@ -9,6 +9,7 @@ from typing import Any, overload
 from ._failures import SimulationError
 from ._fixtures import checks_inside
 from ._hosts import Hosts, HostsOption
+from ._kernel import Options
 from ._settings import settings
 from ._simulation import to_completion
 
@@ -30,6 +31,7 @@ def simulate(
     hosts: HostsOption = ...,
     results: list[Any] | None = ...,
     spec: str = ...,
+    sql: str = ...,
 ) -> Callable[[Test], Callable[..., None]]: ...
 
 
@@ -44,6 +46,7 @@ def simulate(
     hosts: HostsOption = (),
     results: list[Any] | None = None,
     spec: str = "",
+    sql: str = "serializable",
 ) -> Any:
     """Calls the test in a fork for each seed, with a Simulation as its parameter `sim`.
 
@@ -55,6 +58,7 @@ def simulate(
         hosts: further names of the cluster, or a map such as {"cache:6380": "localhost:6379"}.
         results: if all seeds pass, it receives what the test has returned in each.
         spec: further choices of the simulator, such as "hours=48,engine=rocks".
+        sql: the isolation level of SQLite's transactions; or "read committed", as in PostgreSQL.
     """
     span = range(1, seeds + 1) if isinstance(seeds, int) else seeds
     if not isinstance(span, range) or not span or span.step != 1 or span.start < 0:
@@ -64,6 +68,10 @@ def simulate(
     kinds = faults if isinstance(faults, str) else ",".join(faults) or "off"
     tolerated: Any = (tolerate,) if isinstance(tolerate, type) else tuple(tolerate)
     names = Hosts(hosts, nodes)
+    level = str(sql).lower().replace("_", " ")
+    if level not in ("serializable", "read committed"):
+        raise SimulationError(f"sql is {sql!r}; pass 'serializable' or 'read committed'")
+    choices = Options(tolerated, names, reads_committed=level == "read committed")
 
     def decorate(test: Test) -> Callable[..., None]:
         signature = inspect.signature(test) if callable(test) else None
@@ -89,9 +97,7 @@ def simulate(
                         return to_completion(test(*args, sim=sim, **kwargs))
                     return to_completion(test(*args[:position], sim, *args[position:], **kwargs))
 
-            plan = _runs.Plan(
-                call, tolerated, names, _driver.STALL_S, results is not None, settings.debug
-            )
+            plan = _runs.Plan(call, choices, _driver.STALL_S, results is not None, settings.debug)
             options = [f"--nodes={nodes}", f"--faults={settings.faults or kinds}"]
             options += [f"--spec={spec}"] if spec else []
             driver = _driver.Driver(plan, settings.show_progress)

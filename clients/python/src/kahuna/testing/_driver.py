@@ -2,36 +2,26 @@
 
 import os
 import pickle
-import shutil
 import signal
 import socket
 import subprocess
 import sys
-import sysconfig
 import tempfile
+from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from multiprocessing.connection import Connection, Pipe, wait
 from typing import Any
 
-from . import _runs
+from . import _coverage, _runs
 from ._failures import SimulationError
+from ._program import find_program
 from ._substitutes.patching import check_interpreter
 from ._substitutes.threads import EarlierThreads
 
 __tracebackhide__ = True
 STALL_S = 20
-
-
-def find_program() -> str:
-    folders = [sysconfig.get_path("scripts"), os.path.dirname(sys.executable), *os.get_exec_path()]
-    name = os.environ.get("KAHUNA_PROGRAM", "").strip() or "kahuna"
-    if found := shutil.which(name, path=os.pathsep.join(folders)):
-        return found
-    raise SimulationError(
-        f"the program {name} is missing; install the wheel kahuna-server, or set KAHUNA_PROGRAM"
-    )
 
 
 @dataclass
@@ -41,18 +31,28 @@ class Outcome:
     failure: BaseException | None = None  # of a replay
     warnings: set[str] = field(default_factory=set)
     endings: dict[str, str] = field(default_factory=dict)  # "" once the process has returned
+    errors: dict[int, list[str]] = field(default_factory=dict)  # that ended processes, by seed
     results: dict[int, Any] = field(default_factory=dict)  # by seed
 
     def add(self, report: _runs.Report) -> None:
         for name, text in report.printed.items():
             getattr(sys, name).write(text)
+        _coverage.merge(report.coverage)
         if report.fatal:
             raise SimulationError(report.fatal)
         self.failure = report.failure.unpack() if report.failure else None
         self.warnings.update(report.warnings)
         self.endings |= {k: text for k, text in report.endings.items() if self.endings.get(k) != ""}
+        self.errors[report.seed] = [
+            each.partition(":")[0] for each in report.endings.values() if each
+        ]
         if report.result:
             self.results[report.seed] = pickle.loads(report.result)
+
+    def frequent_errors(self) -> list[tuple[str, int]]:
+        return Counter(
+            each for seed in sorted(self.errors) for each in self.errors[seed]
+        ).most_common()
 
 
 @dataclass
@@ -67,12 +67,17 @@ class Driver:
         with ExitStack() as stack:
             # The path of a socket is short.
             short = None if len(tempfile.gettempdir()) < 70 else "/tmp"
-            folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="kahuna-", dir=short))
+            folder = stack.enter_context(
+                tempfile.TemporaryDirectory(prefix="kahuna-", dir=short, ignore_cleanup_errors=True)
+            )
+            plan = replace(self.plan, options=replace(self.plan.options, folder=folder))
             listener = stack.enter_context(socket.socket(socket.AF_UNIX))
             listener.bind(path := os.path.join(folder, "driver"))
             listener.listen(self.jobs + 1)
             listener.setblocking(True)
-            templates = [stack.enter_context(self._template(listener)) for _ in range(self.jobs)]
+            templates = [
+                stack.enter_context(self._template(plan, listener)) for _ in range(self.jobs)
+            ]
             simulator = stack.enter_context(
                 subprocess.Popen(
                     [*command, "--drive", path], stdout=subprocess.PIPE, stderr=subprocess.STDOUT
@@ -108,10 +113,10 @@ class Driver:
         return outcome
 
     @contextmanager
-    def _template(self, listener: socket.socket) -> Iterator[Connection]:
+    def _template(self, plan: _runs.Plan, listener: socket.socket) -> Iterator[Connection]:
         earlier, (reports, sender) = EarlierThreads.find(), Pipe(duplex=False)
         with sender:
-            pid = _runs.fork(lambda: _runs.serve(self.plan, earlier, listener, sender))
+            pid = _runs.fork(lambda: _runs.serve(plan, earlier, listener, sender))
         try:
             yield reports
         finally:

@@ -85,6 +85,6 @@ class Hosts:
         option = [name] if port in PORTS else {f"{name}:{port}" if port else name: "localhost:6379"}
         return (
             f"The simulated cluster is localhost, at the ports {ports}. If the application means "
-            f"that cluster, write @simulate(hosts={option}). Replace another service by a plain "
-            "object, or start its server inside the test"
+            f"that cluster, write @simulate(hosts={option}). For another service, start a "
+            "server inside the test, and name it as in hosts={'payments:80': 'localhost:9000'}"
         )

@@ -17,20 +17,16 @@ from _thread import LockType, allocate_lock
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from dataclasses import dataclass
 from types import FrameType
 from typing import Any
 
-from ._failures import (
-    SimulationError,
-    Unwind,
-    describe,
-    is_library,
-    is_outage,
-    place_of,
-    place_of_error,
-)
+from ._callers import Caller, short_place
+from ._failures import SimulationError, Unwind, describe, place_of, place_of_error
 from ._hosts import Hosts
 from ._modules import OwnModules
+from ._origins import is_library
+from ._outages import Exchanges, is_outage
 
 __tracebackhide__ = True
 PROTOCOL = 1
@@ -74,7 +70,8 @@ class Machine:
     def __init__(self, number: int, name: str, seed: str, serial: int) -> None:
         self.number, self.name, self.serial = number, name, serial
         self.monotonic_ns = self.wall_ns = 0
-        self.is_alive, self.is_notified, self.has_seen_outage = True, False, False
+        self.is_alive, self.is_notified, self.has_crashed = True, False, False
+        self.exchanges = Exchanges()
         self.hidden_calls: list[str] | None = None  # of an invariant, which shows them if it fails
         self.entropy, self.random = random.Random(seed), random.Random(seed + "/random")
         self.threads: list[Thread] = []
@@ -95,19 +92,36 @@ class Machine:
 
     def place(self) -> str | None:
         """A line of the application at which a task or a thread of this process waits."""
+        return next(reversed(self._waiting_places()), None)
+
+    def place_for(self, caller: Caller) -> str:
+        """A library's own thread works for the line at which the application waits, if unique."""
+        if caller.place:
+            return caller.place
+        places = [*dict.fromkeys(self._waiting_places())]
+        return short_place(places[0]) if len(places) == 1 else ""
+
+    def _waiting_places(self) -> list[str]:
+        """Those of the tasks, or else of the threads."""
         places = []
         for thread in self.threads:
             for task in asyncio.all_tasks(thread.loop) if thread.loop else ():
                 work: Any = task.get_coro()
+                own: list[str] = []
                 while frame := getattr(work, "cr_frame", None):
-                    places.append(place_of(frame))
+                    if not is_library(frame.f_code.co_filename):
+                        own = [place_of(frame)]
                     work = work.cr_await
-        places = [*reversed(places), *(thread.place() for thread in self.threads)]
-        return next((each for each in places if not is_library(each)), None)
+                places += own
+        places = places or [thread.place() for thread in reversed(self.threads)]
+        return [each for each in places if not is_library(each)]
 
     def command(self, verb: str, id: int = 0, number: int = 0, payload: str | bytes = b"") -> None:
         data = payload.encode(errors="backslashreplace") if isinstance(payload, str) else payload
         self.commands += b"%b %d %d %d\n%b" % (verb.encode(), id, number, len(data), data)
+
+
+on_switch: list[Callable[[Machine, Machine], None]] = []  # from one machine's turn to another's
 
 
 class Thread:
@@ -118,6 +132,7 @@ class Thread:
         self.real = threading.current_thread()
         self.wait_id = 0  # 0 unless it waits
         self.spins = self.imports = 0
+        self.body: Callable[[], None] | None = None  # unless the thread runs a process or the test
         self.has_ended = self.is_interrupted = False
         self.loop: asyncio.AbstractEventLoop | None = None  # that it runs
         self.alarm: tuple[int, Callable[[], None]] | None = None  # its deadline and its handler
@@ -171,14 +186,23 @@ def notify(waiters: list[Thread]) -> None:
         thread.kernel.wake(thread)
 
 
+@dataclass
+class Options:
+    tolerated: tuple[type[BaseException], ...]
+    hosts: Hosts
+    reads_committed: bool  # of SQL transactions
+    folder: str = ""  # for the run's files
+
+
 class Kernel:
     """The creating thread becomes the first thread of machine 0."""
 
-    def __init__(self, link: int, tolerated: tuple[type[BaseException], ...], hosts: Hosts) -> None:
-        self._tolerated, self.hosts = tolerated, hosts
+    def __init__(self, link: int, options: Options) -> None:
+        self.options, self.hosts = options, options.hosts
         self._events = open(link, "rb")  # noqa: SIM115
         self._commands = open(link, "wb", closefd=False)  # noqa: SIM115
-        self.now_ns = self.turns = self.seed = self.last_id = self._lives = 0
+        self.now_ns = self.turns = self.seed = self.last_id = self._lives = self._revision = 0
+        self.epoch_ns = 0  # the test's wall clock at the true time 0
         self.nodes: list[str] = []
         self.is_over = False
         self.failure: BaseException | None = None
@@ -195,7 +219,20 @@ class Kernel:
         self._main.machine = self.add_machine(0, "test", 0)
         self._main.machine.threads.append(self._main)
         self._receive()
+        self.epoch_ns = self.machine.wall_ns - self.now_ns
         return self._main
+
+    @property
+    def has_application_steps(self) -> bool:
+        """Whether the program has the commands of the protocol's revision 1."""
+        if not self._revision:
+            self.warn("this program kahuna has no faults for SQL and HTTP; upgrade it")
+        return self._revision > 0
+
+    def locate(self, machine: Machine, place: str) -> None:
+        """The machine's next calls come from this line."""
+        if self._revision:
+            machine.command("at", 0, 0, place)
 
     def new_id(self) -> int:
         """For a socket, a call, a thread or a wait."""
@@ -221,7 +258,7 @@ class Kernel:
             machine.on_death.popitem()[1]()
         local.thread = own
 
-    def start(self, machine: Machine, real: threading.Thread, body: Callable[[], None]) -> None:
+    def start(self, machine: Machine, real: threading.Thread, body: Callable[[], None]) -> Thread:
         """Starts `real`, which runs `body` in a turn of the machine."""
         thread, started = Thread(self, machine, self.new_id()), allocate_lock()
 
@@ -246,6 +283,7 @@ class Kernel:
         _acquire(started)
         machine.threads.append(thread)
         self.wake(thread)
+        return thread
 
     def park(self, thread: Thread, deadline_ns: int | None) -> None:
         self.check_running()
@@ -268,6 +306,10 @@ class Kernel:
             return
         thread.wait_id = 0
         machine.ready.append(thread)
+        self.give_turn(machine)
+
+    def give_turn(self, machine: Machine) -> None:
+        """Another machine runs its threads, and sends its commands, only in a turn of its own."""
         if machine is not self.machine and machine.is_alive and not machine.is_notified:
             machine.is_notified = True
             self.machine.command("wake", machine.number)
@@ -289,8 +331,8 @@ class Kernel:
 
     def on_uncaught(self, error: BaseException) -> None:
         """An outage only ends its thread or task."""
-        if not is_outage(error, self.machine.has_seen_outage) and not isinstance(
-            error, self._tolerated
+        if not isinstance(error, self.options.tolerated) and not is_outage(
+            error, self.machine.exchanges
         ):
             self.fail(error)
 
@@ -349,14 +391,18 @@ class Kernel:
             if id != PROTOCOL:
                 raise SimulationError("the program kahuna is newer than this package; upgrade it")
             seed, *self.nodes = payload.decode().split()
-            self.seed = int(seed)
+            self.seed, self._revision = int(seed), number
             return
-        machine = self.machine = self.machines[number]
+        machine = self.machines[number]
+        if machine is not self.machine:
+            for switch in on_switch:
+                switch(self.machine, machine)
+        self.machine = machine
         machine.is_notified = False
         self.turns += 1
         machine.monotonic_ns, machine.wall_ns = monotonic_ns, wall_ns
         if verb == "crashed":
-            machine.is_alive = False
+            machine.is_alive, machine.has_crashed = False, True
             machine.commands.clear()
         if id in machine.sockets:
             machine.sockets[id](verb, payload)

@@ -18,17 +18,17 @@ import traceback
 import warnings
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from multiprocessing.connection import Connection
 from typing import IO, Any, NoReturn
 
-from . import _substitutes
+from . import _coverage, _substitutes
 from ._exceptions import PackedError
-from ._failures import describe, is_library, place_of_error
-from ._hosts import Hosts
-from ._kernel import Kernel, local
+from ._failures import describe, place_of_error
+from ._kernel import Kernel, Options, local
+from ._origins import is_library, read_installations
 from ._simulation import Simulation
-from ._substitutes import entropy, guard, imports, threads
+from ._substitutes import drivers, entropy, guard, imports, threads
 
 __tracebackhide__ = True
 _TEST_STALLS_MAX = 30  # the test's own function may compute for longer than a process
@@ -37,8 +37,7 @@ _TEST_STALLS_MAX = 30  # the test's own function may compute for longer than a p
 @dataclass
 class Plan:
     test: Callable[[Simulation], Any]
-    tolerate: tuple[type[BaseException], ...]
-    hosts: Hosts
+    options: Options
     stall_s: float
     wants_result: bool
     debug: Callable[[BaseException], None] | None
@@ -56,6 +55,7 @@ class Report:
         default_factory=dict
     )  # by process: its error, or "" if it returned
     libraries: list[str] = field(default_factory=list)
+    coverage: _coverage.Data = field(default_factory=dict)
     printed: dict[str, str] = field(default_factory=dict)  # to streams that are no files
 
 
@@ -80,6 +80,7 @@ def serve(
 ) -> None:
     """The template. It ends when the listener is shut down."""
     gc.disable()  # finalizers close sockets, so they must not run at arbitrary times
+    read_installations()
     _substitutes.install()
     # The sockets of crashed processes stay open.
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
@@ -95,7 +96,9 @@ def serve(
 
 
 def _run_in_fork(plan: Plan, earlier: threads.EarlierThreads, link: socket.socket) -> Report:
-    with tempfile.TemporaryFile() as file:
+    folder = tempfile.TemporaryDirectory(dir=plan.options.folder)
+    plan = replace(plan, options=replace(plan.options, folder=os.path.realpath(folder.name)))
+    with folder, tempfile.TemporaryFile() as file:
         with link:
             pid = fork(lambda: _Run(plan, link, file).execute(earlier))
         status = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
@@ -111,8 +114,8 @@ def _run_in_fork(plan: Plan, earlier: threads.EarlierThreads, link: socket.socke
     places = [f" at {path}:{line}" for path, line in frames if not is_library(path)]
     return Report(
         fatal=f"the application opens a real socket in native code{''.join(places[:1])}. gRPC and "
-        "native database drivers cannot be simulated: use a library on Python's sockets, SQLite "
-        "in memory, or a plain object"
+        "native database drivers cannot be simulated: use a library on Python's sockets. "
+        + drivers.USE_SQLITE
     )
 
 
@@ -122,7 +125,7 @@ class _Run:
         self._connections = guard.EarlierConnections(keep=link.fileno())
         guard.forbid_native_connections(file.fileno())
         link.setblocking(True)
-        self._kernel = Kernel(link.detach(), plan.tolerate, plan.hosts)
+        self._kernel = Kernel(link.detach(), plan.options)
         self._report = Report(self._kernel.seed)
         self._turns = self._stalls = 0
         self._printed: dict[str, io.StringIO] = {}
@@ -184,11 +187,14 @@ class _Run:
         if endpoint := self._connections.written():
             place = f" at {place_of_error(kernel.failure)}" if kernel.failure else ""
             report.fatal = "native code{} {}. {}".format(place, *endpoint.refusal)
+            if drivers.is_database_port(endpoint.peer[1]) or ".s.PGSQL" in str(endpoint.peer):
+                report.fatal = f"the application{place} uses a real database. {drivers.USE_SQLITE}"
         if kernel.failure and self._plan.is_replay:
             report.failure = PackedError(kernel.failure)
             if self._plan.debug:
                 self._plan.debug(kernel.failure)
         report.warnings, report.libraries = kernel.warnings, imports.preloadable
+        report.coverage = _coverage.collect()
         report.printed = {name: text.getvalue() for name, text in self._printed.items()}
         self._file.write(pickle.dumps(report))
         self._file.flush()

@@ -10,7 +10,7 @@ from ._failures import SimulationError
 from ._settings import settings
 
 __tracebackhide__ = True
-_FAILED = 1
+_FAILED, _ERRORS_MAX = 1, 8
 
 
 def run(driver: Driver, options: list[str], seeds: range, name: str) -> Outcome:
@@ -37,21 +37,21 @@ def _search(driver: Driver, options: list[str], seeds: str) -> Outcome:
 
 
 def _replay(driver: Driver, options: list[str], token: str, name: str) -> Outcome:
-    line = f"KAHUNA_REPLAY={token}"
-    if settings.test_id:
+    line, test_id = f"KAHUNA_REPLAY={token}", settings.test_id()
+    if test_id:
         faults = [f"--kahuna-faults={settings.faults}"] if settings.faults else []
         line = shlex.join(
             [
                 "pytest",
-                settings.test_id,
+                test_id,
                 f"--kahuna-replay={token}",
                 *faults,
-                *settings.pytest_options,
+                *settings.pytest_options(),
             ]
         )
     if os.environ.get("PYTHONHASHSEED", "").isdigit():
         line = f"PYTHONHASHSEED={os.environ['PYTHONHASHSEED']} {line}"
-    page = re.sub(r"[^\w.-]+", "-", settings.test_id or name).strip("-.")[-200:] + ".html"
+    page = re.sub(r"[^\w.-]+", "-", test_id or name).strip("-.")[-200:] + ".html"
     options = [*options, f"--replay={token}", f"--replay-line={line}"]
     path = os.path.abspath(os.path.join(settings.reports, page))
     try:
@@ -79,4 +79,6 @@ def conclude(outcome: Outcome) -> None:
     warnings += [
         f"Warning: {name} has returned in no seed: {text}" for text, name in errors.items()
     ]
-    settings.show_summary("\n".join([outcome.text, *warnings]))
+    counts = [f"{count} {error}" for error, count in outcome.frequent_errors()[:_ERRORS_MAX]]
+    endings = [f"Errors that ended processes: {', '.join(counts)}."] if counts else []
+    settings.show_summary("\n".join([outcome.text, *endings, *warnings]))

@@ -1,7 +1,7 @@
 """The options of the command line."""
 
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 
 @dataclass
@@ -15,8 +15,8 @@ class Settings:
     minimize: bool = True
     jobs: int = 1
     reports: str = "kahuna-reports"
-    test_id: str | None = None
-    pytest_options: list[str] = field(default_factory=list)
+    test_id: Callable[[], str] = str
+    pytest_options: Callable[[], list[str]] = list
     show_progress: Callable[[str], None] = lambda text: None
     show_summary: Callable[[str], None] = print
     debug: Callable[[BaseException], None] | None = None  # in the process of the failing run

@@ -1,4 +1,7 @@
-"""The plugin for pytest: the options, the progress line, and a summary of each passing test."""
+"""The plugin for pytest: the options, the progress line, each test's summary, and `kahuna_server`.
+
+Pytest loads it into every run. So its hooks only keep their arguments until a test uses Kahuna.
+"""
 
 import argparse
 import importlib
@@ -6,15 +9,17 @@ import os
 import sys
 import traceback
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, nullcontext, suppress
 from typing import Any
 
 from ._fixtures import refusing_real_data
 from ._hosts import Hosts
+from ._real_server import Server
 from ._settings import settings
 
 _SUMMARY = "kahuna summary"
-_WRAPPER = importlib.import_module("pytest").hookimpl(hookwrapper=True)
+_pytest = importlib.import_module("pytest")
+_WRAPPER = _pytest.hookimpl(hookwrapper=True)
 
 
 def _jobs(text: str) -> int:
@@ -40,7 +45,7 @@ def pytest_configure(config: Any) -> None:
     settings.faults, settings.twin = option.kahuna_faults, option.kahuna_twin
     settings.minimize, settings.jobs = not option.kahuna_no_minimize, option.kahuna_jobs
     settings.reports = os.path.abspath(option.kahuna_reports)
-    settings.pytest_options = _options_to_repeat(config)
+    settings.pytest_options = lambda: _options_to_repeat(config)
     if getattr(option, "usepdb", False):
         settings.debug = lambda error: _debug(config, error)
 
@@ -51,10 +56,11 @@ def _options_to_repeat(config: Any) -> list[str]:
     given = [(flag, vars(config.option).get(name)) for name, flag in names.items()]
     given += [("-o", each) for each in vars(config.option).get("override_ini") or ()]
     given += [("-p", each) for each in config.option.plugins]
-    if sys.argv[0].endswith("__main__.py") and not config.getini(
-        "pythonpath"
-    ):  # by `python -m pytest`
-        given.append(("-o", f"pythonpath={os.path.relpath('.', config.rootpath)}"))
+    with suppress(ValueError):  # pytest 6 has no pythonpath
+        is_module = sys.argv[0].endswith("__main__.py")  # by `python -m pytest`
+        if is_module and not config.getini("pythonpath"):
+            folder = os.path.relpath(config.invocation_params.dir, config.rootpath)
+            given.append(("-o", f"pythonpath={folder}"))
     return [word for flag, value in given if value for word in (flag, str(value))]
 
 
@@ -105,7 +111,7 @@ class _Progress:
         if self._reporter and self._reporter.isatty:
             self._write(f"\x1b7\x1b[?7l {text}\x1b[K\x1b[?7h\x1b8")
         elif text and self._updates % 30 == 0:
-            self._write(f"\n{settings.test_id}: {text} ")
+            self._write(f"\n{settings.test_id()}: {text} ")
 
     def _write(self, text: str) -> None:
         if not self._reporter:
@@ -120,22 +126,41 @@ class _Progress:
             capture.resume_global_capture()
 
 
+def _test_id(item: Any) -> str:
+    path = os.path.relpath(
+        getattr(item, "path", None) or item.fspath, item.config.invocation_params.dir
+    )
+    return f"{path}::{item.nodeid.partition('::')[2]}"
+
+
 def pytest_runtest_setup(item: Any) -> None:
-    path = os.path.relpath(item.path, item.config.invocation_params.dir)
-    settings.test_id = f"{path}::{item.nodeid.partition('::')[2]}"
+    settings.test_id = lambda: _test_id(item)
     settings.show_progress = _Progress(item.config).show
-    properties: list[tuple[str, str]] = item.user_properties
-    settings.show_summary = lambda text: properties.append((_SUMMARY, text))
+    settings.show_summary = lambda text: item.user_properties.append((_SUMMARY, text))
 
 
-def pytest_terminal_summary(terminalreporter: Any) -> None:
+def _summarize(terminalreporter: Any) -> None:
     summaries = [
-        (report.nodeid, text)
+        (report.nodeid, each[1])
         for report in terminalreporter.stats.get("passed", [])
-        for name, text in report.user_properties
-        if name == _SUMMARY
+        for each in getattr(report, "user_properties", ())
+        if isinstance(each, (tuple, list)) and len(each) == 2 and each[0] == _SUMMARY
     ]
     if summaries:
         terminalreporter.section("simulated tests")
     for test, text in summaries:
         terminalreporter.write_line(test + "\n  " + text.replace("\n", "\n  "))
+
+
+# With `-p no:terminal`, pytest has no such hook.
+pytest_terminal_summary = _pytest.hookimpl(optionalhook=True)(_summarize)
+
+
+def _start_server(monkeypatch: Any) -> Iterator[Server]:
+    """A real, empty one-node Kahuna server for this test. `kahuna.Client()` connects to it."""
+    with Server() as server:
+        monkeypatch.setenv("KAHUNA_ENDPOINTS", server.endpoint)
+        yield server
+
+
+kahuna_server = _pytest.fixture(name="kahuna_server")(_start_server)

@@ -4,38 +4,51 @@ Each module registers its substitutes. Only the process that forks the runs inst
 and its other tests see an unchanged Python.
 """
 
+from contextlib import suppress
+
 from . import (
     clocks,
-    databases,
+    drivers,
     entropy,
     event_loops,
+    facts,
     guard,
     imports,
     locks,
     names,
     polling,
+    pools,
+    queues,
     sets,
     signals,
     sockets,
     system,
     threads,
+    workers,
 )
 from .patching import install
 
+with suppress(ModuleNotFoundError):  # Python can be built without SQLite
+    from . import databases, orms  # noqa: F401
+
 __all__ = [
     "clocks",
-    "databases",
+    "drivers",
     "entropy",
     "event_loops",
+    "facts",
     "guard",
     "imports",
     "install",
     "locks",
     "names",
     "polling",
+    "pools",
+    "queues",
     "sets",
     "signals",
     "sockets",
     "system",
     "threads",
+    "workers",
 ]

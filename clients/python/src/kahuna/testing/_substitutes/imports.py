@@ -11,12 +11,13 @@ from concurrent.futures import Future
 from contextlib import suppress
 from importlib.machinery import PathFinder
 from random import Random
+from types import ModuleType
 from typing import Any
 
-from .._failures import is_library
 from .._kernel import Thread, current
+from .._origins import is_library
 from .entropy import seed_numpy
-from .patching import prepares, replaces
+from .patching import adapt_libraries, adapts, replaces
 
 __tracebackhide__ = True
 preloadable: list[str] = []
@@ -61,7 +62,7 @@ def _import_library(thread: Thread, original: Any, name: str, *args: Any) -> Any
     finally:
         thread.imports -= 1
         machine.entropy, machine.random = generators
-    _hide_addresses([])
+    adapt_libraries()
     if name == "numpy.random":
         seed_numpy()
     # A package's inner modules may read settings that the test has made.
@@ -71,19 +72,18 @@ def _import_library(thread: Thread, original: Any, name: str, *args: Any) -> Any
     return module
 
 
-@prepares
-def _hide_addresses(_: list[Any]) -> None:
+@adapts("kombu.common")
+def _hide_addresses(module: ModuleType) -> None:
     """Celery names its reply queues after id(), which differs between runs."""
 
     def number_of(value: object) -> Any:
         return current().machine.copy_of(value, lambda _: current().kernel.new_id())
 
-    if module := sys.modules.get("kombu.common"):
-        vars(module)["id"] = number_of
+    vars(module)["id"] = number_of
 
 
 def preload(names: list[str]) -> None:
     for name in names:
         with suppress(Exception):  # the run imports it again, and shows the error
             importlib.import_module(name)
-    _hide_addresses([])
+    adapt_libraries()

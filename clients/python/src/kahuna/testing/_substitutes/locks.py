@@ -1,18 +1,18 @@
-"""Locks and SimpleQueue, whenever they were created. Events, conditions and queues build on them.
+"""Locks, whenever they were created. Events, conditions and queues build on them.
 
 A process that dies releases its locks, since no other real process would wait for them.
 """
 
 import _thread
-import queue
 import sys
 import threading
 from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from .._failures import is_library, place_of
+from .._failures import place_of
 from .._kernel import Thread, local, notify
+from .._origins import is_library
 from .patching import caller, prepares, replaces
 
 __tracebackhide__ = True
@@ -23,13 +23,17 @@ _waiters: dict[object, list[Thread]] = {}  # of a lock or a queue
 _holders: dict[object, Thread] = {}
 
 
-def _wait(thread: Thread, on: object, holds: Callable[[], object], timeout: float | None) -> bool:
+def wait_on(thread: Thread, on: object, holds: Callable[[], object], timeout: float | None) -> bool:
     waiters = _waiters.setdefault(on, [])
     try:
         return thread.wait(holds, waiters, timeout)
     finally:
         if not waiters:
             _waiters.pop(on, None)
+
+
+def notify_of(on: object) -> None:
+    notify(_waiters.get(on, []))
 
 
 def _warn_of_sharing(thread: Thread, frame: Any) -> None:
@@ -50,8 +54,7 @@ def _free(lock: Any) -> None:
 def _on_release(lock: Any) -> None:
     if holder := _holders.pop(lock, None):
         holder.holds.pop(lock, None)
-    if lock in _waiters:
-        notify(_waiters[lock])
+    notify_of(lock)
 
 
 @replaces(_Lock, "acquire", "acquire_lock", "__enter__", always=True)
@@ -64,7 +67,7 @@ def _acquire(lock: Any, blocking: bool = True, timeout: float = -1) -> Any:
         if _holders.get(lock, thread).machine is not thread.machine:
             _warn_of_sharing(thread, sys._getframe(1))
         seconds = None if timeout < 0 else timeout
-        if not blocking or not _wait(thread, lock, partial(acquire, lock, False), seconds):
+        if not blocking or not wait_on(thread, lock, partial(acquire, lock, False), seconds):
             return False
     _holders[lock], thread.holds[lock] = thread, _free
     return True
@@ -105,19 +108,6 @@ def _enter_semaphore(thread: Thread, original: Any, semaphore: Any) -> Any:
 def _leave_semaphore(thread: Thread, original: Any, semaphore: Any, *args: Any) -> None:
     thread.holds.pop(semaphore, None)
     original(semaphore, *args)
-
-
-@replaces(queue.SimpleQueue, "get")
-def _get(thread: Thread, _: Any, self: Any, block: bool = True, timeout: Any = None) -> Any:
-    if block:
-        _wait(thread, self, self.qsize, timeout)
-    return self.get_nowait()
-
-
-@replaces(queue.SimpleQueue, "put", "put_nowait")
-def _put(_: Thread, original: Any, self: Any, *args: Any, **kwargs: Any) -> None:
-    original(self, *args, **kwargs)
-    notify(_waiters.get(self, []))
 
 
 @prepares

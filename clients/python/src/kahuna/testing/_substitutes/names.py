@@ -6,17 +6,19 @@ from typing import Any
 
 from .._hosts import HOSTNAME
 from .._kernel import Thread
+from .drivers import advice_for
 from .patching import replaces
 
 __tracebackhide__ = True
 
 
 @replaces(_socket, "gethostbyname")
-def _address_of(thread: Thread, _: Any, host: str | bytes | None) -> str:
+def _address_of(thread: Thread, _: Any, host: str | bytes | None, port: Any = None) -> str:
     name = host.decode(errors="replace") if isinstance(host, bytes) else host or ""
     if address := thread.kernel.hosts.address_of(name):
         return address
-    raise thread.kernel.refuse(f"looks up the host {name}", thread.kernel.hosts.advice(name))
+    advice = advice_for(thread.kernel.hosts, name, int(port) if str(port).isdigit() else 6379)
+    raise thread.kernel.refuse(f"looks up the host {name}", advice)
 
 
 @replaces(_socket, "getaddrinfo")
@@ -32,7 +34,7 @@ def _getaddrinfo(
 ) -> Any:
     if flags & socket.AI_NUMERICHOST:
         return original(host, port, family, type, proto, flags)
-    address = _address_of(thread, original, host)
+    address = _address_of(thread, original, host, port)
     if family == socket.AF_INET6 and ":" not in address:
         address = f"::ffff:{address}"
     return original(address, port, family, type, proto, socket.AI_NUMERICHOST)

@@ -10,8 +10,9 @@ import gc
 import platform
 import sys
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
-from types import BuiltinFunctionType, ClassMethodDescriptorType, FrameType
+from types import BuiltinFunctionType, ClassMethodDescriptorType, FrameType, ModuleType
 from typing import Any, TypeVar
 
 from .._failures import SimulationError
@@ -26,6 +27,7 @@ _TYPE_FLAGS, _TYPE_BASES, _TYPE_VECTORCALL = 19, 40, 48
 
 _registered: list[tuple[Any, str, Any, Callable[..., Any], bool]] = []
 _preparations: list[Callable[[list[Any]], None]] = []
+_adapters: list[tuple[str, Callable[[ModuleType], None]]] = []  # their modules are not loaded yet
 _kept: list[object] = []
 
 
@@ -55,6 +57,44 @@ def replaces(owner: Any, *names: str, always: bool = False) -> Callable[[F], F]:
     return register
 
 
+def replace_attribute(
+    owner: type, name: str, get: Callable[..., Any], change: Callable[..., None] | None = None
+) -> None:
+    """Simulated threads call `get(thread, object)` and `change(thread, object, value)`."""
+    if not (original := vars(owner).get(name)):
+        return
+
+    def read(self: object) -> Any:
+        return get(local.thread, self) if local.thread else original.__get__(self)
+
+    def write(self: object, value: object) -> None:
+        if local.thread and change:
+            return change(local.thread, self, value)
+        original.__set__(self, value)
+
+    _preparations.append(lambda _: _set_method(owner, name, property(read, write)))
+
+
+def adapts(*names: str) -> Callable[[F], F]:
+    """The function gets each of these modules of libraries, as soon as it is loaded."""
+
+    def register(adapter: F) -> F:
+        _adapters.extend((name, adapter) for name in names)
+        return adapter
+
+    return register
+
+
+def adapt_libraries() -> None:
+    for entry in [each for each in _adapters if each[0] in sys.modules]:
+        module = sys.modules[entry[0]]
+        is_loading = getattr(getattr(module, "__spec__", None), "_initializing", False)
+        if entry in _adapters and not is_loading:
+            _adapters.remove(entry)
+            with suppress(AttributeError):  # another release of the library runs unadapted
+                entry[1](module)
+
+
 def prepares(function: Callable[[list[Any]], None]) -> Callable[[list[Any]], None]:
     """install() calls the function with all objects that the garbage collector knows."""
     _preparations.append(function)
@@ -64,6 +104,14 @@ def prepares(function: Callable[[list[Any]], None]) -> Callable[[list[Any]], Non
 def caller() -> FrameType:
     """In a substitute: the frame that has called the replaced function."""
     return sys._getframe(3)
+
+
+def drop_references(value: object) -> None:
+    """Breaks a cycle as the garbage collector does. Nothing may use the object afterwards."""
+    clear_slot = 51  # Py_tp_clear
+    get_slot = ctypes.PYFUNCTYPE(ctypes.c_void_p, ctypes.py_object, ctypes.c_int)
+    address = get_slot(("PyType_GetSlot", ctypes.pythonapi))(type(value), clear_slot)
+    ctypes.PYFUNCTYPE(ctypes.c_int, ctypes.py_object)(address)(value)
 
 
 def check_interpreter() -> None:
@@ -100,6 +148,7 @@ def install() -> None:
                 _redirect(bound, partial(call, target))
     for prepare in _preparations:
         prepare(objects)
+    adapt_libraries()
 
 
 def _dispatcher(original: Any, substitute: Callable[..., Any]) -> Callable[..., Any]:

@@ -11,17 +11,12 @@ import types
 from select import POLLOUT
 from typing import Any
 
-from .._endpoints import (
-    ClusterEndpoint,
-    Endpoint,
-    Listener,
-    LocalEndpoint,
-    attach,
-    endpoint_of,
-    release,
-)
+from .._cluster import ClusterEndpoint
+from .._endpoints import Endpoint, LocalEndpoint, attach, endpoint_of, release
 from .._hosts import LOCALHOST, LOOPBACK
 from .._kernel import Thread, notify
+from .._servers import Listener
+from .drivers import advice_for
 from .patching import prepares, replaces
 from .polling import await_real, real_waiters
 
@@ -44,11 +39,11 @@ def _open(thread: Thread, sock: Any, address: Any) -> Endpoint:
     listener = listener or (_listeners.get(target_port) if target == LOCALHOST else None)
     own = LOOPBACK, next(_free_ports)
     if sock.type == socket.SOCK_STREAM and listener:
-        return listener.connect(own, address)
+        return listener.connect(thread, f"{name}:{port}" if port else LOCALHOST, own, address)
     if sock.type == socket.SOCK_STREAM and hosts.is_cluster(target, target_port):
         return ClusterEndpoint(thread, target, target_port, own, address)
     shown = f"{host if name == LOCALHOST else name}:{port}" if port else name
-    raise thread.kernel.refuse(f"opens a real socket to {shown}", hosts.advice(name, port))
+    raise thread.kernel.refuse(f"opens a real socket to {shown}", advice_for(hosts, name, port))
 
 
 @replaces(_Socket, "connect")
@@ -85,10 +80,10 @@ def _socketpair(_: Thread, original: Any, *args: Any) -> Any:
 
 
 @replaces(_Socket, "bind")
-def _bind(_: Thread, __: Any, sock: Any, address: Any) -> None:
+def _bind(thread: Thread, __: Any, sock: Any, address: Any) -> None:
     if isinstance(address, tuple):
         address = LOOPBACK, address[1] or next(_free_ports)
-    attach(sock.fileno(), Listener(address))
+    attach(sock.fileno(), Listener(thread.machine, address))
 
 
 @replaces(_Socket, "listen")

@@ -10,18 +10,22 @@ import traceback
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
+from functools import partial
+from types import FrameType
 from typing import Any, cast
 
-from .._failures import is_library, is_standard, place_of
-from .._kernel import Thread, current, local
+from .._failures import place_of
+from .._kernel import Thread, current, local, outside
+from .._origins import is_library, is_standard
 from .patching import caller, prepares, replaces
 
 __tracebackhide__ = True
+_QUEUE_GET = queue.Queue.get.__code__
 
 
 @replaces(threading.Thread, "start")
 def _start(parent: Thread, _: Any, self: threading.Thread) -> None:
-    kernel, run = parent.kernel, self.run
+    kernel, run = parent.kernel, _function_of(self)
     kernel.check_running()
     if "_simulated" in vars(self):
         raise RuntimeError("threads can only be started once")
@@ -34,7 +38,21 @@ def _start(parent: Thread, _: Any, self: threading.Thread) -> None:
         except BaseException as error:  # noqa: BLE001
             kernel.on_uncaught(error)
 
-    kernel.start(parent.machine, self, body)
+    kernel.start(parent.machine, self, body).body = body
+
+
+def _function_of(real: Any) -> Callable[[], Any]:
+    """It can run again in another thread, which then counts as `real` for current_thread()."""
+    is_plain = getattr(real.run, "__func__", None) is threading.Thread.run and real._target
+    # Thread.run() forgets its target.
+    function = partial(real._target, *real._args, **real._kwargs) if is_plain else real.run
+
+    def run() -> None:
+        with outside():
+            vars(threading)["_active"][threading.get_ident()] = real
+        function()
+
+    return run
 
 
 @replaces(_thread, "start_new_thread")
@@ -100,9 +118,20 @@ def _without_threads(shared: Any) -> Any:
     return pool
 
 
+def _has_queue(frame: FrameType) -> bool:
+    """SimpleQueue.get() has no frame of its own. A ThreadPoolExecutor gets new threads anyway."""
+    if frame.f_globals.get("__name__") == ThreadPoolExecutor.__module__:
+        return False
+    values = [
+        *frame.f_locals.values(),
+        *getattr(frame.f_locals.get("self"), "__dict__", {}).values(),
+    ]
+    return any(type(each) is queue.SimpleQueue for each in values)
+
+
 @dataclass
 class EarlierThreads:
-    """The application's threads from before the test. A fork copies none of them."""
+    """The threads from before the test. A fork copies none of them."""
 
     workers: list[Callable[[], None]] = field(default_factory=list)  # they wait for a queue
     others: list[str] = field(default_factory=list)  # their places
@@ -114,17 +143,17 @@ class EarlierThreads:
             if real is threading.current_thread() or real.ident not in frames:
                 continue
             codes = [frame.f_code for frame, _ in traceback.walk_stack(frames[real.ident])]
-            if all(is_library(code.co_filename) for code in codes):
-                continue
-            if queue.Queue.get.__code__ in codes and real is not threading.main_thread():
-                found.workers.append(real.run)
-            else:
+            is_of_library = all(is_library(code.co_filename) for code in codes)
+            waits = _QUEUE_GET in codes or (is_of_library and _has_queue(frames[real.ident]))
+            if waits and real is not threading.main_thread():
+                found.workers.append(_function_of(real))
+            elif not is_of_library:
                 found.others.append(place_of(frames[real.ident]))
         return found
 
     def start(self) -> None:
         for run in self.workers:
-            threading.Thread(target=run).start()
+            threading.Thread(target=run, daemon=True).start()
         for place in self.others:
             current().kernel.warn(
                 f"the thread at {place} began before the test, and does not run in it; "
