@@ -49,12 +49,14 @@ def check_passes(seeds: str, *command: str, tests: int = 1) -> None:
 
 def try_tutorial() -> None:
     blocks = re.findall(r"```js\n(.*?)```", (ROOT / "docs/testing-node.md").read_text(), re.DOTALL)
-    for name, text in zip(("seats.mjs", "seats.test.mjs"), blocks, strict=True):
+    for name, text in zip(("seats.mjs", "seats.test.mjs", "pay.test.mjs", "ordinary.test.mjs"), blocks, strict=True):
         pathlib.Path(name).write_text(text)
     print("the tutorial")
-    output = run("node", "seats.test.mjs", status=1)
-    assert "ERR_ASSERTION" in output, output
-    check_failure(output)
+    for name in "seats.test.mjs", "pay.test.mjs":
+        output = run("node", name, status=1)
+        assert "ERR_ASSERTION" in output, output
+        check_failure(output)
+    run("node", "ordinary.test.mjs")
 
 
 def try_examples(client: pathlib.Path, seeds: str) -> None:
@@ -92,7 +94,7 @@ def main() -> None:
         sys.exit(77)
     with tempfile.TemporaryDirectory(prefix="kahuna-application-") as place, contextlib.chdir(place):
         install(libraries, client)
-        for name in "driver", "builtins", "state", "collecting", "ports", "early", "transactions":
+        for name in "driver", "builtins", "state", "collecting", "ports", "early", "transactions", "http", "server":
             run("node", f"{name}.test.mjs")
         try_tutorial()
         try_examples(client, seeds)

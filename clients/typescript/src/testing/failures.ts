@@ -1,48 +1,13 @@
-// Which errors fail a test, and what makes two failures the same.
-import { basename, dirname, sep } from 'node:path';
+// The place of a failure, and what makes two failures the same.
+import { basename, dirname, isAbsolute, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import * as errors from '../errors';
 
 /** The test cannot be simulated as it is written, or it shows nothing. */
 export class SimulationError extends Error {
   override readonly name = 'SimulationError';
 }
 
-const OUTAGES = [
-  errors.Compacted,
-  errors.Conflict,
-  errors.LeaseLost,
-  errors.LockBusy,
-  errors.LockLost,
-  errors.Unavailable,
-  errors.UnknownOutcome,
-];
-
-// Libraries report a lost connection or a timeout by a code, by a class, or only by a message.
-const OUTAGE_CODES =
-  /^(ECONN(RESET|REFUSED|ABORTED)|EPIPE|ETIMEDOUT|UND_ERR_(SOCKET|\w+_TIMEOUT))$/;
-const OUTAGE_CLASSES =
-  /Timeout|Connection\w*Error|SocketClosed|ClientOffline|MaxRetriesPerRequest|ReconnectStrategy/;
-const OUTAGE_MESSAGES = [
-  /^(TRYAGAIN|CLUSTERDOWN|LOADING|ERR outcome unknown)\b/,
-  /^(Connection is closed|Command timed out|Command aborted due to|Stream isn't writeable)/,
-];
-const CAUSES_MAX = 5;
 const FRAMES_MAX = 100;
-
-/** Whether faults alone explain the error, so that it only ends its process. */
-export function isOutage(thrown: unknown, depth = 0): boolean {
-  const error: NodeJS.ErrnoException & { errors?: unknown } = toError(thrown);
-  if (error.name === 'AssertionError' || depth > CAUSES_MAX) return false;
-  const causes = Array.isArray(error.errors) ? error.errors : error.cause ? [error.cause] : [];
-  return (
-    OUTAGES.some((each) => error instanceof each) ||
-    OUTAGE_CODES.test(String(error.code)) ||
-    OUTAGE_CLASSES.test(`${error.name} ${error.constructor?.name}`) ||
-    OUTAGE_MESSAGES.some((each) => each.test(error.message)) ||
-    (causes.length > 0 && causes.every((each) => isOutage(each, depth + 1)))
-  );
-}
 
 /** Says that the calling code does `what`, and where. */
 export function refusal(what: string, advice: string): SimulationError {
@@ -60,15 +25,32 @@ export function toError(thrown: unknown): Error {
     : new Error(String(thrown));
 }
 
+/** Its stack is deep enough to reach the application's line below a library. */
+export function callSite(): Error {
+  const limit = Error.stackTraceLimit;
+  Error.stackTraceLimit = FRAMES_MAX;
+  const site = new Error();
+  Error.stackTraceLimit = limit;
+  return site;
+}
+
+export interface Frame {
+  file: string;
+  line: string;
+  /** The function awaits the inner ones, and has not called them in this task. */
+  isAsync: boolean;
+}
+
 /** The frames outside of Node.js and this package, the innermost first. */
-export function framesOf(error: Error): { file: string; line: string }[] {
+export function framesOf(error: Error): Frame[] {
   const frames = String(error.stack).matchAll(
     /^\s+at (?:.*? \(|async )?(.+?)(?:\?.*)?:(\d+):\d+\)?$/gm,
   );
   return [...frames]
-    .map(([, file = '', line = '']) => ({
+    .map(([text, file = '', line = '']) => ({
       file: file.startsWith('file:') ? fileURLToPath(file) : file,
       line,
+      isAsync: text.trimStart().startsWith('at async '),
     }))
     .filter(({ file }) => !file.startsWith('node:') && !isOwn(file));
 }
@@ -76,6 +58,14 @@ export function framesOf(error: Error): { file: string; line: string }[] {
 /** Whether the file belongs to this package. */
 export function isOwn(file: string): boolean {
   return file.startsWith(dirname(__dirname) + sep);
+}
+
+/** The application's innermost line for the timeline, such as "app.js:12"; or ''. */
+export function lineOf(site: Error): string {
+  const own = framesOf(site).find(({ file }) => isAbsolute(file) && !file.includes('node_modules'));
+  if (!own) return '';
+  const path = relative(process.cwd(), own.file);
+  return `${path.startsWith('..') ? basename(path) : path}:${own.line}`;
 }
 
 /** The user's innermost frame, or else a library's, as "FILE line N". */
@@ -90,13 +80,6 @@ export function placeOf(error: Error): string {
 export function describe(error: Error): string {
   const where = placeOf(error).replace(/^./, ' at $&');
   return `${error.name}${where}: ${error.message.split('\n')[0]?.slice(0, 300)}`;
-}
-
-/** For the timeline. Many libraries name all their errors "Error". */
-export function summarize(error: Error & { code?: string }): string {
-  if (error.name !== 'Error') return error.name;
-  if (error.constructor.name !== 'Error') return error.constructor.name;
-  return isOutage(error) ? (error.code ?? error.message) : error.name;
 }
 
 export function extendMessage(error: Error, more: string): Error {

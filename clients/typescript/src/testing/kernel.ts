@@ -7,6 +7,7 @@ import { Event, EventReader } from './events';
 import { describe, refusal, SimulationError, toError } from './failures';
 import { context, Machine } from './machine';
 import type { Hosts } from './network/hosts';
+import type { Cause } from './outages';
 
 const PROTOCOL = 1;
 const TASKS_MAX = 100; // of one turn, so that a loop of them lets time pass
@@ -20,6 +21,11 @@ export class Kernel {
   nowNs = 0;
   failure?: Error;
   turn?: Machine;
+  /** Of the protocol. Earlier programs lack some commands. */
+  revision = 0;
+  cause?: Cause;
+  /** Whether an error only ends a process. */
+  isTolerated: (error: unknown) => boolean = () => false;
   readonly machines = new Map<number, Machine>();
   /** Each function says whether its work is done. */
   readonly realWork = new Set<() => boolean>();
@@ -91,6 +97,7 @@ export class Kernel {
     if (numbers[1] !== PROTOCOL)
       throw new SimulationError('the program kahuna is newer than this package; upgrade it');
     [this.seed = '', ...this.nodes] = payload.toString().split(' ');
+    this.revision = numbers[0] ?? 0;
     this.addMachine(0, 'test', 0);
   }
 
@@ -109,8 +116,9 @@ export class Kernel {
     }
     const dispatch = () => {
       const socket = machine.sockets.get(id);
-      if (verb === 'connected') socket?.onConnect();
+      if (verb === 'connected' || verb === 'accepted') socket?.onConnect();
       else if (verb === 'data') socket?.onData(payload);
+      else if (verb === 'ended') socket?.onClose();
       else socket?.onClose(new Error(payload.toString()));
       onEvent(verb, machine);
     };
@@ -135,6 +143,7 @@ export class Kernel {
   }
 
   private async settle(machine: Machine, task: () => void): Promise<void> {
+    this.cause = undefined;
     try {
       context.run(machine, task);
     } catch (error) {

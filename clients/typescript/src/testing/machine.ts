@@ -95,15 +95,27 @@ export class Machine {
 
   /** Connects to HOST:PORT of a node. Other machines may write to the socket too. */
   connect(address: string, events: SocketEvents) {
+    const socket = this.addSocket(events);
+    this.command('connect', socket.id, 0, address);
+    return socket;
+  }
+
+  /** The next command opens it. `line` is that of the application, for the timeline. */
+  addSocket(events: SocketEvents) {
     const id = this.kernel.nextId();
     this.sockets.set(id, events);
-    this.command('connect', id, 0, address);
     return {
-      write: (data: Uint8Array) => {
+      id,
+      write: (data: Uint8Array, line = '') => {
         const sender = context.getStore() ?? this;
         const shownUnder = sender === this || !sender.isAlive ? 0 : sender.number + 1;
-        if (this.sockets.has(id)) this.command('send', id, shownUnder, data);
+        if (!this.sockets.has(id)) return;
+        const hasLine = line !== '' && this.kernel.revision > 0;
+        if (hasLine) this.command('at', 0, 0, line);
+        this.command('send', id, shownUnder, data);
+        if (hasLine) this.command('at');
       },
+      end: () => void (this.sockets.has(id) && this.command('shutdown', id)),
       destroy: () => void (this.sockets.delete(id) && this.command('close', id)),
     };
   }

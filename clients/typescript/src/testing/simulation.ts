@@ -3,11 +3,12 @@ import { Client } from '../client';
 import type { ClientOptions } from '../options';
 import type { Transaction } from '../transactions';
 import { checkOptions, millis } from '../values';
-import { framesOf, isOutage, SimulationError, summarize, toError } from './failures';
+import { framesOf, SimulationError, toError } from './failures';
 import type { Kernel } from './kernel';
 import { current, Machine } from './machine';
 import { loadOwnCopy } from './modules/load';
 import { awaitHandshakes } from './network/net';
+import { isOutage, summarize } from './outages';
 import { Exit } from './substitutes/process';
 
 const FAULTS_MS_MAX = 120_000;
@@ -73,6 +74,7 @@ export class Simulation {
   /** @internal */
   constructor(kernel: Kernel, loadTest: () => Promise<Test>) {
     [this.#kernel, this.#loadTest] = [kernel, loadTest];
+    kernel.isTolerated = (error) => isOutage(error) || Boolean(this.#test?.tolerate?.(error));
   }
 
   get seed(): bigint {
@@ -262,7 +264,7 @@ export class Simulation {
     try {
       [process.result, process.ok] = [await body(), true];
     } catch (error) {
-      if (!machine.sharesSocket || program.options.restart || !this.#isTolerated(error))
+      if (!machine.sharesSocket || program.options.restart || !this.#kernel.isTolerated(error))
         return this.#terminate(machine, program, error ?? toError(error));
       process.error = toError(error);
       machine.note(`ends with ${summarize(process.error)}`);
@@ -277,7 +279,7 @@ export class Simulation {
     if (machine.state === 'killed' || thrown instanceof Exit) return;
     const { process } = program;
     const error = thrown === undefined ? undefined : toError(thrown);
-    if (error && !this.#isTolerated(thrown)) this.#kernel.fail(error);
+    if (error && !this.#kernel.isTolerated(thrown)) this.#kernel.fail(error);
     if (!machine.isAlive) return;
     if (this.#kernel.turn !== machine)
       return machine.post(() => this.#terminate(machine, program, thrown));
@@ -287,10 +289,6 @@ export class Simulation {
     [process.error, process.ok] = [error, !error];
     this.#end(machine, program);
     this.#notify();
-  }
-
-  #isTolerated(error: unknown): boolean {
-    return isOutage(error) || Boolean(this.#test?.tolerate?.(error));
   }
 
   #exit(machine: Machine, state: 'exited' | 'killed', isOk: boolean): void {

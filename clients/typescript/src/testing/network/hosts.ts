@@ -27,7 +27,7 @@ export function unknownHost({ host, port }: Address): [what: string, advice: str
   const option = isUsual ? `['${host}']` : `{ '${host}:${port}': 'localhost:${REDIS_PORT}' }`;
   return [
     `opens a real socket to ${host}:${port}`,
-    `if that is the store, pass { hosts: ${option} }, and replace other services by plain objects`,
+    `if that is the store, pass { hosts: ${option} }, and start a server inside the test for another service`,
   ];
 }
 

@@ -1,12 +1,16 @@
-// Keeps the connection pools of node:http and fetch() apart by machine and by run.
+// Keeps the connection pools of node:http and fetch() apart by machine and by run, and notes the
+// line of each request.
 import http from 'node:http';
 import { Readable } from 'node:stream';
+import { callSite, lineOf } from '../failures';
 import type { Kernel } from '../kernel';
-import { current, local } from '../machine';
+import { current, local, outside } from '../machine';
 import { intercept, Untyped } from '../substitutes/intercept';
 import { TLS } from '../substitutes/refusals';
 import { Address, unknownHost } from './hosts';
+import { requestLines } from './sockets';
 
+const DAY_MS = 86_400_000;
 const POOL_MARK = ':simulated:';
 
 const agentsOf = local((kernel: Kernel) => {
@@ -20,7 +24,11 @@ const agentsOf = local((kernel: Kernel) => {
 });
 
 /** A dispatcher of undici, on node:http. The built-in one keeps timers and a clock between runs. */
-function dispatch({ origin, path, method, headers, body }: Untyped, handler: Untyped): boolean {
+function dispatch(
+  line: string,
+  { origin, path, method, headers, body }: Untyped,
+  handler: Untyped,
+): boolean {
   const request = http.request(origin, { path, method, headers }, (response) => {
     const raw = response.rawHeaders.map((each) => Buffer.from(each, 'latin1'));
     handler.onResponseStarted?.();
@@ -29,6 +37,7 @@ function dispatch({ origin, path, method, headers, body }: Untyped, handler: Unt
     response.on('end', () => handler.onComplete([]));
     response.on('error', (error) => handler.onError(error));
   });
+  requestLines.set(request, line);
   request.on('error', (error) => handler.onError(error));
   handler.onConnect((reason?: Error) => request.destroy(reason));
   if (body)
@@ -55,9 +64,23 @@ export function substituteHttp(): void {
     agentsOf(machine.kernel).add(self);
     return `${original()}${POOL_MARK}${machine.number}/${machine.life}`;
   });
+  intercept(http.Agent.prototype, 'addRequest', ({ args: [request], original }) => {
+    requestLines.set(request, lineOf(callSite()));
+    return original();
+  });
+  intercept(http.ServerResponse.prototype, '_storeHeader', ({ machine, self, original }) => {
+    original();
+    // Node.js takes this header from the real clock.
+    self._header = self._header.replace(/(?<=\r\nDate: )[^\r]+/, (date: string) =>
+      Math.abs(Date.parse(date) - outside(Date.now)) < DAY_MS
+        ? new Date(machine.wallMs).toUTCString()
+        : date,
+    );
+  });
   intercept(globalThis, 'fetch', async ({ args, original }) => {
     checkUrl(String(args[0]?.url ?? args[0]));
-    args[1] = { ...args[1], dispatcher: args[1]?.dispatcher ?? { dispatch } };
+    const dispatcher = args[1]?.dispatcher ?? { dispatch: dispatch.bind(null, lineOf(callSite())) };
+    args[1] = { ...args[1], dispatcher };
     return original();
   });
 }

@@ -1,7 +1,8 @@
-// The application's own servers, and connections to them. Their bytes stay inside the driver.
+// The application's own servers, and connections to them. Other machines reach a server over the
+// simulated network.
 //
-// A server of the test's machine handles each connection on the machine of its client. So the
-// faults of a process strike the handlers of its requests.
+// A server of the test's machine handles each connection on the machine of its client, as long as
+// that lives. So the faults of a process strike the handlers of its requests.
 import net from 'node:net';
 import type { SocketEvents } from '../../runtime';
 import { refusal } from '../failures';
@@ -60,27 +61,82 @@ function refuseConnection(client: Machine, address: Address, events: SocketEvent
   return { write() {}, end() {}, destroy() {} };
 }
 
-export function connectToServer(
+/** Runs tasks in their order on the machine that handles the client's requests. */
+function handlerOf(client: Machine, listener: Listener): (task: () => void) => void {
+  const tasks: (() => void)[] = [];
+  const host = () => (listener.machine.number === 0 && client.isAlive ? client : listener.machine);
+  const runNext = () => {
+    const task = tasks.shift();
+    if (tasks.length === 0) client.onStop.delete(moveTasks);
+    task?.();
+  };
+  const moveTasks = () => tasks.forEach(() => listener.machine.post(runNext));
+  return (task) => {
+    tasks.push(task);
+    client.onStop.add(moveTasks);
+    host().post(runNext);
+  };
+}
+
+/** Returns the events of the server's socket. */
+function accept({ server }: Untyped, address: Address, transport: Transport): SocketEvents {
+  const socket = Object.assign(new net.Socket({ allowHalfOpen: server.allowHalfOpen }), { server });
+  let events!: SocketEvents;
+  attach(socket, address, (own) => ((events = own), transport));
+  events.onConnect();
+  server.emit('connection', socket);
+  return events;
+}
+
+/** Inside one machine there are no faults. */
+function connectDirectly(
   client: Machine,
+  listener: Listener,
   address: Address,
   events: SocketEvents,
 ): Transport {
-  const listener = find(client, address);
-  if (!listener) return refuseConnection(client, address, events);
-  const server: Untyped = listener.server;
   const host = listener.machine.number === 0 ? client : listener.machine;
   const replies = pipe(host, client, () => events);
   let accepted: SocketEvents | undefined;
   client.post(events.onConnect);
-  host.post(() => {
-    const socket = Object.assign(new net.Socket({ allowHalfOpen: server.allowHalfOpen }), {
-      server,
-    });
-    attach(socket, address, (own) => ((accepted = own), replies));
-    accepted?.onConnect();
-    server.emit('connection', socket);
-  });
+  host.post(() => (accepted = accept(listener, address, replies)));
   return pipe(client, host, () => accepted);
+}
+
+/** The event `closed` has an error also after the peer has closed its socket in order. */
+const unlessOrderly = (error?: Error) => (error?.message.includes('closed') ? undefined : error);
+
+/** The timeline shows the server as `name`. */
+export function connectToServer(
+  client: Machine,
+  address: Address,
+  name: string,
+  events: SocketEvents,
+): Transport {
+  const listener = find(client, address);
+  if (!listener) return refuseConnection(client, address, events);
+  if (listener.machine === client || client.kernel.revision === 0)
+    return connectDirectly(client, listener, address, events);
+  const handle = handlerOf(client, listener);
+  let accepted: SocketEvents | undefined;
+  let isEstablished = false;
+  const near = client.addSocket({
+    onConnect: () => ((isEstablished = true), events.onConnect()),
+    onData: events.onData,
+    onClose: (error) => events.onClose(unlessOrderly(error)),
+  });
+  const far: Transport = listener.machine.addSocket({
+    onConnect() {
+      isEstablished = true;
+      handle(() =>
+        listener.isClosed ? far.destroy() : (accepted = accept(listener, address, far)),
+      );
+    },
+    onData: (chunk) => handle(() => accepted?.onData(chunk)),
+    onClose: (error) => handle(() => accepted?.onClose(unlessOrderly(error))),
+  });
+  client.command('link', near.id, listener.machine.number, name);
+  return { ...near, destroy: () => (near.destroy(), isEstablished || far.destroy()) };
 }
 
 function listen(machine: Machine, server: Untyped, wanted: number): void {

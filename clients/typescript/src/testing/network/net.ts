@@ -2,6 +2,7 @@
 import net from 'node:net';
 import type { SocketEvents } from '../../runtime';
 import { context, Machine } from '../machine';
+import { HANDSHAKE_MS, watchConnection } from '../outages';
 import { intercept } from '../substitutes/intercept';
 import { TLS } from '../substitutes/refusals';
 import { Address, unknownHost } from './hosts';
@@ -11,7 +12,6 @@ import { attach, readAddress, Transport } from './sockets';
 
 /** The protocol has no half-close, so a socket waits so long for replies after its end(). */
 const LAST_REPLY_MS = 1000;
-const HANDSHAKE_MS = 100;
 
 /** Those that have connected to a node since their last awaitHandshakes(). */
 const connecting = new WeakSet<Machine>();
@@ -32,9 +32,9 @@ function connectToNode(owner: Machine, node: string, events: SocketEvents): Tran
   const socket = owner.connect(node, { ...events, onData });
   connecting.add(owner);
   return {
-    write(data) {
+    write(data, line) {
       awaitsReply = true;
-      socket.write(data);
+      socket.write(data, line);
     },
     end: () =>
       void owner.setTimer(
@@ -46,20 +46,25 @@ function connectToNode(owner: Machine, node: string, events: SocketEvents): Tran
 }
 
 /** A shared client survives the owner of its socket, and reconnects on the test's machine. */
-function shareable(owner: Machine, transport: Transport, events: SocketEvents): Transport {
+function shareable(owner: Machine, address: Address, own: SocketEvents): Transport {
   const { kernel } = owner;
+  const target = kernel.hosts.translate(owner, address);
+  const node = hasServer(owner, target) ? undefined : kernel.hosts.nodeAt(owner, address);
+  const { events, onWrite } = watchConnection(owner, node !== undefined, own);
+  const transport = node ? connectToNode(owner, node, events) : open(owner, address, events);
   let isShared = false;
   const reset = () => void (isShared && kernel.test.post(() => events.onClose(new Error())));
   owner.onStop.add(reset);
   return {
     ...transport,
-    write(data) {
+    write(data, line) {
       const sender = context.getStore() ?? owner;
       if (sender.kernel !== kernel)
         throw sender.kernel.refuse('uses a connection of an earlier run', RELOAD_ADVICE);
       sender.usesNet = true;
       if (sender !== owner) isShared = owner.sharesSocket = true;
-      if (owner.isAlive) transport.write(data);
+      onWrite();
+      if (owner.isAlive) transport.write(data, line);
       else reset();
     },
     destroy() {
@@ -71,11 +76,10 @@ function shareable(owner: Machine, transport: Transport, events: SocketEvents): 
 
 function open(machine: Machine, address: Address, events: SocketEvents): Transport {
   const { hosts, machines } = machine.kernel;
-  const [node, target] = [hosts.nodeAt(machine, address), hosts.translate(machine, address)];
-  if (node && !hasServer(machine, target)) return connectToNode(machine, node, events);
+  const target = hosts.translate(machine, address);
   const names = [...machines.values()].map(({ name }) => name.toLowerCase());
   if (['localhost', ...names].includes(target.host))
-    return connectToServer(machine, target, events);
+    return connectToServer(machine, target, `${address.host}:${address.port}`, events);
   throw machine.kernel.refuse(...unknownHost(address));
 }
 
@@ -87,7 +91,7 @@ export function substituteNet(): void {
     if (path)
       throw machine.kernel.refuse(`opens a real socket at ${path}`, 'use a port of localhost');
     machine.usesNet = machine.kernel.usesNet = true;
-    attach(socket, address, (events) => shareable(machine, open(machine, address, events), events));
+    attach(socket, address, (events) => shareable(machine, address, events));
     if (callback) socket.once('connect', callback);
     if (machine.kernel.hosts.nodeAt(machine, address))
       socket.prependListener('timeout', () => {

@@ -5,7 +5,11 @@ import type { Socket, SocketEvents } from '../../runtime';
 import type { Untyped } from '../substitutes/intercept';
 import type { Address } from './hosts';
 
+/** The application's line that has made each request of node:http. */
+export const requestLines = new WeakMap<object, string>();
+
 export interface Transport extends Socket {
+  write(data: Uint8Array, line?: string): void;
   /** Half-closes the connection. */
   end(): void;
 }
@@ -75,7 +79,7 @@ export function attach(
         chunks.map(({ chunk, encoding }) => Buffer.from(chunk, encoding)),
       );
       socket._unrefTimer();
-      if (bytes.length > 0) transport.write(bytes);
+      if (bytes.length > 0) transport.write(bytes, requestLines.get(socket._httpMessage));
       done();
     });
   describe(socket, peer.port);

@@ -2,9 +2,10 @@
 import { EventEmitter } from 'node:events';
 import os from 'node:os';
 import { runInThisContext } from 'node:vm';
-import { isOutage, placeOf, summarize, toError } from '../failures';
+import { placeOf, toError } from '../failures';
 import type { Kernel } from '../kernel';
-import { context } from '../machine';
+import { context, Machine } from '../machine';
+import { summarize } from '../outages';
 import { intercept, substitute, substituteValue } from './intercept';
 
 /** Above all real ids of Linux. */
@@ -24,22 +25,28 @@ export function watchExitCode(kernel: Kernel): void {
   };
 }
 
+/** An error of a shared client must not end the test's machine, which all processes need. */
+function report(machine: Machine, error: unknown): void {
+  machine.note(`a client reports ${summarize(toError(error))}`);
+}
+
 function catchUncaught(): void {
   // Under Jest, `process` is a copy that gets no events.
   intercept(runInThisContext('process'), 'emit', ({ machine, args: [event, error], original }) => {
     if (event !== 'uncaughtException' && event !== 'unhandledRejection') return original();
     if (error instanceof Exit) return true;
-    if (event === 'unhandledRejection' && !isOutage(error)) machine.kernel.fail(error);
+    if (!machine.kernel.isTolerated(error) && event === 'unhandledRejection')
+      machine.kernel.fail(error);
+    else if (machine.number === 0 && machine.kernel.isTolerated(error)) report(machine, error);
     else machine.terminate(toError(error));
     return true;
   });
-  // An 'error' event without a listener would end the test's machine, which all processes need.
   const { emit } = EventEmitter.prototype;
   EventEmitter.prototype.emit = function (event: string | symbol, ...args: unknown[]) {
     const machine = event === 'error' && this.listenerCount(event) === 0 && context.getStore();
-    if (!machine || machine.number !== 0 || !isOutage(args[0]))
+    if (!machine || machine.number !== 0 || !machine.kernel.isTolerated(args[0]))
       return emit.call(this, event, ...args);
-    machine.note(`a client reports ${summarize(toError(args[0]))}`);
+    report(machine, args[0]);
     return false;
   };
 }

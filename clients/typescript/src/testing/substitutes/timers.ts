@@ -4,6 +4,7 @@
 // when a function was bound, and timers/promises and the timeouts of sockets need no substitutes.
 import { AsyncResource } from 'node:async_hooks';
 import { clearTimeout } from 'node:timers';
+import { callSite } from '../failures';
 import type { Kernel } from '../kernel';
 import { context, local, Machine, Timer } from '../machine';
 import { loadingPackage } from '../modules/packages';
@@ -40,7 +41,9 @@ function adoptTimeout(creator: Machine, timeout: Timeout): void {
   let [machine, isCleared] = [creator, false];
   let timer: Timer | undefined;
   const cancel = () => timer && machine.timers.delete(timer);
+  const sites = creator.kernel.usesNet ? [callSite()] : [];
   const fire = () => {
+    machine.kernel.cause ??= { kind: 'timer', sites };
     if (timeout._repeat) refresh();
     const call = () => timeout._onTimeout(...(timeout._timerArgs ?? []));
     scope.runInAsyncScope(() => context.run(machine, call));
