@@ -45,6 +45,7 @@ struct RouterInQueues : ::testing::Test {
     ages.push_back(request.age);
     if (attempt == errors.size()) return responder->answer(id, {});
     const Error& error = errors[attempt];
+    if (error.code == ErrorCode::kTooOld) return responder->answer(id, {.error = error});
     const Duration wait = request.timeout * (error.code == ErrorCode::kUnknown ? 10 : 9) / 10;
     node.host().clock->call_at(node.host().clock->now() + wait, [responder, id, error] {
       responder->answer(id, {.error = error, .age = kAge});
@@ -90,6 +91,15 @@ TEST_F(RouterInQueues, AnOutageEndsTheWaitAlsoIfItsLastAttemptMeetsAQueue) {
   const Error last = put({queued, unknown, lost, queued, queued, queued, queued, queued});
   EXPECT_EQ(last.code, ErrorCode::kUnknown);
   EXPECT_EQ(last.reason, Reason::kNone);
+}
+
+TEST_F(RouterInQueues, AnIdThatGetsTooOldInEachWaitEndsTheWait) {
+  router.wait_in_queues(1_s);
+  const Error too_old(ErrorCode::kTooOld, "too old");
+  EXPECT_EQ(put({queued, too_old, queued}).code, ErrorCode::kOk);
+  std::vector<Error> rounds;
+  for (int i = 0; i < 10; ++i) rounds.insert(rounds.end(), {too_old, queued});
+  EXPECT_EQ(put(rounds).code, ErrorCode::kUnavailable);
 }
 
 TEST_F(RouterInQueues, AWriteThatLeavesItsQueueLateStillLearnsItsOutcome) {

@@ -146,6 +146,11 @@ void Router::move_deadline(Pending& pending, const Response& response) const {
   pending.is_in_outage |=
       !has_queued &&
       is_late_refusal(response.error.code, pending.request.timeout, pending.deadline - now);
+  // An id that gets too old after each wait in a queue would renew its deadline for ever.
+  constexpr uint32_t kTooOldMax = 8;
+  if (response.error.code == ErrorCode::kTooOld && pending.has_queued &&
+      ++pending.too_old >= kTooOldMax)
+    pending.deadline = now;
   // The request may have left a long queue just before the attempt ended.
   const bool is_cut_short =
       pending.has_queued && response.error.code == ErrorCode::kUnknown && now >= pending.deadline;

@@ -87,6 +87,7 @@ class Router {
     std::shared_ptr<MemoryCharge> charge;
     Time refusals_until = Time::max(), outcome_until;  // RetryLimits
     uint32_t pauses = 0;
+    uint32_t too_old = 0;       // attempts that were refused for the age of their id
     bool in_doubt = false;      // RTR2
     bool has_queued = false;    // the last attempt has timed out in a queue
     bool is_in_outage = false;  // an attempt has waited in vain, and not in a queue
