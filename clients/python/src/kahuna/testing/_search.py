@@ -72,9 +72,10 @@ def _replay(driver: Driver, options: list[str], token: str, name: str) -> Outcom
 
 
 def conclude(outcome: Outcome) -> None:
-    if outcome.status != 0:
-        raise SimulationError(outcome.text or f"kahuna sim has exited with {outcome.status}")
     warnings = [f"Warning: {text}." for text in sorted(outcome.warnings)]
+    if outcome.status != 0:
+        text = outcome.text or f"kahuna sim has exited with {outcome.status}"
+        raise SimulationError("\n".join([text, *warnings]))
     errors = {text: name for name, text in outcome.endings.items() if text}
     warnings += [
         f"Warning: {name} has returned in no seed: {text}" for text, name in errors.items()

@@ -19,6 +19,8 @@ _shared_caches: dict[str, sqlite3.Connection] = {}  # by name
 
 
 class Database:
+    _keeper: sqlite3.Connection | None = None
+
     def __init__(self) -> None:
         self.path = os.path.join(current().kernel.options.folder, f"{next(_numbers)}.db")
 
@@ -30,6 +32,8 @@ class Database:
         return self
 
     def __del__(self) -> None:
+        if self._keeper:
+            self._keeper.close()
         with outside():
             for suffix in "", "-wal", "-shm":
                 with suppress(OSError):

@@ -12,7 +12,7 @@ from . import native
 # The index of each function's first argument that is a time.
 _TIMES = {"date": 0, "time": 0, "datetime": 0, "julianday": 0, "unixepoch": 0, "strftime": 1}
 _KEYWORDS = {"current_date": "date", "current_time": "time", "current_timestamp": "datetime"}
-_EPOCH = datetime.datetime(1970, 1, 1)  # noqa: DTZ001
+_EPOCH = datetime.datetime(1970, 1, 1)
 plain = cache(native.connect)
 
 

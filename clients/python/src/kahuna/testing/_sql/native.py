@@ -17,7 +17,8 @@ def _unpatched(base: type) -> type:
 
 
 if TYPE_CHECKING:
-    Connection, Cursor = sqlite3.Connection, sqlite3.Cursor
+    Connection = sqlite3.Connection
+    Cursor = sqlite3.Cursor
 else:
     Connection, Cursor = _unpatched(sqlite3.Connection), _unpatched(sqlite3.Cursor)
 

@@ -131,9 +131,9 @@ def _get_of_connection(name: str, thread: Thread, connection: Any) -> Any:
 
 
 def _set_of_connection(name: str, thread: Thread, connection: Any, value: Any) -> None:
-    if name == "isolation_level" and value is None:
-        if getattr(_handle(thread, connection), "autocommit", -1) == -1:
-            statements.end_transaction(thread, shared_of(connection), "commit")
+    is_legacy = getattr(_handle(thread, connection), "autocommit", -1) == -1
+    if name == "isolation_level" and value is None and is_legacy:
+        statements.end_transaction(thread, shared_of(connection), "commit")
     setattr(_handle(thread, connection), name, value)
     shared_of(connection).attributes[name] = value
 

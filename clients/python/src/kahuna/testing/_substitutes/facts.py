@@ -25,7 +25,9 @@ _SETTINGS = {
     "SC_AVPHYS_PAGES": _PAGES // 2,
 }
 _MEMORY = {"MemTotal": _MEMORY_KIB, "MemFree": _MEMORY_KIB // 2, "MemAvailable": _MEMORY_KIB // 2}
-_MEMORY |= dict.fromkeys("Buffers Cached Active Inactive Shmem Slab SwapTotal SwapFree".split(), 0)
+_MEMORY |= dict.fromkeys(
+    ["Buffers", "Cached", "Active", "Inactive", "Shmem", "Slab", "SwapTotal", "SwapFree"], 0
+)
 _PROC_FILES = {
     "cpuinfo": "".join(
         f"processor\t: {n}\nmodel name\t: simulated\nphysical id\t: 0\ncpu cores\t: {_CORES}\n\n"

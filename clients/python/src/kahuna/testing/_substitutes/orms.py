@@ -48,7 +48,8 @@ def _share_memory(dialect: Any) -> None:
     """All connections of an engine for `sqlite://` reach one database."""
     if _SHARES_MEMORY in vars(dialect):
         return
-    original, databases = dialect.connect, []
+    original = dialect.connect
+    databases: list[files.Database] = []
 
     def connect(name: Any = None, *args: Any, **kwargs: Any) -> Any:
         if name not in ("", ":memory:"):
