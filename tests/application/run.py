@@ -24,7 +24,7 @@ LIBRARIES = ("pytest==8.4.2", "hypothesis==6.179.0", "redis==6.4.0", "python-red
              "Django==5.2.20", "django-redis==7.0.0", "etcd3gw==2.8.0")
 # The folder's name lists its packages, so these have folders of their own.
 MORE_LIBRARIES = (("requests==2.34.2", "httpx2==2.18.4", "fastapi==0.170.10", "anyio==4.17.0", "SQLAlchemy==2.1.10"),
-                  ("redis==6.4.0", "pottery==3.0.1", "celery==5.7.0", "psycopg[binary]==3.3.11", "coverage==7.18.1"))
+                  ("redis==6.4.0", "pottery==3.0.1", "celery==5.7.0", "psycopg[binary]==3.3.11", "coverage==7.18.1", "trio==0.35.0"))
 NOT_SOURCE = shutil.ignore_patterns("node_modules", "dist", "build", "*.egg-info")
 
 

@@ -121,3 +121,20 @@ def test_large_data_arrives_after_a_half_close_and_an_exit(sim):
     caller = sim.spawn(call)
     sim.run()
     assert caller.result == 6_000_000
+
+
+@simulate(seeds=6, faults=False)
+def test_a_client_waits_for_a_server_that_another_process_starts(sim):
+    sim.spawn(lambda: time.sleep(1) or bank([]).serve_forever(), daemon=True)
+    payer = sim.spawn(lambda: POSTS["requests"](b"early").status_code)
+    sim.run()
+    assert payer.result == 201
+
+
+def test_a_port_at_which_no_process_ever_listens_is_refused():
+    def test(sim):
+        sim.spawn(lambda db: db.get("any"))
+        sim.spawn(lambda: POSTS["requests"](b"lost"))
+        sim.run()
+
+    assert "opens a real socket to 127.0.0.1:9000" in failure_of(test, faults=False)

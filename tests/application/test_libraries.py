@@ -17,6 +17,7 @@ import psycopg
 import pytest
 import redis
 import sqlalchemy
+import trio
 from failures import failure_of, results_of, run_alone
 from fastapi.testclient import TestClient
 from kahuna.testing import _settings, simulate
@@ -28,22 +29,45 @@ def twins(monkeypatch):
     monkeypatch.setattr(_settings.settings, "twin", True)
 
 
-@simulate(seeds=8)
-def test_plain_endpoints_of_fastapi_run_in_their_own_process(sim):
+@pytest.fixture
+def web():
     app, cache = fastapi.FastAPI(), redis.Redis()
 
     @app.post("/visit")
     def visit():
         return [cache.incr("visits"), os.getpid()]
 
+    with TestClient(app) as client:
+        yield client
+
+
+@simulate(seeds=8)
+def test_plain_endpoints_of_fastapi_run_in_their_own_process(sim, web):
     def visitor(delay):
         for _ in range(2):
             time.sleep(delay)
-            assert TestClient(app).post("/visit").json()[1] == os.getpid()
+            assert web.post("/visit").json()[1] == os.getpid()
 
     visitors = [sim.spawn(visitor, delay, restart=True) for delay in (0, 1, 11)]
     sim.run()
     assert all(each.ok for each in visitors)
+
+
+def test_the_threads_of_trio_serve_their_own_process():
+    async def work():
+        await trio.sleep(os.getpid() % 5)
+        return [await trio.to_thread.run_sync(lambda: os.getpid()) == os.getpid() for _ in range(2)]
+
+    assert results_of(lambda: trio.run(work), copies=3) == [[True] * 2] * 3
+
+
+def test_a_file_from_the_first_run_is_no_difference(tmp_path):
+    def work():
+        if not (path := tmp_path / "id").exists():
+            path.write_text(os.urandom(4).hex())
+        redis.Redis().set(path.read_text(), os.urandom(4))
+
+    assert results_of(work) == [None]
 
 
 @pytest.mark.filterwarnings("ignore::celery.exceptions.SecurityWarning")  # as root

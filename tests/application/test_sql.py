@@ -187,3 +187,11 @@ def test_the_summary_counts_interleaved_steps(monkeypatch, connect):
     simulate(seeds=5, faults=False)(three_buyers(connect, "BEGIN IMMEDIATE"))()
     assert "Covered: 2 seeds, 0 faults and 0 interleaved steps among 6 steps." in summaries[0]
     assert re.search(r"Covered: 5 seeds, 0 faults and [1-9]\d* interleaved steps among 60 steps", summaries[1])
+
+
+def test_a_race_that_an_earlier_insert_hides_is_reported(monkeypatch, connect):
+    summaries = []
+    monkeypatch.setattr(_settings.settings, "show_summary", summaries.append)
+    test = three_buyers(connect, "INSERT INTO items SELECT 0 WHERE 0")
+    simulate(seeds=1, faults=False, sql="read committed")(test)()
+    assert re.search(r"Warning: the UPDATE at test_sql.py:\d+ follows an INSERT", summaries[0])

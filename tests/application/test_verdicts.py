@@ -78,3 +78,21 @@ def test_a_mistake_fails_the_test_also_after_a_fault(mistake, error):
         run_alone(work)(sim)
 
     assert failure_of(test, seeds=1, faults=False).startswith(error)
+
+
+@simulate(seeds=1, faults=False, nodes=1)
+def test_an_outage_in_the_thread_of_a_library_only_ends_that_thread(sim):
+    def work():
+        listener = redis.Redis(retry=None).pubsub()
+        listener.subscribe(news=print)
+        thread = listener.run_in_thread(1)
+        sim.crash("n1", 5)
+        while thread.is_alive():
+            with suppress(redis.RedisError):
+                CACHE.get("n")
+            time.sleep(1)
+
+    process = sim.spawn(work)
+    sim.spawn(lambda db: db.get("any"))
+    sim.run()
+    assert process.ok

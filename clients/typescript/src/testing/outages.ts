@@ -3,7 +3,7 @@
 // The decision rests on the event in which a library has made the error, and on the state of that
 // library's connections. It knows the errors of Node.js and of Kahuna, and those of no library.
 import * as errors from '../errors';
-import { callSite, framesOf, toError } from './failures';
+import { callSite, framesOf, lineOf, toError } from './failures';
 import type { Kernel } from './kernel';
 import { context, local, Machine } from './machine';
 import type { SocketEvents } from '../runtime';
@@ -41,6 +41,8 @@ interface Connection {
 }
 
 const connectionsOf = local<Kernel, Connection[]>(() => []);
+/** The latest ones. A client may send a request again, on another connection. */
+const requestsOf = local<Machine, Error[]>(() => []);
 const verdicts = new WeakMap<object, boolean>();
 
 const packageOf = (file = '') => /.*node_modules.((?:@[^/]+.)?[^/]+)/.exec(file)?.[1];
@@ -51,12 +53,13 @@ function packagesOf(site: Error): string[] {
   return names.slice(0, [...names, undefined].indexOf(undefined)) as string[];
 }
 
-/** Returns the events that note their causes, and a function to call before each write. */
+/** Returns the events that note their causes, and a function to call before each write. That
+ * returns the application's line, if the stack has one. */
 export function watchConnection(owner: Machine, isNode: boolean, events: SocketEvents) {
   const { kernel } = owner;
   const connection: Connection = { owner, site: callSite(), readyAtNs: Infinity };
   connectionsOf(kernel).push(connection);
-  const sites: Error[] = [];
+  const sites = requestsOf(owner);
   const watched: SocketEvents = {
     onConnect() {
       connection.readyAtNs = kernel.nowNs + HANDSHAKE_MS * 1e6;
@@ -75,7 +78,15 @@ export function watchConnection(owner: Machine, isNode: boolean, events: SocketE
       events.onClose(error);
     },
   };
-  const onWrite = () => void (isNode && sites.push(callSite()) > REQUESTS_MAX && sites.shift());
+  let isFirst = true;
+  const onWrite = () => {
+    const site = callSite();
+    if (isNode && sites.push(site) > REQUESTS_MAX) sites.shift();
+    // An HTTP client sends its first request when the connection is open.
+    const line = lineOf(site) || (isFirst && !isNode ? lineOf(connection.site) : '');
+    isFirst = false;
+    return line;
+  };
   return { events: watched, onWrite };
 }
 

@@ -11,13 +11,15 @@ from ._origins import is_library
 
 # Every library runs on these, so they identify none.
 _RUNTIME = ("_pyio", "asyncio", "concurrent", "contextlib", "kahuna", "socket", "threading")
+# They run the work of other lines, so the frames outside of them say nothing about it.
+_SCHEDULERS = ("asyncio.events", "asgiref.current_thread_executor")
 
 
 @dataclass
 class Caller:
     place: str = ""  # the application's innermost line; empty on a library's own thread or task
     packages: list[str] = field(default_factory=list)  # below that line, the innermost first
-    entry: FrameType | None = None  # the outermost frame below that line
+    entry: FrameType | None = None  # the outermost frame of those packages
 
 
 def caller_of(frames: Iterable[FrameType]) -> Caller:
@@ -27,10 +29,12 @@ def caller_of(frames: Iterable[FrameType]) -> Caller:
         if not is_library(frame.f_code.co_filename):
             caller.place = short_place(f"{frame.f_code.co_filename}:{frame.f_lineno}")
             break
-        package = str(frame.f_globals.get("__name__")).partition(".")[0]
-        if package not in _RUNTIME and package not in caller.packages:
-            caller.packages.append(package)
-        caller.entry = frame
+        module = str(frame.f_globals.get("__name__"))
+        if module in _SCHEDULERS:
+            break
+        if (package := module.partition(".")[0]) not in _RUNTIME:
+            caller.entry = frame
+            caller.packages += [] if package in caller.packages else [package]
     return caller
 
 

@@ -32,6 +32,7 @@ class Outcome:
     warnings: set[str] = field(default_factory=set)
     endings: dict[str, str] = field(default_factory=dict)  # "" once the process has returned
     errors: dict[int, list[str]] = field(default_factory=dict)  # that ended processes, by seed
+    created_files: list[str] = field(default_factory=list)
     results: dict[int, Any] = field(default_factory=dict)  # by seed
 
     def add(self, report: _runs.Report) -> None:
@@ -41,6 +42,7 @@ class Outcome:
         if report.fatal:
             raise SimulationError(report.fatal)
         self.failure = report.failure.unpack() if report.failure else None
+        self.created_files += report.created_files
         self.warnings.update(report.warnings)
         self.endings |= {k: text for k, text in report.endings.items() if self.endings.get(k) != ""}
         self.errors[report.seed] = [

@@ -204,9 +204,11 @@ class Kernel:
         self.now_ns = self.turns = self.seed = self.last_id = self._lives = self._revision = 0
         self.epoch_ns = 0  # the test's wall clock at the true time 0
         self.nodes: list[str] = []
-        self.is_over = False
+        self.is_over = self.has_had_crash = False
         self.failure: BaseException | None = None
         self.warnings: list[str] = []
+        self.pending_refusals: dict[object, SimulationError] = {}  # a later event may withdraw one
+        self.created_files: list[str] = []
         self.on_event: Callable[[str, int], None] = lambda verb, machine: None
         self.machines: dict[int, Machine] = {}
         self.machine = Machine(0, "", "", 0)  # it has the turn
@@ -326,7 +328,7 @@ class Kernel:
             text = f"{self.machine.name} exits with {error.code!r} at {place_of_error(error)}"
             cause, error = error, AssertionError(text).with_traceback(error.__traceback__)
             error.__context__ = cause.__context__
-        self.failure = error
+        self.failure = error = next(iter(self.pending_refusals.values()), error)
         self.machine.command("fail", 0, 0, describe(error))
 
     def on_uncaught(self, error: BaseException) -> None:
@@ -338,12 +340,15 @@ class Kernel:
 
     def refuse(self, action: str, advice: str) -> SimulationError:
         """The run fails even if the application catches the error."""
+        self.pending_refusals.clear()
+        self.fail(error := self.refusal(action, advice))
+        return error
+
+    def refusal(self, action: str, advice: str) -> SimulationError:
         place = place_of(sys._getframe())
         if is_library(place):  # a library connects in a thread or task of its own
             place = self.machine.place() or place
-        error = SimulationError(f"the application {action} at {place}. {advice}")
-        self.fail(error)
-        return error
+        return SimulationError(f"the application {action} at {place}. {advice}")
 
     def warn(self, text: str) -> None:
         if text not in self.warnings:
@@ -404,6 +409,8 @@ class Kernel:
         if verb == "crashed":
             machine.is_alive, machine.has_crashed = False, True
             machine.commands.clear()
+            self.has_had_crash = True
+            self.pending_refusals.clear()  # the process may have been about to listen
         if id in machine.sockets:
             machine.sockets[id](verb, payload)
         self.on_event(verb, number)

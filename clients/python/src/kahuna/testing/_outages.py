@@ -61,12 +61,13 @@ class Exchange:
     since_ns: int  # when the process first used one of the request's keys
     is_conditional: bool
     owner: str | None  # the library that has sent it from a thread or task of its own
+    is_retry: bool = False  # an earlier request of the same call may have taken effect
     reply: _Reply = _Reply.NONE
 
     def on_node_data(self, data: bytes, now_ns: int) -> None:
         data = data[:_SEARCHED_BYTES_MAX]
         is_late = now_ns - self.since_ns >= _EXPIRY_NS_MIN or (self.is_conditional and data in _NIL)
-        reply = _Reply.LATE if is_late else _Reply.PLAIN
+        reply = _Reply.LATE if is_late or self.is_retry else _Reply.PLAIN
         if _UNAVAILABLE.search(data):
             reply = _Reply.OUTAGE
         elif _REJECTED.search(data):
@@ -95,17 +96,21 @@ class Exchanges:
         exchange = Exchange(min(uses, default=now_ns), b"\nNX\r" in request, owner)
         self._latest.update(dict.fromkeys(caller.packages, exchange))
         if caller.entry:  # a traceback has this frame if the same call raises the error
+            earlier = caller.entry.f_locals.get(_EXCHANGE)
+            exchange.is_retry = bool(
+                earlier and (earlier.is_retry or earlier.reply == _Reply.OUTAGE)
+            )
             caller.entry.f_locals[_EXCHANGE] = exchange
         return exchange
 
-    def explain(self, error: BaseException) -> bool:
+    def explain(self, error: BaseException, by_own_call: bool = False) -> bool:
         """Whether the library that has raised the error had a cause outside of the application."""
         frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
         caller = caller_of(reversed(frames))
         own = caller.entry.f_locals.get(_EXCHANGE) if caller.entry else None
         if own and own.reply >= _Reply.LATE:
             return bool(own.reply != _Reply.REJECTED)
-        return any(
+        return not by_own_call and any(
             latest.reply == _Reply.OUTAGE or (latest.reply == _Reply.LATE and latest.owner == name)
             for name in caller.packages
             if (latest := self._latest.get(name))
@@ -124,6 +129,8 @@ def is_outage(error: BaseException, exchanges: Exchanges, depth: int = 0) -> boo
         return all(is_outage(each, exchanges, depth + 1) for each in group)
     if isinstance(error, _OUTAGES) or _MARK in vars(error) or _is_write_after_reset(error):
         return True
+    if type(error) in (Exception, RuntimeError):  # a small library has no class of its own
+        return exchanges.explain(error, by_own_call=True)
     path = getattr(sys.modules.get(type(error).__module__), "__file__", None)
     if not (path and is_library(path)) and type(error) is not OSError:
         return False

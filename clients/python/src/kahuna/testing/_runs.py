@@ -55,6 +55,7 @@ class Report:
         default_factory=dict
     )  # by process: its error, or "" if it returned
     libraries: list[str] = field(default_factory=list)
+    created_files: list[str] = field(default_factory=list)
     coverage: _coverage.Data = field(default_factory=dict)
     printed: dict[str, str] = field(default_factory=dict)  # to streams that are no files
 
@@ -194,6 +195,7 @@ class _Run:
             if self._plan.debug:
                 self._plan.debug(kernel.failure)
         report.warnings, report.libraries = kernel.warnings, imports.preloadable
+        report.created_files = kernel.created_files
         report.coverage = _coverage.collect()
         report.printed = {name: text.getvalue() for name, text in self._printed.items()}
         self._file.write(pickle.dumps(report))

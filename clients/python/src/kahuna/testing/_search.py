@@ -11,13 +11,20 @@ from ._settings import settings
 
 __tracebackhide__ = True
 _FAILED, _ERRORS_MAX = 1, 8
+_DIFFERS = "is not deterministic"
 
 
 def run(driver: Driver, options: list[str], seeds: range, name: str) -> Outcome:
     """Raises the error of a failing run."""
     if token := settings.replay or os.environ.get("KAHUNA_REPLAY", "").strip():
         return _replay(driver, options, token, name)
-    outcome = _search(driver, options, f"{seeds.start}..{seeds.stop - 1}")
+    span = f"{seeds.start}..{seeds.stop - 1}"
+    outcome = _search(driver, options, span)
+    if _DIFFERS in outcome.text and outcome.created_files:
+        # A library may create a cache or an id at its first use, which all later runs find.
+        outcome.text += f"\nA run has created the file {outcome.created_files[0]}."
+        if _DIFFERS not in (again := _search(driver, options, span)).text:
+            outcome = again
     if outcome.status == _FAILED and (found := re.fullmatch(r"replay: (\S+)", outcome.text)):
         conclude(_replay(driver, options, found[1], name))
         raise SimulationError(f"the test is not deterministic: {found[1]} failed only once")

@@ -309,6 +309,8 @@ class Simulation:
                 test(self)
                 if any(not each._has_started for each in self._processes):
                     raise SimulationError("the test spawns a process, and never calls sim.run()")
+                for refusal in self._kernel.pending_refusals.values():
+                    raise refusal
                 self._kernel.machine.command("done")
             except (Unwind, KeyboardInterrupt):
                 raise

@@ -63,8 +63,8 @@ function shareable(owner: Machine, address: Address, own: SocketEvents): Transpo
         throw sender.kernel.refuse('uses a connection of an earlier run', RELOAD_ADVICE);
       sender.usesNet = true;
       if (sender !== owner) isShared = owner.sharesSocket = true;
-      onWrite();
-      if (owner.isAlive) transport.write(data, line);
+      const ownLine = onWrite();
+      if (owner.isAlive) transport.write(data, line || ownLine);
       else reset();
     },
     destroy() {

@@ -49,9 +49,8 @@ class Handle(native.Connection):
 
     def on_transaction_end(self) -> None:
         self.has_snapshot = self.has_write_lock = False
-        self.openers = [
-            "BEGIN"
-        ]  # the statements that have begun the transaction and its savepoints
+        self.reads_after_insert: int | None = None  # None unless an INSERT has taken the lock
+        self.openers = ["BEGIN"]  # these have begun the transaction and its savepoints
         locks.on_release()
 
     def drop_snapshot(self) -> None:

@@ -20,6 +20,7 @@ from .text import Statement
 __tracebackhide__ = True
 _OK, _FAILED, _WRITE, _READ = 1, 2, 1, 2
 _LATENCY_S_MIN, _LATENCY_FACTOR_MAX = 50e-6, 40
+_SERVER_TIMEOUT_S = 100  # above every pause; a server waits for a lock without a limit
 _ROWS_MAX = 1000  # further rows stay in the native cursor
 _SETTING = re.compile(r"(?is)\s*PRAGMA\s+(?:\S+\.)?(\w+)\s*[=(]\s*([^\s);]+)")
 _ATTACH = re.compile(r"""(?is)\s*ATTACH\s+(?:DATABASE\s+)?(?:'([^']*)'|"([^"]*)"|\?)(\s+AS\s.*)""")
@@ -140,6 +141,22 @@ def execute(
     return result
 
 
+def _warn_of_hidden_race(thread: Thread, handle: Handle, statement: Statement) -> None:
+    """After an INSERT, a server would let others change the rows that the transaction reads."""
+    if statement.verb == "INSERT" and not handle.has_write_lock:
+        handle.reads_after_insert = 0
+    elif statement.locks:
+        handle.reads_after_insert = None
+    elif statement.reads and handle.reads_after_insert is not None:
+        handle.reads_after_insert += 1
+    elif statement.verb == "UPDATE" and handle.reads_after_insert and thread.number:
+        place = thread.machine.place_for(current_caller())
+        thread.kernel.warn(
+            f"the UPDATE at {place} follows an INSERT and a read without FOR UPDATE. SQLite lets "
+            "no other writer in after the INSERT, so a lost update stays hidden there"
+        )
+
+
 def _run(
     thread: Thread,
     handle: Handle,
@@ -149,6 +166,9 @@ def _run(
     is_many: bool,
 ) -> None:
     cursor, timeout = result.cursor, handle.timeout if statement.waits else 0
+    if thread.kernel.options.reads_committed:
+        _warn_of_hidden_race(thread, handle, statement)
+        timeout = timeout and max(timeout, _SERVER_TIMEOUT_S)
     if statement.locks or thread.kernel.options.reads_committed:
         handle.drop_snapshot()
     if statement.locks:

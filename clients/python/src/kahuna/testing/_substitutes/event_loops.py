@@ -7,15 +7,18 @@ have a copy, so a stream moves to the process that uses it, and each process has
 import asyncio
 import copy
 import socket
+import sys
 from asyncio import events, mixins, selector_events
 from collections import deque
 from typing import Any
 
+from .._failures import place_of
 from .._kernel import Thread
 from .patching import replaces
 
 __tracebackhide__ = True
 _Loop = asyncio.BaseEventLoop
+_call_threadsafe = _Loop.call_soon_threadsafe
 _Policy = vars(events).get("BaseDefaultEventLoopPolicy", object)
 
 
@@ -44,10 +47,15 @@ def _call_soon(thread: Thread, original: Any, loop: Any, *args: Any, **kwargs: A
     if loop.is_running() and "_simulated" not in vars(loop):
         raise thread.kernel.refuse(
             "uses an event loop whose thread began before the test",
-            "Start it inside the test or the process, such as by `with TestClient(app)`",
+            "Start it inside the process",
         )
     runner: Thread = vars(loop).get("_simulated", thread)
     if runner is not thread:
+        if runner.machine.number == 0 and thread.machine.number and original is _call_threadsafe:
+            thread.kernel.warn(
+                f"a process hands work to the test's event loop at {place_of(sys._getframe())}, "
+                "where it never pauses or crashes; start that loop inside the process"
+            )
         runner.is_interrupted = True
         thread.kernel.wake(runner)
     return original(loop, *args, **kwargs)

@@ -33,9 +33,19 @@ _CONNECT_CALL = {"x86_64": 42, "aarch64": 203}.get(platform.machine())
 _LIBC = ctypes.CDLL(None)
 
 
+def _note_file(thread: Thread, file: Any) -> None:
+    """A later run finds the file, and may behave differently."""
+    path = "" if isinstance(file, int) else os.path.abspath(os.fsdecode(file))
+    is_own = path.startswith(thread.kernel.options.folder) or "__pycache__" in path
+    if path and not is_own and not os.path.exists(path):
+        thread.kernel.created_files.append(path)
+
+
 @prepares
 def _add_audit_hook(_: list[Any]) -> None:
-    def audit(event: str, _: tuple[Any, ...]) -> None:
+    def audit(event: str, args: tuple[Any, ...]) -> None:
+        if event == "open" and args[2] & os.O_CREAT and (thread := local.thread):
+            _note_file(thread, args[0])
         if event in _FORBIDDEN and (thread := local.thread):
             raise thread.kernel.refuse(*_FORBIDDEN[event])
 

@@ -33,14 +33,18 @@ def _emptied(_: object, value: Any) -> Any:
 class PerProcess:
     """An attribute. A process that has not set it gets `make(object, the first value)`."""
 
-    def __init__(self, name: str, make: Callable[[Any, Any], Any] = _emptied) -> None:
-        self._name, self._make = name, make
+    def __init__(
+        self, name: str, make: Callable[[Any, Any], Any] = _emptied, is_optional: bool = False
+    ) -> None:
+        self._name, self._make, self._is_optional = name, make, is_optional
 
     def __get__(self, pool: object, _: type | None = None) -> Any:
         if pool is None:
             return self
         members = vars(pool)
         if self._name not in members:
+            if self._is_optional:
+                return None
             raise AttributeError(self._name)
         if not local.thread:
             return members[self._name]
@@ -58,7 +62,7 @@ class PerProcess:
 
 
 def _separate(kind: type, *names: str) -> None:
-    for name in names:
+    for name in names if kind.__dictoffset__ else ():  # the values need a dictionary
         setattr(kind, name, PerProcess(name))
 
 
@@ -82,7 +86,10 @@ def _httpcore(module: ModuleType) -> None:
 
 @adapts("trio._core._thread_cache")
 def _trio(module: ModuleType) -> None:
-    _separate(module.ThreadCache, "_idle_workers")
+    kind = type("ThreadCache", (module.ThreadCache,), {})
+    _separate(kind, "_idle_workers")
+    # It would pass a simulated thread's number to the C library as an address.
+    vars(module).update(THREAD_CACHE=kind(), set_os_thread_name=None)
 
 
 @adapts("kombu.resource")
@@ -100,3 +107,9 @@ def _kombu(module: ModuleType) -> None:
 def _django_client(module: ModuleType) -> None:
     """A global signal hands the error of one request to every client that waits for a response."""
     _separate(module.ClientMixin, "exc_info")
+
+
+@adapts("starlette.testclient")
+def _starlette_client(module: ModuleType) -> None:
+    """After `with TestClient(app)`, the requests of all processes would run on one event loop."""
+    module.TestClient.portal = PerProcess("portal", lambda *_: None, is_optional=True)

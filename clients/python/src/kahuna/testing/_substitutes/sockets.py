@@ -16,13 +16,15 @@ from .._endpoints import Endpoint, LocalEndpoint, attach, endpoint_of, release
 from .._hosts import LOCALHOST, LOOPBACK
 from .._kernel import Thread, notify
 from .._servers import Listener
-from .drivers import advice_for
+from .drivers import advice_for, is_database_port
 from .patching import prepares, replaces
 from .polling import await_real, real_waiters
 
 __tracebackhide__ = True
 _Socket = _socket.socket
 _listeners: dict[object, Listener] = {}  # by port or path
+_new_listeners: list[Thread] = []  # these threads wait for one
+_START_S_MAX = 5
 _free_ports = itertools.count(32768)
 
 
@@ -31,19 +33,32 @@ def _error(number: int) -> OSError:
 
 
 def _open(thread: Thread, sock: Any, address: Any) -> Endpoint:
-    hosts = thread.kernel.hosts
+    """Another process may yet start the server. If none does, the address is a real service's."""
+    kernel, hosts = thread.kernel, thread.kernel.hosts
     host, port = address[:2] if isinstance(address, tuple) else (address, 0)
     name = hosts.name_of(os.fsdecode(host))
     target, target_port = hosts.route(name, port)
-    listener = _listeners.get(port or name) if name == LOCALHOST or not port else None
-    listener = listener or (_listeners.get(target_port) if target == LOCALHOST else None)
-    own = LOOPBACK, next(_free_ports)
-    if sock.type == socket.SOCK_STREAM and listener:
-        return listener.connect(thread, f"{name}:{port}" if port else LOCALHOST, own, address)
-    if sock.type == socket.SOCK_STREAM and hosts.is_cluster(target, target_port):
+    keys: list[object] = [port or name] if name == LOCALHOST or not port else []
+    keys += [target_port] if target == LOCALHOST else []
+
+    def find() -> Listener | None:
+        return next((_listeners[key] for key in keys if key in _listeners), None)
+
+    own, is_stream = (LOOPBACK, next(_free_ports)), sock.type == socket.SOCK_STREAM
+    if is_stream and not find() and hosts.is_cluster(target, target_port):
         return ClusterEndpoint(thread, target, target_port, own, address)
+    may_start = is_stream and keys and not is_database_port(port) and len(kernel.machines) > 2
+    if may_start and keys[-1] not in kernel.pending_refusals:
+        thread.wait(find, _new_listeners, _START_S_MAX)
+    if is_stream and (listener := find()):
+        return listener.connect(thread, f"{name}:{port}" if port else LOCALHOST, own, address)
     shown = f"{host if name == LOCALHOST else name}:{port}" if port else name
-    raise thread.kernel.refuse(f"opens a real socket to {shown}", advice_for(hosts, name, port))
+    reason = f"opens a real socket to {shown}", advice_for(hosts, name, port)
+    if not may_start:
+        raise kernel.refuse(*reason)
+    if not kernel.has_had_crash:
+        kernel.pending_refusals.setdefault(keys[-1], kernel.refusal(*reason))
+    raise _error(errno.ECONNREFUSED)
 
 
 @replaces(_Socket, "connect")
@@ -94,7 +109,10 @@ def _listen(thread: Thread, original: Any, sock: Any, backlog: int = 0) -> None:
     if not isinstance(listener, Listener):
         raise _error(errno.EINVAL)
     thread.machine.on_death[id(listener)] = listener.close
-    _listeners[listener.own[1] if isinstance(listener.own, tuple) else listener.own] = listener
+    key = listener.own[1] if isinstance(listener.own, tuple) else listener.own
+    _listeners[key] = listener
+    thread.kernel.pending_refusals.pop(key, None)
+    notify(_new_listeners)
 
 
 @replaces(_Socket, "_accept")
